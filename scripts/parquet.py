@@ -2,6 +2,7 @@
 
   parquet.py table duckdb|pyarrow PLACE   prints the columns and the rows of all files, as JSON
   parquet.py json PLACE                   prints each row as a line of JSON, quickly, with DuckDB
+  parquet.py each FOLDER                  the same with pyarrow, for files of different schemas
   parquet.py digest PLACE                 prints the number of rows, and a hash of them
   parquet.py convert JSONL FILE COLUMNS NAME=TYPE...   converts a file with DuckDB, in one thread
 
@@ -11,8 +12,11 @@ themselves, and take columns from folders such as `day=1`.
 
 import decimal
 import json
+import pathlib
 import sys
 import tempfile
+
+import arrow_rows
 
 
 def connect(**settings):
@@ -100,6 +104,11 @@ def json_lines(*place):
         sys.stdout.write("".join(f"{line}\n" for (line,) in some))
 
 
+def each(folder: str) -> None:
+    for path in pathlib.Path(folder).glob("*.parquet"):
+        print(*arrow_rows.as_json(with_pyarrow([path])), sep="\n")
+
+
 def digest(*place):
     with tempfile.TemporaryDirectory() as folder:
         if len(place) > 1:
@@ -118,7 +127,7 @@ def convert(source, target, selection, *columns):
     database.execute(f"copy (select {selection} from given) to " + quoted(target, "'"))
 
 
-COMMANDS = {"table": table, "json": json_lines, "digest": digest, "convert": convert}
+COMMANDS = {"table": table, "json": json_lines, "each": each, "digest": digest, "convert": convert}
 if len(sys.argv) < 3 or sys.argv[1] not in COMMANDS:
     sys.exit(__doc__)
 COMMANDS[sys.argv[1]](*sys.argv[2:])

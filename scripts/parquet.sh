@@ -13,5 +13,5 @@ readers=$cache/$(IFS=-; echo "${packages[*]//==/-}")
 
 [ $# -gt 0 ] || die "usage: parquet.sh install | COMMAND ARG..."
 pip_packages "$readers" "${packages[@]}"
-[ "$1" = install ] || AWS_EC2_METADATA_DISABLED=true PYTHONPATH=$readers exec python3 -s "$root/scripts/parquet.py" "$@"
+[ "$1" = install ] || AWS_EC2_METADATA_DISABLED=true PYTHONPATH=$readers exec python3 -B -s "$root/scripts/parquet.py" "$@"
 echo "$readers"

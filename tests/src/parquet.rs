@@ -110,6 +110,11 @@ impl Place {
         self.run(&["json"])
     }
 
+    /// The same for a folder whose files have different columns.
+    pub fn rows_of_each_file(&self) -> Vec<String> {
+        String::from_utf8(self.run(&["each"])).unwrap().lines().map(str::to_owned).collect()
+    }
+
     /// The number of rows, and a hash of them that ignores their order.
     pub fn digest(&self) -> String {
         String::from_utf8(self.run(&["digest"])).unwrap()

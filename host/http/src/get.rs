@@ -32,6 +32,11 @@ impl Getter {
         Self { agent: crate::agent_with(tls, None), timeout, max_bytes }
     }
 
+    /// A client that trusts the system's authorities.
+    pub fn with_usual_tls(timeout: Duration, max_bytes: u64) -> Result<Self, weir_tls::TlsError> {
+        Ok(Self::new(Some(weir_tls::client(None, None, None)?), timeout, max_bytes))
+    }
+
     /// The answer's status and body.
     pub fn get(&self, url: &str, headers: &[(&str, String)]) -> Result<(u16, Vec<u8>), NoAnswer> {
         self.send(url, headers).map_err(|error| match error {

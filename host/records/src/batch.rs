@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use weir_protocol::SplitId;
 
 use crate::Size;
-use crate::schema::Schema;
+use crate::schema::{Header, Schema};
 pub use build::{BatchBuilder, ColumnBuilder, Envelope, Metadata};
 
 /// The timestamp of a record that has none.
@@ -77,6 +77,8 @@ pub struct Batch {
     pub headers: Option<HeaderColumns>,
     /// The columns of all its records, if they are known and wanted.
     pub schema: Option<Arc<Schema>>,
+    /// Its CSV header, if that differs from the [`Input`]'s.
+    pub header: Option<Header>,
 }
 
 impl Batch {
@@ -95,6 +97,7 @@ impl Batch {
             timestamps: None,
             headers: None,
             schema: None,
+            header: None,
         }
     }
 

@@ -36,7 +36,10 @@ weir_protocol::codes! {
         "Build the plugin without that import. A plugin may import WASI preview 1, the interfaces of WASI 0.2, `weir:net`, `weir:schema` and `weir:trust`.";
     PLUGIN_COMPILE = "plugin-compile", Plugin, Never,
         "Weir cannot compile the plugin.",
-        "Build the plugin with a current toolchain and without experimental WebAssembly features.";
+        "Build the plugin without threads and experimental WebAssembly features. For exceptions in C or C++, give clang `-mllvm -wasm-use-legacy-eh=false`.";
+    PLUGIN_ASYNC = "plugin-async", Plugin, Never,
+        "The plugin needs WASI 0.3 or its asynchronous calls, which Weir does not provide.",
+        "Build it for WASI 0.2: give componentize-qjs `--sync`, use `--target wasm32-wasip2` in Rust, and generate bindings without `async`.";
     PLUGIN_DESCRIPTION = "plugin-description", Plugin, Never,
         "The plugin's description is invalid.",
         "Correct the value that the plugin's `describe` returns.";

@@ -42,6 +42,8 @@ pub enum Call {
     Send,
     /// `tick` of `weir:timer`
     Tick,
+    /// `look` of `weir:table`
+    Look,
     /// `apply` of `weir:step`.
     Apply,
     /// Ending the instance, after any call.
@@ -62,6 +64,7 @@ impl Call {
             Call::Abort => "abort",
             Call::Send => "send",
             Call::Tick => "tick",
+            Call::Look => "look",
             Call::Apply => "apply",
             Call::Close => "close",
         }

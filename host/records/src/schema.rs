@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-pub use weir_formats::types::{Clock, Column, NAMES, Schema, Type};
+pub use weir_formats::types::{Clock, Column, Details, NAMES, Schema, Type};
 
 /// How much a sink asks of a source's schemas.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -11,10 +11,39 @@ pub enum Wanted {
     /// It has not asked.
     #[default]
     Nothing,
+    /// The columns of values, only to check them.
+    Values,
     /// The columns, and the key of changes.
     Columns,
     /// Also the key of other records.
     Keys,
+}
+
+/// The names of a CSV file's columns.
+pub type Header = Arc<Vec<String>>;
+
+/// What a sink has asked for through `weir:table`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct TableWishes {
+    /// It takes CSV files with other headers.
+    pub headers: bool,
+    /// It creates or changes its table.
+    pub follows: bool,
+    /// Its writers look at each new schema.
+    pub looks: bool,
+    /// How many its server can spare.
+    pub connections: Option<u32>,
+}
+
+/// A writer's answer about a new schema.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Fit {
+    /// The records can join the open transaction.
+    Fits,
+    /// All earlier transactions must be committed first.
+    Changes,
+    /// The pipeline is going to stop at them.
+    Stops,
 }
 
 /// The exceptions of a step that leaves fields as they are.
@@ -32,16 +61,17 @@ impl Touched {
         let untyped =
             |name: &String| Column { kind: None, required: false, ..input.get(name).cloned().unwrap_or_else(|| Column::new(name, None)) };
         let all: Schema = input.columns().iter().cloned().chain(self.written.iter().map(untyped)).collect();
-        all.filtered(|name| !self.removed.iter().any(|removed| removed == name))
+        all.with_details(input.details()).filtered(|name| !self.removed.iter().any(|removed| removed == name))
     }
 }
 
 /// The columns of a CSV header, as far as a schema knows them. Names may differ in case and spacing.
 pub fn of_header(schema: &Schema, header: &[String]) -> Schema {
     let names = weir_formats::names::respell(&Vec::from_iter(schema.columns().iter().map(|column| column.name.clone())), header);
+    let details = Details::new(weir_formats::names::respell(&schema.key(), header), schema.details().bits.clone());
     let schema: Schema = schema.columns().iter().zip(names).map(|(column, name)| Column { name, ..column.clone() }).collect();
     let untyped = header.iter().filter(|name| !name.is_empty()).map(|name| Column::new(name, None));
-    untyped.chain(Vec::from(schema.filtered(|name| header.iter().any(|known| known == name)))).collect()
+    untyped.chain(Vec::from(schema.filtered(|name| header.iter().any(|known| known == name)))).collect::<Schema>().with_details(&details)
 }
 
 /// Remembers what schemas have become, because a batch can be a single record.

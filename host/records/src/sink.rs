@@ -15,7 +15,7 @@ use weir_protocol::{AbortPermit, Code, CommitPermit, Label, Lane, MAX_HANDLE_BYT
 use crate::batch::Batch;
 use crate::codes;
 use crate::error::{Call, PluginError};
-use crate::schema::Schema;
+use crate::schema::{Fit, Schema};
 use crate::text::clean;
 
 pub use bounds::{Bounds, Size};
@@ -34,6 +34,11 @@ pub trait SinkInstance: Send {
 
     /// Tells each later `begin` that its transaction is a repair.
     fn announce_repairs(&mut self) {}
+
+    /// Whether its table takes records of this schema as it is.
+    async fn look(&mut self, _schema: Arc<Schema>) -> Result<Fit, PluginError> {
+        Ok(Fit::Fits)
+    }
 
     /// Begins a transaction.
     async fn begin(&mut self, transaction: &Transaction) -> Result<(), PluginError>;
@@ -155,6 +160,11 @@ impl Writer {
         self.instance.announce_repairs();
     }
 
+    /// See [`SinkInstance::look`].
+    pub async fn look(&mut self, schema: Arc<Schema>) -> Result<Fit, PluginError> {
+        self.instance.look(schema).await
+    }
+
     /// Begins a transaction. On an error, closes the instance before returning.
     pub async fn begin(mut self, transaction: &Transaction) -> Result<OpenWriter, PluginError> {
         let begun = if transaction.sink != self.sink || transaction.lane != self.lane {
@@ -191,6 +201,11 @@ impl OpenWriter {
     /// The transaction under way.
     pub fn transaction(&self) -> &Transaction {
         &self.transaction
+    }
+
+    /// See [`SinkInstance::look`].
+    pub async fn look(&mut self, schema: Arc<Schema>) -> Result<Fit, PluginError> {
+        self.writer.look(schema).await
     }
 
     /// Writes a batch. Returns the records that the target can never take, in the order of their

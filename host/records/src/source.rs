@@ -65,6 +65,22 @@ pub trait Source: Send + Sync {
         BTreeSet::new()
     }
 
+    /// Whether its splits end for good, and may be too many for a decision. The ledger then keeps the
+    /// [finished](Source::finished) ones in a table.
+    fn finishes_splits(&self) -> bool {
+        false
+    }
+
+    /// The splits that have ended for good at these positions.
+    fn finished(&self, _positions: &Positions) -> BTreeSet<SplitId> {
+        BTreeSet::new()
+    }
+
+    /// Restores some positions from that table. Called before [`Source::recall`].
+    fn recall_finished(&mut self, _positions: &Positions) -> Result<(), SourceError> {
+        Ok(())
+    }
+
     /// Determines the input format. Called once, before `discover`. A followed CSV source without a
     /// file waits here for its first header.
     async fn prepare(&mut self) -> Result<Input, SourceError>;
@@ -78,6 +94,17 @@ pub trait Source: Send + Sync {
     /// cut, or the offset that was a partition's latest. Asked after each `discover`. Such a split
     /// is read only once its beginning is decided.
     fn beginnings(&self) -> Positions {
+        Positions::new()
+    }
+
+    /// Whether users may edit the records that are not delivered yet.
+    fn is_correctable(&self) -> bool {
+        false
+    }
+
+    /// The new positions of splits that were edited behind their `decided` ones. Each lies before the same record
+    /// number. Asked after the first `discover`. One decision lists them all, before any is read.
+    fn corrections(&self, _decided: &Positions) -> Positions {
         Positions::new()
     }
 
@@ -95,6 +122,9 @@ pub trait Source: Send + Sync {
 
     /// Makes batches carry the schema of their records, and end where it changes. Called before `open`.
     fn describe_records(&self, _wanted: crate::schema::Wanted) {}
+
+    /// Lets each CSV file have [its own header](Batch::header). Called before `open`.
+    fn allow_other_headers(&mut self) {}
 
     /// About how many records lie behind the decided positions, if the source knows.
     fn lag(&self) -> Option<u64> {
@@ -285,6 +315,8 @@ pub struct Undecodable {
     pub is_cut: bool,
     /// Its key and headers, for the dead letter.
     pub envelope: Envelope,
+    /// See [`Batch::header`].
+    pub header: Option<crate::schema::Header>,
     /// The problem and its location. It stops a pipeline that has no dead-letter sink.
     pub error: SourceError,
 }
@@ -303,7 +335,7 @@ pub struct BatchLimits {
 }
 
 /// Why reading stopped, or why a record cannot be decoded. Never swallowed: nothing is skipped.
-#[derive(Debug, Error)]
+#[derive(Clone, Debug, Error)]
 #[error("{message}")]
 pub struct SourceError {
     /// The kind of failure.

@@ -49,6 +49,31 @@ weir_protocol::codes! {
     COMPRESSED_BROKEN = "source-compressed-broken", User, Never,
         "A compressed file is incomplete or damaged.",
         "Replace the file with a complete copy.";
+    REPLACED = "source-replaced", User, Never,
+        "An object or a Parquet file has other contents than Weir has delivered under its name.",
+        "Put the earlier contents back. Or write `replaced: read` to deliver all its records, so that the sinks also keep the earlier ones, or `replaced: ignore`.";
+    OBJECT_GONE = "source-object-gone", User, Never,
+        "An object or a Parquet file vanished before Weir had delivered all of it.",
+        "Put it back under its name. To give up its unread records, add that name to `abandon`.";
+    ARCHIVED = "source-archived", User, Never,
+        "An object lies in an archive, such as S3 Glacier.",
+        "Restore the object, or leave it out with `exclude`.";
+    STORE_UNAVAILABLE = "source-store-unavailable", Target, Later,
+        "The store of a bucket does not answer, or an object changed while Weir read it.";
+    STORE_REFUSED = "source-store-refused", User, Never,
+        "The store refuses to list a bucket, or to give an object.";
+    TABLE_FOLDER = "source-table-folder", User, Never,
+        "The files belong to a table of Iceberg, Delta or Hudi, so they also hold deleted and outdated rows.",
+        "Export the table with its own engine, and read that export. If the pattern has met the table by accident, leave it out with `exclude`.";
+    BAD_PARQUET = "source-bad-parquet", User, Never,
+        "A Parquet file is damaged, exceeds a limit, or uses a feature that Weir does not read.",
+        "Write the file again, or leave it out with `exclude`.";
+    PARQUET_VALUE = "source-parquet-value", User, Never,
+        "A value in a Parquet file does not fit its column's type.",
+        "Write the file again with the right value, or add a `dead_letter` sink for such rows.";
+    OWN_OUTPUT = "source-own-output", User, Never,
+        "The source would read files that its own pipeline writes.",
+        "Narrow the source's pattern, add to its `exclude`, or write somewhere else.";
     BAD_POSITION = "source-bad-position", User, Never,
         "The ledger holds a position that this source did not write.",
         "If you changed the source, give the pipeline a new name. If you downgraded Weir, go back to the newer version.";

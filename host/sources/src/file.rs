@@ -7,11 +7,14 @@
 //!
 //! `scan` finds out which file is which, and `read` turns bytes into batches. Both use the
 //! [`config`], the `disk`, a file's `identity`, the `place` in it, and the common `errors`.
+//! [`layout`] serves `weir init`. `objects` is the source for buckets and Parquet, which shares `read`.
 
 pub mod config;
 mod disk;
 mod errors;
 mod identity;
+pub mod layout;
+mod objects;
 mod place;
 mod read;
 mod scan;
@@ -30,10 +33,11 @@ use weir_records::Input;
 use weir_records::source::{Source, SourceError, SplitOrder, SplitReader};
 
 pub use config::{FileFormat, FileSourceConfig, Identity};
+pub use objects::S3SourceConfig;
 pub use scan::FileState;
 
 use place::Place;
-use read::{Compression, Settings, header};
+use read::{Compression, Headers, Settings, header};
 use scan::{Decided, Discovery, FileWatch, Scanner, Tracker};
 
 use crate::{codes, cut_off};
@@ -55,7 +59,12 @@ impl FileSource {
     /// `folder`. A large file is split into at most `lanes` ranges.
     pub fn new(config: FileSourceConfig, folder: &Path, lanes: u32, state: FileState) -> Result<Self, SourceError> {
         let scanner = Arc::new(Scanner::new(config.clone(), folder, lanes, state)?);
-        Ok(Self { settings: Arc::new(Settings { config, header: Vec::new() }), scanner, decided: Arc::default(), watch: None })
+        Ok(Self {
+            settings: Arc::new(Settings { config, header: Arc::default(), headers: Headers::Equal }),
+            scanner,
+            decided: Arc::default(),
+            watch: None,
+        })
     }
 
     /// Returns the first row of the first file that has one, and the column names for the sinks.
@@ -130,13 +139,15 @@ impl Source for FileSource {
         self.watch = follow.then(|| self.scanner.watch());
         let mut columns = Vec::new();
         if self.settings.config.is_csv() {
-            (Arc::make_mut(&mut self.settings).header, columns) = loop {
+            let first_row;
+            (first_row, columns) = loop {
                 match self.first_header().await? {
                     Some(found) => break found,
                     None if follow => self.changed().await?,
                     None => break header::without_rows(&self.settings.config, &self.scanner.shown())?,
                 }
             };
+            Arc::make_mut(&mut self.settings).header = first_row.into();
         }
         Ok(Input { format: self.settings.config.format.into(), columns })
     }
@@ -155,8 +166,23 @@ impl Source for FileSource {
         }
     }
 
+    /// The key `columns` names the fields by their places.
+    fn allow_other_headers(&mut self) {
+        if self.settings.config.columns.is_empty() {
+            Arc::make_mut(&mut self.settings).headers = Headers::Any;
+        }
+    }
+
     fn beginnings(&self) -> Positions {
         self.scanner.beginnings()
+    }
+
+    fn is_correctable(&self) -> bool {
+        self.bounded()
+    }
+
+    fn corrections(&self, _decided: &Positions) -> Positions {
+        self.scanner.corrections()
     }
 
     async fn open(&self, split: &SplitId, from: Option<&Position>) -> Result<Box<dyn SplitReader>, SourceError> {

@@ -49,6 +49,12 @@ pub trait SourceKind: Debug + Send + Sync {
         false
     }
 
+    /// The record that today's keys make of a dead letter's value, which has `fields` fields in CSV. `is_decoded` says
+    /// that earlier keys have decoded it. `None` if they cannot.
+    fn decode_again(&self, value: &[u8], _fields: usize, is_decoded: bool) -> Option<Vec<u8>> {
+        (is_decoded || !self.rewrites_values()).then(|| value.to_vec())
+    }
+
     /// Whether it waits for new records at its end.
     fn follows(&self) -> bool {
         false

@@ -84,6 +84,11 @@ pub struct Inputs {
 }
 
 impl Steps {
+    /// Whether the sinks get the source's records as they are.
+    pub fn is_empty(&self) -> bool {
+        self.before.is_empty() && self.window.is_none()
+    }
+
     /// The `types` of what a sink gets. They can name fields on both sides of a window.
     pub fn declared_for(&self, sink: &SinkId) -> Schema {
         let Some(WindowStep { window, late, .. }) = &self.window else { return self.types.clone() };

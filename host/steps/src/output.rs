@@ -46,7 +46,10 @@ pub fn cut<'a>(
             let (bytes, is_cut) = (Bytes::copy_from_slice(kept), kept.len() < value.len());
             let error = SourceError::stop(codes::STEP_REJECTED, message);
             let envelope = entry.metadata.as_ref().map(Into::into).unwrap_or_default();
-            return (Read::Undecodable(Undecodable { split: split.clone(), record: first, bytes, is_cut, envelope, error }), 1);
+            return (
+                Read::Undecodable(Undecodable { split: split.clone(), record: first, bytes, is_cut, envelope, header: None, error }),
+                1,
+            );
         }
         if is_bad || !batch.has_room(entry.value, limits) {
             break;

@@ -3,9 +3,6 @@
 
 use weir_protocol::{Position, Positions};
 
-/// Begins a position behind steps, in format 1. No source's position begins like this.
-const MAGIC: &[u8] = b"\0weir-steps-1\0";
-
 /// What steps add to the source's position.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Numbers {
@@ -16,11 +13,11 @@ pub(crate) struct Numbers {
 }
 
 pub(crate) fn join(numbers: Numbers, inner: &Position) -> Position {
-    Position([MAGIC, &numbers.input.to_le_bytes(), &numbers.output.to_le_bytes(), &inner.0].concat().into())
+    Position([Position::STEPS_PREFIX, &numbers.input.to_le_bytes(), &numbers.output.to_le_bytes(), &inner.0].concat().into())
 }
 
 fn split(position: &Position) -> Option<(Numbers, &[u8])> {
-    let (input, rest) = position.0.strip_prefix(MAGIC)?.split_first_chunk()?;
+    let (input, rest) = position.0.strip_prefix(Position::STEPS_PREFIX)?.split_first_chunk()?;
     let (output, inner) = rest.split_first_chunk()?;
     Some((Numbers { input: u64::from_le_bytes(*input), output: u64::from_le_bytes(*output) }, inner))
 }

@@ -117,6 +117,18 @@ impl Source for Stepped {
         self.inner.forgettable(&all_of_source(decided))
     }
 
+    fn finishes_splits(&self) -> bool {
+        self.inner.finishes_splits()
+    }
+
+    fn finished(&self, positions: &Positions) -> BTreeSet<SplitId> {
+        self.inner.finished(&all_of_source(positions))
+    }
+
+    fn recall_finished(&mut self, positions: &Positions) -> Result<(), SourceError> {
+        self.inner.recall_finished(&all_of_source(positions))
+    }
+
     async fn discover(&mut self, known: &Positions) -> Result<Vec<SplitId>, SourceError> {
         self.inner.discover(&all_of_source(known)).await
     }
@@ -155,6 +167,20 @@ impl Source for Stepped {
 
     fn beginnings(&self) -> Positions {
         self.inner.beginnings()
+    }
+
+    fn is_correctable(&self) -> bool {
+        self.inner.is_correctable()
+    }
+
+    fn corrections(&self, decided: &Positions) -> Positions {
+        let mut corrections = self.inner.corrections(&all_of_source(decided));
+        for (split, inner) in &mut corrections {
+            if let Some(numbers) = decided.get(split).and_then(position::numbers) {
+                *inner = position::join(numbers, inner);
+            }
+        }
+        corrections
     }
 
     fn lag(&self) -> Option<u64> {

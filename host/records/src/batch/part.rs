@@ -36,6 +36,7 @@ impl Batch {
             count: range.end - range.start,
             framing: self.framing,
             schema: self.schema.clone(),
+            header: self.header.clone(),
             bytes,
             ends: Some(shifted(self.ends.as_ref()?, &range)?),
             absent: self.absent.as_deref().map(|absent| within(absent, &range)),

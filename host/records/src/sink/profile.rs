@@ -66,6 +66,9 @@ pub struct Need {
 pub struct Profile {
     /// A stable name for the target.
     pub target: String,
+    /// The target as its user wrote it, if that differs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub shown_as: Option<String>,
     /// Whether it wants to know where each record ends, also where line feeds say it.
     pub ends: bool,
     /// Whether it wants keys.
@@ -86,6 +89,9 @@ pub struct Profile {
     /// What it has asked of schemas in `open`.
     #[serde(skip)]
     pub schemas: crate::schema::Wanted,
+    /// What else it has asked for as a sink for a table.
+    #[serde(skip)]
+    pub table: crate::schema::TableWishes,
     /// The preferred maximum number of records in a batch, if any.
     pub max_batch_records: Option<u32>,
     /// How long the target keeps a prepared transaction; absent: for ever.

@@ -1,5 +1,6 @@
 //! The configuration of a file source.
 
+pub(super) mod contradictions;
 mod separator;
 
 use std::borrow::Cow;
@@ -8,14 +9,16 @@ use std::time::Duration;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
-use weir_formats::cut::{Cutter, Dialect, Quoting};
+use weir_formats::cut::{CutLimits, Cutter, Dialect, Quoting, Records, Window};
 use weir_protocol::SplitId;
 use weir_records::Format;
 use weir_records::source::{MAX_RECORD_BYTES, Source, SourceError};
 
 pub(super) use separator::Separator;
 
-use super::{FileSource, FileState, scan};
+use super::objects::{self, ObjectSource};
+use super::scan::Selection;
+use super::{FileSource, scan};
 use crate::values::{Size, Time};
 use crate::{Contradiction, SourceKind, SourceState};
 
@@ -36,7 +39,7 @@ pub struct FileSourceConfig {
     pub(crate) exclude: Patterns,
     /// The record format. `lines`: a line of any bytes. `json`: a line with one JSON value. `csv`:
     /// a row with RFC 4180 quoting; by default, the first row of each file is the header. `tsv`:
-    /// like `csv`, with tabs.
+    /// like `csv`, with tabs. `parquet`: a row, which becomes JSON with types.
     #[serde(default)]
     pub(crate) format: FileFormat,
     /// Keep running at the end of the files, and wait for appended data and new files. With
@@ -58,6 +61,11 @@ pub struct FileSourceConfig {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "bool")]
     pub(crate) detect: Option<bool>,
+    /// For `json`: the list whose items are the records, if a file holds a document around it. Dots lead into nested
+    /// objects. Weir drops the rest of the document.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "String", length(min = 1), extend("examples" = ["features", "data.rows"]))]
+    pub(crate) items: Option<String>,
     /// For `csv`: the field separator, one of `","`, `";"`, `"|"` or `tab`. Sinks always receive
     /// comma-separated rows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -85,6 +93,10 @@ pub struct FileSourceConfig {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("examples" = [["id", "customer", "price"]]))]
     pub(crate) columns: Vec<String>,
+    /// For `csv`: give the header's names a plain spelling, such as `order_id` for `Order ID`. A field without a name
+    /// is named by its place, such as `column_1`, and a repeated name gets a number.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) plain_names: bool,
     /// For `csv`: the field text that means NULL, such as `"NULL"`, or `""` for an empty field.
     /// Sinks receive `\N` instead. A quoted field is always text.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -113,10 +125,48 @@ pub struct FileSourceConfig {
     /// newly created file from its beginning, even if it is a copy.
     #[serde(default, skip_serializing_if = "Identity::is_auto")]
     pub(crate) identity: Identity,
+    /// Adds fields to each record, from the path of its file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Metadata")]
+    pub(crate) metadata: Option<Metadata>,
+    /// For Parquet and objects: what to do if a delivered name gets other contents. `stop`: end with an error.
+    /// `read`: deliver all records of the new contents. `ignore`: deliver none of them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Replaced", extend("default" = "stop"))]
+    pub(crate) replaced: Option<Replaced>,
     /// The splits whose unread data you accept as lost. Copy each split id from the error message.
     /// Weir gives up unread data only for the splits listed here.
     #[serde(default)]
     pub(crate) abandon: Vec<String>,
+}
+
+/// Fields that come from a file's path.
+#[derive(Clone, Debug, Deserialize, Serialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(inline)]
+pub(crate) struct Metadata {
+    /// The names of folders such as `dt=2026-01-01`. Each becomes a field with the folder's value.
+    #[serde(default)]
+    #[schemars(extend("examples" = [["dt", "country"]]))]
+    pub(crate) folders: Vec<String>,
+    /// The field for the path of the file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "String", length(min = 1), extend("examples" = ["source_file"]))]
+    pub(crate) file: Option<String>,
+}
+
+/// What to do if a delivered name gets other contents.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[schemars(inline)]
+pub(crate) enum Replaced {
+    /// End with an error.
+    #[default]
+    Stop,
+    /// Deliver all records of the new contents.
+    Read,
+    /// Deliver none of them.
+    Ignore,
 }
 
 /// How the values of a CSV file are quoted.
@@ -249,13 +299,15 @@ pub enum FileFormat {
     Csv,
     /// Like `csv`, with tabs as separators.
     Tsv,
+    /// A row of a Parquet file.
+    Parquet,
 }
 
 impl From<FileFormat> for Format {
     fn from(format: FileFormat) -> Self {
         match format {
             FileFormat::Lines => Self::Lines,
-            FileFormat::Json => Self::Json,
+            FileFormat::Json | FileFormat::Parquet => Self::Json,
             FileFormat::Csv | FileFormat::Tsv => Self::Csv,
         }
     }
@@ -275,18 +327,22 @@ impl FileSourceConfig {
             ordered: false,
             validate: false,
             detect: None,
+            items: None,
             separator: None,
             quote: None,
             escape: None,
             skip_lines: 0,
             header: true,
             columns: Vec::new(),
+            plain_names: false,
             null: None,
             multiline: true,
             max_record_bytes: default_max_record(),
             poll: default_poll(),
             complete_after: None,
             identity: Identity::Auto,
+            metadata: None,
+            replaced: None,
             abandon: Vec::new(),
         }
     }
@@ -303,6 +359,16 @@ impl FileSourceConfig {
         self.detect.get_or_insert(true);
     }
 
+    /// Whether each file is written once, and known by its name, as in a bucket.
+    pub fn reads_objects(&self) -> bool {
+        self.format == FileFormat::Parquet || self.metadata.is_some()
+    }
+
+    /// Whether it would read a file at this absolute path. It reads nothing.
+    pub fn would_read(&self, folder: &Path, path: &Path) -> bool {
+        Selection::new(self, folder).is_ok_and(|selection| selection.takes(path))
+    }
+
     /// One name in `columns` says that the file has one column.
     pub(super) fn detects_separator(&self) -> bool {
         self.detect == Some(true) && self.format == FileFormat::Csv && self.separator.is_none() && self.header && self.columns.len() != 1
@@ -310,6 +376,11 @@ impl FileSourceConfig {
 
     pub(super) fn detects_lists(&self) -> bool {
         self.detect == Some(true) && self.format == FileFormat::Json
+    }
+
+    /// The names that lead to the list of `items`.
+    pub(super) fn items_path(&self) -> Vec<String> {
+        self.items.iter().flat_map(|items| items.split('.')).map(str::to_owned).collect()
     }
 
     pub(super) fn max_record(&self) -> usize {
@@ -336,7 +407,7 @@ impl FileSourceConfig {
     pub(super) fn cutter(&self, fields: usize) -> Cutter {
         match self.format {
             FileFormat::Lines => Cutter::lines(),
-            FileFormat::Json => Cutter::json(self.validate),
+            FileFormat::Json | FileFormat::Parquet => Cutter::json(self.validate),
             FileFormat::Csv | FileFormat::Tsv => Cutter::csv(self.dialect(), fields),
         }
     }
@@ -359,7 +430,26 @@ impl SourceKind for FileSourceConfig {
         self.null.is_some() || self.separator.is_some() || matches!(self.format, FileFormat::Tsv)
     }
 
+    fn decode_again(&self, value: &[u8], fields: usize, is_decoded: bool) -> Option<Vec<u8>> {
+        let mut cutter = match is_decoded && self.is_csv() {
+            true => Cutter::csv(Dialect::new(b',', self.null.as_deref()), fields),
+            false => self.cutter(fields),
+        };
+        let line = [value, b"\n"].concat();
+        let limits =
+            CutLimits { bytes: MAX_RECORD_BYTES, records: 2, record_bytes: MAX_RECORD_BYTES, longest: MAX_RECORD_BYTES, ends: false };
+        let cut = cutter.cut(Window { bytes: &line, first: false, last: true, held: 0 }, &limits).ok().filter(|cut| cut.count == 1)?;
+        let record = match &cut.records {
+            Records::Window(range) => line.get(range.clone())?,
+            Records::Copied(copy) => copy,
+        };
+        Some(record.strip_suffix(b"\n").unwrap_or(record).to_vec())
+    }
+
     fn open(&self, folder: &Path, lanes: u32, state: &SourceState) -> Result<Box<dyn Source>, SourceError> {
+        if self.reads_objects() {
+            return Ok(Box::new(ObjectSource::new(self.clone(), objects::Folder::new(self, folder)?)));
+        }
         Ok(Box::new(FileSource::new(self.clone(), folder, lanes, state.file.clone())?))
     }
 
@@ -367,44 +457,15 @@ impl SourceKind for FileSourceConfig {
         self.format.into()
     }
 
+    fn has_schemas(&self) -> bool {
+        self.format == FileFormat::Parquet
+    }
+
     fn contradiction(&self, folder: &Path) -> Option<Contradiction> {
-        let wrong = |key: &'static str, message: String, help: &str| {
-            Some(Contradiction { key, code: None, message, help: help.to_owned(), is_about_value: false })
-        };
-        let csv_keys = [
-            ("separator", self.separator.is_some()),
-            ("quote", self.quote.is_some()),
-            ("skip_lines", self.skip_lines > 0),
-            ("header", !self.header),
-            ("columns", !self.columns.is_empty()),
-            ("null", self.null.is_some()),
-        ];
-        if let Some((key, _)) = csv_keys.into_iter().find(|(_, is_set)| *is_set && !self.is_csv()) {
-            return wrong(
-                key,
-                format!("`{key}` applies only to CSV, but `format` is not `csv` or `tsv`"),
-                "write `format: csv`, or remove it",
-            );
+        if let Some(found) = self.wrong_key().or_else(|| self.wrong_key_for_files()) {
+            return Some(found);
         }
-        if self.format == FileFormat::Tsv && self.separator.is_some_and(|separator| separator != Separator::Tab) {
-            return wrong("separator", "`format: tsv` allows only tabs as the separator".to_owned(), "write `format: csv`");
-        }
-        if self.escape.is_some() && self.quote != Some(Quote::None) {
-            return wrong("escape", "`escape` applies only to files without quoting".to_owned(), "write `quote: none`, or remove it");
-        }
-        let twice = self.columns.iter().enumerate().find(|(at, name)| self.columns.iter().take(*at).any(|other| other == *name));
-        if let Some((_, name)) = twice {
-            return wrong("columns", format!("`{name}` appears twice"), "give each column a unique name");
-        }
-        let separator = char::from(self.dialect().separator);
-        if self.null.as_ref().is_some_and(|null| null.contains([separator, '"', '\r', '\n'])) {
-            return wrong(
-                "null",
-                "`null` cannot contain the separator, a quote or a line break".to_owned(),
-                "write the text as it appears between two separators",
-            );
-        }
-        let no_pattern = FileSource::new(self.clone(), folder, 1, FileState::default()).err()?;
+        let no_pattern = Selection::new(self, folder).err()?;
         Some(Contradiction {
             key: "path",
             code: Some(no_pattern.code),

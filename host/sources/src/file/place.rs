@@ -1,12 +1,14 @@
 //! A file position: the read offset, and the evidence that identifies the file.
 
+use std::fs::File;
+use std::io;
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 use weir_protocol::{Position, SplitId};
 
 use super::errors::stop;
-use super::identity::{Head, MAX_TAIL_BYTES, short_hash};
+use super::identity::{ByteRange, Head, MAX_TAIL_BYTES, SplitName, read_at_most, short_hash};
 use crate::codes;
 use weir_records::source::SourceError;
 
@@ -78,8 +80,37 @@ pub(super) struct Place {
     /// The file's head, if it differs from the one in the split id.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) head: Option<Head>,
+    /// The CRC-32 of all bytes from [`Place::first_byte`] to the offset. Only a source without `follow` keeps it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) sum: Option<u32>,
+    /// Rises with each correction of the file. Offsets of different editions cannot be compared.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub(super) edition: u64,
+    /// After a correction: the end of the split's byte range, unless that is the end of the file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) ends: Option<u64>,
+    /// Only a sighting has it, for a file with unread bytes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) ending: Option<FileEnding>,
     /// The last known path, used in messages and as the first path to try.
     pub(super) path: String,
+}
+
+/// The last bytes that a file had. They tell a file that has grown from one that was edited.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct FileEnding {
+    pub(super) size: u64,
+    hash: String,
+    /// Whether its last line has no line feed.
+    pub(super) open: bool,
+}
+
+impl FileEnding {
+    pub(super) fn of(file: &File, size: u64) -> io::Result<Self> {
+        let bytes = before(0, size);
+        let last = read_at_most(file, size - bytes as u64, bytes)?;
+        Ok(Self { size, hash: short_hash(&last), open: !last.ends_with(b"\n") })
+    }
 }
 
 impl Place {
@@ -100,8 +131,18 @@ impl Place {
     /// This position, rewound to the split's first byte.
     pub(super) fn at_beginning(&self) -> Self {
         let beginning = Self::beginning(self.path.clone(), self.seen, self.born, self.compressed);
-        let (changed, inode, head) = (self.changed, self.inode, self.head.clone());
-        Self { offset: self.first_byte(), start: self.start, after: self.after, begins: self.begins, changed, inode, head, ..beginning }
+        let Self { changed, inode, start, after, begins, edition, ends, .. } = *self;
+        Self { offset: self.first_byte(), start, after, begins, changed, inode, head: self.head.clone(), edition, ends, ..beginning }
+    }
+
+    /// Of two positions in one split, the newer has the greater value.
+    pub(super) fn progress(&self) -> (u64, u64) {
+        (self.edition, self.offset)
+    }
+
+    /// The name with the range that its split has now. A correction can move that, and the split's id stays.
+    pub(super) fn locate(&self, name: SplitName) -> SplitName {
+        if self.edition == 0 { name } else { SplitName { range: ByteRange { from: self.begins, to: self.ends }, ..name } }
     }
 
     pub(super) fn is_unread(&self) -> bool {

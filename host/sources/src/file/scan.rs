@@ -2,13 +2,15 @@
 //!
 //! `discover` runs one scan. It lists the files on disk (`pattern`, `found`), and `matching` pairs
 //! them with the known files, by their `contents`, their `names` and the table in `rank`.
-//! `recheck` postpones the files that were rotated meanwhile. `known_files`, `new_files` and
-//! `copies` act on the pairs, and `ranges` divides large files. `history` outlives a generation,
+//! `recheck` postpones the files that were rotated meanwhile. `corrections` and `relocate` find the
+//! delivered parts in edited files. `known_files`, `new_files` and `copies` act on the pairs,
+//! and `ranges` divides large files. `history` outlives a generation,
 //! `sighting` stores it in the ledger, and `forget` bounds it. A reader reports its progress through
 //! a [`Tracker`].
 
 mod contents;
 mod copies;
+mod corrections;
 mod discover;
 mod forget;
 mod found;
@@ -21,6 +23,8 @@ mod pattern;
 mod ranges;
 mod rank;
 mod recheck;
+mod relocate;
+mod selection;
 mod sighting;
 mod timeouts;
 mod tracker;
@@ -30,13 +34,13 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use glob::Pattern;
 use weir_protocol::{Positions, SplitId};
 use weir_records::source::SourceError;
 
 pub(super) use discover::{Decided, Discovery, update};
 pub use history::FileState;
 pub(super) use pattern::doubt as pattern_doubt;
+pub(super) use selection::Selection;
 pub(super) use tracker::Tracker;
 pub(super) use watch::FileWatch;
 #[cfg(test)]
@@ -44,10 +48,9 @@ pub(super) use {ranges::MIN_RANGE_BYTES, timeouts::Timeouts};
 
 use discover::Catalog;
 use history::History;
-use pattern::{FilePattern, Listed};
+use pattern::Listed;
 
 use super::config::FileSourceConfig;
-use super::errors::stop;
 use super::identity::FileId;
 use super::place::Place;
 use crate::codes;
@@ -56,8 +59,7 @@ use crate::codes;
 #[derive(Debug)]
 pub(super) struct Scanner {
     config: FileSourceConfig,
-    patterns: Vec<FilePattern>,
-    excluded: Vec<FilePattern>,
+    selection: Selection,
     /// A large file is split into at most one range per lane.
     lanes: u32,
     state: FileState,
@@ -69,30 +71,14 @@ pub(super) struct Scanner {
 
 impl Scanner {
     pub(super) fn new(config: FileSourceConfig, folder: &Path, lanes: u32, state: FileState) -> Result<Self, SourceError> {
-        let bad = |text: &str, why: String| stop(codes::BAD_PATTERN, format!("the pattern `{text}` of a file source is not valid: {why}"));
-        let folder = std::path::absolute(folder).map_err(|error| bad("", error.to_string()))?;
-        let base = folder.to_str().ok_or_else(|| bad("", format!("its folder {} is not UTF-8", folder.display())))?;
-        let base = Pattern::escape(base);
-        let absolute = |pattern: &String, base: &str| {
-            let text = if Path::new(pattern).is_absolute() { pattern.clone() } else { format!("{base}/{pattern}") };
-            FilePattern::new(text).map_err(|error| bad(pattern, error.to_string()))
-        };
-        let patterns = config.path.0.iter().map(|pattern| absolute(pattern, &base)).collect::<Result<_, _>>()?;
-        let anywhere = |pattern: &&String| !pattern.contains('/');
-        let excluded = config.exclude.0.iter();
-        let excluded =
-            excluded.map(|pattern| absolute(pattern, if anywhere(&pattern) { "/**" } else { &base })).collect::<Result<_, _>>()?;
-        Ok(Self { config, patterns, excluded, lanes, state, catalog: Mutex::default(), progress: Mutex::default() })
+        let selection = Selection::new(&config, folder)?;
+        Ok(Self { config, selection, lanes, state, catalog: Mutex::default(), progress: Mutex::default() })
     }
 
     /// The current matches of the patterns, without the excluded paths. Only with `follow` may a
     /// folder be unreadable.
     fn list(&self) -> Result<Listed, SourceError> {
-        let mut listed = Listed::default();
-        for pattern in &self.patterns {
-            pattern.list(&mut listed);
-        }
-        listed.paths.retain(|path, _| !self.excludes(path));
+        let listed = self.selection.list();
         match listed.problems.first().filter(|_| !self.config.follow) {
             Some((path, error)) => Err(SourceError::io(codes::UNREADABLE, &format!("cannot list {}", path.display()), error)),
             None => Ok(listed),
@@ -105,7 +91,7 @@ impl Scanner {
     }
 
     pub(super) fn watch(&self) -> FileWatch {
-        FileWatch::new(self.patterns.iter().map(|pattern| &*pattern.text), self.config.poll())
+        FileWatch::new(self.selection.patterns.iter().map(|pattern| &*pattern.text), self.config.poll())
     }
 
     /// Where the latest scan found a split.
@@ -116,6 +102,11 @@ impl Scanner {
     /// The start positions of listed ranges that have no decided position.
     pub(super) fn beginnings(&self) -> Positions {
         lock(&self.catalog).beginnings.clone()
+    }
+
+    /// See [`Source::corrections`](weir_records::source::Source::corrections).
+    pub(super) fn corrections(&self) -> Positions {
+        lock(&self.catalog).corrections.clone()
     }
 
     /// Returns true only the first time for each key, so that a warning is logged once.
@@ -138,11 +129,11 @@ impl Scanner {
     }
 
     fn includes(&self, path: &Path) -> bool {
-        self.patterns.iter().any(|pattern| pattern.names(path)) && !self.excludes(path)
+        self.selection.patterns.iter().any(|pattern| pattern.names(path)) && !self.excludes(path)
     }
 
     fn excludes(&self, path: &Path) -> bool {
-        self.excluded.iter().any(|pattern| pattern.names(path))
+        self.selection.excluded.iter().any(|pattern| pattern.names(path))
     }
 
     /// Whether files may be split into ranges. Followed files may not, because they grow. Multiline
@@ -155,7 +146,7 @@ impl Scanner {
 
     /// The patterns, formatted for a message.
     pub(super) fn shown(&self) -> String {
-        self.patterns.iter().map(|pattern| &*pattern.text).collect::<Vec<_>>().join(", ")
+        self.selection.patterns.iter().map(|pattern| &*pattern.text).collect::<Vec<_>>().join(", ")
     }
 }
 

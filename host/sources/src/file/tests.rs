@@ -3,6 +3,7 @@
 
 mod bad_input;
 mod compressed;
+mod corrected;
 mod follow;
 mod histories;
 mod identity;
@@ -141,7 +142,9 @@ impl Run {
     /// Reads everything that is there now.
     async fn read(&mut self, known: &Positions) -> Result<Records, SourceError> {
         let mut records = Records::new();
-        for split in timeout(PATIENCE, self.source.discover(known)).await.unwrap()? {
+        let splits = timeout(PATIENCE, self.source.discover(known)).await.unwrap()?;
+        self.positions.extend(self.source.corrections(known).into_iter().filter(|(split, _)| !self.readers.contains_key(split)));
+        for split in splits {
             self.read_split(&split, &mut records).await?;
         }
         Ok(records)

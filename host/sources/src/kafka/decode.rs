@@ -11,6 +11,7 @@ pub(super) mod halt;
 pub(super) mod metadata;
 pub(super) mod registry;
 pub(super) mod relayed;
+mod remarks;
 mod supplied;
 mod traps;
 mod unpack;

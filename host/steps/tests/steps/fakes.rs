@@ -82,6 +82,7 @@ impl SplitReader for Log {
         Ok(match *first {
             GAP => Read::Skipped,
             BAD => Read::Undecodable(Undecodable {
+                header: None,
                 split: split(),
                 record,
                 bytes: BAD.into(),

@@ -9,7 +9,8 @@ use std::path::Path;
 use flate2::read::MultiGzDecoder;
 
 use super::buffer::{BLOCK_BYTES, Buffer};
-use crate::file::identity::{MAX_TAIL_BYTES, read_at_most, read_cached_at, read_full_at, short_hash};
+use crate::file::errors::is_of_store;
+use crate::file::identity::{MAX_HEAD_BYTES, MAX_TAIL_BYTES, read_at_most, read_cached_at, read_full_at, short_hash};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Compression {
@@ -41,8 +42,8 @@ impl Compression {
 
 enum Input {
     Plain(File),
-    Gzip(Box<MultiGzDecoder<BufReader<File>>>),
-    Zstd(Box<zstd::stream::read::Decoder<'static, BufReader<File>>>),
+    /// It can only be read in order.
+    Stream(Box<dyn Read + Send + Sync>),
 }
 
 /// An open file and its buffer of unconsumed bytes.
@@ -79,15 +80,34 @@ impl Blocks {
     /// Opens a file at its beginning. Clones of a compressed file share its cursor, so only the newest
     /// of their blocks may be read.
     pub(crate) fn open(mut file: File, compression: Compression, end: Option<u64>) -> io::Result<Self> {
-        if compression != Compression::None {
-            file.rewind()?;
+        if compression == Compression::None {
+            return Ok(Self::new(Input::Plain(file), end));
         }
-        let input = match compression {
-            Compression::None => Input::Plain(file),
-            Compression::Gzip => Input::Gzip(Box::new(MultiGzDecoder::new(BufReader::with_capacity(128 * 1024, file)))),
-            Compression::Zstd => Input::Zstd(Box::new(zstd::stream::read::Decoder::new(file)?)),
+        file.rewind()?;
+        Ok(Self { end, ..Self::of_stream(file, compression, 0)? })
+    }
+
+    /// Stands `skipped` bytes into the decompressed stream.
+    pub(crate) fn of_stream(stream: impl Read + Send + Sync + 'static, compression: Compression, skipped: u64) -> io::Result<Self> {
+        let mut stream: Box<dyn Read + Send + Sync> = match compression {
+            Compression::None => Box::new(stream),
+            Compression::Gzip => Box::new(MultiGzDecoder::new(BufReader::with_capacity(128 * 1024, stream))),
+            Compression::Zstd => Box::new(zstd::stream::read::Decoder::new(stream)?),
         };
-        Ok(Self { input, buffer: Buffer::default(), block_bytes: BLOCK_BYTES, next: 0, end, recent: Vec::new(), ahead: Vec::new() })
+        skip(&mut stream, skipped, 0)?;
+        Ok(Self::new(Input::Stream(stream), None))
+    }
+
+    fn new(input: Input, end: Option<u64>) -> Self {
+        Self { input, buffer: Buffer::default(), block_bytes: BLOCK_BYTES, next: 0, end, recent: Vec::new(), ahead: Vec::new() }
+    }
+
+    /// The first bytes.
+    pub(super) fn head(mut self) -> io::Result<Vec<u8>> {
+        match self.fetch()? {
+            Fetched::Broken(error) if is_of_store(&error) => Err(error),
+            _ => Ok(self.buffer.window().iter().take(MAX_HEAD_BYTES).copied().collect()),
+        }
     }
 
     /// Seeks to an offset that was reached before. Returns false if the bytes before it have
@@ -95,8 +115,7 @@ impl Blocks {
     pub(super) fn go_to(&mut self, offset: u64, tail: &str, tail_bytes: usize) -> io::Result<bool> {
         let before = match &mut self.input {
             Input::Plain(file) => read_at_most(file, offset.saturating_sub(tail_bytes as u64), tail_bytes)?,
-            Input::Gzip(decoder) => skip(decoder, offset, tail_bytes)?,
-            Input::Zstd(decoder) => skip(decoder, offset, tail_bytes)?,
+            Input::Stream(decoder) => skip(decoder, offset, tail_bytes)?,
         };
         if before.len() != tail_bytes || short_hash(&before) != tail {
             return Ok(false);
@@ -122,8 +141,7 @@ impl Blocks {
         let room = self.room();
         match &mut self.input {
             Input::Plain(_) => self.fetch_plain(room, read_full_at),
-            Input::Gzip(decoder) => Ok(Self::fetched(&mut self.buffer, &mut self.next, room, decoder)),
-            Input::Zstd(decoder) => Ok(Self::fetched(&mut self.buffer, &mut self.next, room, decoder)),
+            Input::Stream(decoder) => Ok(Self::fetched(&mut self.buffer, &mut self.next, room, decoder)),
         }
     }
 
@@ -132,7 +150,7 @@ impl Blocks {
     pub(super) fn fetch_cached(&mut self) -> Option<Fetched> {
         match &self.input {
             Input::Plain(_) => self.fetch_inside_bound().or_else(|| self.fetch_plain(self.room(), read_cached_at).ok()),
-            Input::Gzip(_) | Input::Zstd(_) => None,
+            Input::Stream(_) => None,
         }
     }
 

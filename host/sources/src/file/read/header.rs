@@ -1,17 +1,19 @@
-//! Reads CSV headers, and checks that all files have the same header.
+//! Reads CSV headers, and compares each with that of the first file.
 
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::path::Path;
+use std::sync::Arc;
 
 use weir_formats::cut::{Dialect, Header, HeaderFound, Problem, ProblemKind, find_header};
+use weir_formats::names::{Matcher, plain};
 use weir_records::source::SourceError;
 
 use super::blocks::{Blocks, Compression, Fetched};
-use super::{Settings, sniff};
+use super::{Headers, Settings, sniff};
 use crate::codes;
 use crate::file::config::{FileSourceConfig, Separator};
-use crate::file::errors::{broken, stop, unreadable};
+use crate::file::errors::{failed, stop, unreadable};
 
 /// Maximum number of header characters in a message.
 const SHOWN: usize = 200;
@@ -25,12 +27,17 @@ pub(crate) fn read(
     grows: bool,
 ) -> Result<Option<Header>, SourceError> {
     let io = |error| unreadable(path, &error);
-    let mut blocks = Blocks::open(file.try_clone().map_err(io)?, compression, None).map_err(io)?;
+    of(Blocks::open(file.try_clone().map_err(io)?, compression, None).map_err(io)?, path, config, grows)
+}
+
+/// The same for blocks that stand at their first byte.
+pub(crate) fn of(mut blocks: Blocks, path: &Path, config: &FileSourceConfig, grows: bool) -> Result<Option<Header>, SourceError> {
+    let io = |error| unreadable(path, &error);
     loop {
         let ended = match blocks.fetch().map_err(io)? {
             Fetched::More { .. } => false,
             Fetched::Nothing { .. } | Fetched::Replaced { .. } => true,
-            Fetched::Broken(error) => return Err(broken(path, &error)),
+            Fetched::Broken(error) => return Err(failed(path, &error)),
         };
         match find(path, blocks.buffer.window(), ended && !grows, config)? {
             HeaderFound::Header(header) => return Ok(Some(header)),
@@ -54,6 +61,9 @@ pub(crate) fn columns(names: &[String], config: &FileSourceConfig, path: &Path) 
     }
     if !config.header {
         return Ok(Vec::new());
+    }
+    if config.plain_names {
+        return Ok(plain(names));
     }
     let mut seen = BTreeSet::new();
     // Unnamed columns may repeat. Spreadsheets often leave them at the right.
@@ -106,10 +116,22 @@ pub(super) fn show(names: &[String], config: &FileSourceConfig) -> String {
     if row.chars().count() <= SHOWN { row } else { row.chars().take(SHOWN).chain(['…']).collect() }
 }
 
-/// Refuses a header that differs from the first file's.
-pub(super) fn check_same(header: &Header, settings: &Settings, path: &Path) -> Result<(), SourceError> {
-    if !settings.config.header || header.names == settings.header {
-        return Ok(());
+/// The settings for a file with this header. It refuses one that the sinks cannot take.
+pub(super) fn adopt(header: &Header, settings: &Arc<Settings>, path: &Path) -> Result<Arc<Settings>, SourceError> {
+    if !settings.config.header || header.names == *settings.header {
+        return Ok(settings.clone());
+    }
+    let for_sinks = |names: &[String]| if settings.config.plain_names { plain(names) } else { names.to_vec() };
+    let first_names = for_sinks(&settings.header);
+    let first = Matcher::new(first_names.iter().map(String::as_str));
+    // A file that shares no name with the first has no header, or belongs to another table.
+    let is_related = || first.pair(&for_sinks(&header.names)).iter().any(Option::is_some);
+    if settings.headers == Headers::Any && is_related() {
+        // A column keeps its first spelling. Otherwise Parquet would get it twice.
+        let names = columns(&header.names, &settings.config, path)?;
+        let known = first.pair_header(&names).into_iter().map(|place| first_names.get(place?));
+        let header = Vec::from_iter(known.zip(&names).map(|(known, own)| known.unwrap_or(own).clone())).into();
+        return Ok(Arc::new(Settings { config: settings.config.clone(), header, headers: Headers::Own }));
     }
     let (found, first) = (show(&header.names, &settings.config), show(&settings.header, &settings.config));
     Err(stop(codes::CSV_HEADER, format!("{}: the header is `{found}`, but the first file's header is `{first}`", path.display())))
@@ -170,7 +192,7 @@ fn explain(path: &Path, first: &[u8], problem: &Problem) -> SourceError {
 }
 
 /// The error for a file whose type does not match its name or the configured format.
-pub(super) fn wrong_kind(path: &Path, what: &str) -> SourceError {
+pub(crate) fn wrong_kind(path: &Path, what: &str) -> SourceError {
     stop(codes::WRONG_KIND, format!("{} cannot be read as it is: {what}", path.display()))
 }
 

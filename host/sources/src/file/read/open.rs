@@ -1,19 +1,19 @@
 //! Opens a split's file at the read position.
 
 use std::fs::File;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use weir_formats::cut::{Cutter, Encoding};
+use weir_formats::cut::{Cutter, Encoding, Header};
 use weir_records::source::{SourceError, SplitReader};
 
-use super::blocks::{Blocks, Compression, is_broken};
+use super::blocks::{Blocks, Compression};
 use super::marks::Marks;
 use super::reader::{FileReader, OpenFile};
-use super::{Settings, header, sniff};
+use super::{Settings, checksum, header, sniff};
 use crate::codes;
 use crate::file::config::FileFormat;
-use crate::file::errors::{broken, stop, unreadable};
+use crate::file::errors::{self, stop, unreadable};
 use crate::file::identity::{MAX_HEAD_BYTES, MAX_TAIL_BYTES, Stamp, read_at_most, short_hash};
 use crate::file::place::{Place, before};
 use crate::file::scan::Tracker;
@@ -23,7 +23,7 @@ pub(crate) enum Start {
     /// `size` is the size that the scan listed, and `farthest` the farthest position ever read.
     File { file: SplitFile, size: Option<u64>, farthest: Option<Arc<Place>> },
     /// The file was read to its end at this position, and is gone.
-    Ended(Place),
+    Ended(Box<Place>),
 }
 
 /// A split's file, open and identified.
@@ -36,17 +36,24 @@ pub(crate) struct SplitFile {
 
 /// Opens a split at `from`, or at its beginning for `None`. This call blocks.
 pub(crate) fn open(settings: Arc<Settings>, tracker: Tracker, from: Option<Place>) -> Result<Box<dyn SplitReader>, SourceError> {
-    let (cutter, place, file) = tracker.patiently(|| seek(&settings, &tracker, from.clone()))?;
-    Ok(Box::new(FileReader::new(settings, tracker, cutter, place, file)))
+    let Found { settings, cutter, place, file } = tracker.patiently(|| seek(&settings, &tracker, from.clone()))?;
+    Ok(Box::new(FileReader::new(settings, Box::new(tracker), cutter, place, file)))
+}
+
+struct Found {
+    settings: Arc<Settings>,
+    cutter: Cutter,
+    place: Place,
+    file: Option<OpenFile>,
 }
 
 /// Finds the file, and the position in it. Its name is used only once, because it can change.
-fn seek(settings: &Settings, tracker: &Tracker, from: Option<Place>) -> Result<(Cutter, Place, Option<OpenFile>), SourceError> {
+fn seek(settings: &Arc<Settings>, tracker: &Tracker, from: Option<Place>) -> Result<Found, SourceError> {
     let config = &settings.config;
-    let mut cutter = config.cutter(settings.header.len());
+    let mut settings = settings.clone();
     let (SplitFile { path, file, stamp, compression }, size, farthest) = match tracker.locate(from.as_ref())? {
         Start::File { file, size, farthest } => (file, size, farthest),
-        Start::Ended(place) => return Ok((cutter, place, None)),
+        Start::Ended(place) => return Ok(Found { cutter: config.cutter(settings.header.len()), settings, place: *place, file: None }),
     };
     let range = tracker.name.range;
     let compressed = compression != Compression::None;
@@ -65,7 +72,7 @@ fn seek(settings: &Settings, tracker: &Tracker, from: Option<Place>) -> Result<(
     let beginning = Place { seen: on_disk, offset: beginning.first_byte(), ..beginning };
     let from = from.filter(|place| place.offset > beginning.offset);
     let wants_header = config.is_csv() && from.is_none() && range.from == 0 && beginning.after == 0;
-    let place = match from {
+    let mut place = match from {
         Some(from) => refresh(from),
         None if beginning.offset > beginning.start => {
             let bytes = before(beginning.start, beginning.offset);
@@ -74,6 +81,12 @@ fn seek(settings: &Settings, tracker: &Tracker, from: Option<Place>) -> Result<(
         }
         None => beginning,
     };
+    let failed = |error| errors::failed(&path, &error);
+    if config.follow {
+        place.sum = None;
+    } else if place.sum.is_none() {
+        place.sum = checksum::of(&file, compression, if compressed { 0 } else { place.first_byte() }..place.offset).map_err(failed)?;
+    }
     let marks = if compressed { Marks::noted(&place) } else { Marks::read(&file, place.start, place.offset).map_err(io)? };
     // These come before the check of the position, which vouches for them.
     let header = match config.is_csv() && !wants_header {
@@ -85,7 +98,6 @@ fn seek(settings: &Settings, tracker: &Tracker, from: Option<Place>) -> Result<(
     let mut ahead = if is_unproven { read_at_most(&file, place.offset, MAX_HEAD_BYTES).map_err(io)? } else { Vec::new() };
     let has_other_head = is_unproven && !place.head.as_ref().unwrap_or(&tracker.name.file.head).begins(&ahead);
     let mut blocks = Blocks::open(file, compression, end).map_err(io)?;
-    let failed = |error| if is_broken(&error) { broken(&path, &error) } else { io(error) };
     if has_other_head || place.offset > 0 && !blocks.go_to(place.offset, &place.tail, place.tail_bytes()).map_err(failed)? {
         let Place { path, offset, record, .. } = place;
         let what = format!("{path} no longer contains the data that was read from it before byte {offset}, record {record}");
@@ -93,25 +105,36 @@ fn seek(settings: &Settings, tracker: &Tracker, from: Option<Place>) -> Result<(
     }
     ahead.truncate(MAX_TAIL_BYTES);
     blocks.ahead = ahead;
-    if let Some(header) = header? {
-        header::check_same(&header, settings, &path)?;
+    let cutter = resume(&mut settings, header?, head, &path)?;
+    Ok(Found { settings, cutter, place, file: Some((blocks, marks, wants_header)) })
+}
+
+/// The cutter for a file whose reading resumes in the middle. Its header or its `head` tells how it is written.
+pub(super) fn resume(
+    settings: &mut Arc<Settings>,
+    header: Option<Header>,
+    head: Option<Vec<u8>>,
+    path: &Path,
+) -> Result<Cutter, SourceError> {
+    if let Some(header) = &header {
+        *settings = header::adopt(header, settings, path)?;
+    }
+    let mut cutter = settings.config.cutter(settings.header.len());
+    if let Some(header) = header {
         cutter.set_dialect(header.dialect);
     }
     if let Some(head) = head {
         cutter.set_encoding(Encoding::of(&head).unwrap_or_default());
-        if sniff::is_list(&head, config) == Some(true) {
-            cutter.set_list();
+        if sniff::is_list(&head, &settings.config) == Some(true) {
+            cutter.set_list(settings.config.items_path());
         }
     }
-    Ok((cutter, place, Some((blocks, marks, wants_header))))
+    Ok(cutter)
 }
 
-/// The first bytes of a file whose reading resumes in the middle. They tell how it is written.
 fn head(file: &File, compression: Compression) -> std::io::Result<Vec<u8>> {
-    if compression == Compression::None {
-        return read_at_most(file, 0, MAX_HEAD_BYTES);
+    match compression {
+        Compression::None => read_at_most(file, 0, MAX_HEAD_BYTES),
+        _ => Blocks::open(file.try_clone()?, compression, None)?.head(),
     }
-    let mut blocks = Blocks::open(file.try_clone()?, compression, None)?;
-    blocks.fetch()?;
-    Ok(blocks.buffer.window().iter().take(MAX_HEAD_BYTES).copied().collect())
 }

@@ -13,17 +13,16 @@ use weir_records::{Batch, Framing};
 use super::blocks::{Blocks, Fetched, is_broken, remember};
 use super::buffer::block_bytes;
 use super::marks::Marks;
-use super::{Settings, explain, header, sniff};
+use super::{Progress, Settings, checksum, explain, header, open, sniff};
 use crate::file::config::FileFormat;
-use crate::file::errors::unread;
+use crate::file::errors::{self, is_of_store, unread};
 use crate::file::identity::short_hash;
 use crate::file::place::Place;
-use crate::file::scan::Tracker;
 use crate::{codes, cut_off};
 
 /// Reads one file in order.
-pub(super) struct FileReader {
-    tracker: Tracker,
+pub(crate) struct FileReader {
+    tracker: Box<dyn Progress>,
     settings: Arc<Settings>,
     blocks: Input,
     cutter: Cutter,
@@ -73,7 +72,7 @@ enum Exhausted {
 
 impl FileReader {
     /// Without `file`, the split was read to its end before, and its file is gone.
-    pub(super) fn new(settings: Arc<Settings>, tracker: Tracker, cutter: Cutter, place: Place, file: Option<OpenFile>) -> Self {
+    pub(super) fn new(settings: Arc<Settings>, tracker: Box<dyn Progress>, cutter: Cutter, place: Place, file: Option<OpenFile>) -> Self {
         let (tail, bound) = file.as_ref().map(|(blocks, ..)| (blocks.recent().to_vec(), blocks.end)).unwrap_or_default();
         let (blocks, marks, wants_header) = match file {
             Some((blocks, marks, wants_header)) => (Input::Here(Box::new(blocks)), marks, wants_header),
@@ -81,6 +80,27 @@ impl FileReader {
         };
         let grows = settings.config.follow && !place.compressed;
         Self { tracker, settings, blocks, cutter, place, tail, marks, grows, is_complete: false, bound, wants_header, exhausted: None }
+    }
+
+    /// Reads a stream. `beginning` gives it again from its first byte, if `blocks` stand at a later one. This call blocks.
+    pub(crate) fn of_stream(
+        mut settings: Arc<Settings>,
+        tracker: Box<dyn Progress>,
+        place: Place,
+        blocks: Blocks,
+        beginning: impl Fn() -> Result<Blocks, SourceError>,
+    ) -> Result<Self, SourceError> {
+        let (config, has_begun) = (&settings.config, place.offset > 0);
+        let header = if has_begun && config.is_csv() { header::of(beginning()?, place.path(), config, false)? } else { None };
+        let head = (has_begun && config.format == FileFormat::Json)
+            .then(|| beginning()?.head().map_err(|error| errors::failed(place.path(), &error)));
+        let wants_header = !has_begun && config.is_csv();
+        let cutter = open::resume(&mut settings, header, head.transpose()?, place.path())?;
+        Ok(Self::new(settings, tracker, cutter, place, Some((blocks, Marks::default(), wants_header))))
+    }
+
+    pub(crate) fn place(&self) -> &Place {
+        &self.place
     }
 
     async fn read_next(&mut self, limits: CutLimits) -> Result<Read, SourceError> {
@@ -98,7 +118,7 @@ impl FileReader {
         loop {
             if self.bound.is_some_and(|bound| self.place.offset >= bound) {
                 // More rows follow this range, so the held rows are records.
-                let held = if self.tracker.name.range.to.is_some() { self.place.held } else { 0 };
+                let held = if self.tracker.range().to.is_some() { self.place.held } else { 0 };
                 let batch = self.hand_out(self.cutter.held_rows(held, &limits));
                 return Ok(batch.map_or_else(|| self.end(), Read::Batch));
             }
@@ -201,6 +221,7 @@ impl FileReader {
                 self.saw(unread);
                 self.exhausted = Some(Exhausted::Replaced { size });
             }
+            Fetched::Broken(error) if is_of_store(&error) => return Err(errors::unreadable(self.place.path(), &error)),
             Fetched::Broken(error) if is_broken(&error) => return Err(explain::broken(&self.place, &error)),
             Fetched::Broken(error) => return Err(unreadable(error)),
         }
@@ -210,7 +231,7 @@ impl FileReader {
     /// Records the size on disk. The size of a compressed file is already known.
     fn saw(&mut self, size: u64) {
         if !self.place.compressed {
-            let size = self.tracker.name.range.clamp(size);
+            let size = self.tracker.range().clamp(size);
             if self.place.seen < size {
                 self.place.seen = size;
                 self.place.grew = true;
@@ -239,7 +260,7 @@ impl FileReader {
     /// last line has no line feed. Fails for a range: ranges end at record boundaries, so the file
     /// must have changed.
     fn cross_bound(&mut self) -> Result<(), SourceError> {
-        if let Some(to) = self.tracker.name.range.to {
+        if let Some(to) = self.tracker.range().to {
             let what = "no longer has a record boundary at the end of one of its ranges";
             return Err(unread(codes::CHANGED, what, &self.place, self.place.offset..to));
         }
@@ -265,8 +286,8 @@ impl FileReader {
         let length = match self.cutter.late_end(self.window(), self.grows && !self.is_complete) {
             LateEnd::Here(length) => length,
             LateEnd::Open => return Ok(false),
-            LateEnd::Other if self.settings.config.abandons(&self.tracker.split) => {
-                tracing::warn!(file = %self.place.path, split = %self.tracker.split, byte = self.place.offset, "the rest of a line is skipped, as configured in `abandon`");
+            LateEnd::Other if self.settings.config.abandons(self.tracker.split()) => {
+                tracing::warn!(file = %self.place.path, split = %self.tracker.split(), byte = self.place.offset, "the rest of a line is skipped, as configured in `abandon`");
                 self.place.unterminated = false;
                 self.place.within = true;
                 return Ok(true);
@@ -274,7 +295,7 @@ impl FileReader {
             // The line was accepted after an idle time, because of `complete_after` or the JSON
             // format.
             LateEnd::Other if self.grows => {
-                let (file, byte, split) = (&self.place.path, self.place.offset, &self.tracker.split);
+                let (file, byte, split) = (&self.place.path, self.place.offset, self.tracker.split());
                 tracing::warn!(%file, byte, %split, "a line grew after Weir had accepted it as complete; the new part is read as a separate line");
                 self.place.unterminated = false;
                 return Ok(true);
@@ -345,7 +366,7 @@ impl FileReader {
                 let Some(is_list) = sniff::is_list(window, &self.settings.config).or(last.then_some(false)) else { return Ok(false) };
                 if is_list {
                     self.cutter.set_encoding(encoding);
-                    self.cutter.set_list();
+                    self.cutter.set_list(self.settings.config.items_path());
                     return Ok(true);
                 }
                 let text = encoding.to_utf8(window);
@@ -363,7 +384,7 @@ impl FileReader {
                 self.cutter.set_encoding(encoding);
             }
             // Already checked with the header.
-            FileFormat::Csv | FileFormat::Tsv => {}
+            FileFormat::Csv | FileFormat::Tsv | FileFormat::Parquet => {}
         }
         Ok(true)
     }
@@ -379,7 +400,8 @@ impl FileReader {
         self.place.unterminated = bad.ending == Ending::File;
         self.place.within = bad.ending == Ending::Later;
         self.note_place();
-        Undecodable { split: self.tracker.split.clone(), record, bytes, is_cut: bad.is_cut, envelope: Default::default(), error }
+        let header = self.settings.own_header();
+        Undecodable { split: self.tracker.split().clone(), record, bytes, is_cut: bad.is_cut, envelope: Default::default(), header, error }
     }
 
     /// Skips the rest of an oversized record. Returns false if no bytes were available.
@@ -407,7 +429,8 @@ impl FileReader {
         let first = self.place.record;
         self.place.record += u64::from(cut.count);
         self.note_place();
-        Some(Batch::new(self.tracker.split.clone(), first, cut.count, Framing::LineFeed, bytes, cut.ends.map(Arc::from)))
+        let batch = Batch::new(self.tracker.split().clone(), first, cut.count, Framing::LineFeed, bytes, cut.ends.map(Arc::from));
+        Some(Batch { header: self.settings.own_header(), ..batch })
     }
 
     /// Warns if quotes in a TSV file enclose both a line feed and a tab. That is valid, but more
@@ -435,6 +458,7 @@ impl FileReader {
         let taken = blocks.buffer.window().get(..length).unwrap_or_default();
         self.marks.pass(self.place.offset, &self.tail, taken);
         remember(&mut self.tail, taken);
+        self.place.sum = self.place.sum.map(|sum| checksum::add(sum, taken));
         self.place.offset += taken.len() as u64;
         self.place.line += lines;
         match records {
@@ -479,7 +503,7 @@ impl FileReader {
     fn after_replacement(&mut self, size: u64) -> Result<Read, SourceError> {
         let seen = self.place.seen.max(self.place.offset + self.window().len() as u64);
         if self.grows {
-            tracing::debug!(file = %self.place.path, split = %self.tracker.split, read = self.place.offset, seen, size, "cut short or overwritten");
+            tracing::debug!(file = %self.place.path, split = %self.tracker.split(), read = self.place.offset, seen, size, "cut short or overwritten");
             self.blocks = Input::Gone;
             return Ok(Read::End);
         }
@@ -512,7 +536,8 @@ impl FileReader {
             self.blocks().await?;
             match header::find(self.place.path(), self.window(), last, &self.settings.config)? {
                 HeaderFound::Header(found) => {
-                    header::check_same(&found, &self.settings, self.place.path())?;
+                    self.settings = header::adopt(&found, &self.settings, self.place.path())?;
+                    self.cutter = self.settings.config.cutter(self.settings.header.len());
                     self.cutter.set_dialect(found.dialect);
                     self.take(found.length, found.lines, Records::default());
                     self.wants_header = false;

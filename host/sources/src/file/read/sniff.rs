@@ -14,14 +14,14 @@ const NO_TEXT: [(&[u8], &str); 10] = [
     (b"\xfd7zXZ", "it is an xz file. Decompress it with `unxz`"),
     (b"PK\x03\x04", "it is a ZIP archive, or a spreadsheet such as `.xlsx`. Unpack it, or save the sheet as CSV"),
     (b"\xd0\xcf\x11\xe0", "it is a spreadsheet in an old format, such as `.xls`. Save the sheet as CSV"),
-    (b"PAR1", "it is a Parquet file. Convert it to CSV or JSON lines"),
+    (b"PAR1", "it is a Parquet file. Write `format: parquet`"),
     (b"Obj\x01", "it is an Avro file. Convert it to JSON lines"),
     (b"SQLite format 3\0", "it is a SQLite database. Export the table as CSV"),
     (b"%PDF-", "it is a PDF document"),
 ];
 
 /// Returns the description and remedy for a known binary format.
-pub(super) fn no_text(first: &[u8]) -> Option<&'static str> {
+pub(crate) fn no_text(first: &[u8]) -> Option<&'static str> {
     let found = NO_TEXT.iter().find(|(beginning, _)| first.starts_with(beginning));
     found.map(|(_, what)| *what)
 }
@@ -46,8 +46,8 @@ pub(crate) fn no_json_lines(beginning: &[u8]) -> Option<&'static str> {
 /// Whether the file is cut as a JSON list. `None`: more bytes are needed. Only its head counts, so
 /// that every reader gets the same answer.
 pub(crate) fn is_list(beginning: &[u8], config: &FileSourceConfig) -> Option<bool> {
-    if !config.detects_lists() {
-        return Some(false);
+    if config.items.is_some() || !config.detects_lists() {
+        return Some(config.items.is_some());
     }
     let head = beginning.get(..MAX_HEAD_BYTES).unwrap_or(beginning);
     begins_list(&Encoding::of(head)?.to_utf8(head)).or((head.len() == MAX_HEAD_BYTES).then_some(false))

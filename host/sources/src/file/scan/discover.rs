@@ -49,6 +49,10 @@ pub(super) struct Catalog {
     pub(super) listings: BTreeMap<SplitId, Listing>,
     /// The start positions of ranges that have no decided position.
     pub(super) beginnings: Positions,
+    /// The positions in corrected files, which replace the decided ones.
+    pub(super) corrections: Positions,
+    /// The files whose delivered part was edited, each with its number of delivered records.
+    pub(super) edited: BTreeMap<FileId, u64>,
     /// When each missing file was first missed.
     pub(super) missing: BTreeMap<FileId, Instant>,
     /// Files that are expected to change soon, and when the wait began.
@@ -92,6 +96,7 @@ impl Scanner {
         let newest = scan.found.iter().map(|found| found.stamp.changed).max().unwrap_or_default();
         let is_whole = scan.listed.problems.is_empty();
         let mut reconciler = Reconciler::new(scan, decided, &mut catalog);
+        reconciler.corrected_files()?;
         reconciler.known_files()?;
         reconciler.new_files()?;
         reconciler.hold_open();
@@ -140,7 +145,7 @@ impl Scanner {
     pub(super) fn current(&self, split: &SplitId, decided: &Decided) -> Option<Place> {
         let decided = decided.get(split).map(|decided| &*decided.place);
         let progress = lock(&self.progress);
-        progress.get(split).filter(|read| decided.is_none_or(|decided| read.offset >= decided.offset)).or(decided).cloned()
+        progress.get(split).filter(|read| decided.is_none_or(|decided| read.progress() >= decided.progress())).or(decided).cloned()
     }
 }
 

@@ -11,7 +11,7 @@ use crate::file::place::Place;
 
 /// Removed files are remembered for 30 days, in case they are restored.
 const REMEMBERED_NANOS: u64 = 30 * 24 * 3600 * 1_000_000_000;
-/// Maximum number of removed files to remember. A decision has room for about 48,000 file
+/// Maximum number of removed files to remember. A decision has room for about 45,000 file
 /// positions.
 const MAX_GONE: usize = 20_000;
 /// More existing files than this cause a warning.
@@ -29,7 +29,7 @@ impl Scanner {
             let files = catalog.stamps.len();
             tracing::warn!(
                 files,
-                "the pipeline stores a position for each existing file, and has room for about 48,000; remove files that it has finished reading"
+                "the pipeline stores a position for each existing file, and has room for about 45,000; remove files that it has finished reading"
             );
         }
         let mut history = self.history();

@@ -140,7 +140,7 @@ pub(super) fn named(scanner: &Scanner, listed: &Listed) -> Result<Collected, Sou
             }
             Ok(meta) => {
                 let what = if meta.is_dir() { "a folder" } else { "not a regular file" };
-                if !follow || scanner.patterns.iter().any(|pattern| pattern.is_one_path() && pattern.names(path)) {
+                if !follow || scanner.selection.patterns.iter().any(|pattern| pattern.is_one_path() && pattern.names(path)) {
                     return Err(stop(codes::NOT_A_FILE, format!("{} is {what}", path.display())));
                 }
                 if scanner.first_time(format!("kind {}", path.display())) {

@@ -62,7 +62,7 @@ pub(super) struct SplitState {
 
 impl SplitState {
     pub(super) fn new(name: SplitName, place: Arc<Place>, now: Instant) -> Self {
-        Self { name, place, idle_since: now, partial_line: None, length: None }
+        Self { name: place.locate(name), place, idle_since: now, partial_line: None, length: None }
     }
 
     /// Records a size of the uncompressed file.
@@ -113,7 +113,10 @@ impl History {
         for (split, DecidedPlace { place, .. }) in decided {
             match self.files.get_mut(split) {
                 // Another host may have read further.
-                Some(state) if state.place.offset < place.offset => state.place = place.clone(),
+                Some(state) if state.place.progress() < place.progress() => {
+                    state.name = place.locate(state.name.clone());
+                    state.place = place.clone();
+                }
                 Some(_) => {}
                 None => {
                     let Ok(name) = split.as_str().parse() else { continue };
@@ -128,8 +131,8 @@ impl History {
         let is_newer = self.looked < sighting.looked;
         for (split, place) in sighting.files {
             let Ok(name) = split.as_str().parse() else { continue };
-            let known = self.files.get(&split).map(|state| state.place.offset);
-            if known.is_none_or(|offset| offset < place.offset || offset == place.offset && is_newer) {
+            let known = self.files.get(&split).map(|state| state.place.progress());
+            if known.is_none_or(|known| known < place.progress() || known == place.progress() && is_newer) {
                 self.files.insert(split, SplitState::new(name, place.into(), now));
             }
         }

@@ -175,6 +175,7 @@ impl<'a> Reconciler<'a> {
             }
         }
         self.order.push((order, group.parts.iter().map(|part| part.split.clone()).collect()));
+        self.note_ending(number, at);
         Ok(())
     }
 
@@ -194,7 +195,7 @@ impl<'a> Reconciler<'a> {
         (current.offset < place.seen).then_some(current.offset..place.seen)
     }
 
-    fn has_unread(&self, number: usize) -> bool {
+    pub(super) fn has_unread(&self, number: usize) -> bool {
         self.scan.known.get(number).is_some_and(|group| group.parts.iter().any(|part| self.unread(part).is_some()))
     }
 
@@ -208,8 +209,8 @@ impl<'a> Reconciler<'a> {
         abandoned
     }
 
-    /// Whether a file was rewritten, without `follow`, before any of it was decided. Users do that
-    /// to fix a reported error, so the file is read from its beginning.
+    /// Whether a file was rewritten, without `follow`, before any of it was decided. This is for one that
+    /// `corrections` has not taken, such as an emptied file. It becomes a new split.
     fn is_mended(&self, number: usize) -> bool {
         let Some(group) = self.scan.known.get(number).filter(|group| !self.scan.scanner.config.follow && group.parts.len() == 1) else {
             return false;
@@ -276,7 +277,11 @@ impl<'a> Reconciler<'a> {
                 }
                 false => (codes::LOST_FILE, "is missing, and was not found under another name in its folder"),
             };
-            return Err(named(&part.split, errors::unread(code, what, &self.current(part), unread)));
+            let error = match self.catalog.edited.get(&id) {
+                Some(records) => errors::edited(code, &part.place, *records),
+                None => errors::unread(code, what, &self.current(part), unread),
+            };
+            return Err(named(&part.split, error));
         }
         if let Some(part) = group.last() {
             let (file, split, read) = (&part.place.path, &part.split, part.place.offset);
@@ -443,6 +448,6 @@ impl<'a> Reconciler<'a> {
 }
 
 /// Adds the split id to an error, because the user needs it for `abandon`.
-fn named(split: &SplitId, error: SourceError) -> SourceError {
+pub(super) fn named(split: &SplitId, error: SourceError) -> SourceError {
     SourceError { message: format!("{} (split {split})", error.message), ..error }
 }

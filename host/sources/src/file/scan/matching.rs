@@ -103,7 +103,7 @@ impl<'a> Scan<'a> {
                 files.entry(&state.name.file).or_insert_with(|| Vec::with_capacity(1)).push(part);
             }
             let group = |(id, mut parts): (&FileId, Vec<Part>)| {
-                parts.sort_by_key(|part| part.name.range);
+                parts.sort_by_key(|part| (part.name.range.from, part.name.range.to.unwrap_or(u64::MAX)));
                 KnownFile { id: id.clone(), parts, matched: None, was_cut: false, is_hidden: false }
             };
             (files.into_iter().map(group).collect::<Vec<_>>(), !history.has_scanned)
@@ -192,7 +192,7 @@ impl<'a> Scan<'a> {
         }
         if follow {
             let written_out =
-                self.scanner.patterns.iter().filter(|pattern| pattern.is_one_path()).map(|pattern| PathBuf::from(&pattern.text));
+                self.scanner.selection.patterns.iter().filter(|pattern| pattern.is_one_path()).map(|pattern| PathBuf::from(&pattern.text));
             for path in written_out.chain(self.listed.paths.keys().cloned()) {
                 for path in links(&path) {
                     wanted.families.insert(family(&path));

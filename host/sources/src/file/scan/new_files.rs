@@ -7,7 +7,6 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use weir_formats::cut::Encoding;
 use weir_protocol::SplitId;
 use weir_records::source::SourceError;
 
@@ -26,7 +25,7 @@ use crate::file::config::{FileFormat, Identity};
 use crate::file::errors::unreadable;
 use crate::file::identity::{ByteRange, FileId, Head, MAX_HEAD_BYTES, SplitName, read_at_most, short_hash};
 use crate::file::place::{Place, before};
-use crate::file::read::{Compression, sniff};
+use crate::file::read::Compression;
 
 /// With more equal-sized files per lane than this, files are not split. The lanes then finish at
 /// about the same time anyway, and one decision could not list all the ranges.
@@ -149,7 +148,7 @@ impl Reconciler<'_> {
             return Ok(Treatment::Later);
         }
         if found.is_compressed() {
-            let is_wanted = || scanner.patterns.iter().any(|pattern| pattern.wants_compressed() && pattern.names(&found.path));
+            let is_wanted = || scanner.selection.patterns.iter().any(|pattern| pattern.wants_compressed() && pattern.names(&found.path));
             if follow && (was_passed || !is_recent && !is_wanted()) {
                 return Ok(Treatment::Old);
             }
@@ -228,7 +227,8 @@ impl Reconciler<'_> {
             }
             Doubt::Edited => tracing::warn!(
                 %file, %split, read = part.place.offset,
-                "the file begins like one that was read, but differs from it before the read position; it is read from its beginning"
+                "the file begins like one that was read, but differs from it before the read position; it is read from its beginning, \
+                 so the sinks get its unchanged records twice"
             ),
             Doubt::Rewritten => {}
         }
@@ -263,11 +263,7 @@ impl Reconciler<'_> {
         let io = |error| unreadable(&found.path, &error);
         if let Some(contents) = found.contents.as_ref().filter(|_| scanner.may_cut() && !found.is_compressed() && after == 0) {
             let cut_from = self.tables.bytes / (u64::from(scanner.lanes) * FILES_A_LANE);
-            // In UTF-16, a line feed is two bytes, and each of them also occurs in other
-            // characters.
-            let first = contents.first(0).map_err(io)?;
-            let has_line_feeds = scanner.config.format == FileFormat::Lines || Encoding::of(&first) == Some(Encoding::Utf8);
-            if found.stamp.size >= cut_from && has_line_feeds && sniff::is_list(&first, &scanner.config) != Some(true) {
+            if found.stamp.size >= cut_from && ranges::has_lines(&contents.first(0).map_err(io)?, &scanner.config) {
                 ranges = ranges::cut(&contents.file, found.stamp.size, scanner.lanes, scanner.config.max_record()).map_err(io)?;
             }
         }

@@ -34,14 +34,14 @@ pub(super) struct FilePattern {
 
 /// The current matches of the patterns.
 #[derive(Debug, Default)]
-pub(super) struct Listed {
+pub(crate) struct Listed {
     /// Matching paths of any file type, in name order. The value is the number of trailing
     /// components that the pattern leaves open.
-    pub(super) paths: BTreeMap<PathBuf, usize>,
+    pub(crate) paths: BTreeMap<PathBuf, usize>,
     /// The folders searched for a pattern's last component.
     pub(super) folders: BTreeSet<PathBuf>,
     /// Paths that could not be listed.
-    pub(super) problems: Vec<(PathBuf, io::Error)>,
+    pub(crate) problems: Vec<(PathBuf, io::Error)>,
 }
 
 impl FilePattern {
@@ -64,7 +64,13 @@ impl FilePattern {
     /// Whether the pattern matches the path. Does no I/O.
     pub(super) fn names(&self, path: &Path) -> bool {
         let names: Vec<_> = path.iter().filter(|name| *name != "/").map(|name| name.to_string_lossy()).collect();
-        names_match(&self.parts, &names)
+        // A path's components leave out `.`.
+        names_match(&Vec::from_iter(self.parts.iter().filter(|part| part.as_str() != ".")), &names)
+    }
+
+    /// Whether one of its components has this name's first character, and matches it.
+    pub(super) fn spells_out(&self, name: &str) -> bool {
+        self.parts.iter().any(|part| part.as_str().chars().next() == name.chars().next() && part.matches(name))
     }
 
     /// The number of components of a matching path after the pattern's literal prefix; at least 1.
@@ -113,7 +119,7 @@ impl FilePattern {
     }
 }
 
-fn names_match(parts: &[Pattern], names: &[std::borrow::Cow<'_, str>]) -> bool {
+fn names_match(parts: &[&Pattern], names: &[std::borrow::Cow<'_, str>]) -> bool {
     let Some((part, rest)) = parts.split_first() else { return names.is_empty() };
     if part.as_str() == "**" {
         return (0..=names.len()).any(|skipped| names_match(rest, names.get(skipped..).unwrap_or_default()));

@@ -8,12 +8,22 @@ use std::fs::File;
 use std::io;
 use std::path::Path;
 
+use weir_formats::cut::Encoding;
+
+use crate::file::config::{FileFormat, FileSourceConfig};
 use crate::file::identity::{ByteRange, Stamp, read_at_most, short_hash};
 use crate::file::place::{Place, before};
+use crate::file::read::sniff;
 
 pub(crate) const MIN_RANGE_BYTES: u64 = 16 * 1024 * 1024;
 /// How many bytes are searched at a time for the end of a record.
 const SEARCHED_BYTES: usize = 64 * 1024;
+
+/// Whether each line feed ends a record in a file that begins with these bytes. In UTF-16, a line feed
+/// is two bytes, and each of them also occurs in other characters.
+pub(super) fn has_lines(first: &[u8], config: &FileSourceConfig) -> bool {
+    (config.format == FileFormat::Lines || Encoding::of(first) == Some(Encoding::Utf8)) && sniff::is_list(first, config) != Some(true)
+}
 
 /// Splits a file of `size` bytes into at most `ranges` ranges. Omits a boundary if no record ends
 /// within `record_bytes` of it.
@@ -32,7 +42,7 @@ pub(super) fn cut(file: &File, size: u64, ranges: u32, record_bytes: usize) -> i
 }
 
 /// The offset after the first line feed at or after `from`.
-fn record_end(file: &File, from: u64, most: usize) -> io::Result<Option<u64>> {
+pub(super) fn record_end(file: &File, from: u64, most: usize) -> io::Result<Option<u64>> {
     let mut searched = 0;
     while searched < most {
         let bytes = read_at_most(file, from + searched as u64, SEARCHED_BYTES)?;
@@ -63,11 +73,12 @@ pub(super) fn beginning(path: &Path, range: ByteRange) -> io::Result<Place> {
     Ok(Place { offset: range.from, begins: range.from, tail, ..begins })
 }
 
-/// Whether the ranges, given in ascending order, cover the whole file without gaps or overlaps.
+/// Whether the ranges, given in ascending order, cover the whole file without gaps or overlaps. A
+/// correction can leave one empty.
 pub(super) fn are_complete(ranges: impl IntoIterator<Item = ByteRange>) -> bool {
     let mut next = Some(0);
     for ByteRange { from, to } in ranges {
-        if next != Some(from) || to.is_some_and(|to| to <= from) {
+        if next != Some(from) || to.is_some_and(|to| to < from) {
             return false;
         }
         next = to;

@@ -48,7 +48,7 @@ impl Sighting {
         let mut lesser = Vec::new();
         for (split, state) in &history.files {
             match decided.get(split).map(|decided| &*decided.place) {
-                Some(place) if place.offset >= state.place.offset && place.seen >= state.place.seen => {
+                Some(place) if place.progress() >= state.place.progress() && place.seen >= state.place.seen => {
                     if state.place.gone && !place.gone {
                         sighting.gone.insert(split.clone());
                     } else if *state.place != *place && !state.place.gone {

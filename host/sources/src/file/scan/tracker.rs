@@ -16,8 +16,10 @@ use super::{Scanner, lock};
 use crate::codes;
 use crate::file::disk;
 use crate::file::errors::{unread, unreadable};
+use crate::file::identity::ByteRange;
 use crate::file::identity::{SplitName, Stamp, read_at_most};
 use crate::file::place::Place;
+use crate::file::read::Progress;
 use crate::file::read::{Compression, SplitFile, Start};
 
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
@@ -31,7 +33,8 @@ pub(crate) struct Tracker {
 
 impl Tracker {
     pub(crate) fn new(scanner: Arc<Scanner>, split: SplitId) -> Result<Self, SourceError> {
-        Ok(Self { scanner, name: SplitName::of(&split)?, split })
+        let known = scanner.history().files.get(&split).map(|state| state.name.clone());
+        Ok(Self { scanner, name: known.map_or_else(|| SplitName::of(&split), Ok)?, split })
     }
 
     /// Repeats an attempt to open a followed file for as long as a scan would wait for it, because a
@@ -58,7 +61,7 @@ impl Tracker {
             return Ok(Start::File { file, size: listing.map(|listing| listing.size), farthest });
         }
         if let Some(done) = done {
-            return Ok(Start::Ended(done.clone()));
+            return Ok(Start::Ended(done.clone().into()));
         }
         let from = from.cloned().unwrap_or_else(|| {
             let path = listing.map(|listing| listing.path.display().to_string()).or_else(|| Some(farthest.as_ref()?.path.clone()));
@@ -123,24 +126,36 @@ impl Tracker {
         }
         Ok(Some(SplitFile { path, file, stamp, compression }))
     }
+}
+
+impl Progress for Tracker {
+    fn split(&self) -> &SplitId {
+        &self.split
+    }
+
+    fn range(&self) -> ByteRange {
+        self.name.range
+    }
 
     /// Records the reader's position. Replays of older data are ignored.
-    pub(crate) fn advance(&self, place: &Place) {
+    fn advance(&self, place: &Place) {
         let mut progress = lock(&self.scanner.progress);
         match progress.get_mut(&self.split) {
-            Some(known) if known.offset > place.offset => {}
+            Some(known) if known.progress() > place.progress() => {}
             Some(known) => known.clone_from(place),
             None => drop(progress.insert(self.split.clone(), place.clone())),
         }
         drop(progress);
         let mut history = self.scanner.history();
-        let Some(state) = history.files.get_mut(&self.split).filter(|state| state.place.offset <= place.offset) else { return };
+        let Some(state) = history.files.get_mut(&self.split).filter(|state| state.place.progress() <= place.progress()) else { return };
         let known = Arc::make_mut(&mut state.place);
         known.offset = place.offset;
         known.record = place.record;
         known.line = place.line;
         known.tail.clone_from(&place.tail);
         known.mark.clone_from(&place.mark);
+        known.sum = place.sum;
+        known.ending.take_if(|ending| ending.size <= place.offset);
         known.unterminated = place.unterminated;
         known.within = place.within;
         if known.compressed == place.compressed {
@@ -153,14 +168,14 @@ impl Tracker {
     }
 
     /// Records the size that the reader saw for an uncompressed file.
-    pub(crate) fn saw(&self, size: u64) {
+    fn saw(&self, size: u64) {
         if let Some(state) = self.scanner.history().files.get_mut(&self.split).filter(|state| !state.place.compressed) {
             state.saw(size, self.scanner.state.timeouts.now());
         }
     }
 
     /// Records that the reader found at most an incomplete line after `offset`.
-    pub(crate) fn paused(&self, offset: u64) {
+    fn paused(&self, offset: u64) {
         if let Some(state) = self.scanner.history().files.get_mut(&self.split) {
             state.partial_line = Some(offset);
         }
@@ -168,7 +183,7 @@ impl Tracker {
 
     /// Whether the last line of a growing file, which begins at `place`, counts as complete. It
     /// must have been idle long enough, or have been accepted before.
-    pub(crate) fn is_complete(&self, line: &[u8], place: &Place) -> bool {
+    fn is_complete(&self, line: &[u8], place: &Place) -> bool {
         let state = self.scanner.history().files.get(&self.split).map(|state| (state.place.offset, state.idle_since));
         let was_taken = state.is_some_and(|(farthest, _)| farthest >= place.offset + line.len() as u64);
         let idle = state.map_or(Duration::ZERO, |(_, since)| self.scanner.state.timeouts.now().saturating_duration_since(since));
@@ -176,12 +191,12 @@ impl Tracker {
     }
 
     /// Whether the file is unlinked or missing, and is no longer kept open for late writes.
-    pub(crate) fn has_left(&self, links: u64) -> bool {
+    fn has_left(&self, links: u64) -> bool {
         !self.scanner.holds(&self.name.file) && (links == 0 || self.scanner.farthest_ever(&self.split).is_some_and(|place| place.gone))
     }
 
     /// Returns true only the first time for each key, so that a warning is logged once.
-    pub(crate) fn first_time(&self, key: String) -> bool {
+    fn first_time(&self, key: String) -> bool {
         self.scanner.first_time(key)
     }
 }

@@ -96,7 +96,7 @@ async fn a_compressed_file_that_was_replaced_half_read_is_a_coded_stop() {
         reader.read(&folder.limits).await.unwrap();
         folder.known.insert(split, reader.position());
         folder.write(&name, compress(suffix, b"4\n5\n6\n7\n8\n9\n"));
-        assert_error(&folder.refused().await, codes::TRUNCATED, &[&name, "record 1"]);
+        assert_error(&folder.refused().await, codes::TRUNCATED, &[&name, "within the records that Weir has delivered (1)"]);
     }
 }
 

@@ -125,9 +125,15 @@ async fn a_file_that_is_written_anew_in_place_before_anything_of_it_is_decided_i
     assert_eq!(start(&folder, 2).await.source.discover(&folder.known).await.unwrap().len(), 2);
     // The same first line, and then lines of another length.
     let first = text.lines().next().unwrap();
-    folder.write("in.txt", format!("{first}\n{}", "another sort of line\n".repeat(text.len() / 10)));
-    let error = start(&folder, 2).await.source.discover(&folder.known).await.unwrap_err();
-    assert_error(&error, codes::TRUNCATED, &["overwritten in place"]);
+    let text = format!("{first}\n{}", format!("{}\n", "another sort of line".repeat(100)).repeat(text.len() / 1000));
+    folder.write("in.txt", &text);
+    let (mut run, mut records) = (start(&folder, 2).await, Records::new());
+    let splits = run.source.discover(&folder.known).await.unwrap();
+    for split in &splits {
+        run.read_split(split, &mut records).await.unwrap();
+    }
+    let found = by_split(&records);
+    assert!(splits.iter().flat_map(|split| found[split].iter().copied()).eq(text.lines().map(str::as_bytes)), "{splits:?}");
 }
 
 #[tokio::test]

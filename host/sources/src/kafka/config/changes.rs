@@ -93,6 +93,11 @@ impl KafkaSourceConfig {
         }
     }
 
+    /// The field of a value that holds its row, unless the value is the row.
+    pub(crate) fn row_field(&self) -> Option<&'static str> {
+        (self.changes == Some(Changes::Debezium)).then_some("after")
+    }
+
     pub(super) fn check_changes(&self) -> Result<(), Box<Contradiction>> {
         self.registry.iter().try_for_each(|registry| registry.check().map(drop))?;
         refuse(
@@ -121,6 +126,12 @@ impl KafkaSourceConfig {
             "metadata",
             "only Debezium's envelopes have `op` and `source`",
             "add `changes: debezium`, or remove `op`, `source_table` and `source_time`",
+        )?;
+        refuse(
+            self.metadata.record_name.is_some() && self.registry.is_none(),
+            "metadata",
+            "only the schemas of a registry name their records",
+            "remove `record_name`",
         )?;
         refuse(
             self.metadata.before.is_some() && !is_debezium,

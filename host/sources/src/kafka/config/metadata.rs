@@ -50,6 +50,9 @@ pub(crate) struct MetadataConfig {
     /// For `changes: debezium`: the field for the time of the change in the source's database.
     #[schemars(with = "String", length(min = 1))]
     source_time: Option<String>,
+    /// For `format: registry`: the field for the full name of the Avro record or the Protobuf message.
+    #[schemars(with = "String", length(min = 1))]
+    pub(crate) record_name: Option<String>,
 }
 
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
@@ -76,6 +79,7 @@ pub(crate) enum Part {
     Op,
     SourceTable,
     SourceTime,
+    RecordName,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -107,6 +111,7 @@ impl MetadataConfig {
             (&self.op, Part::Op),
             (&self.source_table, Part::SourceTable),
             (&self.source_time, Part::SourceTime),
+            (&self.record_name, Part::RecordName),
         ];
         let mut all: Vec<(&String, Part)> = plain.into_iter().filter_map(|(name, part)| Some((name.as_ref()?, part))).collect();
         for (headers, spelling) in [(&self.headers, Spelling::Text), (&self.headers_base64, Spelling::Base64)] {

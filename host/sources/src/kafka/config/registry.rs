@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use schemars::JsonSchema;
 use serde::Deserialize;
+use weir_formats::decode::{Bytes, Choices};
 use weir_kafka::http::Url;
 
 use super::wrong;
@@ -33,6 +34,16 @@ pub(crate) struct RegistryConfig {
     /// Whether records begin with Apicurio's global id of eight bytes.
     #[serde(default)]
     pub(crate) apicurio_prefix: bool,
+    /// In a union of several Avro records, the field that gets the name of the record.
+    #[serde(default, skip_serializing)]
+    #[schemars(with = "String", length(min = 1))]
+    branch_field: Option<String>,
+    /// Whether the extensions that a Protobuf schema declares become fields.
+    #[serde(default)]
+    extensions: bool,
+    /// Whether a Protobuf field that is not set gets its `[default = …]`, in place of null.
+    #[serde(default)]
+    defaults: bool,
     /// A PEM file of certificate authorities to trust in addition to the public ones. The brokers'
     /// files do not apply to the registry.
     #[serde(default, skip_serializing)]
@@ -75,6 +86,14 @@ impl RegistryConfig {
             }
             Some(url) => Ok(url),
         }
+    }
+
+    pub(crate) fn choices(&self, bytes: Bytes) -> Choices {
+        let mut choices = Choices::from(bytes);
+        choices.branch_field.clone_from(&self.branch_field);
+        choices.extensions = self.extensions;
+        choices.defaults = self.defaults;
+        choices
     }
 
     pub(crate) fn files(&self) -> [&Option<PathBuf>; 3] {

@@ -10,6 +10,7 @@ use super::describe::Described;
 use super::halt::{self, Halt};
 use super::metadata::Origin;
 use super::registry::Registry;
+use super::remarks::{self, Remarked};
 use super::unpack::{Encoding, Lookup, Unpacker};
 use super::{Decoder, Problem};
 use crate::kafka::codes;
@@ -45,6 +46,7 @@ pub(crate) struct Buffers {
     unchecked: u8,
     has_null_list: bool,
     described: Described,
+    remarked: Remarked,
 }
 
 pub(crate) struct Converter<'a> {
@@ -86,6 +88,7 @@ impl Buffers {
             unchecked: 0,
             has_null_list: false,
             described: Described::default(),
+            remarked: Remarked::default(),
         })
     }
 }
@@ -99,7 +102,7 @@ impl Converter<'_> {
     /// Writes the JSON of the record at `place`, with its metadata.
     pub(crate) fn convert(&mut self, record: &Record<'_>, place: &Place, version: Option<i64>, out: &mut Vec<u8>) -> Result<(), Refusal> {
         let Self { config, decoder, registry, reading, .. } = *self;
-        let Buffers { keys, values, rows, shaping, row, key, unchecked, has_null_list, described } = &mut *self.buffers;
+        let Buffers { keys, values, rows, shaping, row, key, unchecked, has_null_list, described, remarked } = &mut *self.buffers;
         let (topic, rules) = (place.partition.topic.as_str(), reading.rules());
         let encoding = match (registry, config.format) {
             (Some(registry), _) => Encoding::Registry(Lookup { registry, abandon: &config.abandon, topic, rules }),
@@ -108,9 +111,18 @@ impl Converter<'_> {
             (None, _) => Encoding::Json,
         };
         let value = record.value.map(|value| values.value(value, record, encoding, decoder)).transpose()?;
-        if let Some(wanted) = decoder.describes.get().filter(|wanted| **wanted != Wanted::Nothing) {
-            let needs_key = *wanted == Wanted::Keys || rows.is_some() || config.metadata.key.is_some();
-            described.add(config, value, if needs_key { keys.describe_key(record, encoding, decoder, key)? } else { None });
+        if let Some(value) = value.filter(|value| remarked.is_new(value.schema_id())) {
+            remarks::warn(config, decoder, topic, value);
+        }
+        match decoder.describes.get().copied().unwrap_or_default() {
+            Wanted::Nothing => {}
+            // A tombstone has nothing to check, so it stays in its batch.
+            Wanted::Values if value.is_none() => {}
+            Wanted::Values => described.add(config, value, None),
+            wanted => {
+                let needs_key = wanted == Wanted::Keys || rows.is_some() || config.metadata.key.is_some();
+                described.add(config, value, if needs_key { keys.describe_key(record, encoding, decoder, key)? } else { None });
+            }
         }
         let mut write_key = |out: &mut Vec<u8>| keys.write_key(record, encoding, decoder, out);
         out.clear();
@@ -160,8 +172,11 @@ impl Converter<'_> {
             write_key(key)?;
         }
         std::mem::swap(row, out);
+        let record_name = value.filter(|_| config.metadata.record_name.is_some()).and_then(|value| value.record_name());
         let key = Some(key.as_slice()).filter(|key| !key.is_empty());
-        decoder.add_fields(row, &Origin { record, partition: &place.partition, version, envelope, key }, out).map_err(Refusal::Bad)
+        decoder
+            .add_fields(row, &Origin { record, partition: &place.partition, version, envelope, key, record_name }, out)
+            .map_err(Refusal::Bad)
     }
 }
 

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use weir_formats::decode::Datum;
 use weir_formats::decode::changes::DELETED;
+use weir_formats::decode::{Datum, Remark};
 use weir_formats::json;
-use weir_formats::types::{Clock, Column, Schema, Type};
+use weir_formats::types::{Clock, Column, Details, Schema, Type};
 
 use crate::kafka::config::KafkaSourceConfig;
 use crate::kafka::config::changes::Changes;
@@ -61,8 +61,7 @@ impl Described {
 }
 
 fn describe(config: &KafkaSourceConfig, value: Option<Datum<'_>>, key: &[Column]) -> Option<Schema> {
-    let is_debezium = config.changes == Some(Changes::Debezium);
-    let mut own = value.map(|value| value.columns(is_debezium.then_some("after"))).unwrap_or_default();
+    let mut own = value.map(|value| value.columns(config.row_field())).unwrap_or_default();
     own.retain(|column| !column.name.is_empty());
     if own.is_empty() && config.changes.is_none() {
         return None;
@@ -70,7 +69,17 @@ fn describe(config: &KafkaSourceConfig, value: Option<Datum<'_>>, key: &[Column]
     let added = |name: &str, kind| Column { metadata: true, ..Column::new(name, kind) };
     let metadata = config.metadata.parts().into_iter().map(|(name, part)| added(name, type_of(&part, key)));
     let mark = config.changes.map(|_| added(DELETED, Type::Boolean));
-    Some(row(config, own.into(), key).into_iter().chain(mark).chain(metadata).collect())
+    Some(
+        row(config, own.into(), key).into_iter().chain(mark).chain(metadata).collect::<Schema>().with_details(&details(config, value, key)),
+    )
+}
+
+fn details(config: &KafkaSourceConfig, value: Option<Datum<'_>>, key: &[Column]) -> Details {
+    let shaping = config.shaping();
+    let shaped = |name: &str| Some(shaping.name(name)?.into_owned());
+    let remarks = value.map(|value| value.remarks(config.row_field())).unwrap_or_default();
+    let bits = remarks.iter().filter(|(_, remark)| matches!(remark, Remark::Bits | Remark::VaryingBits));
+    Details::new(key.iter().filter_map(|column| shaped(&column.name)).collect(), bits.filter_map(|(name, _)| shaped(name)).collect())
 }
 
 /// The value's columns with those of the key, as the rows of changes have them.
@@ -90,7 +99,7 @@ fn type_of(part: &Part, key: &[Column]) -> Type {
     match (part, key) {
         (Part::Key(Spelling::Text), [Column { name, kind, .. }]) if name.is_empty() => kind.clone().unwrap_or(Type::String),
         (Part::Key(Spelling::Text), [_, ..]) | (Part::Headers(_) | Part::Before, _) => Type::Json,
-        (Part::Topic | Part::Key(_) | Part::Header(..) | Part::Op | Part::SourceTable, _) => Type::String,
+        (Part::Topic | Part::Key(_) | Part::Header(..) | Part::Op | Part::SourceTable | Part::RecordName, _) => Type::String,
         (Part::Partition, _) => Type::Int,
         (Part::Offset | Part::Version, _) => Type::Long,
         (Part::Timestamp | Part::SourceTime, _) => Type::time(Clock::Utc),

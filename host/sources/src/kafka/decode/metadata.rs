@@ -27,6 +27,7 @@ pub(crate) struct Origin<'a> {
     pub(crate) envelope: Envelope<'a>,
     /// The key as JSON, if it is decoded.
     pub(crate) key: Option<&'a [u8]>,
+    pub(crate) record_name: Option<&'a str>,
 }
 
 #[derive(Serialize)]
@@ -105,7 +106,7 @@ impl Fields {
 impl Part {
     /// Of several headers with one name, the last counts.
     fn of<'a>(&self, origin: &Origin<'a>) -> Result<Value<'a>, String> {
-        let Origin { record, partition, version, envelope, key } = *origin;
+        let Origin { record, partition, version, envelope, key, record_name } = *origin;
         let of_source =
             |names: &[&str]| json::members(envelope.source?).ok()?.find(|(name, _)| names.contains(&&**name)).map(|(_, written)| written);
         let json = |written: Option<&'a [u8]>| written.map_or(Value::Text(None), Value::Json);
@@ -119,6 +120,7 @@ impl Part {
                 _ => Value::Text(spelling.spell(record.key, "the key", "key_base64")?),
             },
             Self::Header(name, spelling) => Value::Text(spelling.spell(record.header(name.as_bytes()), "a header", "headers_base64")?),
+            Self::RecordName => Value::Text(record_name.map(Into::into)),
             Self::Before => json(envelope.before),
             Self::Op => json(envelope.op),
             Self::SourceTable => json(of_source(&["table", "collection"]).map(str::as_bytes)),

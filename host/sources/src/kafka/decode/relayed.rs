@@ -124,7 +124,14 @@ impl BatchDecoder {
             }
             scratch
         } else {
-            let origin = Origin { record, partition: &place.partition, version: place.version, envelope: Default::default(), key: None };
+            let origin = Origin {
+                record,
+                partition: &place.partition,
+                version: place.version,
+                envelope: Default::default(),
+                key: None,
+                record_name: None,
+            };
             decoder.rewrite(record.value.unwrap_or_default(), &origin, scratch).map_err(Refusal::Bad)?
         };
         if decoder.is_json {

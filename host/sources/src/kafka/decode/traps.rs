@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
 
+use weir_formats::changes::looks_invented;
 use weir_formats::decode::Datum;
 use weir_formats::decode::changes::Shaping;
 use weir_formats::json;
@@ -42,8 +43,7 @@ impl Traps {
 
     /// For a delete whose tombstone is skipped, so that only its old row can find the stored one.
     pub(super) fn check_delete(&self, topic: &str, row: &[u8]) {
-        let is_zero = |written: &str| matches!(written, "0" | r#""""#) || written.starts_with(r#""1970-01-01"#);
-        let zero = json::members(row).into_iter().flatten().find(|(_, written)| is_zero(written));
+        let zero = json::members(row).into_iter().flatten().find(|(_, written)| looks_invented(written.as_bytes()));
         if let Some((name, _)) = zero.filter(|_| self.is_new(&format!("delete in {topic}"))) {
             tracing::warn!(
                 "a delete in topic {topic} has a zero in {name:?}, as Debezium invents them. If that is part of the target's key, the \

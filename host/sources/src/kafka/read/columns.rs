@@ -171,7 +171,7 @@ impl<'a> Columns<'a> {
     #[inline(never)]
     fn add_rewritten(&mut self, record: &Record<'_>, place: &mut Place) -> Added {
         let (mut scratch, version) = (std::mem::take(&mut self.scratch), self.decoder.version(record, place));
-        let origin = Origin { record, partition: &place.partition, version, envelope: Default::default(), key: None };
+        let origin = Origin { record, partition: &place.partition, version, envelope: Default::default(), key: None, record_name: None };
         let rewritten = match &mut self.converter {
             Some(converter) => converter.convert(record, place, version, &mut scratch).map(|()| scratch.as_slice()),
             None => self.decoder.rewrite(record.value.unwrap_or_default(), &origin, &mut scratch).map_err(Refusal::Bad),
@@ -248,6 +248,7 @@ impl<'a> Columns<'a> {
         let copy = Bytes::copy_from_slice;
         let headers = record.headers().map(|(name, value)| (copy(name), value.map(copy))).collect();
         Added::Undecodable(Box::new(Undecodable {
+            header: None,
             split: self.split.clone(),
             record: place.number(),
             bytes: copy(kept),

@@ -9,7 +9,7 @@ use data_encoding::BASE64;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 use weir_formats::decode::frame::SchemaId;
-use weir_formats::decode::{Bytes, MAX_SCHEMA_BYTES, avro, protobuf};
+use weir_formats::decode::{Bytes, Choices, MAX_SCHEMA_BYTES, avro, protobuf};
 use weir_http::{Getter, NoAnswer};
 use weir_kafka::Address;
 use weir_kafka::http::Url;
@@ -35,7 +35,7 @@ pub(super) struct Client {
     base: String,
     /// Holds the login.
     headers: Vec<(&'static str, String)>,
-    bytes: Bytes,
+    choices: Choices,
 }
 
 #[derive(Default, Deserialize)]
@@ -92,7 +92,7 @@ impl Client {
             headers,
             base: format!("/{}", url.path).trim_end_matches('/').to_owned(),
             address: url.address,
-            bytes,
+            choices: config.choices(bytes),
         })
     }
 
@@ -109,10 +109,9 @@ impl Client {
         self.follow(&found, &mut references)?;
         let References { names, texts, .. } = references;
         let parsed = match kind {
-            "AVRO" => avro::Schema::parse_with(&found.schema, &texts, self.bytes).map(Schema::Avro),
-            "PROTOBUF" => {
-                protobuf::Schema::parse(&found.schema, &Vec::from_iter(names.into_iter().zip(texts)), self.bytes).map(Schema::Protobuf)
-            }
+            "AVRO" => avro::Schema::parse_with(&found.schema, &texts, self.choices.clone()).map(Schema::Avro),
+            "PROTOBUF" => protobuf::Schema::parse(&found.schema, &Vec::from_iter(names.into_iter().zip(texts)), self.choices.clone())
+                .map(Schema::Protobuf),
             _ => Err("it is not Avro, Protobuf or JSON Schema".to_owned()),
         };
         parsed.map_err(|why| unusable(id, &why))

@@ -1,0 +1,4 @@
+CREATE DATABASE shop;
+CREATE TABLE shop.orders (
+    id BIGINT NOT NULL, customer VARCHAR(64) NULL, product VARCHAR(64) NULL, quantity INT NULL, price DOUBLE NULL, created DATETIME NULL
+) DUPLICATE KEY(id) DISTRIBUTED BY HASH(id) BUCKETS 4 PROPERTIES ("replication_num" = "1");
