@@ -2,9 +2,12 @@
 
 pub(crate) mod attempts;
 pub(crate) mod commit;
+pub(crate) mod connections;
 pub(crate) mod context;
 pub mod effect;
+pub(crate) mod ids;
 pub(crate) mod monitor;
+pub(crate) mod parked;
 pub(crate) mod reread;
 pub mod schemas;
 pub(crate) mod spools;

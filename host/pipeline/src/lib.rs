@@ -10,7 +10,7 @@ mod running;
 pub use running::{host, moving, rewind};
 
 mod recovery;
-pub use recovery::{missing, reconfigured, rewrite};
+pub use recovery::{filled, ids, missing, reconfigured, rewrite};
 
 mod writing;
 pub use writing::{dead_letters, deferred, window};
@@ -19,7 +19,7 @@ mod effects;
 pub use effects::{effect, schemas};
 
 mod ports;
-pub use ports::{endpoints, queue};
+pub use ports::{endpoints, queue, server};
 
 mod status;
 pub use status::{budget, owed, progress, standing};

@@ -4,5 +4,6 @@ pub mod endpoints;
 pub(crate) mod folder;
 pub(crate) mod part_limits;
 pub mod queue;
+pub mod server;
 pub(crate) mod state_name;
 pub(crate) mod state_store;

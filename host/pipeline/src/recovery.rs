@@ -1,6 +1,8 @@
 //! Finds and settles what earlier generations have left.
 
-mod held;
+pub mod filled;
+pub(crate) mod held;
+pub mod ids;
 pub mod missing;
 pub mod reconfigured;
 pub(crate) mod repair;

@@ -131,6 +131,7 @@ impl EpochDraft<'_> {
             handles,
             once: Vec::new(),
             rewound_to: None,
+            finished: Vec::new(),
             state: state.or_else(|| self.manifest.window.as_ref().and(self.state.window()).map(WindowState::repeated)),
         }))
     }

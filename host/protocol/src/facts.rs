@@ -37,10 +37,15 @@ mod base64 {
 }
 
 /// Where reading a split resumes. Only the source interprets the bytes. Clones share them,
-/// because a pipeline can have 48,000 positions, and each lane has a copy.
+/// because a pipeline can have 45,000 positions, and each lane has a copy.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Position(#[serde(with = "base64")] pub Arc<[u8]>);
+
+impl Position {
+    /// Begins a position behind steps, in format 1. No source's position begins like this.
+    pub const STEPS_PREFIX: &[u8] = b"\0weir-steps-1\0";
+}
 
 /// The position of every split that has one.
 pub type Positions = BTreeMap<SplitId, Position>;
@@ -224,9 +229,18 @@ pub struct Decision {
     /// decision.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub state: Option<Box<WindowState>>,
+    /// The splits among `positions` that have ended for good. The ledger keeps their positions in a
+    /// table, so that a later snapshot can leave them out.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub finished: Vec<SplitId>,
 }
 
 impl Decision {
+    /// The positions of the splits that it finishes.
+    pub fn finished_positions(&self) -> impl Iterator<Item = (&SplitId, &Position)> {
+        self.finished.iter().filter_map(|split| self.positions.get_key_value(split))
+    }
+
     /// The canonical bytes, which are stored, hashed, and sent again when an answer is lost.
     ///
     /// JSON with the fields in their order of declaration and maps in key order, so the same
@@ -413,6 +427,9 @@ pub struct SinkManifest {
     pub digest: Hash,
     /// The target's name, from the profile of an open instance.
     pub target: String,
+    /// The target as its user wrote it, if that differs. It is only for people.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shown_as: Option<String>,
     /// Other names of the same target.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub also_known_as: Vec<String>,

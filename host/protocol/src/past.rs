@@ -38,6 +38,9 @@ pub struct Past {
     /// Where it has moved to. Weir 0.3.0 did not note that.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub destination: Option<Box<Destination>>,
+    /// Whether idempotent sinks see the pipeline's name before each split's.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub own_ids: bool,
 }
 
 /// What the way back needs to know of a move to Flink.
@@ -135,9 +138,19 @@ impl SinkManifest {
         std::iter::once(&self.target).chain(&self.also_known_as).map(String::as_str)
     }
 
+    /// The target's name in messages.
+    pub fn shown(&self) -> &str {
+        self.shown_as.as_deref().unwrap_or(&self.target)
+    }
+
     /// Whether both sinks write to the same target, which means that their targets share a name.
     pub fn writes_where(&self, other: &SinkManifest) -> bool {
         self.names().any(|name| other.names().any(|other| other == name))
+    }
+
+    /// The same, so that it differs from another target. A new server may have the old one's address.
+    fn shown_beside(&self, other: &SinkManifest) -> String {
+        if self.shown() == other.shown() { self.target.clone() } else { self.shown().to_owned() }
     }
 
     /// Adds other names of the same target.
@@ -233,7 +246,7 @@ impl Manifest {
                     let instead_of = || before.sinks.iter().find(|then| then.writes_where(now) && self.sink(&then.sink).is_none());
                     let why = match (back, then) {
                         (Some(_), _) => Missed::Away,
-                        (None, Some(then)) => Missed::Moved { from: then.target.clone() },
+                        (None, Some(then)) => Missed::Moved { from: then.shown_beside(now) },
                         (None, None) => Missed::New { instead_of: instead_of().map(|then| then.sink.clone()) },
                     };
                     gaps.push(Gap { sink: now.sink.clone(), first: had.next(), last: read, from, why });

@@ -86,6 +86,7 @@ fn sink_manifest(name: &str) -> SinkManifest {
         settle_ms: 0,
         call_ms: 0,
         prepared_lifetime_s: None,
+        shown_as: None,
         also_known_as: vec![],
         labels_kept_s: None,
         dead_letters: false,

@@ -1,7 +1,7 @@
 //! What the pipeline is given: its settings, a source of made-up records, and sinks in front of the
 //! targets.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -63,13 +63,15 @@ impl Ends {
             same_target: Vec::new(),
             abandon: Vec::new(),
             file: "weir.yaml".to_owned(),
+            record_ids: Default::default(),
+            settles_only: false,
         }
     }
 }
 
 impl Endpoints for Ends {
     fn source(&self) -> Result<Box<dyn Source>, SourceError> {
-        Ok(Box::new(MadeUp { host: self.host.clone() }))
+        Ok(Box::new(MadeUp { host: self.host.clone(), finished: BTreeSet::new() }))
     }
 
     fn input(&self) -> Input {
@@ -101,6 +103,8 @@ impl Endpoints for Ends {
 /// The source.
 struct MadeUp {
     host: Arc<Host>,
+    /// By the ledger's table.
+    finished: BTreeSet<SplitId>,
 }
 
 #[async_trait]
@@ -117,8 +121,26 @@ impl Source for MadeUp {
         Ok(self.host.world.plan.flow.input())
     }
 
+    fn finishes_splits(&self) -> bool {
+        self.host.world.plan.finishes_splits
+    }
+
+    fn finished(&self, positions: &Positions) -> BTreeSet<SplitId> {
+        positions
+            .iter()
+            .filter(|(_, position)| self.finishes_splits() && crate::records::is_past_end(position))
+            .map(|(split, _)| split.clone())
+            .collect()
+    }
+
+    fn recall_finished(&mut self, positions: &Positions) -> Result<(), SourceError> {
+        self.finished.extend(positions.keys().cloned());
+        Ok(())
+    }
+
+    /// It trusts the table, so a row too many loses records.
     async fn discover(&mut self, _known: &Positions) -> Result<Vec<SplitId>, SourceError> {
-        Ok(self.host.world.records.borrow().splits())
+        Ok(self.host.world.records.borrow().splits().into_iter().filter(|split| !self.finished.contains(split)).collect())
     }
 
     async fn open(&self, split: &SplitId, from: Option<&Position>) -> Result<Box<dyn SplitReader>, SourceError> {
@@ -167,6 +189,7 @@ impl SplitReader for HostReader {
                 let bytes = Bytes::from(world.line(&record));
                 let error = SourceError::stop(UNDECODABLE, format!("record {first} of {} cannot be decoded", self.split));
                 Read::Undecodable(Undecodable {
+                    header: None,
                     split: self.split.clone(),
                     record: first,
                     bytes,

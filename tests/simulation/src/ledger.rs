@@ -12,7 +12,7 @@ use weir_pipeline::deferred::Note;
 use weir_protocol::invariants::Event;
 use weir_protocol::{
     AttemptRecord, Confirmation, Decision, Durable, Generation, Head, Label, Labels, LedgerId, Manifest, PipelineFacts, PipelineId,
-    Replacement, Resolution,
+    PipelineState, Positions, Replacement, Resolution, SplitId,
 };
 
 use crate::Sabotage;
@@ -264,6 +264,15 @@ impl Ledger for HostLedger {
             Ok(())
         });
         written.await
+    }
+
+    async fn finished(&self, pipeline: &PipelineId, after: Option<&SplitId>) -> Result<Positions, LedgerError> {
+        let ledger = &self.host.world.ledger;
+        let table = now(ledger.finished(pipeline, after))?;
+        let mut ended = PipelineState::from_facts(&now(ledger.peek(pipeline))?.unwrap())?.positions().clone();
+        ended.retain(|split, position| Some(split) > after && crate::records::is_past_end(position));
+        assert_eq!(table, ended, "the table of finished splits differs from the decisions");
+        Ok(table)
     }
 
     async fn notes(&self, pipeline: &PipelineId) -> Result<Vec<String>, LedgerError> {

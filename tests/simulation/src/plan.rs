@@ -24,6 +24,8 @@ pub(crate) struct Plan {
     pub(crate) death_is_provable: bool,
     /// The splits with their numbers of records.
     pub(crate) splits: BTreeMap<SplitId, u64>,
+    /// Whether the ledger keeps the finished ones in its table, as for objects.
+    pub(crate) finishes_splits: bool,
     /// One record in so many cannot be decoded; none if 0.
     pub(crate) undecodable_one_in: u64,
     /// The configured limit of dead letters per minute, until an operator raises it.
@@ -196,7 +198,8 @@ impl Plan {
         }
         // A few runs are long enough for a second snapshot.
         let long = dice.percent(2);
-        let splits = (1..=dice.between(1..=5)).map(|number| (split(&format!("p{number}")), dice.between(0..=100))).collect();
+        let splits: BTreeMap<_, _> =
+            (1..=dice.between(1..=5)).map(|number| (split(&format!("p{number}")), dice.between(0..=100))).collect();
         let acts = ACTS.iter().copied().filter(|_| dice.percent(50)).collect();
         // Always keep the first regular sink, so that one sink still receives the records.
         let others: Vec<_> = sinks.iter().filter(|(_, sink)| !sink.dead_letters).map(|(id, _)| id.clone()).skip(1).collect();
@@ -206,6 +209,7 @@ impl Plan {
             left_out,
             machines: dice.one_of([1, 2]),
             death_is_provable: dice.percent(70),
+            finishes_splits: splits.values().sum::<u64>() % 3 == 0,
             splits,
             undecodable_one_in,
             letters_allowed: dice.one_of([u64::MAX, u64::MAX, 3, 20]),

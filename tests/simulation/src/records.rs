@@ -145,8 +145,7 @@ impl Records {
         let Some(from) = from else { return Ok(Reader::at(split, 0)) };
         let next = record_at(from);
         let before = (next.saturating_sub(LOOKS_BACK)..next).map(|number| self.record(split, number)).collect();
-        let past_end = from.0.windows(PAST_END.len()).any(|part| part == PAST_END.as_bytes());
-        let reader = Reader { split: split.clone(), next, before, past_end };
+        let reader = Reader { split: split.clone(), next, before, past_end: is_past_end(from) };
         if reader.position() == *from { Ok(reader) } else { Err(SourceChanged(format!("split {split} has changed before record {next}"))) }
     }
 }
@@ -154,6 +153,10 @@ impl Records {
 /// The number of the input record that a position is before.
 pub(crate) fn record_at(position: &Position) -> u64 {
     String::from_utf8_lossy(&of_source(position).0).split(' ').next().and_then(|number| number.parse().ok()).unwrap_or_default()
+}
+
+pub(crate) fn is_past_end(position: &Position) -> bool {
+    of_source(position).0.ends_with(PAST_END.as_bytes())
 }
 
 /// Reads one split.

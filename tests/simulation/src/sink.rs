@@ -107,6 +107,7 @@ impl Sink for HostSink {
             handle_formats: vec![FORMAT.to_owned()],
             settle_ms: profile.settle_ms,
             prepared_lifetime_s: profile.prepared_lifetime.map(|lifetime| lifetime.as_secs()),
+            shown_as: None,
             also_known_as: Vec::new(),
             labels_kept_s: profile.labels_kept.map(|kept| kept.as_secs()),
             dead_letters: self.plan.dead_letters,

@@ -2,6 +2,10 @@
 
 weir_protocol::codes! {
     RECORD_REJECTED = "record-rejected", User, Never, "A sink has permanently rejected a record.";
+    RECORD_IDS_CHANGED = "record-ids-changed", User, Never, "An idempotent sink may hold other records under the ids that come next.",
+        "Undo the change, and correct only the refused records, each in its place. Or delete the named records from the sink, and run `weir resolve PIPELINE ids --as lost`.";
+    RECORD_IDS_SHARED = "record-ids-shared", User, Never, "Two pipelines would give one id to different records in an idempotent sink.",
+        "Write `record_ids: pipeline` in one of the two pipelines. If the sink does not store records by their ids, write `record_ids: source` in both.";
     TRANSACTION_LOST = "transaction-lost", Target, Never, "A target lost the same decided records several times.";
     RANGE_GONE = "range-gone", User, Never, "The source no longer has records that Weir must replay.";
     RANGE_CHANGED = "range-changed", User, Never, "Records that Weir must replay have changed.";

@@ -33,10 +33,18 @@ pub enum Note {
     Withdrawn,
     /// The commit of this label has answered `unknown`.
     Unknown,
+    /// A sink has delivered records to its table. The subject is `SINK/HASH`, with the hash of the target's name.
+    Filled,
+    /// A generation writes to an idempotent sink. The subject is `NUMBERING/GENERATION`.
+    IdsOpen,
+    /// Such a sink may hold these undecided records. The subject is `NUMBERING/FIRST/END/SUM/SPLIT`.
+    IdsSent,
+    /// It may hold undecided records of any split. The subject is `NUMBERING`.
+    IdsUnknown,
 }
 
 impl Note {
-    const ALL: [Self; 11] = [
+    const ALL: [Self; 15] = [
         Self::Split,
         Self::Waits,
         Self::WentOn,
@@ -48,6 +56,10 @@ impl Note {
         Self::Rewrite,
         Self::Withdrawn,
         Self::Unknown,
+        Self::Filled,
+        Self::IdsOpen,
+        Self::IdsSent,
+        Self::IdsUnknown,
     ];
 
     /// The note as the ledger keeps it.
@@ -68,6 +80,10 @@ impl Note {
             Self::Rewrite => "rewrite",
             Self::Withdrawn => "withdrawn",
             Self::Unknown => "unknown",
+            Self::Filled => "filled",
+            Self::IdsOpen => "ids-open",
+            Self::IdsSent => "ids-sent",
+            Self::IdsUnknown => "ids-unknown",
         };
         format!("{kind} {subject}")
     }

@@ -36,6 +36,22 @@ pub struct Settings {
     pub abandon: Vec<Abandoned>,
     /// The file that names the pipeline, as later starts know it.
     pub file: String,
+    /// Which ids idempotent sinks see.
+    pub record_ids: RecordIds,
+    /// For `weir reset`: the pipeline settles its transactions, and reads nothing.
+    pub settles_only: bool,
+}
+
+/// Whether the id of a record names its pipeline.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum RecordIds {
+    /// It does if the pipeline had steps at its first start, unless that was under Weir 0.4.0.
+    #[default]
+    Auto,
+    /// It does not.
+    Source,
+    /// It does.
+    Pipeline,
 }
 
 impl Settings {

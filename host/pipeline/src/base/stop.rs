@@ -157,15 +157,16 @@ impl Stop {
         Self::new(error.code, then, error.message)
     }
 
-    /// A sink rejected a record, and there is nowhere else to put it.
-    pub(crate) fn rejected(sink: &SinkId, place: &str, record: u64, reason: &str) -> Self {
-        Self::new(
-            codes::RECORD_REJECTED,
-            Then::EndPipeline,
-            format!(
-                "sink {sink} can never take record {record} of {place}: {reason}. Nothing of its epoch was written; fix the record or the sink's config, and start again"
+    /// A sink rejected a record, and there is nowhere else to put it. `idempotent` is a sink that shows undecided records.
+    pub(crate) fn rejected(sink: &SinkId, place: &str, record: u64, reason: &str, idempotent: Option<&SinkId>) -> Self {
+        let advice = match idempotent {
+            None => "Nothing of its epoch was written; fix the record or the sink's config".to_owned(),
+            Some(other) => format!(
+                "Sink {other} may hold other records of its epoch by their numbers, so add and remove none. Fix the record in its place, or the sink's config"
             ),
-        )
+        };
+        let message = format!("sink {sink} can never take record {record} of {place}: {reason}. {advice}, and start again");
+        Self::new(codes::RECORD_REJECTED, Then::EndPipeline, message)
     }
 
     /// A target keeps losing a transaction after repeated repairs.

@@ -18,6 +18,7 @@ use crate::base::stop::Stop;
 use crate::effects::attempts::Attempts;
 use crate::effects::commit::{Aborted, Committers};
 use crate::effects::effect::Effects;
+use crate::effects::parked::Parked;
 use crate::effects::reread::Replay;
 use crate::effects::spools::Spools;
 use crate::ports::endpoints::{Endpoints, Sink};
@@ -35,11 +36,14 @@ pub(crate) struct Context {
     /// The source, and the limits of its batches.
     pub(crate) replay: Replay,
     pub(crate) order: SplitOrder,
+    /// See [`Source::finishes_splits`](weir_records::source::Source::finishes_splits).
+    pub(crate) finishes_splits: bool,
     pub(crate) sinks: BTreeMap<SinkId, Arc<dyn Sink>>,
     pub(crate) committers: Committers,
     pub(crate) spools: Option<Arc<Spools>>,
     pub(crate) effects: Effects,
     pub(crate) attempts: Attempts,
+    pub(crate) parked: Arc<Parked>,
     pub(crate) ledger: Arc<dyn Ledger>,
     pub(crate) shutdown: Shutdown,
     pub(crate) progress: Publisher,

@@ -156,6 +156,8 @@ pub(crate) struct Effects {
     pub(crate) monitor: SharedMonitor,
     pub(crate) generation: Generation,
     pub(crate) schemas: std::sync::Arc<crate::effects::schemas::Schemas>,
+    pub(crate) ids: std::sync::Arc<crate::effects::ids::Ids>,
+    pub(crate) connections: std::sync::Arc<crate::effects::connections::Share>,
 }
 
 #[expect(clippy::disallowed_methods, reason = "this is the place where the calls are made")]
@@ -179,7 +181,8 @@ impl Effects {
         let after = self.before(fill.invoke(), None).await?;
         let declared = self.schemas.declare(&writer.transaction().sink, batch);
         let batch = declared.as_deref().unwrap_or(batch);
-        let answer = writer.invoke(batch).await;
+        let renamed = self.ids.rename(&writer.transaction().sink, batch).map_err(|error| EffectError::Forbidden(error.into()))?;
+        let answer = writer.invoke(renamed.as_deref().unwrap_or(batch)).await;
         faults::point(after);
         answer
             .inspect_err(|error| self.schemas.failed(&writer.transaction().sink, batch.schema.clone(), error))
@@ -201,7 +204,8 @@ impl Effects {
         committer: &mut Committer,
         permit: P,
     ) -> Result<Result<Verdict, Box<CommitFailure<P>>>, Stop> {
-        let label = permit.transaction().label.clone();
+        let Transaction { sink, label, .. } = permit.transaction().clone();
+        let _connection = self.connections.admit_call(&sink).await;
         let after = self.allow(Effect::Commit, Some(Event::Commit(&label))).await?;
         let answer = committer.commit(permit).await;
         faults::point(after);
@@ -214,6 +218,10 @@ impl Effects {
         committer: &mut Committer,
         permits: &[CommitPermit],
     ) -> Result<Result<Vec<Verdict>, PluginError>, Stop> {
+        let _connection = match permits.first() {
+            Some(first) => self.connections.admit_call(&first.transaction().sink).await,
+            None => None,
+        };
         let after = self.allow(Effect::Commit, None).await?;
         for permit in permits {
             self.monitor.observe(&Event::Commit(&permit.transaction().label))?;
@@ -224,6 +232,7 @@ impl Effects {
     }
 
     pub(crate) async fn abort(&self, committer: &mut Committer, permit: &AbortPermit) -> Result<AbortAnswer, EffectError> {
+        let _connection = self.connections.admit_call(&permit.transaction().sink).await;
         let after = self.before(Effect::Abort, Some(Event::Abort(&permit.transaction().label))).await?;
         let answer = committer.abort(permit).await;
         faults::point(after);

@@ -4,9 +4,28 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use weir_protocol::{Generation, SinkId};
-use weir_records::schema::{self, Memo, Schema};
+use weir_records::schema::{self, Header, Memo, Schema};
 use weir_records::{Batch, Cause, Format, Input, PluginError};
 use weir_steps::{Inputs, Steps};
+
+/// What tells the columns of a batch.
+#[derive(Clone, Debug)]
+pub(crate) struct Shape {
+    schema: Option<Arc<Schema>>,
+    header: Option<Header>,
+}
+
+impl Shape {
+    pub(crate) fn of(batch: &Batch) -> Self {
+        Self { schema: batch.schema.clone(), header: batch.header.clone() }
+    }
+}
+
+impl PartialEq for Shape {
+    fn eq(&self, other: &Self) -> bool {
+        self.schema.as_deref().map(Schema::id) == other.schema.as_deref().map(Schema::id) && self.header == other.header
+    }
+}
 
 /// The pipeline's `types`, as they apply to one sink.
 #[derive(Debug)]
@@ -30,6 +49,11 @@ impl Declared {
             let all = own.with_declared(&self.types);
             Some(if self.input.format == Format::Csv { schema::of_header(&all, &self.input.columns) } else { all })
         })
+    }
+
+    /// Those of a CSV file with its own header.
+    pub fn under(&self, header: &[String]) -> Arc<Schema> {
+        schema::of_header(&self.types, header).into()
     }
 }
 
@@ -55,6 +79,8 @@ impl Awaited {
 #[derive(Debug)]
 pub(crate) struct Schemas {
     pub(crate) declared: BTreeMap<SinkId, Declared>,
+    /// See [`Sink::fixed_schema`](crate::Sink::fixed_schema).
+    pub(crate) fixed: BTreeMap<SinkId, Arc<Schema>>,
     pub(crate) awaited: Arc<Awaited>,
     pub(crate) generation: Generation,
     /// Whether a sink has asked for those of the records.
@@ -62,18 +88,25 @@ pub(crate) struct Schemas {
 }
 
 impl Schemas {
-    pub(crate) fn of(&self, sink: &SinkId, batch: &Batch) -> Option<Arc<Schema>> {
-        self.declared.get(sink).map_or_else(|| batch.schema.clone(), |declared| declared.over(batch.schema.as_deref()))
+    pub(crate) fn of(&self, sink: &SinkId, Shape { schema, header }: Shape) -> Option<Arc<Schema>> {
+        match (self.declared.get(sink), header) {
+            (None, _) => self.fixed.get(sink).cloned().or(schema),
+            (Some(declared), None) => declared.over(schema.as_deref()),
+            (Some(declared), Some(header)) => Some(declared.under(&header)),
+        }
     }
 
     /// The batch with the declared types, if the sink has some.
     #[inline]
     pub(crate) fn declare(&self, sink: &SinkId, batch: &Batch) -> Option<Box<Batch>> {
-        self.declared.contains_key(sink).then(|| Box::new(Batch { schema: self.of(sink, batch), ..batch.clone() }))
+        (self.declared.contains_key(sink) || self.fixed.contains_key(sink))
+            .then(|| Box::new(Batch { schema: self.of(sink, Shape::of(batch)), ..batch.clone() }))
     }
 
     pub(crate) fn awaited_by(&self, sink: &SinkId) -> Vec<Arc<Schema>> {
-        lock(&self.awaited.0).iter().filter(|((id, _), _)| id == sink).map(|(_, entry)| entry.schema.clone()).collect()
+        let awaited = lock(&self.awaited.0);
+        let of_sink = awaited.iter().filter(|((id, _), _)| id == sink).map(|(_, entry)| &entry.schema);
+        of_sink.chain(self.fixed.get(sink)).cloned().collect()
     }
 
     /// Awaits the schema of a failed call, if the sink says so.

@@ -5,7 +5,8 @@ use std::fmt;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use weir_protocol::{Lane, LedgerId, PreparedHandle, SinkId, SinkManifest};
+use weir_protocol::{Lane, LedgerId, PipelineId, PreparedHandle, SinkId, SinkManifest};
+use weir_records::schema::Schema;
 use weir_records::source::{Source, SourceError};
 use weir_records::{Committer, Input, OpenRequest, PluginError, Profile, Sender, Writer};
 use weir_steps::Inputs;
@@ -15,6 +16,7 @@ use crate::base::settings::Settings;
 use crate::ports::folder::Folder;
 use crate::ports::part_limits::PartLimits;
 use crate::ports::queue::QueueSource;
+use crate::ports::server::Server;
 use crate::ports::state_store::StateStore;
 
 /// One source, its sinks, and its settings.
@@ -62,6 +64,16 @@ pub trait Endpoints: Send + Sync {
         None
     }
 
+    /// For the pipeline that delivers a queue: the one whose records these are.
+    fn replayed_pipeline(&self) -> Option<&PipelineId> {
+        None
+    }
+
+    /// The other pipelines that might give its ids to other records in one of its sinks.
+    fn rivals(&self) -> &[PipelineId] {
+        &[]
+    }
+
     /// The clock that limits a window's time.
     fn wall_clock(&self) -> Arc<dyn WallClock>;
 }
@@ -80,6 +92,16 @@ pub trait Sink: Send + Sync {
 
     /// Whether its target shows records as soon as they are written.
     fn shows_at_once(&self) -> bool;
+
+    /// Whether its target stores each record under its id, also before the decision.
+    fn is_idempotent(&self) -> bool {
+        false
+    }
+
+    /// The columns of all its records, whatever the source says. A sink that creates a table for dead letters has some.
+    fn fixed_schema(&self) -> Option<Arc<Schema>> {
+        None
+    }
 
     /// Whether its plugin exports a timer. Known without opening an instance.
     fn exports_timer(&self) -> bool {
@@ -101,6 +123,14 @@ pub trait Sink: Send + Sync {
     fn part_limits(&self) -> Option<PartLimits> {
         None
     }
+
+    /// The server whose connections it shares with other sinks.
+    fn server(&self) -> Option<Arc<Server>> {
+        None
+    }
+
+    /// Tells all its instances that the ledger has delivered records to its target.
+    fn note_filled(&self) {}
 
     /// Its entry in the pipeline's manifest, given an instance's profile.
     fn manifest(&self, profile: &Profile) -> SinkManifest;

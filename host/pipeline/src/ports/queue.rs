@@ -3,6 +3,7 @@
 
 mod source;
 
+use serde::{Deserialize, Serialize};
 use weir_ledger::queues::Queue;
 use weir_protocol::{Hash, PipelineId, ProtocolError, SinkId};
 use weir_records::Input;
@@ -11,12 +12,35 @@ pub use source::{QueueSource, encode};
 
 const HASH_DIGITS: usize = 10;
 
+/// The format of a queue's records.
+#[derive(Serialize, Deserialize)]
+pub struct Records {
+    /// As the sink gets them.
+    #[serde(flatten)]
+    pub input: Input,
+    /// Whether they are known to have passed no step.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub before_steps: bool,
+}
+
+impl Records {
+    /// `None` if the ledger is damaged.
+    pub fn of(queue: &Queue) -> Option<Self> {
+        serde_json::from_str(&queue.format).ok()
+    }
+}
+
 /// An empty queue. Its name is durable.
-pub fn new(pipeline: &PipelineId, sink: &SinkId, input: &Input) -> Result<Queue, ProtocolError> {
-    let format = serde_json::json!(input).to_string();
+pub fn new(pipeline: &PipelineId, sink: &SinkId, records: &Records) -> Result<Queue, ProtocolError> {
+    let format = serde_json::json!(records).to_string();
     let hash = Hash::of(format!("{pipeline} {sink} {format}").as_bytes()).to_string();
     let id = format!("{}{:.14}-{hash:.HASH_DIGITS$}", prefix(pipeline.as_str()), sink.as_str()).try_into()?;
     Ok(Queue { id, pipeline: pipeline.clone(), sink: sink.clone(), format, waiting: 0..0, calls: 0 })
+}
+
+/// The name of the source of each of a pipeline's queues.
+pub fn identity(pipeline: &PipelineId) -> String {
+    format!("dead letters of {pipeline}")
 }
 
 /// Whether a name has the form of this pipeline's queues.

@@ -12,6 +12,7 @@ use weir_records::source::{Source, describe_slices};
 use crate::base::settings::{DEAD_LETTER_SINK, Settings};
 use crate::base::stop::Stop;
 use crate::base::target_names::clean;
+use crate::recovery::ids::rivals::has_own_ids;
 use crate::recovery::unsettled::Owing;
 
 /// The effects of a configuration change on the next start.
@@ -67,6 +68,7 @@ impl Changes {
     pub fn find(facts: Option<&PipelineFacts>, manifest: &mut Manifest, settings: &Settings) -> Result<Self, ProtocolError> {
         let abandon: Vec<_> =
             settings.abandon.iter().map(|line| Abandoned { target: clean(&line.target, &manifest.sinks), ..line.clone() }).collect();
+        manifest.past.own_ids = has_own_ids(settings, facts);
         let Some(facts) = facts else {
             manifest.begin(&abandon);
             return Ok(Self { abandoned: abandon.iter().map(|line| (line.clone(), false)).collect(), ..Self::default() });

@@ -97,6 +97,7 @@ pub(crate) async fn prepare(context: &Context, lost: &PreparedHandle, cause: Cau
         EffectError::Plugin(error) => Stop::from_plugin(sink, error).in_repair_of(lost),
     };
     let format = context.sink(sink)?.written_format();
+    let _connection = context.effects.connections.admit_repair(sink).await;
     let replay = window::replay_of(context, lost)?;
     let (mut transaction, mut attempt) = context.next_attempt(sink, *lane, *epoch).await?;
     tracing::info!(%sink, %epoch, lost = %label, label = %transaction.label, "repairing a lost transaction");

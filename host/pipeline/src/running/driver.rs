@@ -36,6 +36,8 @@ use crate::base::stop::{Stop, Then};
 use crate::effects::commit::Timers;
 use crate::effects::context::Context;
 use crate::ports::endpoints::{Endpoints, Sink};
+use crate::recovery::filled::Unfilled;
+use crate::recovery::ids;
 use crate::recovery::sweep::{self, QuietTimes, Sweeper};
 use crate::status::budget::Ages;
 use crate::status::progress::Publisher;
@@ -55,6 +57,8 @@ pub(crate) const COMMIT_GRACE: Duration = Duration::from_secs(30);
 const SHOW_EVERY: Duration = Duration::from_millis(200);
 /// How long a lane may take to close before it is cut off.
 const CLOSE_WAIT: Duration = Duration::from_secs(15);
+/// How long a generation that ends waits for the ledger to take a note or a sighting.
+const NOTE_WAIT: Duration = Duration::from_secs(5);
 
 /// How a generation ended without a problem.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -129,6 +133,7 @@ pub(crate) async fn run(setup: GenerationSetup<'_>, requests: &mut CheckpointReq
     let cut_off = driver.close().await;
     driver.decisions.remove_spools().await;
     driver.sighting.save_last().await;
+    driver.note_sent_ids(&result).await;
     driver.context.replay.source.read().await.close().await;
     let result = match result {
         Ok(ending) => driver.step_down().await.map(|()| ending),
@@ -148,6 +153,8 @@ struct Driver<'a> {
     purpose: Purpose,
     /// Whether reading comes to an end.
     bounded: bool,
+    /// Whether the lanes have once read all that the source had.
+    has_caught_up: bool,
     phase: Phase,
     requests: &'a mut CheckpointRequests,
     lanes: Lanes,
@@ -156,6 +163,7 @@ struct Driver<'a> {
     commits: Commits,
     deliveries: Deliveries,
     sweeper: Sweeper,
+    unfilled: Unfilled,
     ages: Ages,
     sighting: SightingSaver,
     figures: SourceFigures,
@@ -169,6 +177,10 @@ impl Driver<'_> {
         loop {
             self.commits.start_due(self.decisions.state(), &self.ages)?;
             self.decisions.remove_spools().await;
+            self.unfilled.note(&self.context, &self.decisions.filled).await?;
+            if self.context.effects.connections.must_give_way() {
+                self.barrier().await;
+            }
             if self.sweeper.has_passed_once() && self.decisions.state().oldest_unconfirmed().is_none() {
                 self.timers.get_or_insert_with(|| Timers::start(&self.context.committers, &self.context.progress));
                 if matches!(self.phase, Phase::Recovering) && self.lanes.are_open() {
@@ -202,7 +214,8 @@ impl Driver<'_> {
         let follow = !self.bounded && is_filling && self.lanes.listen();
         let scans = !follow && !self.bounded && self.phase.closing().is_none() && self.lanes.are_open();
         let barrier_due = self.phase.filling().map(|(_, since)| since + context.settings.checkpoint.interval);
-        let shows = self.commits.are_running() || is_filling && !self.lanes.are_drained();
+        let shows =
+            self.commits.are_running() || is_filling && (!self.lanes.are_drained() || context.effects.connections.held_since().is_some());
         // The order is: ends of the generation, operator requests, finished work, timers. The
         // earlier branches fire rarely, so they cannot starve the later ones.
         tokio::select! {
@@ -218,6 +231,7 @@ impl Driver<'_> {
             event = self.lanes.next() => match event? {
                 Event::Opened(window, splits) => {
                     self.window = window;
+                    self.sighting.save_first().await?;
                     // Without it, the next start would take logs that were rotated meanwhile for old ones.
                     if !self.bounded {
                         self.sighting.scanned().await;
@@ -226,7 +240,10 @@ impl Driver<'_> {
                 }
                 Event::NotOpened(stop) => self.phase.fail(stop),
                 Event::Touched | Event::Prepared => {}
-                Event::Drained => self.end_if_drained().await,
+                Event::Drained => {
+                    self.has_caught_up |= self.lanes.are_drained();
+                    self.end_if_drained().await;
+                }
             },
             step = self.commits.next() => match self.commits.take(step?, &mut self.decisions, &mut self.ages)? {
                 // The other commits may still finish.
@@ -263,7 +280,13 @@ impl Driver<'_> {
     /// known to be non-empty.
     fn may_fill(&self) -> bool {
         let is_free = matches!(self.phase, Phase::Waiting) && self.lanes.are_numbered() && !self.commits.owe_repairs();
-        is_free && self.decisions.state().may_begin(self.undecided())
+        let has_connections = self.undecided() == 0 || !self.context.effects.connections.is_rationed();
+        let may_change_tables = self.is_all_visible() || !self.context.parked.is_due();
+        is_free && has_connections && may_change_tables && self.decisions.state().may_begin(self.undecided())
+    }
+
+    fn is_all_visible(&self) -> bool {
+        self.decisions.state().oldest_unconfirmed().is_none() && self.undecided() == 0
     }
 
     /// How many epochs have begun and are not decided.
@@ -277,6 +300,9 @@ impl Driver<'_> {
     }
 
     async fn fill(&mut self) {
+        if self.context.parked.is_due() && self.is_all_visible() {
+            self.lanes.resume(self.context.parked.admit()).await;
+        }
         let epoch = self.next_epoch();
         self.ages.begun(epoch);
         self.phase = Phase::Filling { epoch, since: clock::now() };
@@ -298,9 +324,14 @@ impl Driver<'_> {
     }
 
     /// Ends a bounded source once every lane is drained. A window needs a last barrier, so it waits
-    /// for the next epoch if none is being filled.
+    /// for the next epoch if none is being filled. While a split is parked, only the epoch ends.
     async fn end_if_drained(&mut self) {
-        if self.bounded && self.lanes.are_drained() && (self.window.is_none() || self.phase.filling().is_some()) {
+        if !self.context.parked.is_empty() {
+            if self.lanes.have_caught_up() {
+                self.context.parked.make_due();
+                self.barrier().await;
+            }
+        } else if self.bounded && self.lanes.are_drained() && (self.window.is_none() || self.phase.filling().is_some()) {
             self.barrier().await;
             self.phase.close(Ending::EndOfInput, None);
         }
@@ -336,14 +367,16 @@ impl Driver<'_> {
             || self.context.committers.trouble.first().is_some_and(|(code, _)| code != weir_records::codes::PLUGIN_UNAVAILABLE);
         let gives_way = self.context.shutdown.has_successor() && self.undecided() == 0 && is_refused();
         let (is_overdue, settles_only) = (self.phase.is_overdue() || gives_way, self.purpose == Purpose::SettleOnly);
-        let is_done = self.decisions.state().oldest_unconfirmed().is_none() && self.undecided() == 0;
+        let is_done = self.is_all_visible();
         // A generation that only settles has no source to repair from.
         let is_stuck = settles_only && !self.commits.are_running() && self.commits.owe_repairs() && self.sweeper.debts() == 0;
         // Pay the debts before reporting success. A requested stop skips that wait, unless this
         // generation only settles.
         let owes_sweeps = self.sweeper.debts() > 0 && (deadline.is_none() || settles_only);
+        // A repair begins after the first sweep, and needs no lane.
+        let awaits_repair = !settles_only && !self.lanes.are_open() && self.commits.owe_repairs() && !self.sweeper.has_passed_once();
         let result = match outcome {
-            Err(_) if self.commits.are_running() && !is_overdue => return Ok(None),
+            Err(_) if (self.commits.are_running() || awaits_repair) && !is_overdue => return Ok(None),
             Ok(_) if is_overdue || is_stuck => Ok(if is_done { Ending::ShutDown } else { Ending::Outstanding }),
             Ok(_) if !is_done || owes_sweeps => return Ok(None),
             outcome => outcome.clone(),
@@ -366,6 +399,18 @@ impl Driver<'_> {
             }
         }
         lane_cut_off || commit_cut_off || repair_cut_off
+    }
+
+    /// Notes which undecided records the idempotent sinks may hold. Without the note, the next start assumes any.
+    async fn note_sent_ids(&self, result: &Result<Ending, Stop>) {
+        if self.context.effects.ids.keeper().is_none() || self.purpose == Purpose::SettleOnly {
+            return;
+        }
+        let is_done = *result == Ok(Ending::EndOfInput) || *result == Ok(Ending::ShutDown) && self.has_caught_up;
+        let noted = tokio::time::timeout(NOTE_WAIT, ids::close(&self.context, self.decisions.state().head().epoch, is_done)).await;
+        if !matches!(noted, Ok(Ok(()))) {
+            tracing::warn!(pipeline = %self.context.pipeline, "cannot note which undecided records the idempotent sinks hold");
+        }
     }
 
     /// Lets the sinks publish the committed records that they hold back, if the pipeline ends with

@@ -23,7 +23,7 @@ use crate::recovery::missing;
 use crate::recovery::restored;
 use crate::recovery::sweep::QuietTimes;
 use crate::status::progress::{Progress, Publisher};
-use crate::status::standing;
+use crate::status::{letters, standing};
 
 use running::Running;
 
@@ -99,6 +99,9 @@ impl Host {
         });
         let mut telling = JoinSet::new();
         telling.spawn(standing::keep_writing(self.ledger.clone(), self.holder.clone(), self.progress.subscribe()));
+        if let Some(store) = self.ledger.clone().queues() {
+            telling.spawn(letters::keep_counting(store, self.progress.clone()));
+        }
         let outcome = Running::new(&self, lease.clone(), gone, unused_for, forgotten).run(&shutdown, has_stood_by).await;
         drop(telling);
         if outcome.is_ok()

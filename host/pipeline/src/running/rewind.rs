@@ -3,14 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use weir_ledger::{Decided, Ledger};
+use weir_ledger::{Decided, Ledger, LedgerError};
 use weir_protocol::decide::{CannotRewind, Rewind, rewind};
 use weir_protocol::invariants::{Event, Monitor};
-use weir_protocol::{Decision, Epoch, PipelineFacts};
+use weir_protocol::{Decision, Epoch, PipelineFacts, PipelineId, PipelineState};
 
 use crate::base::lease::Lease;
 use crate::base::stop::Stop;
 use crate::base::{ask, clock};
+use crate::recovery::{filled, ids};
 
 /// How long to retry a decision whose answer was lost.
 const LONGEST: Duration = Duration::from_secs(10);
@@ -42,6 +43,10 @@ pub async fn set_back(ledger: &Arc<dyn Ledger>, lease: &Lease, history: &Pipelin
     }
     let history = PipelineFacts { generation: now.generation, debts: now.debts.clone(), undecided_may_exist: true, ..history.clone() };
     let found = rewind(&history, to).map_err(RewindError::Cannot)?;
+    if to == Epoch::GENESIS {
+        filled::forget(ledger.as_ref(), &history).await.map_err(Stop::from_ledger)?;
+    }
+    ids::forget(ledger.as_ref(), &history).await.map_err(Stop::from_ledger)?;
     let mut monitor = Monitor::from_facts(&history);
     monitor.observe(&Event::DecisionSent(&found.decision)).map_err(Stop::from)?;
     decide(ledger, lease, "the pipeline is set back", &found.decision).await?;
@@ -51,7 +56,33 @@ pub async fn set_back(ledger: &Arc<dyn Ledger>, lease: &Lease, history: &Pipelin
         // records read in between.
         tracing::warn!(%error, "cannot record that nothing is left to sweep; the next start finds out");
     }
+    if to == Epoch::GENESIS {
+        skip_replays(ledger, &history.pipeline).await.map_err(Stop::from_ledger)?;
+    }
     Ok(found)
+}
+
+/// Lets a pipeline begin like a new one. Unlike a rewind to the beginning, it forgets the files that the source has seen.
+pub async fn start_over(ledger: &Arc<dyn Ledger>, lease: &Lease, history: &PipelineFacts) -> Result<(), RewindError> {
+    if history.head.epoch != Epoch::GENESIS {
+        set_back(ledger, lease, history, Epoch::GENESIS).await?;
+    }
+    let Some(facts) = ledger.peek(&history.pipeline).await.map_err(Stop::from_ledger)? else { return Ok(()) };
+    ids::forget(ledger.as_ref(), &facts).await.map_err(Stop::from_ledger)?;
+    Ok(ledger.save_sighting(&facts.pipeline, facts.generation, &[], true).await.map_err(Stop::from_ledger)?)
+}
+
+/// Drops the replayed records that still wait, because the source gives them again. A queue keeps them while
+/// one of its transactions may need a repair.
+async fn skip_replays(ledger: &Arc<dyn Ledger>, pipeline: &PipelineId) -> Result<(), LedgerError> {
+    let Some(queues) = ledger.clone().queues() else { return Ok(()) };
+    for queue in queues.list().await?.iter().filter(|queue| queue.pipeline == *pipeline && !queue.waiting.is_empty()) {
+        let state = ledger.peek(&queue.id).await?.map(|facts| PipelineState::from_facts(&facts)).transpose()?;
+        if state.is_none_or(|state| state.oldest_unconfirmed().is_none()) {
+            queues.remove_delivered(&queue.id, queue.waiting.end).await?;
+        }
+    }
+    Ok(())
 }
 
 /// Sends the decision until its outcome is known.

@@ -49,7 +49,10 @@ impl Supervisor {
     /// Runs the pipeline to its end. A later supervisor of the same pipeline needs the returned
     /// [`QuietTimes`].
     pub(crate) async fn run(mut self) -> (PipelineId, QuietTimes, Result<Ending, Stop>) {
-        let result = self.restart_until_it_ends().await;
+        let result = match self.pipeline.settings.settles_only {
+            true => Box::pin(self.generation(Purpose::SettleOnly)).await,
+            false => self.restart_until_it_ends().await,
+        };
         self.publisher.warn(self.pipeline.settings.steps.take_warnings(1));
         match &result {
             Ok(ending) => {
@@ -83,6 +86,7 @@ impl Supervisor {
             };
             if self.publisher.decided() > decided {
                 failures = 0;
+                self.publisher.update(|progress| progress.restarting_since = None);
                 backoff.reset();
                 if stop.is_used_up_instance() {
                     stop.then = Then::Restart;
@@ -118,6 +122,7 @@ impl Supervisor {
             self.publisher.update(|progress| {
                 progress.state = PipelineState::BackingOff;
                 progress.restarts += 1;
+                progress.restarting_since.get_or_insert_with(clock::now);
                 progress.failed(&stop);
             });
             // A stop comes before another restart.

@@ -105,6 +105,9 @@ pub struct SweptSink {
     pub sink: SinkId,
     /// The name of its target.
     pub target: String,
+    /// The same for people.
+    #[serde(skip)]
+    pub shown: String,
     /// How long a request that was sent can still take effect there, in milliseconds.
     pub settle_ms: u32,
 }
@@ -177,7 +180,12 @@ impl OwedSweep {
             epochs: debt.epochs().map(Epoch).collect(),
             lanes: debt.manifest.lanes,
             sinks: sinks
-                .map(|sink| SweptSink { sink: sink.sink.clone(), target: sink.target.clone(), settle_ms: sink.settle_ms })
+                .map(|sink| SweptSink {
+                    sink: sink.sink.clone(),
+                    target: sink.target.clone(),
+                    shown: sink.shown().to_owned(),
+                    settle_ms: sink.settle_ms,
+                })
                 .collect(),
             attempts: debt.attempts.clone(),
             transactions,

@@ -2,6 +2,7 @@
 //! and the command line shows it.
 
 mod blocked;
+mod share;
 mod sinks;
 mod window;
 
@@ -21,6 +22,7 @@ use crate::status::budget::Prepared;
 pub use window::WindowProgress;
 
 pub use blocked::Blocked;
+pub use share::RefusedShare;
 pub use sinks::{PartCounts, SinkProgress, Waiting};
 
 /// How far the pipelines of a host are.
@@ -44,6 +46,12 @@ pub struct PipelineProgress {
     pub bytes: u64,
     /// Dead letters among them.
     pub dead_letters: u64,
+    /// The letters that wait for an operator, also those of earlier runs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub open_letters: Option<u64>,
+    /// The share of dead letters among the newest records.
+    #[serde(skip)]
+    pub refused_share: RefusedShare,
     /// The epoch being filled; 0: none yet.
     pub epoch: u64,
     /// The newest epoch that is decided; 0: none.
@@ -82,6 +90,9 @@ pub struct PipelineProgress {
     /// The code of that error, and when it last happened.
     #[serde(skip)]
     pub last_error: Option<(Code, Instant)>,
+    /// Since when it has been restarting without a decision.
+    #[serde(skip)]
+    pub restarting_since: Option<Instant>,
     /// The sinks whose timer fails: since when, and the newest error.
     #[serde(skip)]
     pub failing_timers: BTreeMap<SinkId, (Instant, String)>,
@@ -116,6 +127,12 @@ impl PipelineProgress {
 
     pub(crate) fn note_error(&mut self, code: Code, note: String) {
         (self.note, self.last_error) = (Some(note), Some((code, clock::now())));
+    }
+
+    /// A message if most of the newest records were refused, and their letters are still open.
+    pub fn mostly_refused(&self, id: &PipelineId) -> Option<String> {
+        let percent = self.refused_share.most().filter(|_| self.open_letters.is_some())?;
+        Some(format!("{percent} % of the newest records were refused; `weir letters {id}` lists the reasons"))
     }
 
     /// The age of the oldest transaction that is open at a target, decided or not. In Kafka it

@@ -47,7 +47,7 @@ pub struct PipelineStatus {
 
 impl HostStatus {
     fn of(progress: &Progress) -> Self {
-        Self(progress.pipelines.iter().map(|(id, progress)| (id.clone(), PipelineStatus::of(progress))).collect())
+        Self(progress.pipelines.iter().map(|(id, progress)| (id.clone(), PipelineStatus::of(id, progress))).collect())
     }
 
     fn states(&self) -> impl Iterator<Item = (&PipelineId, PipelineState, &Option<String>, usize)> {
@@ -72,12 +72,14 @@ impl HostStatus {
 
 impl PipelineStatus {
     /// Merges short-lived states, because a busy pipeline is idle many times a second.
-    fn of(progress: &PipelineProgress) -> Self {
+    fn of(id: &PipelineId, progress: &PipelineProgress) -> Self {
         use PipelineState::{BackingOff, Done, Idle, Recovering, Running, Stalled, Starting, Stopped, Stopping};
         let of_part = progress.failing_sends.values().next().cloned();
         let of_timer = || progress.failing_timers.values().next().map(|(_, error)| error.clone());
+        // Without the share, which would make each epoch a change of state.
+        let refuses_most = || progress.mostly_refused(id).map(|_| "most of the newest records were refused".to_owned());
         let (state, note) = match progress.state {
-            Starting | Recovering | Running | Idle => (Running, of_part.or_else(of_timer)),
+            Starting | Recovering | Running | Idle => (Running, of_part.or_else(of_timer).or_else(refuses_most)),
             Stopping => (Stopping, of_part),
             Done => (Done, None),
             state @ (Stalled | BackingOff | Stopped) => (state, progress.note.clone()),

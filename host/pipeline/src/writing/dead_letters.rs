@@ -14,6 +14,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use weir_protocol::{DeadLetter, Refusal, RejectedRecord, SinkId, SplitId};
+use weir_records::schema::{Column, Schema, Type};
 use weir_records::sink::MAX_REASON_BYTES;
 use weir_records::source::Undecodable;
 use weir_records::{Batch, Envelope, Format, Framing, Input};
@@ -43,6 +44,26 @@ pub fn input() -> Input {
     Input { format: Format::Json, columns: Vec::new() }
 }
 
+/// The keys of a line, for a sink that creates its table.
+pub fn schema() -> Schema {
+    let keys = [
+        ("pipeline", Type::String),
+        ("split", Type::String),
+        ("place", Type::String),
+        ("record", Type::Long),
+        ("key", Type::String),
+        ("key_base64", Type::String),
+        ("headers", Type::Json),
+        ("value", Type::String),
+        ("value_base64", Type::String),
+        ("value_is_cut", Type::Boolean),
+        ("refusals", Type::Json),
+        ("stage", Type::String),
+        ("columns", Type::Json),
+    ];
+    keys.into_iter().map(|(name, kind)| Column::new(name, kind)).collect()
+}
+
 /// A record's bytes, as far as they are known.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Value {
@@ -52,15 +73,22 @@ pub(crate) struct Value {
     pub(crate) is_cut: bool,
     /// Empty if it is larger than [`MAX_ENVELOPE_BYTES`].
     envelope: Envelope,
+    /// See [`Batch::header`].
+    header: Option<weir_records::schema::Header>,
 }
 
 impl Value {
     fn new(bytes: Option<Bytes>, is_cut: bool, envelope: Envelope) -> Self {
-        Self { bytes, is_cut, envelope: if size_of_envelope(&envelope) > MAX_ENVELOPE_BYTES { Envelope::default() } else { envelope } }
+        Self {
+            bytes,
+            is_cut,
+            header: None,
+            envelope: if size_of_envelope(&envelope) > MAX_ENVELOPE_BYTES { Envelope::default() } else { envelope },
+        }
     }
 
     pub(crate) fn of_undecodable(bad: &Undecodable) -> Self {
-        Self::new(Some(bad.bytes.clone()), bad.is_cut, bad.envelope.clone())
+        Self { header: bad.header.clone(), ..Self::new(Some(bad.bytes.clone()), bad.is_cut, bad.envelope.clone()) }
     }
 
     /// One record of a batch that has `ends`. It is copied, so that it does not keep the large
@@ -75,7 +103,7 @@ impl Value {
         let end = *ends.get(index as usize)?;
         let record = batch.bytes.get(start as usize..end as usize)?;
         let record = if batch.framing == Framing::LineFeed { record.strip_suffix(b"\n").unwrap_or(record) } else { record };
-        Some(Self::new(Some(Bytes::copy_from_slice(record)), false, envelope))
+        Some(Self { header: batch.header.clone(), ..Self::new(Some(Bytes::copy_from_slice(record)), false, envelope) })
     }
 
     fn len(&self) -> usize {

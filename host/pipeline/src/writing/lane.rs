@@ -3,13 +3,14 @@
 //! boundary.
 //!
 //! In reading order: `queue` chooses the next split, and `counts` and `bounded` show when an epoch is full.
-//! `output` takes each batch, `part` holds the lane's share of an epoch, `write` calls the sinks,
+//! `gate` asks about a new schema, `output` takes each batch, `part` holds the lane's share of an epoch, `write` calls the sinks,
 //! `ending` and `letters` prepare at the barrier, and `read_log` tracks the records read. `narrow` and `search`
 //! find records that a target refuses without naming them.
 
 mod bounded;
 mod counts;
 mod ending;
+mod gate;
 mod letters;
 mod narrow;
 mod output;
@@ -40,6 +41,7 @@ use crate::effects::reread::Replay;
 use bounded::{BoundedReader, Room};
 pub(crate) use counts::EpochCounters;
 use ending::{PrepareResult, Preparer};
+use gate::Gate;
 pub(crate) use output::{Collector, Output};
 use part::EpochPart;
 use queue::SplitQueue;
@@ -118,8 +120,10 @@ pub(crate) struct Worker {
     queue: SplitQueue,
     /// Whether all its sinks take batches with gaps.
     spans_gaps: bool,
-    /// Present if a sink bounds its transactions.
+    /// Present if a sink bounds its transactions, or looks at new schemas.
     room: Option<Arc<Room>>,
+    /// Whether its next split is parked, and no other may overtake that.
+    is_parked: bool,
     told_drained: bool,
     /// When to yield to other tasks next.
     leaves_thread: Instant,
@@ -144,6 +148,7 @@ impl Worker {
                 queue,
                 spans_gaps: false,
                 room: None,
+                is_parked: false,
                 told_drained,
                 leaves_thread: now,
                 leaves_core: now,
@@ -156,19 +161,22 @@ impl Worker {
     pub(crate) async fn open_writers(&mut self) -> Result<(), Stop> {
         let LaneSetup { context, lane, .. } = &*self.setup;
         let mut bounds = Bounds::default();
+        let mut looks = false;
         self.spans_gaps = self.output.writers().is_some();
         for sink in context.manifest.sinks.iter().filter(|sink| sink.dead_letters || context.manifest.feeds(*lane, sink)) {
             let writer = context.open_writer(&sink.sink, *lane).await?;
             match self.output.writers().filter(|_| !sink.dead_letters) {
                 Some(writers) => {
                     bounds = bounds.and(writer.profile().bounds);
+                    looks |= writer.profile().table.looks;
                     self.spans_gaps &= writer.profile().gaps;
                     writers.insert(sink.sink.clone(), WriterState::Idle(writer));
                 }
                 None => self.preparer.letter_writer = Some((sink.sink.clone(), writer)),
             }
         }
-        self.room = (self.setup.fills_epoch && !bounds.is_unbounded()).then(|| Arc::new(Room::new(bounds)));
+        self.room =
+            (self.setup.fills_epoch && (looks || !bounds.is_unbounded())).then(|| Arc::new(Room::new(bounds, looks.then(Gate::default))));
         Ok(())
     }
 
@@ -189,7 +197,8 @@ impl Worker {
 
     async fn work(&mut self) -> Result<(), Stop> {
         loop {
-            let busy = !self.queue.is_empty() && self.part.is_some() && !self.is_full();
+            let is_drained = self.queue.is_empty() || self.is_parked;
+            let busy = !is_drained && self.part.is_some() && !self.is_full();
             if busy && self.preparer.is_finished() {
                 self.finish_ending().await?;
             }
@@ -200,7 +209,7 @@ impl Worker {
                     Err(mpsc::error::TryRecvError::Disconnected) => return Ok(()),
                 }
             } else {
-                if self.part.is_some() && self.queue.is_empty() && !std::mem::replace(&mut self.told_drained, true) {
+                if self.part.is_some() && is_drained && !std::mem::replace(&mut self.told_drained, true) {
                     let _ = self.setup.reports.send(Report::Drained(self.setup.lane)).await;
                 }
                 // Finish the previous epoch before taking the next command.
@@ -220,6 +229,7 @@ impl Worker {
                 Some(Command::Splits(splits)) => {
                     self.queue.add(splits);
                     self.told_drained = false;
+                    self.is_parked = false;
                 }
                 Some(Command::Fill(epoch)) => {
                     self.part = Some(EpochPart::new(epoch, &self.setup));
@@ -262,7 +272,7 @@ impl Worker {
         // A position is costly to make, so a turn takes one at each end. No barrier comes in
         // between, and after an error the epoch is never decided.
         let start = TurnStart::of(reader.as_ref());
-        let end = self.read_batches(&split, reader.as_mut(), &start).await?;
+        let mut end = self.read_batches(&split, reader.as_mut(), &start).await?;
         let to = reader.position();
         if to != start.position {
             let part = self.part.as_mut().ok_or_else(outside_an_epoch)?;
@@ -271,6 +281,13 @@ impl Worker {
             if reader.next_record() > start.record {
                 self.setup.counts.touch(part.epoch);
             }
+        }
+        if let Some(gate) = self.room.as_ref().and_then(|room| room.gate.as_ref())
+            && let Some((shape, writers)) = gate.take_new().zip(self.output.writers())
+            && !Box::pin(gate.ask(&self.setup, writers, &split, shape)).await?
+        {
+            self.is_parked = self.setup.context.keeps_order();
+            end = if self.is_parked { TurnEnd::More } else { TurnEnd::Idle };
         }
         self.output.turn_ended(&split, &end);
         match end {

@@ -83,6 +83,7 @@ pub fn rewind(history: &PipelineFacts, to: Epoch) -> Result<Rewind, CannotRewind
         positions,
         handles: Vec::new(),
         rewound_to: Some(to),
+        finished: Vec::new(),
         state: history.decisions.iter().find(|decision| decision.epoch == to).and_then(|then| Some(then.state.as_ref()?.repeated())),
         once: Vec::new(),
     };

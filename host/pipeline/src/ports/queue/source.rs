@@ -51,7 +51,7 @@ impl QueueSource {
 #[async_trait]
 impl Source for QueueSource {
     fn identity(&self) -> String {
-        format!("dead letters of {}", self.queue.pipeline)
+        super::identity(&self.queue.pipeline)
     }
 
     fn bounded(&self) -> bool {
@@ -67,8 +67,9 @@ impl Source for QueueSource {
     }
 
     async fn open(&self, split: &SplitId, from: Option<&Position>) -> Result<Box<dyn SplitReader>, SourceError> {
-        let next = from.map_or(Ok(0), |from| from.0[..].try_into().map(u64::from_le_bytes)).map_err(|_| self.damaged())?;
-        Ok(Box::new(Reader { source: self.clone(), split: split.clone(), next, fetched: VecDeque::new() }))
+        let decided = from.map_or(Ok(0), |from| from.0[..].try_into().map(u64::from_le_bytes)).map_err(|_| self.damaged())?;
+        let next = decided.max(self.queue.waiting.start);
+        Ok(Box::new(Reader { source: self.clone(), split: split.clone(), next, skipped: next - decided, fetched: VecDeque::new() }))
     }
 
     async fn changed(&self) -> Result<(), SourceError> {
@@ -84,6 +85,8 @@ struct Reader {
     source: QueueSource,
     split: SplitId,
     next: u64,
+    /// The records before `next` that a rewind has dropped.
+    skipped: u64,
     fetched: VecDeque<Vec<u8>>,
 }
 
@@ -102,6 +105,7 @@ impl SplitReader for Reader {
         let (read, count) = output::cut(entries.into_iter(), (&self.split, self.next), limits, || self.source.identity());
         self.fetched.drain(..count);
         self.next += count as u64;
+        self.skipped = 0;
         Ok(read)
     }
 
@@ -111,5 +115,9 @@ impl SplitReader for Reader {
 
     fn next_record(&self) -> u64 {
         self.next
+    }
+
+    fn skipped(&self) -> u64 {
+        self.skipped
     }
 }

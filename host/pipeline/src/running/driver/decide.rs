@@ -8,9 +8,10 @@ use tokio::time::Instant;
 use weir_ledger::{Decided, LedgerError};
 use weir_protocol::decide::{EpochDraft, LaneEpoch};
 use weir_protocol::invariants::Event;
-use weir_protocol::{Confirmation, Decision, Durable, Label, PipelineState, Replacement};
+use weir_protocol::{Confirmation, Decision, Durable, Label, PipelineState, Replacement, SinkId};
 
 use crate::base::letter_limits::LetterCount;
+use crate::base::spooled::is_spooled;
 use crate::base::stop::Stop;
 use crate::base::{ask, clock};
 use crate::effects::context::Context;
@@ -29,6 +30,8 @@ impl Driver<'_> {
     pub(super) async fn decide(&mut self, Preparing { epoch, touched, mut parts }: Preparing) -> Result<(), Stop> {
         let (context, state) = (self.context.clone(), self.decisions.state());
         let Context { pipeline, manifest, settings, .. } = &*context;
+        context.effects.connections.release_epoch();
+        context.parked.forget_used();
         for (split, position) in self.lanes.take_beginnings(state.positions()) {
             parts.entry(manifest.first_reading_lane()).or_default().positions.entry(split).or_insert(position);
         }
@@ -37,10 +40,14 @@ impl Driver<'_> {
             false => BTreeSet::new(),
         };
         let draft = EpochDraft { pipeline, generation: context.effects.generation, manifest, state, lanes: parts };
-        let Some(sealed) = draft.seal_with(&forgettable, self.window.as_mut().and_then(Window::report))? else {
+        let Some(mut sealed) = draft.seal_with(&forgettable, self.window.as_mut().and_then(Window::report))? else {
             // The next one has begun under the number after it.
             return if touched { Err(Stop::internal(format!("nothing has moved in epoch {epoch}"))) } else { Ok(()) };
         };
+        if context.finishes_splits {
+            let finished = context.replay.source.read().await.finished(&sealed.positions);
+            sealed.finished = finished.into_iter().filter(|split| state.positions().get(split) != sealed.positions.get(split)).collect();
+        }
         let counted = LetterCount::of(&sealed);
         let shown = || dead_letters::shown(sealed.prepared().flat_map(|handle| &handle.dead_letters).cloned());
         if let Some(limits) = &settings.dead_letters {
@@ -57,6 +64,7 @@ impl Driver<'_> {
         if let Some((count, first)) = told {
             tracing::warn!(%pipeline, %epoch, "{count} records became dead letters, such as{first}");
         }
+        context.progress.update(|progress| progress.refused_share.add(counted));
         if let Some(limits) = &settings.dead_letters {
             limits.decided(counted, clock::now());
         }
@@ -84,11 +92,13 @@ pub(super) struct Decisions {
     unwritten_since: Instant,
     /// Transactions whose confirmation or replacement is in the ledger, and that may have a spool.
     settled: Vec<Label>,
+    /// The sinks whose targets have got records.
+    pub(super) filled: BTreeSet<SinkId>,
 }
 
 impl Decisions {
     pub(super) fn new(context: Arc<Context>, state: PipelineState) -> Self {
-        Self { context, state, unwritten: Vec::new(), unwritten_since: clock::now(), settled: Vec::new() }
+        Self { context, state, unwritten: Vec::new(), unwritten_since: clock::now(), settled: Vec::new(), filled: BTreeSet::new() }
     }
 
     pub(super) fn state(&self) -> &PipelineState {
@@ -112,8 +122,11 @@ impl Decisions {
             }
         };
         effects.monitor.observe(&Event::DecisionMade(decision))?;
+        effects.ids.decided(decision);
         let refusals = decision.prepared().flat_map(|handle| &handle.dead_letters).flat_map(|letter| &letter.refusals);
         progress.update(|progress| refusals.for_each(|refusal| progress.refused(refusal)));
+        let written = decision.prepared().filter(|handle| handle.records() > 0 && (!is_spooled(handle) || !visible.is_empty()));
+        self.filled.extend(written.map(|handle| handle.transaction.sink.clone()));
         self.state.apply_decision(&decided)?;
         visible.iter().try_for_each(|confirmation| self.state.apply_confirmation(confirmation))?;
         self.note_written();
@@ -140,6 +153,8 @@ impl Decisions {
 
     /// Takes the confirmation of a decided handle.
     pub(super) fn confirm(&mut self, confirmation: Confirmation) -> Result<(), Stop> {
+        let sent = self.state.unconfirmed().find(|handle| is_spooled(handle) && handle.transaction.label == confirmation.label);
+        self.filled.extend(sent.map(|handle| handle.transaction.sink.clone()));
         self.state.apply_confirmation(&confirmation)?;
         self.queue(confirmation);
         Ok(())

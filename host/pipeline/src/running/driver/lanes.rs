@@ -11,6 +11,7 @@ use weir_records::source::SplitOrder;
 
 use crate::base::stop::Stop;
 use crate::effects::context::Context;
+use crate::effects::parked;
 use crate::writing::lane::{Command, EpochCounters, LaneSetup, QUEUED_MESSAGES, Report};
 use crate::writing::window::Window;
 
@@ -34,6 +35,8 @@ pub(super) struct Lanes {
     assigned: BTreeMap<SplitId, usize>,
     /// Where splits begin, until a decision lists them.
     beginnings: Positions,
+    /// The positions in edited files, likewise.
+    corrections: Positions,
 }
 
 struct Reader {
@@ -41,6 +44,8 @@ struct Reader {
     /// A lane that has failed takes no commands any more; its report says why.
     commands: mpsc::Sender<Command>,
     drained: bool,
+    /// Whether it has been drained since a split was parked.
+    has_caught_up: bool,
 }
 
 /// An epoch that the lanes have been told to end.
@@ -73,8 +78,8 @@ impl Lanes {
         let (lane, replay) = (context.manifest.first_reading_lane(), context.replay.clone());
         let setup = LaneSetup { context: context.clone(), lane, replay, counts: counts.clone(), fills_epoch: true, reports: sender };
         let opening = decided.map(|decided| open::open(setup, decided)).into_iter().collect();
-        let (tasks, readers, preparing, assigned, beginnings) = Default::default();
-        Self { context, opening, tasks, readers, reports, counts, have_filled: false, preparing, assigned, beginnings }
+        let (tasks, readers, preparing, assigned, beginnings, corrections) = Default::default();
+        Self { context, opening, tasks, readers, reports, counts, have_filled: false, preparing, assigned, beginnings, corrections }
     }
 
     /// The next event. Pending for ever if the lanes do not open. Cancel-safe.
@@ -82,9 +87,12 @@ impl Lanes {
         if !self.are_open() {
             let Some(opened) = self.opening.join_next().await else { return std::future::pending().await };
             return Ok(match opened.map_err(|error| Stop::internal(format!("opening failed: {error}"))).flatten() {
-                Ok(Opened { tasks, commands, window, splits, beginnings }) => {
-                    self.readers = commands.into_iter().map(|(lane, commands)| Reader { lane, commands, drained: false }).collect();
-                    (self.tasks, self.beginnings) = (tasks, beginnings);
+                Ok(Opened { tasks, commands, window, splits, beginnings, corrections }) => {
+                    self.readers = commands
+                        .into_iter()
+                        .map(|(lane, commands)| Reader { lane, commands, drained: false, has_caught_up: false })
+                        .collect();
+                    (self.tasks, self.beginnings, self.corrections) = (tasks, beginnings, corrections);
                     Event::Opened(window, splits)
                 }
                 Err(stop) => Event::NotOpened(stop),
@@ -124,6 +132,25 @@ impl Lanes {
     /// Has every lane read all that it was given?
     pub(super) fn are_drained(&self) -> bool {
         self.readers.iter().all(|reader| reader.drained)
+    }
+
+    /// Whether every lane has been drained at one of these calls. Busy lanes are rarely drained at the same time.
+    pub(super) fn have_caught_up(&mut self) -> bool {
+        for reader in &mut self.readers {
+            reader.has_caught_up |= reader.drained;
+        }
+        self.readers.iter().all(|reader| reader.has_caught_up)
+    }
+
+    /// Lets parked splits try again. A lane that keeps their order still has its own.
+    pub(super) async fn resume(&mut self, parked: Vec<parked::Split>) {
+        for reader in &mut self.readers {
+            let own = parked.iter().filter(|split| split.lane == reader.lane && !self.context.keeps_order());
+            let splits = own.map(|split| split.id.clone()).collect();
+            reader.drained = false;
+            reader.has_caught_up = false;
+            let _ = reader.commands.send(Command::Splits(splits)).await;
+        }
     }
 
     /// Whether any epoch has begun.
@@ -168,9 +195,10 @@ impl Lanes {
         self.beginnings = beginnings;
     }
 
-    /// The beginnings that the next decision must list.
+    /// The beginnings and corrections that the next decision must list.
     pub(super) fn take_beginnings(&mut self, decided: &Positions) -> Positions {
         self.beginnings.retain(|split, _| !decided.contains_key(split));
+        self.beginnings.append(&mut self.corrections);
         std::mem::take(&mut self.beginnings)
     }
 

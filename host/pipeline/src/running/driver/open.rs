@@ -7,6 +7,7 @@ use weir_protocol::{Lane, PipelineState, Positions, SplitId};
 
 use crate::base::stop::Stop;
 use crate::effects::context::Context;
+use crate::recovery::ids;
 use crate::writing::lane::{Command, LaneSetup, Worker};
 use crate::writing::window::Window;
 
@@ -18,6 +19,7 @@ pub(super) struct Opened {
     pub(super) window: Option<Window>,
     pub(super) splits: Vec<SplitId>,
     pub(super) beginnings: Positions,
+    pub(super) corrections: Positions,
 }
 
 /// Discovers the splits, opens every lane's writers and starts the lanes. `setup` is that of the
@@ -29,13 +31,21 @@ pub(super) async fn open(setup: LaneSetup, decided: PipelineState) -> Result<Ope
     let window = Window::open(&setup, &decided, &mut workers, &mut tasks).await?;
     let (splits, beginnings) =
         if context.settings.reads_source() { discover(context, decided.positions()).await? } else { Default::default() };
+    let source = context.replay.source.read().await;
+    let corrections = source.corrections(decided.positions());
+    let finished = source.finished(&corrections);
+    drop(source);
+    let unfinished = corrections.clone().into_iter().filter(|(split, _)| !finished.contains(split)).collect();
+    let positions = Positions::from_iter([decided.positions(), &beginnings, &corrections].into_iter().flat_map(Positions::clone));
+    ids::rivals::refuse(context, &splits).await?;
+    ids::open(context, decided.head().epoch, &splits, &positions, &unfinished).await?;
     for worker in &mut workers {
         worker.open_writers().await?;
     }
     for worker in workers {
-        tasks.spawn(worker.run(decided.positions().clone().into_iter().chain(beginnings.clone()).collect()));
+        tasks.spawn(worker.run(positions.clone()));
     }
-    Ok(Opened { tasks, commands: (setup.lane.0..).map(Lane).zip(commands).collect(), window, splits, beginnings })
+    Ok(Opened { tasks, commands: (setup.lane.0..).map(Lane).zip(commands).collect(), window, splits, beginnings, corrections })
 }
 
 /// The splits that may have records, and the beginnings that no decision lists yet.

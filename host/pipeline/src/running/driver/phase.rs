@@ -3,8 +3,8 @@
 use tokio::time::Instant;
 use weir_protocol::Epoch;
 
-use crate::base::clock;
 use crate::base::stop::Stop;
+use crate::base::{clock, codes};
 
 use super::{COMMIT_GRACE, Ending};
 
@@ -61,6 +61,8 @@ impl Phase {
         self.close(Ending::ShutDown, Some(clock::now() + COMMIT_GRACE));
         if let Phase::Closing(closing) = self {
             closing.outcome = Err(match &closing.outcome {
+                // The source may have met the same edit first, but knows nothing of the lost transaction.
+                Err(first) if [codes::RANGE_CHANGED, codes::RANGE_GONE].contains(&stop.code) => stop.more_severe(Some(first.clone())),
                 Err(first) => first.clone().more_severe(Some(stop)),
                 Ok(_) => stop,
             });

@@ -8,14 +8,15 @@ use tokio::time::Instant;
 use weir_protocol::Positions;
 
 use crate::base::clock;
+use crate::base::stop::Stop;
 use crate::effects::context::Context;
+
+use super::NOTE_WAIT;
 
 /// The shortest interval between writes, and the scan interval while the lanes wait for a sink.
 const EVERY: Duration = Duration::from_secs(5);
 /// Each multiple of this size delays the next write by another interval.
 const BYTES_AT_A_TIME: usize = 256 * 1024;
-/// How long a generation that ends waits for the ledger to take it.
-const LAST_WAIT: Duration = Duration::from_secs(5);
 
 pub(super) struct SightingSaver {
     context: Arc<Context>,
@@ -61,11 +62,21 @@ impl SightingSaver {
         self.scanned().await;
     }
 
+    /// Saves the sighting durably, before an idempotent sink gets a record. A corrected file keeps its id by that.
+    pub(super) async fn save_first(&mut self) -> Result<(), Stop> {
+        let Context { pipeline, ledger, effects, replay, .. } = &*self.context;
+        let source = replay.source.read().await;
+        let Some(seen) = (effects.ids.keeper().is_some() && source.is_correctable()).then(|| source.sighting()).flatten() else {
+            return Ok(());
+        };
+        ledger.save_sighting(pipeline, effects.generation, &seen, true).await.map_err(Stop::from_ledger)
+    }
+
     /// Saves the sighting durably. Called whenever a generation ends.
     pub(super) async fn save_last(&mut self) {
         let seen = self.context.replay.source.read().await.sighting();
         if let Some(seen) = seen
-            && tokio::time::timeout(LAST_WAIT, self.save(seen, true)).await.is_err()
+            && tokio::time::timeout(NOTE_WAIT, self.save(seen, true)).await.is_err()
         {
             tracing::warn!(pipeline = %self.context.pipeline, "saving the source's last scan to the ledger timed out");
         }

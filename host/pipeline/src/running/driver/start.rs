@@ -15,18 +15,21 @@ use weir_steps::Stepped;
 
 use crate::base::checkpoint::CheckpointRequests;
 use crate::base::clock::Age;
-use crate::base::settings::{CheckpointConfig, Settings};
+use crate::base::settings::{CheckpointConfig, DEAD_LETTER_SINK, Settings};
 use crate::base::spooled::is_spooled;
 use crate::base::stop::Stop;
 use crate::base::{clock, codes, target_names};
 use crate::effects::attempts::Attempts;
 use crate::effects::commit::{Committers, Opened};
+use crate::effects::connections::Share;
 use crate::effects::context::Context;
 use crate::effects::effect::Effects;
+use crate::effects::ids::Ids;
 use crate::effects::monitor::SharedMonitor;
 use crate::effects::reread::Replay;
 use crate::effects::schemas::{Declared, Schemas};
 use crate::effects::spools::Spools;
+use crate::recovery::filled::Unfilled;
 use crate::recovery::reconfigured::{self, Changes};
 use crate::recovery::restored;
 use crate::recovery::rewrite::Noted;
@@ -58,10 +61,17 @@ impl<'a> Driver<'a> {
         let (state, permits) = facts.recover()?;
         let noted = noted(&setup, &state).await.map_err(Stop::from_ledger)?;
         let inherited = Inherited { unheard_of: facts.unheard_of_repairs()?, noted, quiet_at: setup.gone.all_quiet_at(facts.get()) };
-        let sighting = setup.ledger.sighting(setup.pipeline).await.map_err(Stop::from_ledger)?;
-        setup.source.describe_records(wanted_schemas(&opened));
+        let sighting = setup.ledger.sighting(setup.pipeline).await.map_err(Stop::from_ledger)?.filter(|stored| !stored.is_empty());
+        // A window hands on no types that were asked for only to check them.
+        let wanted = Some(wanted_schemas(&opened)).filter(|wanted| *wanted != Wanted::Values || setup.settings.passes_records_on());
+        setup.source.describe_records(wanted.unwrap_or_default());
         let intake;
+        let takes_headers = takes_headers(&setup, &opened);
         (setup.source, intake) = Stepped::around(setup.source, &setup.settings.steps, &setup.inputs, state.positions());
+        if takes_headers {
+            setup.source.allow_other_headers();
+        }
+        recall_finished(&mut setup).await?;
         setup.source.recall(state.positions(), sighting.as_deref());
         let (generation, decided) = (facts.get().generation, state.head().epoch);
         tracing::info!(pipeline = %setup.pipeline, %generation, %decided, unconfirmed = state.unconfirmed().count(), "generation raised");
@@ -84,6 +94,7 @@ impl<'a> Driver<'a> {
         let mut commits = Commits::new(context.clone(), purpose, inherited);
         commits.add(permits.into_values().flatten());
         Ok(Self {
+            unfilled: Unfilled::find(&context, facts.get()).await?,
             lanes: Lanes::new(context.clone(), phase.closing().is_none().then(|| state.clone())),
             window: None,
             decisions: Decisions::new(context.clone(), state),
@@ -96,11 +107,23 @@ impl<'a> Driver<'a> {
             context,
             purpose,
             bounded,
+            has_caught_up: false,
             phase,
             requests,
             commits,
         })
     }
+}
+
+async fn recall_finished(setup: &mut GenerationSetup<'_>) -> Result<(), Stop> {
+    let mut after = None;
+    while setup.source.finishes_splits() {
+        let mut page = setup.ledger.finished(setup.pipeline, after.as_ref()).await.map_err(Stop::from_ledger)?;
+        setup.source.recall_finished(&page).map_err(Stop::from_discovery)?;
+        let Some((last, _)) = page.pop_last() else { break };
+        after = Some(last);
+    }
+    Ok(())
 }
 
 /// What the ledger notes about the transactions that could be rewritten.
@@ -128,7 +151,9 @@ fn adapt_sinks(setup: &mut GenerationSetup<'_>, notes: Arc<Notes>) -> Result<Sur
     let (ledger, progress) = (setup.ledger.id(), setup.progress.clone());
     let spools = setup.endpoints.spool_folder(ledger).map(|folder| Arc::new(Spools::new(folder, progress.clone())));
     let keeps_order = setup.settings.keeps_order(setup.source.order());
-    let around = Surroundings { ledger, lease: setup.lease.clone(), progress, spools, notes, decided: Arc::default(), keeps_order };
+    let has_steps = !setup.settings.steps.is_empty();
+    let around =
+        Surroundings { ledger, lease: setup.lease.clone(), progress, spools, notes, decided: Arc::default(), keeps_order, has_steps };
     deferred::adapt(&mut setup.sinks, &around)?;
     Ok(around)
 }
@@ -140,30 +165,53 @@ fn checkpoint(setup: &GenerationSetup<'_>) -> CheckpointConfig {
     sinks.filter_map(|sink| sink.part_limits()).fold(setup.settings.checkpoint, |checkpoint, limits| limits.shorten(checkpoint))
 }
 
+/// A step knows only the first header, and would swap the columns of another.
+fn takes_headers(setup: &GenerationSetup<'_>, opened: &Opened) -> bool {
+    let mut sinks = setup.sinks.iter().filter(|(_, sink)| !sink.takes_dead_letters());
+    setup.settings.steps.is_empty() && sinks.all(|(id, _)| opened.profiles.get(id).is_some_and(|profile| profile.table.headers))
+}
+
+/// The records of a queue never change, so none is noted.
+fn ids(setup: &GenerationSetup<'_>, facts: &PipelineFacts) -> Ids {
+    let idempotent = || setup.sinks.values().filter(|sink| sink.is_idempotent());
+    let may_change = setup.endpoints.replayed_pipeline().is_none();
+    let of_records = idempotent().find(|sink| may_change && !sink.takes_dead_letters()).map(|sink| sink.id().clone());
+    let prefix = facts.manifest.past.own_ids.then(|| setup.pipeline.clone());
+    Ids::new(idempotent().map(|sink| sink.id().clone()).collect(), prefix, of_records)
+}
+
 fn wanted_schemas(opened: &Opened) -> Wanted {
-    opened.profiles.values().map(|profile| profile.schemas).max().unwrap_or_default()
+    let of_records = opened.profiles.iter().filter(|(id, _)| id.as_str() != DEAD_LETTER_SINK);
+    of_records.map(|(_, profile)| profile.schemas).max().unwrap_or_default()
 }
 
 fn context(setup: GenerationSetup<'_>, facts: &PipelineFacts, opened: Opened, spools: Option<Arc<Spools>>) -> Context {
     let settings = Settings { checkpoint: checkpoint(&setup), ..setup.settings.clone() };
     let limits = batch_limits(&setup, settings.checkpoint, &opened.profiles);
     let labels = Labels::new(setup.ledger.id(), setup.pipeline.clone());
+    let ids = Arc::new(ids(&setup, facts));
     let of_records = setup.sinks.iter().filter(|(_, sink)| !sink.takes_dead_letters());
     let schemas = Arc::new(Schemas {
         declared: of_records.filter_map(|(id, _)| Some((id.clone(), Declared::new(&settings.steps, &setup.inputs, id)?))).collect(),
+        fixed: setup.sinks.iter().filter_map(|(id, sink)| Some((id.clone(), sink.fixed_schema()?))).collect(),
         awaited: setup.awaited,
         generation: facts.generation,
-        are_wanted: wanted_schemas(&opened) != Wanted::Nothing,
+        are_wanted: wanted_schemas(&opened) >= Wanted::Columns,
     });
-    let effects = Effects { schemas, lease: setup.lease, monitor: SharedMonitor::new(facts), generation: facts.generation };
+    let servers = setup.sinks.iter().filter_map(|(id, sink)| Some((id.clone(), sink.server()?)));
+    let connections = Arc::new(Share::new(servers.collect(), facts.manifest.lanes));
+    let effects =
+        Effects { schemas, ids, connections, lease: setup.lease, monitor: SharedMonitor::new(facts), generation: facts.generation };
     let GenerationSetup { endpoints, inputs, sinks, ledger, shutdown, progress, .. } = setup;
     Context {
         pipeline: setup.pipeline.clone(),
         manifest: facts.manifest.clone(),
         order: setup.source.order(),
+        finishes_splits: setup.source.finishes_splits(),
         replay: Replay { source: Arc::new(RwLock::new(setup.source)), limits, effects: effects.clone() },
         committers: Committers::acting(opened, effects.clone()),
         attempts: Attempts::default(),
+        parked: Arc::default(),
         settings,
         shortening: setup.shortening,
         spools,

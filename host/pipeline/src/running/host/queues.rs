@@ -12,7 +12,7 @@ use weir_steps::Steps;
 
 use crate::base::clock;
 use crate::base::letter_limits::{Limits, Recent};
-use crate::base::settings::{CheckpointConfig, Settings};
+use crate::base::settings::{CheckpointConfig, RecordIds, Settings};
 use crate::ports::endpoints::Pipeline;
 use crate::ports::queue::QueueSource;
 
@@ -69,6 +69,8 @@ pub(super) fn pipeline(of: &Pipeline, source: QueueSource) -> Option<Pipeline> {
         steps: Steps { types: all.steps.declared_for(&source.queue.sink), ..Steps::default() },
         checkpoint: CheckpointConfig { records: Some(all.checkpoint.records.unwrap_or(u64::MAX).min(RECORDS_PER_EPOCH)), ..all.checkpoint },
         dead_letters: all.dead_letters.map(unlimited),
+        // Each queue has a split of its own.
+        record_ids: RecordIds::Source,
         ..all
     };
     Some(Pipeline { settings, endpoints: of.endpoints.for_queue(source)? })

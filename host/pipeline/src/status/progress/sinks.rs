@@ -60,7 +60,7 @@ impl PipelineProgress {
         self.window.take_if(|_| manifest.window.is_none());
         self.failing_sends.clear();
         self.source.clone_from(&manifest.source);
-        self.targets = manifest.sinks.iter().map(|sink| (sink.sink.clone(), sink.target.clone())).collect();
+        self.targets = manifest.sinks.iter().map(|sink| (sink.sink.clone(), sink.shown().to_owned())).collect();
         let counters = |sink: &SinkManifest| {
             let known = self.sinks.get(&sink.sink).copied().unwrap_or_default();
             (sink.sink.clone(), SinkProgress { parts: is_deferred(sink).then(|| known.parts.unwrap_or_default()), ..known })
@@ -73,6 +73,7 @@ impl PipelineProgress {
     }
 
     pub(crate) fn part_set_aside(&mut self, transaction: &Transaction, records: u64) {
+        self.refused_share.add_refused(records);
         self.part_done(transaction, |parts| {
             parts.set_aside += 1;
             parts.records_set_aside += records;

@@ -52,7 +52,6 @@ impl<'a> Details<'a> {
             (Stage::AfterSteps, _) => &inputs.sinks,
             _ => &inputs.source,
         };
-        let has_steps = !steps.before.is_empty() || steps.window.is_some();
-        Self { stage: has_steps.then_some(stage), columns: &input.columns, stored_nothing: false }
+        Self { stage: (!steps.is_empty()).then_some(stage), columns: &input.columns, stored_nothing: false }
     }
 }

@@ -162,7 +162,12 @@ impl<'a> LetterBatches<'a> {
 
     /// Adds a letter. Returns the previous batch if the letter starts a new one.
     pub(crate) fn add(&mut self, place: &str, letter: &DeadLetter, value: &Value) -> Result<Option<Batch>, Stop> {
-        let details = self.context.filter(|_| letter.has_details).map(|context| Details::of(context, &letter.refusals));
+        let mut details = self.context.filter(|_| letter.has_details).map(|context| Details::of(context, &letter.refusals));
+        if let Some(header) = &value.header {
+            // A replay would swap its columns.
+            let why = "its file has its own header, so the letter needs the key `columns`, which this sink does not take";
+            details.as_mut().ok_or_else(|| Stop::letter_rejected(self.sink, place, letter.record, why))?.columns = header;
+        }
         let line = line(self.pipeline, place, letter, value, details.unwrap_or_default());
         if let Some(limit) = self.limit.filter(|limit| line.len() > *limit) {
             return Err(Stop::letter_too_large(self.sink, place, letter.record, line.len(), limit));

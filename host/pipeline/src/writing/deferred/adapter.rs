@@ -2,11 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 
 use async_trait::async_trait;
 use weir_ledger::LedgerError;
 use weir_protocol::{Code, Epoch, Label, Lane, LedgerId, PreparedHandle, SinkId, SinkManifest};
+use weir_records::schema::{Schema, TableWishes, Wanted};
 use weir_records::sink::PARTS_FORMAT;
 use weir_records::{Call, Cause, Committer, PluginError, Profile, Sender, Writer};
 
@@ -35,6 +37,7 @@ pub(crate) struct Surroundings {
     pub(crate) spools: Option<Arc<Spools>>,
     /// Whether a lane's records reach the sinks in the order of their splits.
     pub(crate) keeps_order: bool,
+    pub(crate) has_steps: bool,
 }
 
 /// Puts an adapter in the place of each deferred sink.
@@ -48,7 +51,9 @@ pub(crate) fn adapt(sinks: &mut BTreeMap<SinkId, Arc<dyn Sink>>, around: &Surrou
             progress: around.progress.clone(),
             // Dead letters are written by split and number, but a repair follows the slices.
             keeps_order: around.keeps_order && !sink.takes_dead_letters(),
+            has_steps: around.has_steps,
             profile: OnceLock::new(),
+            has_writers: AtomicBool::new(false),
             notes: around.notes.clone(),
             decided: around.decided.clone(),
             begun: Mutex::default(),
@@ -69,6 +74,8 @@ pub(super) struct Adapted {
     pub(super) lease: Lease,
     pub(super) progress: Publisher,
     keeps_order: bool,
+    pub(super) has_steps: bool,
+    has_writers: AtomicBool,
     /// The profile of the first sender. Writers take the limits from it.
     profile: OnceLock<Profile>,
     pub(super) notes: Arc<Notes>,
@@ -105,10 +112,15 @@ impl Adapted {
 
     /// Records are owed to their target once they are decided, so a wrong address must show before.
     async fn reach_once(&self) -> Result<(), PluginError> {
-        let target = self.keys.of_text(&self.sink.manifest(&self.sender_profile().await?).target);
+        let profile = self.sender_profile().await?;
+        let target = self.keys.of_text(&self.sink.manifest(&profile).target);
+        let is_first = !self.has_writers.swap(true, Ordering::Relaxed);
         if !self.notes.has(Note::Reached, &target) {
             self.sink.reach().await?;
             self.notes.add(Note::Reached, &target, FOR_EVER);
+        } else if is_first && profile.table.follows {
+            // Without new records, no `send` would notice that the table is gone.
+            self.sink.reach().await.or_else(|error| if error.known_cause() == Some(Cause::DataLost) { Err(error) } else { Ok(()) })?;
         }
         self.sync_notes(Call::Open).await
     }
@@ -132,10 +144,14 @@ impl Adapted {
 struct Adapter(Arc<Adapted>);
 
 impl Adapter {
-    /// Without `cut`, the writer takes the current limits.
-    async fn writer(&self, lane: Lane, cut: Option<Cut>) -> Result<Writer, PluginError> {
-        let profile = self.0.sender_profile().await?;
-        let cut = cut.unwrap_or(Cut { limits: PartLimits::of(&profile), keeps_order: self.0.keeps_order });
+    /// Without a `lost` handle, the writer takes the current limits.
+    async fn writer(&self, lane: Lane, lost: Option<Handle>) -> Result<Writer, PluginError> {
+        let mut profile = self.0.sender_profile().await?;
+        // New checks must not refuse a record that the first attempt may have sent.
+        if profile.schemas == Wanted::Values && lost.is_some_and(|lost| !lost.has_schemas) {
+            profile.schemas = Wanted::Nothing;
+        }
+        let cut = lost.map(|lost| lost.cut).unwrap_or(Cut { limits: PartLimits::of(&profile), keeps_order: self.0.keeps_order });
         let request = self.0.sink.open_request(lane);
         let instance = Instance::writer(self.0.clone(), request.input.clone(), cut);
         Ok(Writer::new(Box::new(instance), presented(&profile), &request))
@@ -164,6 +180,14 @@ impl Sink for Adapter {
         self.0.profile.get().map(PartLimits::of)
     }
 
+    fn fixed_schema(&self) -> Option<Arc<Schema>> {
+        self.0.sink.fixed_schema()
+    }
+
+    fn note_filled(&self) {
+        self.0.sink.note_filled();
+    }
+
     fn manifest(&self, profile: &Profile) -> SinkManifest {
         SinkManifest { handle_formats: vec![PARTS_FORMAT.to_owned()], ..self.0.sink.manifest(profile) }
     }
@@ -175,8 +199,7 @@ impl Sink for Adapter {
 
     /// Parts of other limits would have other keys, and so double the records that were sent.
     async fn open_writer_like(&self, lost: &PreparedHandle) -> Result<Writer, PluginError> {
-        let cut = Handle::read(&lost.handle).filter(|_| is_spooled(lost)).map(|handle| handle.cut);
-        self.writer(lost.transaction.lane, cut).await
+        self.writer(lost.transaction.lane, Handle::read(&lost.handle).filter(|_| is_spooled(lost))).await
     }
 
     async fn open_committer(&self) -> Result<Committer, PluginError> {
@@ -199,6 +222,7 @@ fn presented(sender: &Profile) -> Profile {
         long_records: true,
         prepared_lifetime: None,
         settle_ms: 0,
+        table: TableWishes { headers: false, ..sender.table },
         ..sender.clone()
     }
 }

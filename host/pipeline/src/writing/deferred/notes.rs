@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
+use weir_ledger::letters::Refused;
 use weir_ledger::{Ledger, LedgerError};
 use weir_protocol::{Epoch, Generation, PipelineId};
 
@@ -105,6 +106,14 @@ impl Notes {
         self.ledger.write_notes(&self.pipeline, self.generation(), &[], &texts).await?;
         self.lock().epochs.remove(&name);
         Ok(true)
+    }
+
+    /// Lists the records of a part that is set aside among the pipeline's letters.
+    pub(super) async fn list_letters(&self, epoch: Epoch, refused: &[Refused]) -> Result<(), LedgerError> {
+        match self.ledger.clone().queues() {
+            Some(letters) => letters.list_letters(&self.pipeline, epoch, refused).await,
+            None => Ok(()),
+        }
     }
 
     fn generation(&self) -> Generation {

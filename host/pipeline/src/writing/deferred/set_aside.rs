@@ -1,5 +1,6 @@
 //! A part that its target refuses waits, or goes into a file where the user allows that.
 
+use weir_ledger::letters::{Refused, short_reason};
 use weir_protocol::{Epoch, Transaction};
 use weir_records::{Batch, Call, Cause, Input, PluginError};
 
@@ -40,9 +41,24 @@ impl Adapted {
         let lines = lines_of(self.progress.pipeline(), self.sink.id(), part, &reason, details).map_err(|stop| waits(stop.message))?;
         let file = self.write_aside(&aside, key, lines, (!is_doubtful).then_some(transaction.epoch)).await.map_err(waits)?;
         let (pipeline, sink) = (self.progress.pipeline(), &transaction.sink);
+        // The part is not marked as sent yet, so a crash before this write repeats it.
+        let listed = self.notes.list_letters(transaction.epoch, &self.refusals(part, &reason)).await;
+        listed.map_err(|error| waits(format!("the ledger cannot list its records: {error}")))?;
         tracing::warn!(%pipeline, %sink, code = codes::PART_REFUSED.text, "{refusal}; it is set aside in {file}");
         self.progress.update(|progress| progress.part_set_aside(transaction, records));
         Ok(())
+    }
+
+    fn refusals(&self, part: &[Batch], reason: &str) -> Vec<Refused> {
+        let (sink, reason) = (Some(self.sink.id().clone()), short_reason(reason));
+        let refusal = |batch: &Batch, index| Refused {
+            split: batch.split.clone(),
+            record: batch.number(index),
+            sink: sink.clone(),
+            reason: reason.clone(),
+            is_behind_steps: self.has_steps,
+        };
+        part.iter().flat_map(|batch| (0..batch.count).map(|index| refusal(batch, index))).collect()
     }
 
     /// Returns the file's path, or the reason why there is no file. `final_in` is the epoch of a part that has stored nothing.

@@ -38,6 +38,9 @@ pub(super) struct Cut {
 pub(super) struct Handle {
     pub(super) cut: Cut,
     index: Extent,
+    /// Weir 0.4.0 did not note this.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) has_schemas: bool,
 }
 
 impl Handle {
@@ -161,7 +164,8 @@ impl NewSpool {
             if self.schemas.all.is_empty() { index } else { postcard::to_extend(&self.schemas, index).map_err(io::Error::other)? };
         let index = self.write(vec![index.into()]).await?;
         self.file.sync().await?;
-        Ok(Prepared { handle: serde_json::to_vec(&Handle { cut: self.index.cut, index })?, records: Some(self.records) })
+        let handle = Handle { cut: self.index.cut, index, has_schemas: !self.schemas.all.is_empty() };
+        Ok(Prepared { handle: serde_json::to_vec(&handle)?, records: Some(self.records) })
     }
 
     async fn write_gathered(&mut self) -> io::Result<()> {

@@ -1,7 +1,7 @@
-//! Keeps a lane's transactions within the bounds of its sinks.
+//! Keeps a lane's transactions within the bounds of its sinks, and new schemas out of them.
 //!
-//! An epoch can end only at a position, and the size of a read is known only afterwards. So the reads up to the next
-//! position are held back until an epoch has room for them.
+//! An epoch can end only at a position, and a read is known only afterwards. So the reads up to the next
+//! position are held back until an epoch can take them.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -12,6 +12,7 @@ use weir_records::source::{BatchLimits, Read, SourceError, SplitReader};
 use weir_records::{Bounds, Size};
 
 use super::LaneSetup;
+use super::gate::Gate;
 use super::read_log::TurnStart;
 
 /// How much of its bounds a lane's open epoch has used.
@@ -19,11 +20,13 @@ pub(super) struct Room {
     bounds: Bounds,
     /// `None` once the epoch must end.
     used: Mutex<Option<Size>>,
+    /// Present if a sink looks at new schemas.
+    pub(super) gate: Option<Gate>,
 }
 
 impl Room {
-    pub(super) fn new(bounds: Bounds) -> Self {
-        Self { bounds, used: Mutex::default() }
+    pub(super) fn new(bounds: Bounds, gate: Option<Gate>) -> Self {
+        Self { bounds, used: Mutex::default(), gate }
     }
 
     /// An epoch begins.
@@ -117,7 +120,7 @@ impl SplitReader for BoundedReader {
                 Some(held) => held,
                 None => self.read_ahead(limits).await?,
             };
-            if self.room.take(size_of_all(&reads)) {
+            if self.room.gate.as_ref().is_none_or(|gate| gate.is_open_for(&reads)) && self.room.take(size_of_all(&reads)) {
                 self.taken = reads;
                 self.at = behind;
             } else {

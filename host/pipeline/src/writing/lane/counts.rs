@@ -8,10 +8,13 @@ use weir_protocol::Epoch;
 
 use crate::base::shortening::Shortening;
 use crate::effects::context::Context;
+use crate::effects::parked::Parked;
 
 /// Slices in the handles of one decision after which the epoch ends, so that an epoch of many small
 /// files stays far below [`weir_protocol::MAX_DECISION_BYTES`]; a slice takes about 700 bytes.
 const MAX_SLICES_PER_DECISION: u64 = 4_000;
+/// The same for a source whose splits are not limited in number. A start reads the last hundred decisions into memory.
+const MAX_FINISHING_SLICES: u64 = 250;
 
 /// Shows when an epoch is full, at the end of the batch that reaches a limit. The lanes then stop
 /// reading, and the driver ends the epoch.
@@ -22,6 +25,7 @@ pub(crate) struct EpochCounters {
     limits: [AtomicU64; 3],
     configured_records: Option<u64>,
     shortening: Arc<Shortening>,
+    parked: Arc<Parked>,
     /// The newest epoch in which a split has moved past a record.
     touched: AtomicU64,
     first_touch: Notify,
@@ -38,14 +42,16 @@ pub(crate) struct EpochCounters {
 impl EpochCounters {
     pub(crate) fn new(context: &Context) -> Self {
         let (epoch, slices) = (context.settings.checkpoint, MAX_SLICES_PER_DECISION / (context.sinks.len() as u64).max(1));
+        let slices = if context.finishes_splits { slices.min(MAX_FINISHING_SLICES) } else { slices };
         let shortening = context.shortening.clone();
         let limits = [shortening.records(epoch.records), epoch.bytes, Some(slices)].map(|limit| limit.unwrap_or(u64::MAX).into());
-        Self { limits, configured_records: epoch.records, shortening, ..Self::default() }
+        Self { limits, configured_records: epoch.records, shortening, parked: context.parked.clone(), ..Self::default() }
     }
 
     /// Is the epoch as large as it may become?
     pub(crate) fn is_full(&self) -> bool {
         self.ends_early.load(Relaxed)
+            || self.parked.is_due()
             || self.counts.iter().zip(&self.limits).any(|(count, limit)| count.load(Relaxed) >= limit.load(Relaxed))
     }
 

@@ -60,6 +60,9 @@ impl Output {
         setup.counts.touch(part.epoch);
         let rejections: Vec<_> = match self {
             Self::Sinks(writers) => {
+                if setup.context.effects.ids.keeper().is_some() {
+                    setup.context.effects.ids.sending(&with_ends(batch));
+                }
                 let rejections = Invoke { setup, epoch: part.epoch, batch, start, read: part.log.records() }.all(writers).await?;
                 rejections.into_iter().map(|(sink, rejection)| (Some(sink), rejection)).collect()
             }
@@ -110,13 +113,14 @@ impl Output {
 
 /// Makes dead letters of the records that a sink rejects, or the window (`None`).
 async fn refuse(setup: &LaneSetup, part: &mut EpochPart, batch: &Batch, rejections: Vec<(Option<SinkId>, Rejection)>) -> Result<(), Stop> {
-    let (split, batch) = (&batch.split, with_ends(batch));
+    let (split, batch, ids) = (&batch.split, with_ends(batch), &setup.context.effects.ids);
+    ids.refused(&batch, rejections.iter().map(|(_, rejection)| rejection.index).collect());
     for (sink, Rejection { index, reason }) in rejections {
         let record = batch.number(index);
         if setup.context.settings.dead_letters.is_none() {
             let place = setup.replay.source.read().await.describe(split, None);
             let stop = match &sink {
-                Some(sink) => Stop::rejected(sink, &place, record, &reason),
+                Some(sink) => Stop::rejected(sink, &place, record, &reason, ids.keeper()),
                 None => Stop::from_source(split, SourceError::stop(STEP_REJECTED, format!("record {record} of {place}: window: {reason}"))),
             };
             return Err(stop.without_dead_letters());

@@ -2,9 +2,11 @@
 //! and is prepared at the barrier.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use tokio::sync::OwnedMutexGuard;
 use weir_protocol::{Attempt, Epoch, Position, PreparedHandle, SinkId, Slice, SplitId, Transaction};
+use weir_records::schema::{Fit, Schema};
 use weir_records::{Batch, OpenWriter, PluginError, Rejection, Writer, codes};
 
 use super::LaneSetup;
@@ -12,6 +14,7 @@ use super::narrow::Refused;
 use super::read_log::TurnStart;
 use crate::base::stop::Stop;
 use crate::effects::effect::{EffectError, Fill};
+use crate::effects::schemas::Shape;
 use crate::ports::endpoints::Sink;
 
 /// A sink's writer in this lane.
@@ -131,6 +134,21 @@ async fn open(setup: &LaneSetup, id: &SinkId) -> Result<Writer, Stop> {
     setup.context.open_writer(id, setup.lane).await
 }
 
+/// Asks a sink whether its table fits a schema.
+pub(super) async fn look(setup: &LaneSetup, id: &SinkId, writing: &mut WriterState, schema: Arc<Schema>) -> Result<Fit, Stop> {
+    if matches!(writing, WriterState::Unopened) {
+        *writing = WriterState::Idle(open(setup, id).await?);
+    }
+    let answer = match writing {
+        WriterState::Idle(writer) => writer.look(schema).await,
+        WriterState::Open(_, writer, _) => writer.look(schema).await,
+        // The search at the barrier must not meet a new schema.
+        WriterState::Refused(_) => Ok(Fit::Changes),
+        WriterState::Unopened | WriterState::Gone => return Err(no_writer(id)),
+    };
+    answer.map_err(|error| Stop::from_plugin(id, error))
+}
+
 /// Begins a sink's transaction in the epoch.
 pub(crate) async fn begin(
     setup: &LaneSetup,
@@ -141,8 +159,10 @@ pub(crate) async fn begin(
 ) -> Result<(Transaction, OpenWriter), Stop> {
     let transaction = setup.context.labels.transaction(id, setup.context.effects.generation, epoch, setup.lane, Attempt::FIRST)?;
     let schemas = &setup.context.effects.schemas;
-    let schema = first.and_then(|batch| schemas.of(id, batch));
-    writer.announce(schema.iter().cloned().collect());
+    let schema = first.and_then(|batch| schemas.of(id, Shape::of(batch)));
+    let admitted = setup.context.parked.admitted().filter(|_| first.is_some() && writer.profile().table.looks);
+    writer.announce(schema.iter().cloned().chain(admitted.and_then(|shape| schemas.of(id, shape))).collect());
+    setup.context.effects.connections.admit_epoch().await;
     let begun = setup.context.effects.begin(Fill::Epoch, writer, &transaction, Attempt::FIRST).await;
     if let Err(EffectError::Plugin(error)) = &begun {
         schemas.failed(id, schema, error);

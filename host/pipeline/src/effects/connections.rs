@@ -1,0 +1,77 @@
+//! A pipeline's share of its servers' connections. It takes those of a whole epoch at once, because a lane that waited
+//! for one would keep the others from giving theirs back.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::Mutex;
+use tokio::time::Instant;
+use weir_protocol::SinkId;
+
+use crate::base::clock;
+use crate::ports::server::{Connections, Server};
+
+/// How long an epoch keeps its connections while other pipelines wait.
+const TURN: Duration = Duration::from_secs(2);
+
+#[derive(Debug)]
+pub(crate) struct Share {
+    servers: BTreeMap<SinkId, Arc<Server>>,
+    lanes: u32,
+    /// Those of the open epoch, and since when.
+    held: Mutex<Option<(Vec<Connections>, Instant)>>,
+}
+
+impl Share {
+    pub(crate) fn new(servers: BTreeMap<SinkId, Arc<Server>>, lanes: u32) -> Self {
+        Self { servers, lanes, held: Mutex::default() }
+    }
+
+    /// If so, an epoch begins only when the one before has ended.
+    pub(crate) fn is_rationed(&self) -> bool {
+        self.servers.values().any(|server| server.is_rationed())
+    }
+
+    /// Waits until each writer of each lane can connect.
+    pub(crate) async fn admit_epoch(&self) {
+        if !self.is_rationed() {
+            return;
+        }
+        let mut held = self.held.lock().await;
+        if held.is_none() {
+            let mut servers: Vec<_> = self.servers.values().collect();
+            servers.sort_by_key(|server| &server.address);
+            let mut all = Vec::new();
+            while let Some(server) = servers.first().copied() {
+                let sinks = servers.extract_if(.., |other| other.address == server.address).count();
+                all.push(server.admit_writers(self.lanes * sinks as u32).await);
+            }
+            *held = Some((all, clock::now()));
+        }
+    }
+
+    /// All lanes have prepared the epoch.
+    pub(crate) fn release_epoch(&self) {
+        if let Ok(mut held) = self.held.try_lock() {
+            *held = None;
+        }
+    }
+
+    pub(crate) fn held_since(&self) -> Option<Instant> {
+        Some(self.held.try_lock().ok()?.as_ref()?.1)
+    }
+
+    /// Whether the epoch should end for the sake of other pipelines.
+    pub(crate) fn must_give_way(&self) -> bool {
+        self.servers.values().any(|server| server.is_awaited()) && self.held_since().is_some_and(|since| clock::now() >= since + TURN)
+    }
+
+    pub(crate) async fn admit_repair(&self, sink: &SinkId) -> Connections {
+        self.servers.get(sink)?.admit_writers(1).await
+    }
+
+    pub(crate) async fn admit_call(&self, sink: &SinkId) -> Connections {
+        self.servers.get(sink)?.admit_call().await
+    }
+}

@@ -1,0 +1,111 @@
+//! The ids that idempotent sinks see, and the undecided records that they may hold under them.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ops::Range;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use twox_hash::XxHash3_64;
+use weir_protocol::{Decision, PipelineId, ProtocolError, SinkId, SplitId};
+use weir_records::Batch;
+
+/// Records of one split that were sent, without a refused one among them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Sent {
+    pub(crate) numbers: Range<u64>,
+    /// The sum of their [hashes](hash), so it does not depend on where batches end.
+    pub(crate) sum: u64,
+}
+
+/// Of a record's number and value. The batch must have `ends`.
+pub(crate) fn hash(batch: &Batch, index: u32) -> u64 {
+    XxHash3_64::oneshot_with_seed(batch.number(index), batch.value(index).unwrap_or_default())
+}
+
+/// Those of one generation.
+#[derive(Debug)]
+pub(crate) struct Ids {
+    /// The idempotent sinks, with that of dead letters.
+    sinks: BTreeSet<SinkId>,
+    /// They see it before the name of each split.
+    prefix: Option<PipelineId>,
+    /// The first that gets records.
+    of_records: Option<SinkId>,
+    undecided: Mutex<BTreeMap<SplitId, VecDeque<Sent>>>,
+}
+
+impl Ids {
+    pub(crate) fn new(sinks: BTreeSet<SinkId>, prefix: Option<PipelineId>, of_records: Option<SinkId>) -> Self {
+        Self { sinks, prefix, of_records, undecided: Mutex::default() }
+    }
+
+    /// An idempotent sink of records, if the pipeline has one. Only then are the sent records noted.
+    pub(crate) fn keeper(&self) -> Option<&SinkId> {
+        self.of_records.as_ref()
+    }
+
+    /// The name under which idempotent sinks see a split.
+    pub(crate) fn name(&self, split: &SplitId) -> String {
+        self.prefix.as_ref().map_or_else(|| split.to_string(), |pipeline| format!("{pipeline}:{split}"))
+    }
+
+    /// The batch as this sink sees it, if that differs.
+    #[inline]
+    pub(crate) fn rename(&self, sink: &SinkId, batch: &Batch) -> Result<Option<Box<Batch>>, ProtocolError> {
+        if self.prefix.is_none() || !self.sinks.contains(sink) {
+            return Ok(None);
+        }
+        Ok(Some(Box::new(Batch { split: self.name(&batch.split).try_into()?, ..batch.clone() })))
+    }
+
+    /// Call it before the sinks get the batch, which must have `ends`.
+    pub(crate) fn sending(&self, batch: &Batch) {
+        self.lock().entry(batch.split.clone()).or_default().extend(sent(batch, 0..batch.count));
+    }
+
+    /// A user may correct the refused records of the last batch.
+    pub(crate) fn refused(&self, batch: &Batch, indexes: BTreeSet<u32>) {
+        let mut undecided = self.lock();
+        let Some(all) = undecided.get_mut(&batch.split) else { return };
+        all.pop_back();
+        let mut start = 0;
+        for end in indexes.into_iter().chain([batch.count]) {
+            all.extend(sent(batch, start..end));
+            start = end + 1;
+        }
+    }
+
+    pub(crate) fn decided(&self, decision: &Decision) {
+        let mut undecided = self.lock();
+        for slice in decision.prepared().flat_map(|handle| &handle.slices) {
+            if let Some(all) = undecided.get_mut(&slice.split) {
+                all.retain(|sent| sent.numbers.end > slice.end());
+            }
+        }
+        undecided.retain(|_, all| !all.is_empty());
+    }
+
+    /// The records that no decision names. Neighbours are joined.
+    pub(crate) fn take_undecided(&self) -> Vec<(SplitId, Sent)> {
+        let mut joined: Vec<(SplitId, Sent)> = Vec::new();
+        for (split, all) in std::mem::take(&mut *self.lock()) {
+            for next in all {
+                match joined.last_mut() {
+                    Some((of, last)) if *of == split && last.numbers.end == next.numbers.start => {
+                        *last = Sent { numbers: last.numbers.start..next.numbers.end, sum: last.sum.wrapping_add(next.sum) };
+                    }
+                    _ => joined.push((split.clone(), next)),
+                }
+            }
+        }
+        joined
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<SplitId, VecDeque<Sent>>> {
+        self.undecided.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn sent(batch: &Batch, indexes: Range<u32>) -> Option<Sent> {
+    let numbers = batch.number(indexes.clone().next()?)..batch.number(indexes.end - 1) + 1;
+    Some(Sent { numbers, sum: indexes.fold(0, |sum, index| sum.wrapping_add(hash(batch, index))) })
+}

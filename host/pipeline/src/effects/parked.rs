@@ -1,0 +1,86 @@
+//! The splits that wait before a schema for which a table must change. Design note 42 has the protocol.
+
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use weir_protocol::{Lane, SplitId};
+use weir_records::schema::Fit;
+
+use crate::effects::schemas::Shape;
+
+#[derive(Debug, Default)]
+pub(crate) struct Parked {
+    state: Mutex<State>,
+    /// Whether reading must pause until the next [`Parked::admit`].
+    is_due: AtomicBool,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    splits: Vec<Split>,
+    /// The shape that each `begin` sees.
+    admitted: Option<Shape>,
+    /// Whether no lane has taken a batch of it yet.
+    is_unused: bool,
+}
+
+#[derive(Debug)]
+pub(crate) struct Split {
+    pub(crate) id: SplitId,
+    pub(crate) lane: Lane,
+    pub(crate) shape: Shape,
+    pub(crate) fit: Fit,
+}
+
+impl Parked {
+    /// Notes what the sinks say about a split's next batch. Returns whether they may get it now.
+    pub(crate) fn pass(&self, split: Split) -> bool {
+        let state = &mut *self.lock();
+        let is_admitted = state.admitted.as_ref() == Some(&split.shape);
+        let passes = is_admitted || split.fit == Fit::Fits;
+        state.is_unused &= !is_admitted;
+        state.splits.retain(|other| other.id != split.id);
+        if !passes {
+            state.splits.push(split);
+        }
+        if !state.is_unused && state.splits.iter().any(|split| split.fit == Fit::Changes) {
+            self.make_due();
+        }
+        passes
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.lock().splits.is_empty()
+    }
+
+    pub(crate) fn is_due(&self) -> bool {
+        self.is_due.load(Relaxed)
+    }
+
+    pub(crate) fn make_due(&self) {
+        self.is_due.store(true, Relaxed);
+    }
+
+    /// Call it only when all transactions are confirmed. A shape that stops the pipeline comes last. All splits try again.
+    pub(crate) fn admit(&self) -> Vec<Split> {
+        let state = &mut *self.lock();
+        state.admitted = state.splits.iter().min_by_key(|split| split.fit).map(|split| split.shape.clone());
+        state.is_unused = state.admitted.is_some();
+        self.is_due.store(false, Relaxed);
+        std::mem::take(&mut state.splits)
+    }
+
+    pub(crate) fn admitted(&self) -> Option<Shape> {
+        self.lock().admitted.clone()
+    }
+
+    /// An epoch with records is decided, so a `begin` has dealt with a shape that a lane has taken.
+    pub(crate) fn forget_used(&self) {
+        let state = &mut *self.lock();
+        state.admitted.take_if(|_| !state.is_unused);
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

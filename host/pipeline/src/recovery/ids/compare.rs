@@ -1,0 +1,85 @@
+//! Reads a split's undecided records again, and compares them with those that were sent.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use weir_protocol::{Position, SplitId};
+use weir_records::source::{BatchLimits, Read, SourceError, SplitReader};
+
+use super::notes::IdNote;
+use crate::base::clock;
+use crate::base::stop::Stop;
+use crate::effects::context::Context;
+use crate::effects::ids::{Sent, hash};
+
+/// A source that follows may need a moment for records that it has.
+const IDLE_PAUSE: Duration = Duration::from_millis(100);
+const IDLE_PAUSES: u32 = 100;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Found {
+    /// A later decision has all the records.
+    Decided,
+    /// It has some, so the others cannot be compared.
+    PartlyDecided,
+    Same,
+    /// They differ, or are gone.
+    Other,
+}
+
+/// The result for each note, in their order.
+pub(super) async fn all(context: &Context, split: &SplitId, from: Option<&Position>, notes: &[&IdNote]) -> Result<Vec<Found>, Stop> {
+    let sent = Vec::from_iter(notes.iter().filter_map(|note| Some(note.sent()?.1)));
+    match compare(context, split, from, &sent).await {
+        Err(error) if error.retry => Err(Stop::from_source(split, error)),
+        found => Ok(found.unwrap_or_else(|_| vec![Found::Other; sent.len()])),
+    }
+}
+
+async fn compare(context: &Context, split: &SplitId, from: Option<&Position>, sent: &[&Sent]) -> Result<Vec<Found>, SourceError> {
+    let mut reader = context.replay.source.read().await.open(split, from).await?;
+    let next = reader.next_record();
+    let undecided = || sent.iter().map(|sent| &sent.numbers).filter(|numbers| numbers.start >= next);
+    let mut sums = BTreeMap::from_iter(undecided().flat_map(|numbers| [numbers.start, numbers.end]).map(|number| (number, None)));
+    add_up(&mut *reader, &BatchLimits { ends: true, ..context.replay.limits }, &mut sums).await?;
+    // A newer note that begins at the position covers the rest of an older one.
+    let covered = undecided().map(|numbers| numbers.end).max().unwrap_or(next);
+    let sum_before = |number: u64| sums.get(&number).copied().flatten();
+    let judge = |Sent { numbers, sum }: &&Sent| match sum_before(numbers.end).zip(sum_before(numbers.start)) {
+        _ if numbers.start < next && numbers.end <= covered => Found::Decided,
+        _ if numbers.start < next => Found::PartlyDecided,
+        Some((to, from)) if to.wrapping_sub(from) == *sum => Found::Same,
+        _ => Found::Other,
+    };
+    Ok(sent.iter().map(judge).collect())
+}
+
+/// Gives each record number the sum of the hashes before it. A number behind the split's end gets none.
+async fn add_up(reader: &mut dyn SplitReader, limits: &BatchLimits, sums: &mut BTreeMap<u64, Option<u64>>) -> Result<(), SourceError> {
+    let mut wanted = sums.iter_mut().peekable();
+    let (mut sum, mut pauses) = (0_u64, 0);
+    loop {
+        while let Some((_, found)) = wanted.next_if(|(number, _)| **number <= reader.next_record()) {
+            *found = Some(sum);
+        }
+        if wanted.peek().is_none() {
+            return Ok(());
+        }
+        match reader.read(limits).await? {
+            Read::Batch(batch) => {
+                for index in 0..batch.count {
+                    while let Some((_, found)) = wanted.next_if(|(number, _)| **number <= batch.number(index)) {
+                        *found = Some(sum);
+                    }
+                    sum = sum.wrapping_add(hash(&batch, index));
+                }
+            }
+            Read::Undecodable(_) | Read::Skipped => {}
+            Read::Idle if pauses < IDLE_PAUSES => {
+                pauses += 1;
+                clock::sleep(IDLE_PAUSE).await;
+            }
+            Read::Idle | Read::End => return Ok(()),
+        }
+    }
+}

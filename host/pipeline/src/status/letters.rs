@@ -1,0 +1,34 @@
+//! Counts the open letters of a host's pipelines. Other processes replay and discard them, so it asks the ledger.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::watch;
+use weir_ledger::queues::Queues;
+
+use crate::base::clock;
+use crate::status::progress::Progress;
+
+const COUNT_EVERY: Duration = Duration::from_secs(2);
+/// The pause is at least so many times as long as the count, which grows with the letters.
+const PAUSE_PER_COUNT: u32 = 50;
+const LONGEST_PAUSE: Duration = Duration::from_secs(30);
+
+pub(crate) async fn keep_counting(ledger: Arc<dyn Queues>, progress: watch::Sender<Progress>) {
+    loop {
+        let began = clock::now();
+        match ledger.open_letters().await {
+            Ok(counts) => {
+                progress.send_if_modified(|progress| {
+                    let all = progress.pipelines.iter_mut().map(|(id, pipeline)| (counts.get(id).copied(), &mut pipeline.open_letters));
+                    all.fold(false, |has_changed, (now, shown)| std::mem::replace(shown, now) != now || has_changed)
+                });
+                clock::sleep(COUNT_EVERY.max((clock::now() - began) * PAUSE_PER_COUNT).min(LONGEST_PAUSE)).await;
+            }
+            Err(error) => {
+                tracing::debug!(%error, "cannot count the open letters");
+                clock::sleep(COUNT_EVERY).await;
+            }
+        }
+    }
+}

@@ -1,0 +1,76 @@
+//! Asks a lane's writers about each new schema, before any of them gets its batch.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use weir_protocol::{SinkId, SplitId};
+use weir_records::schema::Fit;
+use weir_records::source::Read;
+
+use super::LaneSetup;
+use super::write::{self, WriterState};
+use crate::base::stop::Stop;
+use crate::effects::parked::Split;
+use crate::effects::schemas::Shape;
+
+/// With more, the lane asks again about the oldest.
+const SHAPES_KEPT: usize = 256;
+
+#[derive(Default)]
+pub(super) struct Gate(Mutex<Shapes>);
+
+#[derive(Default)]
+struct Shapes {
+    /// The newest is first.
+    passed: VecDeque<Shape>,
+    /// That of the batch which a reader has just held back.
+    new: Option<Shape>,
+}
+
+impl Gate {
+    /// Whether the writers know the shapes of these reads.
+    pub(super) fn is_open_for(&self, reads: &VecDeque<Read>) -> bool {
+        let Shapes { passed, new } = &mut *self.lock();
+        let mut shapes = reads.iter().filter_map(|read| if let Read::Batch(batch) = read { Some(Shape::of(batch)) } else { None });
+        *new = shapes.find(|shape| !passed.contains(shape));
+        new.is_none()
+    }
+
+    pub(super) fn take_new(&self) -> Option<Shape> {
+        self.lock().new.take()
+    }
+
+    /// Returns whether the split may go on. Otherwise it is parked.
+    pub(super) async fn ask(
+        &self,
+        setup: &LaneSetup,
+        writers: &mut BTreeMap<SinkId, WriterState>,
+        split: &SplitId,
+        shape: Shape,
+    ) -> Result<bool, Stop> {
+        let context = &setup.context;
+        let mut fit = Fit::Fits;
+        for (id, writing) in writers {
+            if let Some(schema) = context.effects.schemas.of(id, shape.clone()) {
+                fit = fit.max(write::look(setup, id, writing, schema).await?);
+            }
+        }
+        let passes = context.parked.pass(Split { id: split.clone(), lane: setup.lane, shape: shape.clone(), fit });
+        if passes {
+            let passed = &mut self.lock().passed;
+            passed.push_front(shape);
+            passed.truncate(SHAPES_KEPT);
+        } else if fit == Fit::Stops && context.progress.is_news(&format!("parked {split}")) {
+            let place = setup.replay.source.read().await.describe(split, None);
+            tracing::warn!(pipeline = %context.pipeline, "the next records of {place} do not fit a table, so they wait until all others are delivered");
+        }
+        if context.parked.is_due() {
+            setup.counts.filled.notify_one();
+        }
+        Ok(passes)
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Shapes> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
