@@ -3,6 +3,7 @@
 //! `step` has the bindings of steps.
 
 mod guest;
+mod look;
 pub(crate) mod released;
 mod sender;
 mod since_v0_1_0;
@@ -21,6 +22,7 @@ use crate::capabilities::Grants;
 use crate::kind::Kind;
 use crate::native::{self, NativeFactory, NativeSink};
 use crate::store::State;
+use look::Look;
 use since_v0_3_0::joint::Joint;
 
 pub(crate) use timer::Timer;
@@ -90,7 +92,7 @@ pub(crate) enum Maker {
 pub(crate) enum Guest {
     V0_1_0(since_v0_1_0::Guest),
     V0_2_0(since_v0_2_0::Guest),
-    V0_3_0(since_v0_3_0::Guest, Option<Joint>),
+    V0_3_0(since_v0_3_0::Guest, Option<Joint>, Option<Look>),
     Sender0_1_0(since_v0_2_0::Sender),
     Sender0_2_0(since_v0_3_0::Sender),
     Native(Box<dyn NativeSink>),
@@ -147,7 +149,7 @@ impl Guest {
             "deferred@0.2.0" => return Ok((Self::Sender0_2_0(since_v0_3_0::Sender::new(store, instance)?), None)),
             "0.1.0" => Self::V0_1_0(since_v0_1_0::Guest::new(store, instance)?),
             "0.2.0" => Self::V0_2_0(since_v0_2_0::Guest::new(store, instance)?),
-            _ => Self::V0_3_0(since_v0_3_0::Guest::new(store, instance)?, Joint::find(store, instance)?),
+            _ => Self::V0_3_0(since_v0_3_0::Guest::new(store, instance)?, Joint::find(store, instance)?, Look::find(store, instance)?),
         };
         Ok((guest, Timer::find(store, instance)?))
     }
@@ -156,7 +158,7 @@ impl Guest {
         match self {
             Self::V0_1_0(guest) => guest.describe(store).await,
             Self::V0_2_0(guest) => guest.describe(store).await,
-            Self::V0_3_0(guest, _) => guest.describe(store).await,
+            Self::V0_3_0(guest, ..) => guest.describe(store).await,
             Self::Sender0_1_0(guest) => guest.describe(store).await,
             Self::Sender0_2_0(guest) => guest.describe(store).await,
             Self::Native(sink) => Ok(Ok(native::raw(sink.describe()))),
@@ -167,7 +169,7 @@ impl Guest {
         match self {
             Self::V0_1_0(guest) => guest.open(store, request, role, limit_ms).await,
             Self::V0_2_0(guest) => guest.open(store, request, role, limit_ms).await,
-            Self::V0_3_0(guest, _) => guest.open(store, request, role, limit_ms).await,
+            Self::V0_3_0(guest, ..) => guest.open(store, request, role, limit_ms).await,
             Self::Sender0_1_0(guest) => guest.open(store, request, role, limit_ms).await,
             Self::Sender0_2_0(guest) => guest.open(store, request, role, limit_ms).await,
             Self::Native(sink) => Ok(sink.open(request, role)),
@@ -178,7 +180,7 @@ impl Guest {
         match self {
             Self::V0_1_0(guest) => guest.begin(store, transaction, repair).await,
             Self::V0_2_0(guest) => guest.begin(store, transaction, repair).await,
-            Self::V0_3_0(guest, _) => guest.begin(store, transaction, repair).await,
+            Self::V0_3_0(guest, ..) => guest.begin(store, transaction, repair).await,
             Self::Sender0_1_0(_) | Self::Sender0_2_0(_) => not_exported(),
             Self::Native(sink) => Ok(sink.begin(transaction)),
         }
@@ -194,7 +196,7 @@ impl Guest {
         match self {
             Self::V0_1_0(guest) => guest.invoke(store, label, batch, profile).await,
             Self::V0_2_0(guest) => guest.invoke(store, label, batch, profile).await,
-            Self::V0_3_0(guest, _) => guest.invoke(store, label, batch, profile).await,
+            Self::V0_3_0(guest, ..) => guest.invoke(store, label, batch, profile).await,
             Self::Sender0_1_0(_) | Self::Sender0_2_0(_) => not_exported(),
             Self::Native(sink) => Ok(sink.invoke(label, batch, profile)),
         }
@@ -204,7 +206,7 @@ impl Guest {
         match self {
             Self::V0_1_0(guest) => guest.precommit(store, label).await,
             Self::V0_2_0(guest) => guest.precommit(store, label).await,
-            Self::V0_3_0(guest, _) => guest.precommit(store, label).await,
+            Self::V0_3_0(guest, ..) => guest.precommit(store, label).await,
             Self::Sender0_1_0(_) | Self::Sender0_2_0(_) => not_exported(),
             Self::Native(sink) => Ok(sink.precommit(label)),
         }
@@ -214,7 +216,7 @@ impl Guest {
         match self {
             Self::V0_1_0(guest) => guest.commit(store, transaction, handle).await,
             Self::V0_2_0(guest) => guest.commit(store, transaction, handle).await,
-            Self::V0_3_0(guest, _) => guest.commit(store, transaction, handle).await,
+            Self::V0_3_0(guest, ..) => guest.commit(store, transaction, handle).await,
             Self::Sender0_1_0(_) | Self::Sender0_2_0(_) => not_exported(),
             Self::Native(sink) => Ok(sink.commit(transaction, handle)),
         }
@@ -224,19 +226,23 @@ impl Guest {
         match self {
             Self::V0_1_0(guest) => guest.abort(store, transaction).await,
             Self::V0_2_0(guest) => guest.abort(store, transaction).await,
-            Self::V0_3_0(guest, _) => guest.abort(store, transaction).await,
+            Self::V0_3_0(guest, ..) => guest.abort(store, transaction).await,
             Self::Sender0_1_0(_) | Self::Sender0_2_0(_) => not_exported(),
             Self::Native(sink) => Ok(sink.abort(transaction)),
         }
     }
 
+    pub(crate) fn look(&self) -> Option<Look> {
+        if let Self::V0_3_0(.., look) = self { *look } else { None }
+    }
+
     pub(crate) fn exports_joint_commit(&self) -> bool {
-        matches!(self, Self::V0_3_0(_, Some(_)))
+        matches!(self, Self::V0_3_0(_, Some(_), _))
     }
 
     pub(crate) async fn commit_all(&mut self, store: &mut Store<State>, rights: &[CommitCall<'_>]) -> Answer<Vec<Verdict>> {
         match self {
-            Self::V0_3_0(_, Some(joint)) => joint.commit_all(store, rights).await,
+            Self::V0_3_0(_, Some(joint), _) => joint.commit_all(store, rights).await,
             _ => not_exported(),
         }
     }

@@ -32,6 +32,8 @@ pub struct Grants {
     pub files: Vec<(String, PathBuf)>,
     /// The user has written none. A written grant would replace these.
     pub are_implied: bool,
+    /// The first refused connection ends the instance. Many drivers would retry for half a minute.
+    pub is_offline: bool,
     /// Environment variables.
     pub env: BTreeMap<String, String>,
     /// A PEM file of certificate authorities to trust for TLS, besides the public ones.
@@ -158,6 +160,7 @@ pub(crate) const ORDERED_EPOCHS: &str = "weir:sink/ordered-epochs";
 pub(crate) fn is_served(import: &str, contract: &str) -> bool {
     if import == crate::version::types(contract)
         || crate::imports::schema::INTERFACES.contains(&import)
+        || import == crate::imports::table::INTERFACE
         || [crate::imports::tls::INTERFACE, crate::imports::tls::CERTIFICATES, crate::imports::tls::PRIVATE_AUTHORITY].contains(&import)
     {
         return true;

@@ -18,7 +18,7 @@ use crate::kind::Kind;
 use crate::limits::MAX_COMPONENT_BYTES;
 use crate::names::stem_of;
 use crate::preview1::Module;
-use crate::version;
+use crate::{version, wasi_0_3};
 
 /// How many unknown imports an error names.
 const NAMED_IMPORTS: usize = 10;
@@ -66,6 +66,7 @@ pub(crate) fn read(Location { path, bytes }: &Location, wanted: Option<Kind>) ->
     };
     let refuse = |(code, message): (Code, String)| EngineError::load(code, &subject, message);
     let outline = outline(&bytes).map_err(refuse)?;
+    wasi_0_3::check_imports(&outline.imports).map_err(refuse)?;
     let kind = version::kind(&outline.exports, wanted.unwrap_or(Kind::Sink));
     if wanted.is_some_and(|wanted| wanted != kind) {
         return Err(kind.misplaced(path));
@@ -123,7 +124,7 @@ impl Outline {
         names.extend((unknown.len() > NAMED_IMPORTS).then(|| format!("and {} more", unknown.len() - NAMED_IMPORTS)));
         let advice = match self.module {
             Some(_) => "link the library that defines such a function, or build without the code that calls it",
-            None => "a plugin may import the interfaces of WASI 0.2, `weir:net`, `weir:schema` and `weir:trust`",
+            None => "a plugin may import the interfaces of WASI 0.2, `weir:net`, `weir:schema`, `weir:table` and `weir:trust`",
         };
         Err((codes::PLUGIN_IMPORT, format!("it imports {}, which this host does not offer; {advice}", names.join(", "))))
     }
@@ -138,6 +139,7 @@ fn outline(bytes: &[u8]) -> Result<Outline, (Code, String)> {
     if Parser::is_core_wasm(bytes) {
         let module = Module::read(bytes).map_err(damaged)?;
         module.check_is_library()?;
+        wasi_0_3::check_functions(module.functions())?;
         return Ok(Outline { imports: module.imported_interfaces(), exports: module.exported_interfaces(), module: Some(module) });
     }
     let mut outline = Outline { imports: Vec::new(), exports: Vec::new(), module: None };

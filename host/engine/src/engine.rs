@@ -20,7 +20,7 @@ use crate::native::Natives;
 use crate::plugin::Plugin;
 use crate::step::StepPlugin;
 use crate::store::State;
-use crate::{preview1, version};
+use crate::{preview1, version, wasi_0_3};
 
 /// Loads plugins. Cheap to clone; every clone is the same engine.
 #[derive(Clone)]
@@ -33,6 +33,19 @@ struct Shared {
     linker: Linker<State>,
     cache: Option<Cache>,
     natives: Natives,
+    /// How to make the engine for the plugins that the quick compiler cannot take.
+    fallback: Option<EngineOptions>,
+}
+
+/// Turns plugins into machine code.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Compiler {
+    /// Cranelift, whose code is fast.
+    #[default]
+    Optimizing,
+    /// Winch, which takes a fraction of the time, and gives slower code. It lacks exceptions, garbage
+    /// collection and tail calls, and leaves such plugins to Cranelift.
+    Quick,
 }
 
 /// How an engine is made.
@@ -44,6 +57,8 @@ pub struct EngineOptions {
     /// Sinks that are compiled into this host and take the place of plugins, to measure what the
     /// sandbox costs. None by default.
     pub natives: Natives,
+    /// Each has its own entries in the cache.
+    pub compiler: Compiler,
 }
 
 impl Engine {
@@ -51,11 +66,12 @@ impl Engine {
     /// engine's last clone and its last plugin.
     pub fn new(options: EngineOptions) -> Result<Self, EngineError> {
         let start = |error: wasmtime::Error| EngineError::load(codes::ENGINE_START, "engine", format!("{error:#}"));
-        let wasm = wasmtime::Engine::new(&config()).map_err(start)?;
+        let wasm = wasmtime::Engine::new(&config(options.compiler)).map_err(start)?;
         let linker = linker(&wasm).map_err(start)?;
+        let fallback = (options.compiler == Compiler::Quick).then(|| EngineOptions { compiler: Compiler::Optimizing, ..options.clone() });
         let cache = options.cache.map(|folder| Cache::open(&folder, &wasm)).transpose()?;
         tick(&wasm).map_err(|error| EngineError::load(codes::ENGINE_START, "engine", format!("cannot start its clock thread: {error}")))?;
-        Ok(Self { shared: Arc::new(Shared { wasm, linker, cache, natives: options.natives }) })
+        Ok(Self { shared: Arc::new(Shared { wasm, linker, cache, natives: options.natives, fallback }) })
     }
 
     /// Checks a sink's file, compiles it or takes it from the cache, and calls `describe` without
@@ -86,6 +102,14 @@ impl Engine {
     }
 
     async fn load_from(&self, location: Location, wanted: Option<Kind>) -> Result<AnyPlugin, EngineError> {
+        let Some(fallback) = &self.shared.fallback else { return self.load_here(location, wanted).await };
+        match self.load_here(location.clone(), wanted).await {
+            Err(error) if error.code() == codes::PLUGIN_COMPILE => Self::new(fallback.clone())?.load_here(location, wanted).await,
+            loaded => loaded,
+        }
+    }
+
+    async fn load_here(&self, location: Location, wanted: Option<Kind>) -> Result<AnyPlugin, EngineError> {
         let path = &location.path;
         let name = stem_of(path);
         if let Some(factory) = name.and_then(|name| self.shared.natives.get(&name)) {
@@ -144,8 +168,10 @@ impl Engine {
             true => preview1::wrap(bytes.into_owned(), &version::export(inspection.kind, inspection.contract)).map_err(refuse)?.into(),
             false => bytes,
         };
-        let component = Component::from_binary(&self.shared.wasm, &bytes)
-            .map_err(|error| refuse((codes::PLUGIN_COMPILE, format!("it cannot be compiled: {error:#}"))))?;
+        let component = Component::from_binary(&self.shared.wasm, &bytes).map_err(|error| {
+            let other = || (codes::PLUGIN_COMPILE, format!("it cannot be compiled: {error:#}"));
+            refuse(wasi_0_3::check_component(&bytes).err().unwrap_or_else(other))
+        })?;
         if let Some(cache) = &self.shared.cache {
             cache.store(&key, &component);
         }
@@ -153,8 +179,11 @@ impl Engine {
     }
 }
 
-fn config() -> wasmtime::Config {
+fn config(compiler: Compiler) -> wasmtime::Config {
     let mut config = wasmtime::Config::new();
+    if compiler == Compiler::Quick {
+        config.strategy(wasmtime::Strategy::Winch);
+    }
     config.epoch_interruption(true);
     config.parallel_compilation(true);
     // WASI 0.2 plugins do not need it, and a call costs a quarter as much without it.
@@ -162,7 +191,8 @@ fn config() -> wasmtime::Config {
     if std::env::var_os("WEIR_PERF_MAP").is_some() {
         config.profiler(wasmtime::ProfilingStrategy::PerfMap);
     }
-    // By default each memory reserves 4 GiB of addresses, which saves a check at each access.
+    // By default each memory reserves 4 GiB of addresses, which saves a check at each access. The heap
+    // of collected objects follows these settings.
     if address_space_limit().is_some() {
         config.memory_reservation(0).memory_reservation_for_growth(SPARE_ADDRESS_BYTES).memory_guard_size(GUARD_BYTES);
     }
@@ -177,6 +207,7 @@ pub(crate) fn linker(wasm: &wasmtime::Engine) -> wasmtime::Result<Linker<State>>
     http::add_to_linker(&mut linker)?;
     crate::imports::single_files::add_to_linker(&mut linker)?;
     crate::imports::schema::add_to_linker(&mut linker)?;
+    crate::imports::table::add_to_linker(&mut linker)?;
     sqlite_lock::add_to_linker(&mut linker)?;
     tcp::add_to_linker(&mut linker)?;
     tls::add_to_linker(&mut linker)?;

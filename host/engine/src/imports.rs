@@ -8,5 +8,6 @@ pub(crate) mod log;
 pub(crate) mod schema;
 pub(crate) mod single_files;
 pub(crate) mod sqlite_lock;
+pub(crate) mod table;
 pub(crate) mod tcp;
 pub(crate) mod tls;

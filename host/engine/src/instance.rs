@@ -8,13 +8,15 @@
 //! connection and waits for every file operation. After that, only requests already in the network
 //! can change the target, and the profile's settle time covers those.
 
-use std::future::Future;
+use std::future::{Future, poll_fn};
 use std::io;
 use std::panic::AssertUnwindSafe;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 use weir_protocol::Code;
+use weir_records::schema::{Fit, Schema};
 use weir_records::step::Passed;
 use weir_records::{
     AbortCall, Batch, Call, Cause, Column, CommitCall, Input, OpenRequest, PluginError, Prepared, Profile, Rejection, Role, SendCall,
@@ -116,7 +118,7 @@ impl<G: Exports> Instance<G> {
                 return Err(refuse(codes::CONTRACT_SHAPE, format!("its functions differ from the contract's: {error:#}")));
             }
             Ok(Err(StartError::Instantiate(error))) => {
-                let (code, message) = trap::explain(&error, Call::Start, kind, log.take_crash());
+                let (code, message) = trap::explain(&error, Call::Start, kind, limits.memory_bytes, log.take_crash());
                 return Err(refuse(code, message).with_log(log.tail()));
             }
             Err(_) => return Err(refuse(codes::PLUGIN_TIMEOUT, out_of_time(limits.call, kind)).with_log(log.tail())),
@@ -161,7 +163,13 @@ impl<G: Exports> Instance<G> {
 
     /// Runs a call within its time, in the instance's runtime. `None`: out of time.
     async fn run<T>(&mut self, gate: &Gate, call: impl Future<Output = Answer<T>>) -> Option<Answer<T>> {
-        let call = pin!(call);
+        let mut call = pin!(call);
+        // Also if the call has just returned, so that the outcome does not depend on when it yields.
+        let call = pin!(poll_fn(|context| match call.as_mut().poll(context) {
+            _ if self.grants.is_offline && (self.sockets.has_denied() || self.client.has_denied()) =>
+                Poll::Ready(Err(trap::Offline.into())),
+            polled => polled,
+        }));
         // Declared after the call, so the gate closes before a cancelled call drops its unfinished
         // bodies.
         let mut watch = CloseUnlessReturned { gate, returned: false };
@@ -172,7 +180,7 @@ impl<G: Exports> Instance<G> {
 
     /// Converts the outcome for the caller, and keeps the instance if it is usable.
     fn conclude<T>(&mut self, call: Call, mut live: Box<Live<G>>, outcome: Option<Answer<T>>) -> Result<T, PluginError> {
-        live.store.data_mut().schemas.in_hand.clear();
+        live.store.data_mut().schemas.hide();
         let (code, message) = match outcome {
             Some(Ok(Ok(value))) => {
                 self.live = Some(live);
@@ -182,7 +190,7 @@ impl<G: Exports> Instance<G> {
                 self.live = Some(live);
                 return Err(self.answered(call, raw));
             }
-            Some(Err(error)) => trap::explain(&error, call, G::KIND, self.log.take_crash()),
+            Some(Err(error)) => trap::explain(&error, call, G::KIND, live.store.data().memory_limit(), self.log.take_crash()),
             None => (codes::PLUGIN_TIMEOUT, out_of_time(self.limit, G::KIND)),
         };
         drop(live);
@@ -278,19 +286,22 @@ impl Instance {
         let mut live = self.take(Call::Open)?;
         let outcome = self.run(&live.gate.clone(), live.guest.open(&mut live.store, request, role, limit_ms)).await;
         let schemas = live.store.data().schemas.wanted;
+        let mut table = live.store.data().schemas.table.wishes;
+        let shown_as = live.store.data().schemas.table.shown_as.clone();
+        table.looks = table.follows && live.guest.look().is_some();
         let exports_joint_commit = live.guest.exports_joint_commit();
         let profile = self.conclude(Call::Open, live, outcome)?;
         if profile.joint_commit && !exports_joint_commit {
             let message = format!("its profile offers a joint commit, but it does not export `{}`", crate::version::JOINT);
             return Err(self.end(Call::Open, codes::PLUGIN_PROFILE, message));
         }
-        Ok(Profile { schemas, ..profile })
+        Ok(Profile { schemas, table, shown_as, ..profile })
     }
 }
 
 #[async_trait]
 impl SinkInstance for Instance {
-    fn announce(&mut self, schemas: Vec<Arc<weir_records::schema::Schema>>) {
+    fn announce(&mut self, schemas: Vec<Arc<Schema>>) {
         if let Some(own) = self.schemas() {
             own.in_hand.extend(schemas.into_iter().map(Some));
         }
@@ -298,6 +309,14 @@ impl SinkInstance for Instance {
 
     fn announce_repairs(&mut self) {
         self.repairs = true;
+    }
+
+    async fn look(&mut self, schema: Arc<Schema>) -> Result<Fit, PluginError> {
+        let Some(look) = self.live.as_ref().and_then(|live| live.guest.look()) else { return Ok(Fit::Fits) };
+        self.announce(vec![schema]);
+        let mut live = self.take(Call::Look)?;
+        let outcome = self.run(&live.gate.clone(), look.call(&mut live.store)).await;
+        self.conclude(Call::Look, live, outcome)
     }
 
     async fn begin(&mut self, transaction: &Transaction) -> Result<(), PluginError> {
@@ -445,7 +464,7 @@ impl InstanceRuntime {
 
     /// Polls a future in this runtime's context.
     async fn run<T>(&self, mut future: Pin<&mut impl Future<Output = T>>) -> T {
-        std::future::poll_fn(|cx| {
+        poll_fn(|cx| {
             let _inside = self.handle.enter();
             future.as_mut().poll(cx)
         })

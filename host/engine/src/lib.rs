@@ -21,6 +21,7 @@ mod version;
 
 mod component;
 mod preview1;
+mod wasi_0_3;
 
 mod cache;
 mod engine;
@@ -41,13 +42,14 @@ mod trap;
 pub use bindings::{ErrorKind, RawError};
 pub use capabilities::{Folder, Grants, HostPort, MissingGrant, Remedy, TcpGrant};
 pub use component::Inspection;
-pub use engine::{Engine, EngineOptions};
+pub use engine::{Compiler, Engine, EngineOptions};
 pub use error::EngineError;
 pub use imports::faults::{Activity, Fault, WriteFailure};
+pub use imports::table::TableFacts;
 pub use kind::{AnyPlugin, Kind};
 pub use limits::Limits;
 pub use native::{NativeFactory, NativeSink, Natives};
-pub use plugin::Plugin;
+pub use plugin::{Plugin, Probed};
 pub use step::{ConfigSpan, OpenStep, StepDescription, StepError, StepPlugin, StepSetup};
 pub use unordered::Unordered;
 pub use version::SUPPORTED as SUPPORTED_CONTRACTS;

@@ -1,5 +1,6 @@
 //! A loaded sink plugin, which opens instances.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 use weir_records::schema::Schema;
@@ -17,6 +18,7 @@ use crate::engine::linker;
 use crate::error::EngineError;
 use crate::imports::faults;
 use crate::imports::log::{Echoes, Origin};
+use crate::imports::table::{self, TableFacts};
 use crate::instance::Instance;
 use crate::limits::{
     DESCRIBE_LIMIT, Limits, MAX_DESCRIPTION_ITEMS, MAX_DOCUMENTATION_BYTES, MAX_FORMAT_BYTES, MAX_NAME_BYTES, MAX_OTHER_NAMES,
@@ -31,6 +33,18 @@ pub struct Plugin {
     shared: Arc<Shared>,
     /// See [`Plugin::with_schemas`].
     schemas: Option<Vec<Arc<Schema>>>,
+    table: Arc<TableFacts>,
+}
+
+/// The answers of a probe.
+#[derive(Debug)]
+pub struct Probed {
+    /// Its profile.
+    pub profile: Profile,
+    /// The statements that a writer would run.
+    pub statements: Vec<String>,
+    /// The reason for each of the [first records](TableFacts::first_records) that a writer would reject, by its index.
+    pub rejected: BTreeMap<u32, String>,
 }
 
 struct Shared {
@@ -66,13 +80,31 @@ impl Plugin {
                 echoes: Arc::default(),
             }),
             schemas: None,
+            table: Arc::default(),
         })
     }
 
     /// For records that can have types. `open` sees the schemas of the `next` ones.
     #[must_use]
     pub fn with_schemas(&self, next: Vec<Arc<Schema>>) -> Self {
-        Self { shared: self.shared.clone(), schemas: Some(next) }
+        Self { schemas: Some(next), ..self.clone() }
+    }
+
+    /// With the answers for `weir:table`.
+    #[must_use]
+    pub fn with_table(&self, facts: TableFacts) -> Self {
+        Self { table: facts.into(), ..self.clone() }
+    }
+
+    /// With records for a probe to try.
+    #[must_use]
+    pub fn with_first_records(&self, first_records: Vec<Vec<u8>>) -> Self {
+        self.with_table(TableFacts { first_records, ..TableFacts::clone(&self.table) })
+    }
+
+    /// Whether it imports `weir:table`.
+    pub fn knows_tables(&self) -> bool {
+        self.inspection().imports.iter().any(|import| import == table::INTERFACE)
     }
 
     /// Calls `describe` twice in a new instance without grants. The contract requires both results
@@ -125,15 +157,16 @@ impl Plugin {
 
     /// Asks a probe whether the target would accept this sink. Writes nothing at the target.
     pub async fn probe(&self, request: &OpenRequest, grants: &Grants, limits: &Limits) -> Result<Profile, PluginError> {
-        Ok(self.plan(request, grants, limits).await?.0)
+        Ok(self.plan(request, grants, limits).await?.profile)
     }
 
-    /// The same, with the statements that a writer would run.
-    pub async fn plan(&self, request: &OpenRequest, grants: &Grants, limits: &Limits) -> Result<(Profile, Vec<String>), PluginError> {
+    /// The same, with what a writer would do.
+    pub async fn plan(&self, request: &OpenRequest, grants: &Grants, limits: &Limits) -> Result<Probed, PluginError> {
         let (mut instance, profile) = self.open(&self.shared.maker, request, Role::Probe, grants, limits).await?;
-        let statements = instance.schemas().map(|own| std::mem::take(&mut own.statements)).unwrap_or_default();
+        let said = instance.schemas().map(|own| (std::mem::take(&mut own.statements), std::mem::take(&mut own.table.rejected)));
+        let (statements, rejected) = said.unwrap_or_default();
         Box::new(instance).close().await?;
-        Ok((profile, statements))
+        Ok(Probed { profile, statements, rejected })
     }
 
     /// Opens a writer for one lane of one sink.
@@ -195,6 +228,10 @@ impl Plugin {
         if let Some((own, next)) = instance.schemas().zip(self.schemas.clone()) {
             own.are_offered = true;
             instance.announce(next);
+        }
+        if let Some(own) = instance.schemas() {
+            own.table.facts = self.table.clone();
+            own.table.first_header = request.input.columns.clone().into();
         }
         let opened = instance.open(request, role).await;
         let checked = opened.and_then(|profile| {

@@ -63,6 +63,11 @@ impl Module {
         distinct(self.exports.iter().filter_map(|name| Some(name.split_once('#')?.0)))
     }
 
+    /// The names of its imports and exports.
+    pub(crate) fn functions(&self) -> impl Iterator<Item = &String> {
+        self.imports.iter().map(|(_, name)| name).chain(&self.exports)
+    }
+
     /// The functions that it imports from interfaces that the host does not serve.
     pub(crate) fn unknown_imports(&self, is_served: impl Fn(&str) -> bool) -> Vec<String> {
         let unknown = self.imports.iter().filter(|(interface, _)| interface != ADAPTER_NAME && !is_served(interface));
@@ -98,8 +103,11 @@ pub(crate) fn wrap(mut bytes: Vec<u8>, contract: &str) -> Result<Vec<u8>, (Code,
     // A binding generator leaves the module's types in a `component-type` section.
     if own.resolve.worlds.get(own.world).is_none_or(|world| world.exports.is_empty()) {
         let exported = Module::read(&bytes).map_err(|error| invalid(error.to_string()))?.exported_interfaces();
-        let exports: Vec<&str> =
-            exported.iter().map(String::as_str).filter(|name| [contract, version::TIMER, version::JOINT].contains(name)).collect();
+        let exports: Vec<&str> = exported
+            .iter()
+            .map(String::as_str)
+            .filter(|name| [contract, version::TIMER, version::JOINT, version::LOOK].contains(name))
+            .collect();
         let internal = |error: String| (codes::ENGINE_START, format!("the host's copy of the contract is unusable: {error}"));
         let (resolve, world) = world::exporting(&exports).map_err(internal)?;
         wit_component::embed_component_metadata(&mut bytes, &resolve, world, StringEncoding::UTF8)

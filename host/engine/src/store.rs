@@ -59,9 +59,14 @@ impl Drop for State {
 }
 
 impl State {
-    /// How much memory the instance has, in bytes, all its memories together.
+    /// How much memory the instance has, in bytes, all its memories together. The heap of collected objects is one of them.
     pub(crate) fn memory_bytes(&self) -> usize {
         self.limiter.memory
+    }
+
+    /// The most that it may have.
+    pub(crate) fn memory_limit(&self) -> usize {
+        self.limiter.memory_limit
     }
 }
 

@@ -1,6 +1,6 @@
 //! Turns a trap into an error code and a message.
 
-use wasmtime::{Trap, WasmBacktrace};
+use wasmtime::{GcHeapOutOfMemory, ThrownException, Trap, WasmBacktrace};
 use wasmtime_wasi::I32Exit;
 use weir_protocol::Code;
 use weir_records::{Call, codes};
@@ -20,16 +20,28 @@ const TRANSFER_TEXT: &str = "fuel allocated for hostcalls has been exhausted";
 /// How the text of ENOMEM ends, whichever library reports it.
 const NO_MEMORY_TEXT: &str = "(os error 12)";
 
+/// Ends an [offline](crate::Grants::is_offline) instance.
+#[derive(Clone, Copy, Debug, thiserror::Error)]
+#[error("it was ended, because it has no network in this check")]
+pub(crate) struct Offline;
+
 /// The kind of a failure that is not the plugin's own answer, and a message. `crash` is what the
 /// plugin logged about it.
-pub(crate) fn explain(error: &wasmtime::Error, call: Call, kind: Kind, crash: Option<Crash>) -> (Code, String) {
+pub(crate) fn explain(error: &wasmtime::Error, call: Call, kind: Kind, memory_limit: usize, crash: Option<Crash>) -> (Code, String) {
+    let lacks_memory =
+        |what: String| (codes::PLUGIN_MEMORY, format!("{what}; raise `limits: {{ memory: ... }}` of the {kind} if it needs more"));
     if let Some(refused) = error.downcast_ref::<GrowthRefused>() {
         return match refused {
-            GrowthRefused::Memory { .. } => {
-                (codes::PLUGIN_MEMORY, format!("{refused}; raise `limits: {{ memory: ... }}` of the {kind} if it needs more"))
-            }
+            GrowthRefused::Memory { .. } => lacks_memory(refused.to_string()),
             GrowthRefused::Table { .. } => (codes::PLUGIN_TABLE, refused.to_string()),
         };
+    }
+    // The collector drops the limiter's refusal, tries a collection, and then reports this.
+    if error.is::<GcHeapOutOfMemory<()>>() {
+        return lacks_memory(format!("its collected objects do not fit into its {} MiB of memory", memory_limit >> 20));
+    }
+    if error.is::<Offline>() {
+        return (codes::PLUGIN_UNAVAILABLE, Offline.to_string());
     }
     // There are frames if the plugin was running, and none if reading its result failed.
     let backtrace = error.downcast_ref::<WasmBacktrace>().filter(|backtrace| !backtrace.frames().is_empty());
@@ -62,6 +74,9 @@ pub(crate) fn explain(error: &wasmtime::Error, call: Call, kind: Kind, crash: Op
     }
     if let Some(exit) = error.downcast_ref::<I32Exit>() {
         return (codes::PLUGIN_TRAP, format!("it ended with exit code {}{}", exit.0, at(backtrace)));
+    }
+    if error.is::<ThrownException>() || matches!(error.downcast_ref::<Trap>(), Some(Trap::UncaughtException)) {
+        return (codes::PLUGIN_TRAP, format!("it crashed: it did not catch an exception{}", at(backtrace)));
     }
     let code = match (call, backtrace) {
         (Call::Start, None) => codes::PLUGIN_START,

@@ -2,7 +2,10 @@
 //!
 //! Commits and aborts still need a permit from a ledger.
 
+use std::sync::Arc;
+
 use weir_protocol::{AbortPermit, CommitPermit, Transaction, Verdict};
+use weir_records::schema::Schema;
 use weir_records::{AbortCall, Batch, CommitCall, PluginError, Prepared, Profile, Rejection, SendCall, SenderInstance, SinkInstance};
 
 use crate::imports::faults::{Activity, Fault, Faults};
@@ -39,6 +42,11 @@ impl Unordered {
     /// See [`SinkInstance::announce_repairs`].
     pub fn announce_repairs(&mut self) {
         self.instance.announce_repairs();
+    }
+
+    /// See [`SinkInstance::announce`].
+    pub fn announce(&mut self, schemas: Vec<Arc<Schema>>) {
+        self.instance.announce(schemas);
     }
 
     /// `begin`, whatever is open.

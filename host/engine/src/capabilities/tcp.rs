@@ -67,6 +67,20 @@ fn is_name(name: &str) -> bool {
         && name.rsplit('.').next().is_some_and(|last| last.parse::<u32>().is_err())
 }
 
+impl std::fmt::Display for TcpGrant {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        if let Some(address) = self.exact() {
+            return address.fmt(out);
+        }
+        match &self.hosts {
+            Hosts::Name(name) => write!(out, "{name}"),
+            Hosts::Below(ending) => write!(out, "*{ending}"),
+            Hosts::Addresses(range) => write!(out, "{range}"),
+        }?;
+        write!(out, ":{}-{}", self.ports.start(), self.ports.end())
+    }
+}
+
 impl FromStr for TcpGrant {
     type Err = ();
 

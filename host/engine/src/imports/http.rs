@@ -13,6 +13,7 @@
 mod body;
 mod connect;
 mod expect;
+pub(crate) mod handler;
 mod pool;
 mod race;
 mod unsent;
@@ -43,7 +44,14 @@ use crate::limits::{
     MAX_HTTP_REQUESTS,
 };
 
-pub(crate) use self::unsent::add_to_linker;
+/// Replaces some functions in a linker that has wasmtime's already.
+pub(crate) fn add_to_linker(linker: &mut wasmtime::component::Linker<crate::store::State>) -> wasmtime::Result<()> {
+    linker.allow_shadowing(true);
+    unsent::add_to_linker(linker)?;
+    handler::add_to_linker(linker)?;
+    linker.allow_shadowing(false);
+    Ok(())
+}
 
 /// Says whether an instance still lives. It is closed before the instance is dropped, so that a
 /// body that ends afterwards is known to be unfinished.
@@ -90,6 +98,11 @@ impl Client {
     /// The connection attempts since the last call.
     pub(crate) fn take_asked(&self) -> Asked {
         std::mem::take(&mut *self.asked())
+    }
+
+    /// Whether one of them was refused.
+    pub(crate) fn has_denied(&self) -> bool {
+        self.asked().denied.is_some()
     }
 
     fn asked(&self) -> MutexGuard<'_, Asked> {

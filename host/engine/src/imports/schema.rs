@@ -23,11 +23,21 @@ pub(crate) struct Schemas {
     pub(crate) wanted: Wanted,
     pub(crate) statements: Vec<String>,
     pub(crate) touched: Option<Touched>,
+    pub(crate) table: super::table::Table,
 }
 
 impl Schemas {
     pub(crate) fn show(&mut self, batches: &[Batch]) {
         self.in_hand.extend(batches.iter().map(|batch| batch.schema.clone()));
+        if let Some(batch) = batches.first().filter(|_| self.table.wishes.headers) {
+            self.table.header = Some(batch.header.as_ref().unwrap_or(&self.table.first_header).clone());
+        }
+    }
+
+    /// A call has ended.
+    pub(crate) fn hide(&mut self) {
+        self.in_hand.clear();
+        self.table.header = None;
     }
 }
 

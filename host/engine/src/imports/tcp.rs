@@ -56,6 +56,11 @@ impl Sockets {
         std::mem::take(&mut lock(&self.asked))
     }
 
+    /// Whether one of them was refused.
+    pub(crate) fn has_denied(&self) -> bool {
+        lock(&self.asked).denied.is_some()
+    }
+
     async fn admit(&self, address: SocketAddr) -> bool {
         let admitted = self.grants.iter().any(|grant| grant.covers_address(address)) || self.has_granted_name(address).await;
         if admitted {

@@ -18,7 +18,9 @@ pub(super) fn exporting(exports: &[&str]) -> Result<(Resolve, WorldId), String> 
     resolve.push_groups(parse(&["package weir:empty;"])?, packages).map_err(|error| error.to_string())?;
     let interfaces = resolve.interfaces.iter().filter_map(|(id, _)| resolve.id_of(id));
     let imports = interfaces
-        .filter(|name| ["wasi:", "weir:net/", "weir:schema/", "weir:trust/"].iter().any(|package| name.starts_with(package)))
+        .filter(|name| {
+            ["wasi:", "weir:net/", "weir:schema/", "weir:table/facts", "weir:trust/"].iter().any(|package| name.starts_with(package))
+        })
         .map(|name| format!("import {name};"));
     let items: String = imports.chain(exports.iter().map(|name| format!("export {name};"))).collect();
     let package =

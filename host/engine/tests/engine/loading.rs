@@ -44,7 +44,7 @@ async fn what_is_no_plugin_is_said_to_be_what_it_is() {
         ("newer.wasm", sink("", "weir:sink/sink@0.9.0"), codes::CONTRACT_VERSION, "newer than what this host serves: 0.1.0, 0.2.0"),
         ("older.wasm", sink("", "weir:sink/sink@0.0.1"), codes::CONTRACT_VERSION, "older than what this host serves: 0.1.0, 0.2.0"),
         ("wants.wasm", sink("wasi:keyvalue/store@0.2.0", "weir:sink/sink@0.1.0"), codes::PLUGIN_IMPORT, "`wasi:keyvalue/store@0.2.0`"),
-        ("later.wasm", sink("wasi:http/types@0.3.0", "weir:sink/sink@0.1.0"), codes::PLUGIN_IMPORT, "`wasi:http/types@0.3.0`"),
+        ("later.wasm", sink("wasi:http/types@0.3.0", "weir:sink/sink@0.1.0"), codes::PLUGIN_ASYNC, "`wasi:http/types@0.3.0`"),
         ("hollow.wasm", sink("", "weir:sink/sink@0.1.0"), codes::CONTRACT_SHAPE, "differ from the contract"),
         ("Upper.wasm", text("(component)"), codes::PLUGIN_FILE, "lower-case"),
     ] {

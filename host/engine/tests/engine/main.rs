@@ -10,6 +10,7 @@ mod lifecycle;
 mod loading;
 mod native;
 mod preview1;
+mod proposals;
 mod sdks;
 mod sockets;
 mod steps;

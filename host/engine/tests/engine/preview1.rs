@@ -21,7 +21,7 @@ const STEP: &str = r#"
     (func (export "weir:step/each@0.1.0#apply") (param i32 i32 i32 i32 i32 i32) (result i32) unreachable)"#;
 
 /// The sink with some of its text replaced.
-fn module(changes: &[(&str, &str)]) -> Vec<u8> {
+pub(crate) fn module(changes: &[(&str, &str)]) -> Vec<u8> {
     let text = changes.iter().fold(SINK.to_owned(), |text, (old, new)| {
         assert!(text.contains(old), "{old}");
         text.replace(old, new)
@@ -29,18 +29,18 @@ fn module(changes: &[(&str, &str)]) -> Vec<u8> {
     wat::parse_str(text).unwrap()
 }
 
-async fn load_with(options: EngineOptions, bytes: &[u8]) -> Result<AnyPlugin, EngineError> {
+pub(crate) async fn load_with(options: EngineOptions, bytes: &[u8]) -> Result<AnyPlugin, EngineError> {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("tiny.wasm");
     fs::write(&path, bytes).unwrap();
     Engine::new(options).unwrap().load_any(&path).await
 }
 
-async fn load(bytes: &[u8]) -> Result<AnyPlugin, EngineError> {
+pub(crate) async fn load(bytes: &[u8]) -> Result<AnyPlugin, EngineError> {
     load_with(EngineOptions::default(), bytes).await
 }
 
-async fn sink(bytes: &[u8]) -> Plugin {
+pub(crate) async fn sink(bytes: &[u8]) -> Plugin {
     load(bytes).await.unwrap().into_sink().unwrap()
 }
 

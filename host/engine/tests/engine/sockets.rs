@@ -6,7 +6,7 @@ use crate::support::{folder, lines, plugin, request, transaction};
 use serde_json::json;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
-use weir_engine::Limits;
+use weir_engine::{Grants, Limits};
 use weir_records::{PluginError, codes};
 
 /// Lets the plugin do something under a grant for `localhost`, where a server starts TLS after one
@@ -55,4 +55,17 @@ async fn tls_starts_in_the_middle_of_a_connection_under_the_granted_name_alone()
         let error = attempt(abuse, host).await;
         assert!(error.message().contains(words), "{error}");
     }
+}
+
+#[tokio::test]
+async fn an_offline_instance_ends_at_its_first_refused_connection() {
+    let imports = r#"
+        (import "wasi:sockets/instance-network@0.2.12" "instance-network" (func $network (result i32)))
+        (import "wasi:sockets/ip-name-lookup@0.2.12" "resolve-addresses" (func $resolve (param i32 i32 i32 i32)))"#;
+    // It asks for the name `tiny`, and never gives up.
+    let code = "(call $resolve (call $network) (i32.const 16) (i32.const 4) (i32.const 512)) (loop $again (br $again))";
+    let plugin = crate::preview1::sink(&crate::proposals::opening_with(imports, "", code)).await;
+    let offline = Grants { is_offline: true, ..Grants::default() };
+    let error = plugin.probe(&request(json!({})), &offline, &Limits::default()).await.unwrap_err();
+    assert!(error.code() == codes::TCP_NOT_GRANTED && error.message().contains("no network in this check"), "{error}");
 }

@@ -8,26 +8,22 @@ use http::{Request, Response, StatusCode};
 use http_body_util::BodyExt as _;
 use hyper::body::{Body, Frame};
 use wasmtime::component::{Linker, Resource};
-use wasmtime_wasi_http::p2::bindings::http::{outgoing_handler, types};
-use wasmtime_wasi_http::p2::types::{HostFutureIncomingResponse, HostOutgoingRequest};
-use wasmtime_wasi_http::{Error, RequestOptions, WasiBody, WasiHttpView as _};
+use wasmtime_wasi_http::p2::bindings::http::types;
+use wasmtime_wasi_http::p2::types::HostFutureIncomingResponse;
+use wasmtime_wasi_http::{Error, WasiBody, WasiHttpView as _};
 
 use super::WriteFailure;
+use crate::imports::http::handler;
 use crate::store::State;
 
-/// The interfaces, as wasmtime adds them to a linker.
-const HTTP_HANDLER: &str = "wasi:http/outgoing-handler@0.2.12";
+/// The interface, as wasmtime adds it to a linker.
 const HTTP_TYPES: &str = "wasi:http/types@0.2.12";
 
 /// A request is one write. Its response may come in a later call.
 pub(super) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> {
-    type Arguments = (Resource<HostOutgoingRequest>, Option<Resource<RequestOptions>>);
-    linker.instance(HTTP_HANDLER)?.func_wrap("handle", |mut store, (request, options): Arguments| {
+    linker.instance(handler::INTERFACE)?.func_wrap("handle", |mut store, arguments| {
         store.data_mut().hooks.failure = store.data().faults.send(None, true)?;
-        Ok((match outgoing_handler::Host::handle(&mut store.data_mut().http(), request, options) {
-            Ok(response) => Ok(response),
-            Err(error) => Err(error.downcast()?),
-        },))
+        handler::handle(store.data_mut(), arguments)
     })?;
     let mut interface = linker.instance(HTTP_TYPES)?;
     interface.func_wrap("[method]future-incoming-response.get", |mut store, (future,): (Resource<HostFutureIncomingResponse>,)| {

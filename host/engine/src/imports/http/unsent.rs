@@ -15,18 +15,14 @@ use crate::store::State;
 /// The interface, as wasmtime-wasi-http adds it to a linker.
 const INTERFACE: &str = "wasi:http/types@0.2.12";
 
-/// Puts the limit into a linker that has wasmtime's functions already.
-pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> {
-    linker.allow_shadowing(true);
+pub(super) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> {
     let mut interface = linker.instance(INTERFACE)?;
     interface.func_wrap("[constructor]outgoing-request", |mut store, (headers,): (Resource<FieldMap>,)| {
         Ok((types::HostOutgoingRequest::new(&mut with_room(&mut store)?, headers)?,))
     })?;
     interface.func_wrap("[constructor]outgoing-response", |mut store, (headers,): (Resource<FieldMap>,)| {
         Ok((types::HostOutgoingResponse::new(&mut with_room(&mut store)?, headers)?,))
-    })?;
-    linker.allow_shadowing(false);
-    Ok(())
+    })
 }
 
 fn with_room<'a>(store: &'a mut StoreContextMut<'_, State>) -> wasmtime::Result<WasiHttpCtxView<'a>> {

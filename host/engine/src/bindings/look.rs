@@ -1,0 +1,43 @@
+//! The optional export `weir:table/look`.
+
+use wasmtime::Store;
+use wasmtime::component::{ComponentType, Instance, Lift, TypedFunc};
+use weir_records::schema::Fit;
+
+use super::{Answer, function};
+use crate::store::State;
+use crate::version::LOOK;
+
+#[derive(Clone, Copy, ComponentType, Lift)]
+#[component(enum)]
+#[repr(u8)]
+#[allow(dead_code, reason = "wasmtime makes the values from their numbers")]
+enum Looked {
+    #[component(name = "fits")]
+    Fits,
+    #[component(name = "changes")]
+    Changes,
+    #[component(name = "stops")]
+    Stops,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct Look(TypedFunc<(), (Looked,)>);
+
+impl Look {
+    /// Finds the function in an instance that has the export, and checks its type.
+    pub(super) fn find(store: &mut Store<State>, instance: &Instance) -> wasmtime::Result<Option<Self>> {
+        if instance.get_export_index(&mut *store, None, LOOK).is_none() {
+            return Ok(None);
+        }
+        Ok(Some(Self(function(store, instance, LOOK, "look")?.typed(&*store)?)))
+    }
+
+    pub(crate) async fn call(self, store: &mut Store<State>) -> Answer<Fit> {
+        Ok(Ok(match self.0.call_async(store, ()).await?.0 {
+            Looked::Fits => Fit::Fits,
+            Looked::Changes => Fit::Changes,
+            Looked::Stops => Fit::Stops,
+        }))
+    }
+}

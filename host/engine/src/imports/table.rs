@@ -1,0 +1,94 @@
+//! `weir:table/facts`.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use wasmtime::component::{ComponentType, Linker, Lower};
+use weir_records::schema::{Header, Schema, TableWishes, Wanted};
+use weir_records::secrets::{hide, hide_in_name};
+use weir_records::sink::MAX_REASON_BYTES;
+use weir_records::text::clean_line;
+
+use crate::limits::MAX_TARGET_BYTES;
+use crate::store::State;
+
+pub(crate) const INTERFACE: &str = "weir:table/facts@0.1.0";
+
+/// What the host knows about a sink's table.
+#[derive(Clone, Debug, Default)]
+pub struct TableFacts {
+    /// The pipeline's `types`.
+    pub declared: Schema,
+    /// Whether the ledger has delivered records there.
+    pub has_filled: Arc<AtomicBool>,
+    /// The connections that all sinks at its server could hold.
+    pub wanted_connections: u32,
+    /// The records that a probe may try.
+    pub first_records: Vec<Vec<u8>>,
+}
+
+/// What an instance can ask, and what it has said.
+#[derive(Default)]
+pub(crate) struct Table {
+    pub(crate) facts: Arc<TableFacts>,
+    pub(crate) wishes: TableWishes,
+    /// The CSV header of the setup.
+    pub(crate) first_header: Header,
+    /// That of the batch in hand.
+    pub(crate) header: Option<Header>,
+    pub(crate) shown_as: Option<String>,
+    /// The reason for each of the first records that a writer would reject.
+    pub(crate) rejected: BTreeMap<u32, String>,
+}
+
+#[derive(ComponentType, Lower)]
+#[component(record)]
+struct Details {
+    key: Vec<String>,
+    bits: Vec<String>,
+}
+
+pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> {
+    let mut facts = linker.instance(INTERFACE)?;
+    facts.func_wrap("ask-for-types", |mut store, (): ()| {
+        let own = &mut store.data_mut().schemas;
+        own.wanted = own.wanted.max(Wanted::Values);
+        Ok(())
+    })?;
+    facts.func_wrap("ask-for-headers", |mut store, (): ()| {
+        store.data_mut().schemas.table.wishes.headers = true;
+        Ok(())
+    })?;
+    facts.func_wrap("follow", |mut store, (): ()| {
+        store.data_mut().schemas.table.wishes.follows = true;
+        Ok(())
+    })?;
+    facts.func_wrap("limit-connections", |mut store, (most,): (u32,)| {
+        let own = &mut store.data_mut().schemas.table;
+        own.wishes.connections = Some(most);
+        Ok((own.facts.wanted_connections <= most / 2,))
+    })?;
+    facts.func_wrap("has-filled", |store, (): ()| Ok((store.data().schemas.table.facts.has_filled.load(Ordering::Relaxed),)))?;
+    facts.func_wrap("declared", |store, (): ()| {
+        Ok((Vec::from_iter(store.data().schemas.table.facts.declared.columns().iter().map(|column| column.name.clone())),))
+    })?;
+    facts.func_wrap("header", |store, (): ()| Ok((store.data().schemas.table.header.as_deref().cloned().unwrap_or_default(),)))?;
+    facts.func_wrap("show-as", |mut store, (name,): (String,)| {
+        store.data_mut().schemas.table.shown_as = Some(clean_line(&hide_in_name(&name), MAX_TARGET_BYTES));
+        Ok(())
+    })?;
+    facts.func_wrap("first-records", |store, (): ()| Ok((store.data().schemas.table.facts.first_records.clone(),)))?;
+    facts.func_wrap("would-reject", |mut store, (index, reason): (u32, String)| {
+        let own = &mut store.data_mut().schemas.table;
+        if (index as usize) < own.facts.first_records.len() {
+            own.rejected.insert(index, clean_line(&hide(&reason), MAX_REASON_BYTES));
+        }
+        Ok(())
+    })?;
+    facts.func_wrap("details-of", |store, (index,): (u32,)| {
+        let schema = store.data().schemas.in_hand.get(index as usize).and_then(Option::as_deref);
+        let details = schema.map(Schema::details).cloned().unwrap_or_default();
+        Ok((Details { key: details.key, bits: details.bits },))
+    })
+}
