@@ -8,10 +8,11 @@
 //!
 //! Modules in reading order: `cases` holds the tests, and `trial` runs one, with labels and permits
 //! from [`weir_ledger::Rights`]. `subject` calls an instance, and `answer` judges its answers.
-//! `interrupt` repeats calls with a fault at each of their `points`. `samples` supplies records, and
-//! the `journal` says which must be visible. `target` inspects the target through a `program`, and
-//! `contents` compares its lines in their `canonical` form. `bench` holds the state that all cases
-//! share, and `unchecked` lists what they leave out. [`steps`] is the suite for step plugins.
+//! `interrupt` repeats calls with a fault at each of their `points`. `samples` supplies records, or
+//! the rows of a `table`, and the `journal` says which must be visible. `target` inspects the target
+//! through a `program`, and `contents` compares its lines in their `canonical` or `typed` form. `bench`
+//! holds the state that all cases share, and `unchecked` lists what they leave out. [`steps`] is the
+//! suite for step plugins.
 
 mod cases;
 
@@ -25,11 +26,13 @@ mod points;
 
 mod journal;
 mod samples;
+pub(crate) mod table;
 
 mod canonical;
 mod contents;
 mod program;
 mod target;
+mod typed;
 
 mod bench;
 mod unchecked;
@@ -112,6 +115,11 @@ impl Suite {
     /// Whether it compares their contents, too.
     pub fn compares(&self) -> bool {
         self.bench.target.is_read()
+    }
+
+    /// Whether the config has the keys that a case is about, such as `types`.
+    pub fn is_set_up_for(&self, case: &Case) -> bool {
+        case.is_set_up(&self.bench)
     }
 
     /// What a plugin may still get wrong if it has passed the cases so far.

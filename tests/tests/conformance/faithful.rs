@@ -65,6 +65,17 @@ async fn passes(plugin: &Path, project: &Project, config: &str, not_applicable: 
     }
 }
 
+/// A deferred sink passes all cases of its kind. Returns the report.
+async fn passes_as_sender(plugin: &str, project: &Project, config: &str) -> String {
+    let config = project.write("verify.yaml", config);
+    let run = verify(&[plugin, "--config", config.to_str().unwrap(), "--json"]).await;
+    assert_eq!((run.cases("failed"), run.cases("not-applicable"), run.code), (vec![], vec![], Some(0)), "{run:#?}");
+    let passed = run.cases("passed");
+    assert!(sender_cases().await.iter().all(|case| passed.contains(case)), "{run:#?}");
+    assert_eq!(run.report()["compared"], true, "{run:#?}");
+    run.stdout
+}
+
 async fn file(input: &str, more: &str, not_applicable: &[&str]) {
     let project = Project::default();
     project.folder("out");
@@ -103,12 +114,8 @@ async fn http(format: &str, keys: &str) {
     let read = serde_json::json!(webhook.read_command());
     let (url, grant) = (webhook.url("/orders"), webhook.grant());
     let config = format!("config: {{ url: '{url}', {keys} }}\n{grant}\ninput: {{ format: {format} }}\nread: {read}\n");
-    let config = project.write("verify.yaml", config);
-    let run = verify(&["http", "--config", config.to_str().unwrap(), "--json"]).await;
-    assert_eq!((run.cases("failed"), run.cases("not-applicable"), run.code), (vec![], vec![], Some(0)), "{run:#?}");
-    let passed = run.cases("passed");
-    assert!(sender_cases().await.iter().all(|case| passed.contains(case)), "{run:#?}");
-    assert!(run.stdout.contains("interrupted send at 1 of 1 answers"), "{run:#?}");
+    let report = passes_as_sender("http", &project, &config).await;
+    assert!(report.contains("interrupted send at 1 of 1 answers"), "{report}");
     assert!(webhook.keys_with_two_bodies().is_empty(), "a repeat had other bytes");
 }
 
@@ -145,10 +152,12 @@ async fn doris_of(dialect: &str, input: &str, columns: &[(&str, ColumnType)]) {
     let emulator = Emulator::start(&project.folder("doris")).await;
     emulator.speak(dialect).await;
     emulator.create_table("shop", "orders", columns).await;
+    // The second sink holds a part of 32 MiB twice.
+    let memory = if dialect == "cloud" { "96MiB" } else { "64MiB" };
     let config = format!(
         r#"config: {{ fe: ["{fe}"], database: shop, table: orders, user: root, settle: 1 }}
 grant: {{ http: {grants} }}
-limits: {{ memory: 64MiB, call: 30s }}
+limits: {{ memory: {memory}, call: 30s }}
 input: {input}
 read: ["{read}", "{control}", shop, orders]
 "#,
@@ -157,8 +166,19 @@ read: ["{read}", "{control}", shop, orders]
         read = paths::binary("read_rows").display(),
         control = emulator.control(),
     );
-    passes(&paths::plugins().join("doris.wasm"), &project, &config, if input.contains("records:") { &[AWKWARD] } else { &[] }).await;
+    if dialect == "cloud" {
+        passes_as_sender(paths::plugins().join("doris-decoupled.wasm").to_str().unwrap(), &project, &config).await;
+    } else {
+        passes(&paths::plugins().join("doris.wasm"), &project, &config, if input.contains("records:") { &[AWKWARD] } else { &[] }).await;
+    }
     assert_eq!(emulator.unfinished().await, 0, "the suite leaves transactions behind");
+}
+
+mod on_decoupled_doris {
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_sink() {
+        super::doris_of("cloud", "{ format: json }", super::ORDERS_COLUMNS).await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

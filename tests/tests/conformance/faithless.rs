@@ -186,7 +186,8 @@ async fn the_faithless_sink_is_faithful_where_nothing_is_asked_of_it() {
     let run = run("faithless", None, &[]).await;
     assert_eq!((run.cases("failed"), run.code), (vec![], Some(0)), "{run:#?}");
     assert_eq!(run.cases("not-applicable"), [REPLAYS, WISHES].concat(), "{run:#?}");
-    assert_eq!(run.not_checked(), ["that records survive a crash of the target"], "{run:#?}");
+    let items = "records that the target refuses one by one, as in the items of a bulk request";
+    assert_eq!(run.not_checked(), [items, "that records survive a crash of the target"], "{run:#?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -14,6 +14,9 @@ const PATIENCE: Duration = Duration::from_secs(600);
 /// The beginning of the cases that only deferred sinks have.
 const SENDER: &str = "a-sender-";
 
+/// The beginnings of the cases that need `types` or `refused`.
+const SET_UP: [&str; 3] = ["a-copy-", "a-table-", "a-record-that-the-target-refuses-"];
+
 /// The case that does not apply to a config with records of its own.
 pub(crate) const AWKWARD: &str = "awkward-values-arrive-unchanged";
 
@@ -72,7 +75,16 @@ impl Verification {
 }
 
 pub(crate) async fn sink_cases() -> Vec<String> {
-    all_cases().await.1.into_iter().filter(|name| !name.starts_with(SENDER)).collect()
+    all_cases().await.1.into_iter().filter(|name| !name.starts_with(SENDER) && !needs_set_up(name)).collect()
+}
+
+/// The cases that run only with `types` or `refused`.
+pub(crate) async fn table_cases() -> Vec<String> {
+    all_cases().await.1.into_iter().filter(|name| needs_set_up(name)).collect()
+}
+
+fn needs_set_up(case: &str) -> bool {
+    SET_UP.iter().any(|start| case.starts_with(start))
 }
 
 /// The cases that only deferred sinks have.

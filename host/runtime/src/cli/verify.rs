@@ -5,6 +5,7 @@ use std::path::Path;
 use serde_json::json;
 use weir_engine::{AnyPlugin, Plugin, StepPlugin};
 use weir_protocol::Hash;
+use weir_records::text::clean_line;
 
 use super::Failure;
 use super::args::VerifyArgs;
@@ -12,7 +13,11 @@ use super::load::load_plugin;
 use super::output::Output;
 use crate::config::{ProcessVariables, list, nearest, verify};
 use crate::error::{Exit, code};
-use crate::verify::{CaseReport, Outcome, Suite, Trouble, Unchecked, all, deferred, steps};
+use crate::verify::{Case, CaseReport, Outcome, Suite, Trouble, Unchecked, all, deferred, steps};
+
+/// The lines of a plugin's log that a failed case shows, and the bytes of each.
+const SHOWN_LOG_LINES: usize = 8;
+const SHOWN_LOG_BYTES: usize = 300;
 
 /// Runs the conformance suite, and reports each case as it ends.
 pub(super) async fn verify(args: VerifyArgs, output: Output) -> Result<Exit, Failure> {
@@ -28,15 +33,17 @@ pub(super) async fn verify(args: VerifyArgs, output: Output) -> Result<Exit, Fai
 
 async fn sink(plugin: &Plugin, args: &VerifyArgs, output: Output) -> Result<Exit, Failure> {
     let (cases, kind) = if plugin.is_deferred() { (deferred(), "deferred sink") } else { (all(), "sink") };
-    let (total, cases) = (cases.len(), chosen(cases, |case| &case.name, &args.only, kind)?);
+    let mut chosen = chosen(cases.clone(), |case| &case.name, &args.only, kind)?;
     let config = verify::read(&args.config, &ProcessVariables, plugin.name(), plugin)?;
     let suite = Suite::new(plugin.clone(), config).await.map_err(failure)?;
+    let counts = |case: &Case| suite.is_set_up_for(case) || args.only.contains(&case.name);
+    chosen.retain(counts);
     let mut reports = Vec::new();
-    for case in &cases {
+    for case in &chosen {
         reports.push(shown(suite.run(case).await, output)?);
     }
     let about = plugin.description();
-    let unchecked = left_out(total, cases.len()).into_iter().chain(suite.unchecked()).collect();
+    let unchecked = left_out(cases.iter().filter(|case| counts(case)).count(), chosen.len()).into_iter().chain(suite.unchecked()).collect();
     let reach = Reach { counted: Some(suite.counts()), compared: Some(suite.compares()), unchecked };
     Ok(tell(&about.name, &about.version, plugin.digest(), &reach, &reports, output))
 }
@@ -132,7 +139,7 @@ fn text(report: &CaseReport) -> String {
             format!("passed          {case} ({millis} ms){notes}")
         }
         Outcome::Failed(breach) => {
-            let log: String = breach.log.iter().map(|line| format!("\n    log       {line}")).collect();
+            let log: String = last_lines(&breach.log).iter().map(|line| format!("\n    log       {line}")).collect();
             let (called, expected, answered) = (&breach.called, &breach.expected, &breach.answered);
             let after = breach.after.as_ref().map(|after| format!("\n    after     {after}")).unwrap_or_default();
             format!(
@@ -141,6 +148,17 @@ fn text(report: &CaseReport) -> String {
         }
         Outcome::NotApplicable { reason } => format!("not applicable  {case}: {reason}"),
     }
+}
+
+/// The end of a log, without repeats. A library may write much, and `--json` has more of it.
+fn last_lines(log: &[String]) -> Vec<String> {
+    let mut lines: Vec<String> = Vec::new();
+    for line in log.iter().rev().map(|line| clean_line(line, SHOWN_LOG_BYTES)) {
+        if lines.len() < SHOWN_LOG_LINES && !lines.contains(&line) {
+            lines.insert(0, line);
+        }
+    }
+    lines
 }
 
 /// Prints the summary and returns the exit code.

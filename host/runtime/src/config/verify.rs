@@ -1,6 +1,8 @@
 //! The file of `weir verify`: a plugin's settings, the records to write, and the commands that
 //! show the target's records. It is checked like `weir.yaml`.
 
+mod table;
+
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
@@ -9,6 +11,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use weir_engine::{Limits, StepPlugin};
+use weir_records::schema::Schema;
 use weir_records::{Format, Input};
 
 use super::catalog::PluginFacts;
@@ -33,6 +36,10 @@ pub struct VerifyConfig {
     pub columns: Vec<String>,
     /// The records to write, repeated as needed. If empty, the suite generates records.
     pub samples: Vec<Bytes>,
+    /// `None` without `types`.
+    pub table: Option<TableConfig>,
+    /// A record that the target refuses.
+    pub refused: Option<Refused>,
     /// A command, with arguments, that prints the number of visible records. If empty, the suite
     /// does not count.
     pub count: Vec<String>,
@@ -41,6 +48,26 @@ pub struct VerifyConfig {
     pub read: Vec<String>,
     /// The file's folder, absolute. Relative paths start here, and the commands run here.
     pub folder: PathBuf,
+}
+
+/// The records of a verification with `types`.
+#[derive(Clone, Debug)]
+pub struct TableConfig {
+    /// With a key, the records are changes.
+    pub types: Schema,
+    /// Whether the changes have the mark of deletes.
+    pub has_deletes: bool,
+    /// The field that gets the version of each change.
+    pub version: Option<String>,
+}
+
+/// The key `refused`.
+#[derive(Clone, Debug)]
+pub enum Refused {
+    /// A whole record.
+    Record(Bytes),
+    /// A JSON object, whose fields replace those of an ordinary record.
+    Fields(Bytes),
 }
 
 /// The checked configuration of `weir verify` for a step.
@@ -90,6 +117,17 @@ struct File {
     /// The records to write.
     #[serde(default)]
     input: InputKeys,
+    /// The types of the records, as in a pipeline. With a `key`, the sink must keep a copy of a table.
+    #[serde(default)]
+    #[schemars(extend("examples" = [{ "id": "long key", "name": "string" }]))]
+    types: BTreeMap<String, String>,
+    /// Whether the sink applies deletes. Only with a key in `types`; true by default.
+    deletes: Option<bool>,
+    /// The field that gets the version of each change. Only with a key in `types`.
+    version: Option<String>,
+    /// A record that the target refuses: the fields that make a JSON record so, or a whole record as a string.
+    #[schemars(extend("type" = ["object", "string"], "examples" = [{ "quantity": -1 }]))]
+    refused: Option<Json>,
     /// A command that prints how many records the target shows now, and its arguments. It runs in
     /// the folder of this file.
     #[serde(default)]
@@ -152,11 +190,13 @@ pub fn read(file: &Path, variables: &dyn Variables, plugin: &str, facts: &dyn Pl
     let (folder, mut draft) = draft::<File>(file, variables)?;
     let sink = sinks::read_entry(&mut draft, &[], Some((plugin, facts)));
     let input = read_input(&mut draft);
+    let table = input.as_ref().and_then(|(input, samples)| table::read(&mut draft, input.format, samples));
+    let refused = input.as_ref().and_then(|(input, _)| read_refused(&mut draft, input.format));
     let count: Option<Vec<String>> = draft.field(&[], "count", Vec::new());
     let read: Option<Vec<String>> = draft.field(&[], "read", Vec::new());
     match (sink, input, count, read) {
         (Some(sink), Some((Input { format, columns }, samples)), Some(count), Some(read)) if draft.errors.is_empty() => {
-            Ok(VerifyConfig { sink, format, columns, samples, count, read, folder })
+            Ok(VerifyConfig { sink, format, columns, samples, table, refused, count, read, folder })
         }
         _ => Err(draft.report()),
     }
@@ -186,6 +226,15 @@ fn read_input(draft: &mut Draft) -> Option<(Input, Vec<Bytes>)> {
     let input: InputKeys = draft.field(&[], "input", InputKeys::default())?;
     let samples = read_samples(draft, &input)?;
     Some((Input { format: input.format.into(), columns: input.columns }, samples))
+}
+
+fn read_refused(draft: &mut Draft, format: Format) -> Option<Refused> {
+    let at = under(&[], "refused");
+    match draft.section::<Json>(&at)? {
+        record @ Json::String(_) => Some(Refused::Record(as_bytes(&record))),
+        fields if format == Format::Json => Some(Refused::Fields(as_bytes(&fields))),
+        _ => draft.refuse(&at, code::CONFIG_BAD_VALUE, "only JSON records have fields".to_owned(), "write the whole record as a string"),
+    }
 }
 
 /// The sample records. Empty if the suite should generate them.

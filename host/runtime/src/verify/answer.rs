@@ -155,6 +155,12 @@ impl<T: Shown> Said<T> {
         self.is(expected, |answer| !timed_out && holds(answer))
     }
 
+    /// The success, or the call with its error.
+    pub(crate) fn or_failed(self) -> Result<T, Box<Said<()>>> {
+        let Self { called, answer, log } = self;
+        answer.map_err(|error| Box::new(Said { called, answer: Err(error), log }))
+    }
+
     /// Whether trying again may help.
     pub(crate) fn is_unavailable(&self) -> bool {
         matches!(&self.answer, Err(error) if kind(error) == Kind::Unavailable)

@@ -1,19 +1,21 @@
 //! The plugin under test, and the call timings of all cases.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
-use weir_engine::{Plugin, Unordered};
+use weir_engine::{Plugin, TableFacts, Unordered};
 use weir_protocol::{Delivery, Lane, Manifest, PipelineId, SinkId};
+use weir_records::schema::Schema;
 use weir_records::{Call, OpenRequest, PluginError, Profile, Role, codes};
 
 use super::answer::Trouble;
+use super::canonical::Spelling;
 use super::samples::{Room, Samples};
 use super::target::Target;
 use super::unchecked::Unchecked;
 use crate::config::SinkConfig;
-use crate::config::verify::VerifyConfig;
+use crate::config::verify::{Refused, VerifyConfig};
 use crate::error::code;
 use crate::{clock, endpoints};
 
@@ -29,6 +31,9 @@ pub(crate) struct Bench {
     pub(crate) profile: Profile,
     pub(crate) samples: Samples,
     pub(crate) target: Target,
+    pub(crate) refused: Option<Refused>,
+    /// The reason for the first rejection of an ordinary record.
+    pub(crate) rejection: OnceLock<String>,
     calls: Mutex<Calls>,
     skipped: Mutex<Vec<Unchecked>>,
 }
@@ -44,12 +49,20 @@ impl Bench {
     /// Fails unless a probe confirms that the target accepts the sink.
     pub(crate) async fn new(plugin: Plugin, config: VerifyConfig) -> Result<Self, Trouble> {
         let samples = Samples::new(&config).await?;
-        let target = Target::new(&config, samples.input().clone());
+        let target = Target::new(&config, Spelling::new(&samples, config.refused.as_ref()));
         let internal = |error: weir_protocol::ProtocolError| Trouble { code: code::INTERNAL, message: error.to_string() };
         let id: SinkId = "sink".parse().map_err(internal)?;
         let pipeline: PipelineId = "verify".parse().map_err(internal)?;
         let asked = request(&pipeline, &id, Lane(0), &samples, &config.sink);
-        let probed = plugin.probe(&asked, &config.sink.grants, &config.sink.limits).await;
+        let (prober, plugin) = match samples.schema() {
+            Some(schema) => {
+                let declared = samples.table().map_or_else(|| Schema::clone(schema), |table| table.declared());
+                let plugin = plugin.with_table(TableFacts { declared, ..TableFacts::default() });
+                (plugin.with_schemas(vec![schema.clone()]), plugin.with_schemas(Vec::new()))
+            }
+            None => (plugin.clone(), plugin),
+        };
+        let probed = prober.probe(&asked, &config.sink.grants, &config.sink.limits).await;
         let profile = probed.map_err(|error| not_accepted(&error))?;
         if samples.largest() > Room::of(&profile).bytes {
             return Err(Trouble {
@@ -61,7 +74,8 @@ impl Bench {
                 ),
             });
         }
-        Ok(Self { plugin, sink: config.sink, id, profile, samples, target, calls: Mutex::default(), skipped: Mutex::default() })
+        let (VerifyConfig { sink, refused, .. }, rejection) = (config, OnceLock::new());
+        Ok(Self { plugin, sink, id, profile, samples, target, refused, rejection, calls: Mutex::default(), skipped: Mutex::default() })
     }
 
     /// Opens an instance as a host would.
@@ -105,6 +119,10 @@ impl Bench {
     /// Notes what a case left out, for the last lines of the report.
     pub(crate) fn skip(&self, what: impl Into<String>, why: impl Into<String>) {
         self.skipped.lock().unwrap_or_else(PoisonError::into_inner).push(Unchecked::new(what, why));
+    }
+
+    pub(crate) fn note_rejection(&self, reason: &str) {
+        self.rejection.get_or_init(|| reason.to_owned());
     }
 
     pub(crate) fn skipped(&self) -> Vec<Unchecked> {

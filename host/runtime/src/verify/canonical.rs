@@ -3,14 +3,51 @@
 use std::collections::BTreeMap;
 
 use serde_json::value::RawValue;
+use weir_records::schema::Schema;
 use weir_records::{Format, Input};
+
+use super::samples::Samples;
+use super::table::Row;
+use super::typed;
+use crate::config::verify::Refused;
 
 /// Deeper JSON is compared as text.
 const MAX_DEPTH: usize = 64;
 
-/// The form in which a line is compared. `None` for a line that is no record: an empty one, or the
-/// header of CSV.
-pub(crate) fn form(input: &Input, line: &[u8]) -> Option<Vec<u8>> {
+/// How the lines of one verification are read.
+#[derive(Debug)]
+pub(crate) struct Spelling {
+    pub(crate) input: Input,
+    /// With `types`, only these columns count.
+    columns: Option<Schema>,
+}
+
+impl Spelling {
+    pub(crate) fn new(samples: &Samples, refused: Option<&Refused>) -> Self {
+        let refused = refused.map(|(Refused::Record(record) | Refused::Fields(record))| Row::read(record)).unwrap_or_default();
+        let columns = samples.table().map(|table| table.compared(&refused));
+        Self { input: samples.input().clone(), columns }
+    }
+
+    #[cfg(test)]
+    pub(crate) fn plain(format: Format) -> Self {
+        Self { input: Input { format, columns: Vec::new() }, columns: None }
+    }
+
+    /// The form in which a line is compared. `None` for a line that is no record.
+    pub(crate) fn form(&self, line: &[u8]) -> Option<Vec<u8>> {
+        let row = self.columns.as_ref().and_then(|columns| typed::row(columns, line));
+        row.map(String::into_bytes).or_else(|| form(&self.input, line))
+    }
+}
+
+/// The form of a JSON value without a type.
+pub(crate) fn of_json(written: &str) -> String {
+    serde_json::from_str(written).ok().and_then(|value| json(value, MAX_DEPTH)).unwrap_or_else(|| written.to_owned())
+}
+
+/// An empty line is no record, and neither is the header of CSV.
+fn form(input: &Input, line: &[u8]) -> Option<Vec<u8>> {
     if line.is_empty() {
         return None;
     }
@@ -46,7 +83,7 @@ fn json(value: &RawValue, depth: usize) -> Option<String> {
 }
 
 /// The significant digits, and a power of ten.
-fn number(text: &str) -> Option<String> {
+pub(crate) fn number(text: &str) -> Option<String> {
     let (decimal, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
     let (whole, fraction) = decimal.split_once('.').unwrap_or((decimal, ""));
     let digits = format!("{}{fraction}", whole.trim_start_matches('-'));

@@ -1,6 +1,8 @@
 //! The cases, in the order in which they run: each is a function whose name is a sentence of the
 //! contract.
 
+mod columns;
+mod copies;
 mod crashing;
 pub(super) mod describing;
 mod failing;
@@ -9,6 +11,7 @@ mod keys;
 mod limits;
 mod order;
 mod parts;
+pub(super) mod refusing;
 mod replaying;
 mod settling;
 mod values;
@@ -18,6 +21,7 @@ mod writing;
 use std::pin::Pin;
 
 use super::answer::Checked;
+use super::bench::Bench;
 use super::trial::Trial;
 
 #[cfg(test)]
@@ -30,7 +34,20 @@ pub(super) type Running<'t> = Pin<Box<dyn Future<Output = Checked> + Send + 't>>
 pub struct Case {
     /// The rule as a sentence, with hyphens between its words.
     pub name: String,
+    /// The name of its module.
+    group: &'static str,
     pub(crate) run: for<'t> fn(&'t mut Trial) -> Running<'t>,
+}
+
+impl Case {
+    pub(super) fn is_set_up(&self, bench: &Bench) -> bool {
+        match self.group {
+            "columns" => bench.samples.table().is_some(),
+            "copies" => bench.samples.copy().is_some(),
+            "refusing" => bench.refused.is_some(),
+            _ => true,
+        }
+    }
 }
 
 impl std::fmt::Debug for Case {
@@ -45,6 +62,7 @@ macro_rules! cases {
         pub fn $list() -> Vec<Case> {
             vec![$($(Case {
                 name: stringify!($name).replace('_', "-"),
+                group: stringify!($module),
                 run: |trial: &mut Trial| -> Running<'_> { Box::pin($module::$name(trial)) },
             },)+)+]
         }
@@ -110,6 +128,19 @@ cases! {
         a_commit_whose_answer_was_dropped_succeeds_when_it_is_retried
         a_commit_whose_answer_was_lost_is_settled_by_another_instance
         an_abort_after_an_interrupted_commit_is_a_conflict_or_leaves_nothing;
+    refusing:
+        a_record_that_the_target_refuses_is_rejected_alone;
+    copies:
+        a_copy_replaces_the_row_of_a_key
+        a_copy_removes_the_row_of_a_delete
+        a_copy_keeps_the_order_of_each_key
+        a_copy_keeps_the_order_of_epochs_that_overlap
+        a_copy_is_the_same_after_a_replay
+        a_copy_ignores_an_older_version
+        a_copy_keeps_similar_keys_apart;
+    columns:
+        a_table_takes_a_new_column_or_says_why_not
+        a_table_keeps_each_value_or_rejects_it;
     // Large epochs come last, because every later `read` prints their records again.
     writing:
         the_largest_batch_that_the_profile_allows_is_taken;
@@ -146,6 +177,18 @@ cases! {
         a_sender_whose_answer_is_dropped_loses_and_doubles_nothing;
     failing:
         a_sender_whose_write_fails_loses_nothing;
+    refusing:
+        a_record_that_the_target_refuses_is_rejected_alone;
+    copies:
+        a_copy_replaces_the_row_of_a_key
+        a_copy_removes_the_row_of_a_delete
+        a_copy_keeps_the_order_of_each_key
+        a_copy_is_the_same_after_a_replay
+        a_copy_ignores_an_older_version
+        a_copy_keeps_similar_keys_apart;
+    columns:
+        a_table_takes_a_new_column_or_says_why_not
+        a_table_keeps_each_value_or_rejects_it;
     parts:
         a_sender_delivers_the_largest_part;
     limits:

@@ -3,11 +3,11 @@
 
 use std::collections::BTreeMap;
 
+use weir_records::Format;
 use weir_records::secrets::hide;
 use weir_records::text::clean_line;
-use weir_records::{Format, Input};
 
-use super::canonical;
+use super::canonical::Spelling;
 use super::journal::Expected;
 
 /// How much of a record a message shows, in bytes.
@@ -78,13 +78,14 @@ impl Lines {
 }
 
 /// A target may print a null record in any way, so each one excuses one unknown line.
-pub(crate) fn compare(input: &Input, expected: &Expected, before: &Lines, now: &Lines) -> Option<Mismatch> {
+pub(crate) fn compare(spelling: &Spelling, expected: &Expected, before: &Lines, now: &Lines) -> Option<Mismatch> {
+    let input = &spelling.input;
     let (must, may) = (Lines::of_records(input.format, &expected.must), Lines::of_records(input.format, &expected.may));
     let must = must.0.iter().map(|(line, times)| (line, [*times, 0, 0]));
     let may = may.0.iter().map(|(line, times)| (line, [0, *times, 0]));
     let mut tallies = BTreeMap::new();
     for (line, [must, may, gained]) in must.chain(may).chain(now.since(before).map(|(line, gained)| (line, [0, 0, gained]))) {
-        let Some(form) = canonical::form(input, line) else { continue };
+        let Some(form) = spelling.form(line) else { continue };
         let tally = tallies.entry(form).or_insert(Tally { spelling: line, must: 0, may: 0, gained: 0 });
         (tally.must, tally.may, tally.gained) = (tally.must + must, tally.may + may, tally.gained + gained);
     }
@@ -131,11 +132,11 @@ mod tests {
     /// `NULL` stands for a null record.
     fn expected(must: &[&'static str], may: &[&'static str]) -> Expected {
         let records = |records: &[&'static str]| records.iter().map(|record| (*record != "NULL").then(|| (*record).into())).collect();
-        Expected { must: records(must), may: records(may), may_repeat: false }
+        Expected { must: records(must), may: records(may), ..Expected::default() }
     }
 
     fn found(format: Format, expected: &Expected, before: &[&str], now: &[&str]) -> Option<(String, bool)> {
-        let mismatch = compare(&Input { format, columns: Vec::new() }, expected, &Lines::of(before), &Lines::of(now));
+        let mismatch = compare(&Spelling::plain(format), expected, &Lines::of(before), &Lines::of(now));
         mismatch.map(|mismatch| (mismatch.found, mismatch.may_heal))
     }
 

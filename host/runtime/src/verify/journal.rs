@@ -9,6 +9,7 @@ use weir_protocol::Label;
 use weir_records::{Batch, Framing, Guarantee, PluginError, Rejection};
 
 use super::answer::{Kind, kind};
+use super::table::{Row, Table};
 
 /// All instances of a case write to one journal.
 #[derive(Clone, Debug, Default)]
@@ -27,7 +28,7 @@ struct Entry {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
     Offered,
-    /// Answered with `bad-data`, so a replay would fail, too.
+    /// The plugin has refused its records, so a replay would fail, too.
     Refused,
     Committed,
 }
@@ -40,6 +41,8 @@ pub(crate) struct Expected {
     pub(crate) may: Vec<Option<Bytes>>,
     /// Whether the sink promises only at-least-once.
     pub(crate) may_repeat: bool,
+    /// Whether they are the last changes of their keys.
+    pub(crate) are_rows: bool,
 }
 
 impl Journal {
@@ -67,6 +70,11 @@ impl Journal {
         self.entries().retain(|entry| entry.name != key || entry.state == State::Committed);
     }
 
+    /// A host would not replay the records of this label as they are.
+    pub(crate) fn give_up(&self, label: &str) {
+        self.entries().iter_mut().filter(|entry| entry.name == label).for_each(|entry| entry.state = State::Refused);
+    }
+
     /// From now on, the records of this label or key must show.
     pub(crate) fn commit(&self, name: &str) {
         self.entries().iter_mut().filter(|entry| entry.name == name).for_each(|entry| entry.state = State::Committed);
@@ -79,6 +87,31 @@ impl Journal {
             batches.insert((batch.split.clone(), batch.first), (*state == State::Offered).then(|| batch.clone()));
         }
         batches.into_values().flatten().collect()
+    }
+
+    /// The rows of a copy of a table. A key shows its last committed change, or a later one that may show early.
+    pub(crate) fn expected_rows(&self, guarantee: Guarantee, table: &Table) -> Expected {
+        let mut expected = Expected { are_rows: true, ..Expected::default() };
+        let mut keys: BTreeMap<Option<String>, (Option<Bytes>, Vec<Bytes>)> = BTreeMap::new();
+        for entry in self.entries().iter().filter(|entry| entry.state == State::Committed || guarantee != Guarantee::ExactlyOnce) {
+            for index in (0..entry.batch.count).filter(|index| !entry.rejected.contains(index)) {
+                let Some(change) = value(&entry.batch, index) else {
+                    expected.may.push(None);
+                    continue;
+                };
+                let (committed, early) = keys.entry(table.key_of(&change)).or_default();
+                if entry.state != State::Committed {
+                    early.push(change);
+                } else if committed.as_ref().is_none_or(|stored| table.version_of(stored) <= table.version_of(&change)) {
+                    (*committed, *early) = (Some(change), Vec::new());
+                }
+            }
+        }
+        for (committed, early) in keys.into_values() {
+            let list = if early.is_empty() { &mut expected.must } else { &mut expected.may };
+            list.extend(committed.into_iter().chain(early).filter(|change| !Row::read(change).is_delete()).map(Some));
+        }
+        expected
     }
 
     pub(crate) fn expected(&self, guarantee: Guarantee) -> Expected {
@@ -100,7 +133,7 @@ impl Journal {
             // Such a sink cannot reject a null record, so it may skip one.
             may.extend(must.extract_if(.., |value| value.is_none()));
         }
-        Expected { must, may, may_repeat: guarantee == Guarantee::AtLeastOnce }
+        Expected { must, may, may_repeat: guarantee == Guarantee::AtLeastOnce, are_rows: false }
     }
 
     fn entries(&self) -> MutexGuard<'_, Vec<Entry>> {
@@ -120,7 +153,12 @@ fn value(batch: &Batch, index: u32) -> Option<Bytes> {
 
 impl fmt::Display for Expected {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "the {} that were committed since, each {}", self.must.len(), if self.may_repeat { "at least once" } else { "once" })?;
+        let (count, times) = (self.must.len(), if self.may_repeat { "at least once" } else { "once" });
+        if self.are_rows {
+            write!(f, "the {count} rows that the last change of each key leaves")?;
+        } else {
+            write!(f, "the {count} that were committed since, each {times}")?;
+        }
         match self.may.len() {
             0 => Ok(()),
             early => write!(f, "; {early} more may show before their commit"),

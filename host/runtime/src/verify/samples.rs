@@ -4,9 +4,12 @@ use std::sync::Arc;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use weir_protocol::{Positions, SplitId};
+use weir_records::schema::{self, Schema};
 use weir_records::{Batch, Column, Format, Framing, HeaderColumns, Input, Profile};
 
 use super::answer::Trouble;
+use super::table::Table;
+use super::trial::random;
 use crate::config::verify::VerifyConfig;
 use crate::error::code;
 use weir_records::source::{BatchLimits, MAX_BATCH_BYTES, MAX_BATCH_RECORDS, Read, Source as _, SourceError};
@@ -24,6 +27,9 @@ pub(crate) struct Samples {
     input: Input,
     records: Vec<Bytes>,
     are_generated: bool,
+    schema: Option<Arc<Schema>>,
+    /// For JSON with `types`.
+    table: Option<Arc<Table>>,
 }
 
 /// How large a batch may be for one profile, in bytes and in records.
@@ -49,7 +55,28 @@ impl Samples {
     pub(crate) async fn new(config: &VerifyConfig) -> Result<Self, Trouble> {
         let (input, records) =
             or_generated(Input { format: config.format, columns: config.columns.clone() }, config.samples.clone()).await?;
-        Ok(Self { input, records, are_generated: config.samples.is_empty() })
+        let (schema, table) = match (config.table.clone(), input.format) {
+            (None, _) => (None, None),
+            (Some(typed), Format::Csv) => (Some(Arc::new(schema::of_header(&typed.types, &input.columns))), None),
+            (Some(typed), _) => {
+                let table = Table::new(typed, &config.samples, u32::from_be_bytes(random()?));
+                (Some(table.schema.clone()), Some(Arc::new(table)))
+            }
+        };
+        Ok(Self { input, records, are_generated: config.samples.is_empty(), schema, table })
+    }
+
+    pub(crate) fn schema(&self) -> Option<&Arc<Schema>> {
+        self.schema.as_ref()
+    }
+
+    /// The table, if its records are changes.
+    pub(crate) fn copy(&self) -> Option<&Arc<Table>> {
+        self.table().filter(|table| table.key().next().is_some())
+    }
+
+    pub(crate) fn table(&self) -> Option<&Arc<Table>> {
+        self.table.as_ref()
     }
 
     pub(crate) fn are_generated(&self) -> bool {
@@ -62,7 +89,8 @@ impl Samples {
 
     /// The size of the largest, in bytes, with its line feed.
     pub(crate) fn largest(&self) -> usize {
-        self.records.iter().map(|record| record.len() + 1).max().unwrap_or_default()
+        let rows = self.table.iter().map(|table| table.upsert(table.new_number(), 0).bytes().len());
+        self.records.iter().map(Bytes::len).chain(rows).max().map_or(0, |bytes| bytes + 1)
     }
 
     /// How a source of this format frames its records.
@@ -78,21 +106,22 @@ impl Samples {
         let numbers = first..first.saturating_add(u64::from(wanted.min(room.records)));
         let mut bytes = 0_usize;
         let fitting = numbers.map_while(|number| {
-            let record = self.record(number);
+            let record = self.record(split, number);
             bytes += record.len() + 1;
             (bytes <= room.bytes).then_some(record)
         });
-        batch(split, first, &fitting.collect::<Vec<_>>(), framing)
+        Batch { schema: self.schema.clone(), ..batch(split, first, &fitting.collect::<Vec<_>>(), framing) }
     }
 
     /// A batch of these records without line feeds, of which the ones at `absent` are null.
     pub(crate) fn batch_of(&self, split: &SplitId, first: u64, records: &[Bytes], absent: Option<Arc<[u32]>>) -> Batch {
-        let mut batch = batch(split, first, records, Framing::Bare);
-        batch.absent = absent;
-        batch
+        Batch { absent, schema: self.schema.clone(), ..batch(split, first, records, Framing::Bare) }
     }
 
-    pub(crate) fn record(&self, number: u64) -> Bytes {
+    pub(crate) fn record(&self, split: &SplitId, number: u64) -> Bytes {
+        if let Some(table) = &self.table {
+            return table.record(split, number);
+        }
         let index = usize::try_from(number % self.records.len().max(1) as u64).unwrap_or_default();
         self.records.get(index).cloned().unwrap_or_default()
     }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use weir_engine::{Activity, Fault, Unordered};
 use weir_ledger::Claim;
 use weir_protocol::{Label, Verdict};
+use weir_records::schema::Schema;
 use weir_records::{Batch, Call, Cause, PluginError, Prepared, Profile, Rejection, SendCall, Size};
 
 use super::answer::{Checked, Said};
@@ -64,7 +65,13 @@ impl Subject {
         self.instance.announce_repairs();
     }
 
+    /// Shows further schemas in the next call.
+    pub(crate) fn announce(&mut self, schemas: Vec<Arc<Schema>>) {
+        self.instance.announce(schemas);
+    }
+
     pub(crate) async fn begin(&mut self, claim: &Claim) -> Said<()> {
+        self.announce(Vec::from_iter(self.bench.samples.schema().cloned()));
         self.given = Size::default();
         let called = self.called(Call::Begin, &claim.transaction().label);
         let answer = self.bench.timed(Call::Begin, &called, self.instance.begin(claim.transaction())).await;
@@ -194,6 +201,9 @@ impl Subject {
         let Some(batch) = &batch.part(0..fitting as u32) else { return Ok(0) };
         self.given = self.given + batch.size();
         let rejected = self.invoke(claim, batch).await.ok("success, and the records that the target can never take")?;
+        if let Some(first) = rejected.first() {
+            self.bench.note_rejection(&first.reason);
+        }
         Ok(u64::from(batch.count).saturating_sub(rejected.len() as u64))
     }
 

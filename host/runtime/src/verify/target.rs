@@ -6,9 +6,9 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, SystemTime};
 
 use weir_engine::Grants;
-use weir_records::Input;
 
 use super::answer::{Checked, Halt, Trouble};
+use super::canonical::Spelling;
 use super::contents::{self, Lines, Mismatch};
 use super::journal::Expected;
 use super::program::Program;
@@ -28,7 +28,7 @@ const MAX_FILES: usize = 100_000;
 pub(crate) struct Target {
     count: Option<Program>,
     read: Option<Program>,
-    input: Input,
+    spelling: Spelling,
     /// The view at the end of the last case, if that case passed.
     kept: Mutex<Option<View>>,
 }
@@ -41,9 +41,9 @@ pub(crate) struct View {
 }
 
 impl Target {
-    pub(crate) fn new(config: &VerifyConfig, input: Input) -> Self {
+    pub(crate) fn new(config: &VerifyConfig, spelling: Spelling) -> Self {
         let count = Program::new(&config.count, &config.folder, code::VERIFY_COUNT);
-        Self { count, read: Program::new(&config.read, &config.folder, code::VERIFY_READ), input, kept: Mutex::default() }
+        Self { count, read: Program::new(&config.read, &config.folder, code::VERIFY_READ), spelling, kept: Mutex::default() }
     }
 
     /// Whether there is any command.
@@ -74,12 +74,13 @@ impl Target {
         loop {
             let (is_last, now) = (clock::now() >= deadline, self.view().await?);
             let lines = before.lines.as_ref().zip(now.lines.as_ref());
-            let lines = lines.and_then(|(before, now)| contents::compare(&self.input, expected, before, now));
+            let lines = lines.and_then(|(before, now)| contents::compare(&self.spelling, expected, before, now));
             let count = before.count.zip(now.count).and_then(|(before, now)| compare_counts(expected, before, now));
             let Some((what, mismatch)) = lines.map(|lines| ("records", lines)).or(count.map(|count| ("number of records", count))) else {
                 return Ok(now);
             };
-            if is_last || !mismatch.may_heal {
+            // A slow copy of a table still shows old rows.
+            if is_last || !(mismatch.may_heal || expected.are_rows) {
                 return Err(Halt::found(format!("the {what} that the target shows {when}"), mismatch.expected, mismatch.found));
             }
             clock::sleep(PUBLISH_PAUSE).await;
@@ -151,7 +152,7 @@ mod tests {
 
     #[test]
     fn a_count_includes_the_committed_records_and_may_include_early_ones() {
-        let expected = Expected { must: vec![None; 2], may: vec![None], may_repeat: false };
+        let expected = Expected { must: vec![None; 2], may: vec![None], ..Expected::default() };
         let may_heal = [11, 12, 13, 14].map(|now| compare_counts(&expected, 10, now).map(|mismatch| mismatch.may_heal));
         assert_eq!(may_heal, [Some(true), None, None, Some(false)]);
         assert_eq!(compare_counts(&Expected { may_repeat: true, ..expected }, 10, 14), None);

@@ -61,6 +61,8 @@ fn config(format: Format, samples: &[&str]) -> VerifyConfig {
         format,
         columns: Vec::new(),
         samples: samples.iter().map(|sample| sample.as_bytes().to_vec().into()).collect(),
+        table: None,
+        refused: None,
         count: Vec::new(),
         read: Vec::new(),
         folder: "/".into(),
@@ -73,7 +75,8 @@ async fn records_are_made_up_for_every_format() {
         let samples = Samples::new(&config(format, &[])).await.unwrap();
         assert_eq!(samples.input().format, format);
         assert_eq!(samples.input().columns.is_empty(), format != Format::Csv);
-        let distinct: BTreeSet<_> = (0..1_000).map(|number| samples.record(number)).collect();
+        let split = SplitId::try_from("split".to_owned()).unwrap();
+        let distinct: BTreeSet<_> = (0..1_000).map(|number| samples.record(&split, number)).collect();
         assert_eq!(distinct.len(), 1_000, "{format:?}");
         assert!(distinct.iter().all(|record| !record.is_empty() && !record.contains(&b'\n')), "{format:?}");
     }

@@ -1,5 +1,6 @@
 //! A running case: its instances, its transactions, and the records that the target must show.
 
+mod offering;
 mod sending;
 
 use std::sync::Arc;
@@ -14,10 +15,12 @@ use super::bench::Bench;
 use super::journal::Journal;
 use super::samples::Room;
 use super::subject::Subject;
+use super::table::Table;
 use super::target::View;
 use crate::clock;
 use crate::error::code;
 
+pub(crate) use offering::Fate;
 pub(crate) use sending::Part;
 
 /// Batches in an epoch, where a case does not ask for more.
@@ -108,6 +111,18 @@ impl Trial {
             Guarantee::Idempotent => self.needs_a_view(),
             Guarantee::ExactlyOnce | Guarantee::AtLeastOnce | Guarantee::Deferred => Halt::not_applicable("only for idempotent plugins"),
         }
+    }
+
+    /// Skips the case unless the records are rows with types, and the suite can see them.
+    pub(crate) fn table(&self) -> Checked<Arc<Table>> {
+        self.needs_a_view()?;
+        self.bench.samples.table().cloned().map_or_else(|| Halt::not_applicable("the config has no `types` for JSON records"), Ok)
+    }
+
+    /// The same, with a key.
+    pub(crate) fn copy(&self) -> Checked<Arc<Table>> {
+        self.needs_a_view()?;
+        self.bench.samples.copy().cloned().map_or_else(|| Halt::not_applicable("the config has no `types` with a key"), Ok)
     }
 
     /// Skips the case without a `count` or a `read` command.
@@ -301,7 +316,11 @@ impl Trial {
         if !self.counts() {
             return Ok(View::default());
         }
-        self.bench.target.require(&self.before, &self.journal.expected(self.guarantee()), when).await
+        let expected = match self.bench.samples.copy() {
+            Some(table) => self.journal.expected_rows(self.guarantee(), table),
+            None => self.journal.expected(self.guarantee()),
+        };
+        self.bench.target.require(&self.before, &expected, when).await
     }
 
     /// Writes and commits the aborted records of an idempotent sink again, as a host does.

@@ -2,8 +2,10 @@
 
 use serde::Serialize;
 use weir_records::Guarantee;
+use weir_records::schema::Wanted;
 
 use super::bench::Bench;
+use super::cases::refusing;
 
 /// Something that a passing plugin may still get wrong.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -24,6 +26,8 @@ impl Unchecked {
 /// The limits that follow from the plugin and its config, whichever cases run.
 pub(super) fn of(bench: &Bench) -> Vec<Unchecked> {
     let (profile, guarantee) = (&bench.profile, bench.plugin.description().guarantee);
+    let copy = bench.samples.copy();
+    let may_be_a_table = bench.plugin.needs_ordered_epochs() || profile.schemas != Wanted::Nothing;
     let rows = [
         (!bench.target.is_seen(), "missing, doubled or changed records", "the config has no `read`; add a command that prints the records"),
         (
@@ -44,8 +48,25 @@ pub(super) fn of(bench: &Bench) -> Vec<Unchecked> {
             "keys, timestamps and headers at the target",
             "the suite compares only values",
         ),
+        (bench.refused.is_none(), refusing::WHAT, "the config has no `refused`; write a record there that the target refuses"),
+        (
+            may_be_a_table && bench.samples.table().is_none(),
+            "values by type, and new columns",
+            "the config has no `types` for JSON records",
+        ),
+        (may_be_a_table && copy.is_none(), "upserts, deletes and their order", "the config has no `types` with a key"),
+        (copy.is_some_and(|table| !table.has_deletes()), "deletes", "the config has `deletes: false`"),
+        (copy.is_some_and(|table| !table.shows_updates()), "the values of updates", "`input` has one record; add another"),
+        (copy.is_some_and(|table| !table.has_versions()), "changes that arrive out of order", "the config has no `version`"),
+        (
+            copy.is_some_and(|table| table.has_versions() && table.has_deletes()),
+            "an older change after a delete",
+            "a target may forget the version of a deleted row",
+        ),
         (bench.plugin.exports_timer(), "the plugin's timer", "the suite does not call it"),
         (true, "that records survive a crash of the target", "the suite fails only the way to the target"),
     ];
-    rows.into_iter().filter(|(applies, ..)| *applies).map(|(_, what, why)| Unchecked::new(what, why)).collect()
+    let rejected =
+        bench.rejection.get().map(|reason| Unchecked::new("some ordinary records", format!("the plugin rejected them: {reason}")));
+    rejected.into_iter().chain(rows.into_iter().filter(|(applies, ..)| *applies).map(|(_, what, why)| Unchecked::new(what, why))).collect()
 }

@@ -21,8 +21,11 @@ const LONG_BATCHES: u32 = 24;
 const WARM_UP_PARTS: u32 = 4;
 /// Parts between two measurements.
 const PARTS: u32 = 32;
-/// How often a sender's memory may grow over so many parts.
-const GROWING_ROUNDS: u32 = 2;
+/// The lengths of the rounds that a plugin gets to show flat memory. A collector may start only after many small batches,
+/// but a leak grows in every round. They double, so that a buffer that doubles grows in each, too.
+const ROUNDS: [u32; 4] = [1, 2, 4, 8];
+/// Growth beyond this size ends a case after its second round.
+const GARBAGE_BYTES: usize = 32 * 1024 * 1024;
 /// Growth up to this size may be uncollected garbage.
 const NOISE_BYTES: usize = 2 * 1024 * 1024;
 
@@ -33,12 +36,16 @@ pub(super) async fn memory_does_not_grow_with_the_number_of_epochs(trial: &mut T
     for _ in 0..WARM_UP_EPOCHS {
         epoch(trial, &mut writer, &mut committer, records).await?;
     }
-    let before = writer.memory_bytes();
-    let mut written = 0;
-    for _ in 0..EPOCHS {
-        written += epoch(trial, &mut writer, &mut committer, records).await?;
+    let mut watch = Watch::new(&writer);
+    loop {
+        let mut written = 0;
+        for _ in 0..EPOCHS * watch.next_round("the epochs of one writer")? {
+            written += epoch(trial, &mut writer, &mut committer, records).await?;
+        }
+        if watch.is_flat(&writer, written) {
+            break;
+        }
     }
-    flat(before, &writer, written, &format!("{EPOCHS} epochs of one writer"))?;
     writer.end().await?;
     committer.end().await
 }
@@ -57,38 +64,38 @@ pub(super) async fn memory_does_not_grow_with_the_length_of_an_epoch(trial: &mut
     let claim = trial.claim()?;
     let warm_up = trial.batches(WARM_UP_BATCHES, records);
     let mut taken = writer.write(&claim, &warm_up).await?;
-    let before = writer.memory_bytes();
-    let mut written = 0;
-    for _ in 0..LONG_BATCHES {
-        for batch in trial.batches(1, records) {
-            taken += writer.take(&claim, &batch).await?;
-            written += batch.bytes.len();
+    let mut watch = Watch::new(&writer);
+    loop {
+        let mut written = 0;
+        for _ in 0..LONG_BATCHES * watch.next_round("one epoch")? {
+            for batch in trial.batches(1, records) {
+                taken += writer.take(&claim, &batch).await?;
+                written += batch.bytes.len();
+            }
+        }
+        if watch.is_flat(&writer, written) {
+            break;
         }
     }
     let mut ready = writer.prepared(&claim, taken).await?;
-    flat(before, &writer, written, "one epoch")?;
+    watch.ends_flat(&writer)?;
     writer.end().await?;
     let mut committer = trial.committer().await?;
     trial.commit(&mut committer, &mut ready).await?;
     committer.end().await
 }
 
-/// A collector may start only after many small parts. A leak grows in every round.
 pub(super) async fn a_sender_does_not_grow_with_the_number_of_parts(trial: &mut Trial) -> Checked {
     let records = batch_records(trial, WARM_UP_PARTS + PARTS, "memory over many large parts").await?;
     let mut sender = trial.committer().await?;
     parts(trial, &mut sender, WARM_UP_PARTS, records).await?;
-    let mut verdict = Ok(());
-    for _ in 0..=GROWING_ROUNDS {
-        let before = sender.memory_bytes();
-        let sent = parts(trial, &mut sender, PARTS, records).await?;
-        verdict = flat(before, &sender, sent, &format!("{PARTS} parts"));
-        if verdict.is_ok() {
-            break;
+    let mut watch = Watch::new(&sender);
+    loop {
+        let sent = parts(trial, &mut sender, PARTS * watch.next_round("the parts of one sender")?, records).await?;
+        if watch.is_flat(&sender, sent) {
+            return sender.end().await;
         }
     }
-    verdict?;
-    sender.end().await
 }
 
 /// Sends so many parts, and returns their size in bytes.
@@ -111,14 +118,49 @@ async fn batch_records(trial: &mut Trial, batches: u32, what: &str) -> Checked<u
     Ok(records)
 }
 
-/// Requires that memory grew by at most half of the bytes written, or by `NOISE_BYTES`.
-fn flat(before: usize, subject: &Subject, written: usize, over: &str) -> Checked {
-    let grown = subject.memory_bytes().saturating_sub(before);
-    if grown <= NOISE_BYTES.max(written / 2) {
-        return Ok(());
+/// Watches an instance's memory, round by round.
+struct Watch {
+    first: usize,
+    last: usize,
+    /// The bytes of all rounds so far.
+    written: usize,
+    rounds: std::slice::Iter<'static, u32>,
+}
+
+impl Watch {
+    fn new(subject: &Subject) -> Self {
+        Self { first: subject.memory_bytes(), last: subject.memory_bytes(), written: 0, rounds: ROUNDS.iter() }
     }
-    let looked_at = format!("the instance's memory over {written} bytes in {over}");
-    Err(Halt::found(looked_at, format!("the {before} bytes that it had before, or little more"), format!("{grown} bytes more")))
+
+    /// The length of the next round. Fails if the memory has grown in too many.
+    fn next_round(&mut self, over: &str) -> Checked<u32> {
+        let grown = self.last - self.first;
+        match self.rounds.next() {
+            Some(length) if *length <= 2 || grown <= GARBAGE_BYTES => Ok(*length),
+            _ => {
+                let looked_at = format!("the instance's memory over {} bytes in {over}", self.written);
+                let expected = format!("the {} bytes that it had before, or a growth that ends", self.first);
+                Err(Halt::found(looked_at, expected, format!("{grown} bytes more, and still growing")))
+            }
+        }
+    }
+
+    /// Whether the round's growth was at most half of the bytes written, or `NOISE_BYTES`.
+    fn is_flat(&mut self, subject: &Subject, written: usize) -> bool {
+        let grown = subject.memory_bytes().saturating_sub(self.last);
+        (self.last, self.written) = (self.last + grown, self.written + written);
+        grown <= NOISE_BYTES.max(written / 2)
+    }
+
+    /// Fails if `precommit` has loaded the whole epoch.
+    fn ends_flat(mut self, subject: &Subject) -> Checked {
+        let before = self.last;
+        if self.is_flat(subject, self.written) {
+            return Ok(());
+        }
+        let expected = format!("the {before} bytes that it had before, or little more");
+        Err(Halt::found("the instance's memory in the precommit of a long epoch", expected, format!("{} bytes more", self.last - before)))
+    }
 }
 
 pub(super) async fn every_call_ends_within_its_limit(trial: &mut Trial) -> Checked {

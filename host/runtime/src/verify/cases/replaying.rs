@@ -5,7 +5,7 @@ use weir_protocol::{Lane, MAX_SPLIT_ID_BYTES, SplitId};
 use weir_records::{Batch, Role};
 
 use super::crashing::sweep;
-use crate::verify::answer::Checked;
+use crate::verify::answer::{Checked, Halt};
 use crate::verify::interrupt::{Interrupter, Scene};
 use crate::verify::points::Mishap;
 use crate::verify::samples::Room;
@@ -48,7 +48,11 @@ pub(super) async fn records_of_two_splits_with_the_same_numbers_are_kept_apart(t
 
 pub(super) async fn equal_records_with_other_numbers_are_kept_apart(trial: &mut Trial) -> Checked {
     trial.needs_replays()?;
-    let (split, value) = (trial.split("")?, [trial.bench.samples.record(0)]);
+    if trial.bench.samples.copy().is_some() {
+        return Halt::not_applicable("a copy of a table has one row for equal records");
+    }
+    let split = trial.split("")?;
+    let value = [trial.bench.samples.record(&split, 0)];
     // The last number is the first one again in 32 bits.
     let batches = [0, 1, 1 << 32].map(|number| trial.bench.samples.batch_of(&split, number, &value, None));
     committed(trial, Lane(0), &batches).await

@@ -20,7 +20,15 @@ const EPOCHS: usize = 5;
 
 pub(super) async fn an_epoch_of_several_batches_is_prepared_with_the_right_count(trial: &mut Trial) -> Checked {
     let batches = trial.batches(4, RECORDS);
-    written(trial, &batches).await
+    let (mut writer, claim) = (trial.writer().await?, trial.claim()?);
+    let taken = writer.write(&claim, &batches).await?;
+    if let Some(reason) = trial.bench.rejection.get().filter(|_| taken == 0) {
+        let expected = "some that the target takes; otherwise the suite tests nothing, so give it other `input` or `types`";
+        return Err(Halt::found("the records of an epoch", expected, format!("all are rejected: {reason}")));
+    }
+    let ready = writer.prepared(&claim, taken).await?;
+    writer.end().await?;
+    commit_all(trial, vec![ready]).await
 }
 
 pub(super) async fn an_epoch_of_one_record_is_prepared_and_committed(trial: &mut Trial) -> Checked {
@@ -60,7 +68,9 @@ async fn written(trial: &mut Trial, batches: &[Batch]) -> Checked {
 pub(super) async fn empty_and_null_values_are_taken_or_rejected(trial: &mut Trial) -> Checked {
     let batch = with_empty_and_null(trial)?;
     if Room::of(&trial.bench.profile).records < batch.count {
-        return Halt::not_applicable(format!("the profile allows fewer than {} records in a batch", batch.count));
+        let why = format!("the profile allows fewer than {} records in a batch", batch.count);
+        trial.bench.skip("empty and null values", &why);
+        return Halt::not_applicable(why);
     }
     let mut writer = trial.writer().await?;
     let claim = trial.claim()?;
@@ -85,7 +95,7 @@ pub(super) async fn empty_and_null_values_are_taken_or_rejected(trial: &mut Tria
 
 /// Four records. The last is null, and the second is empty if the format allows that.
 pub(super) fn with_empty_and_null(trial: &mut Trial) -> Checked<Batch> {
-    let samples = trial.bench.samples.record(0);
+    let samples = trial.bench.samples.record(&trial.split("")?, 0);
     // An empty value is invalid JSON or CSV. A null value can occur in any format.
     let has_empty = matches!(trial.bench.samples.input().format, Format::Opaque | Format::Lines);
     let odd = if has_empty { Bytes::new() } else { samples.clone() };
