@@ -1,6 +1,7 @@
 //! Gets a plugin's file from a path, a web server or a registry. Only `weir plugins add` uses it.
 
 mod client;
+mod logins;
 mod registry;
 
 use std::fs::File;
@@ -11,6 +12,7 @@ use url::Url;
 use weir_engine::limits::MAX_COMPONENT_BYTES;
 
 use client::Client;
+use logins::Login;
 
 /// How to reach a source. It has no `Debug`, because it holds a token.
 pub(crate) struct Access {
@@ -23,10 +25,15 @@ pub(crate) struct Access {
 impl Access {
     /// The header `Authorization`, if there is a token.
     fn authorization(&self) -> Option<String> {
-        let token = self.token.as_ref()?;
-        Some(match &self.user {
-            Some(user) => format!("Basic {}", data_encoding::BASE64.encode(format!("{user}:{token}").as_bytes())),
-            None => format!("Bearer {token}"),
+        self.login()?.authorization()
+    }
+
+    /// The login of the command line.
+    fn login(&self) -> Option<Login> {
+        let token = self.token.clone()?;
+        Some(match self.user.clone() {
+            Some(user) => Login::Password { user, password: token },
+            None => Login::Bearer(token),
         })
     }
 }

@@ -1,6 +1,8 @@
 //! `weir plugins add` and `sha256`, as docs/sharing.md describes them.
 
-use std::io::{BufRead as _, BufReader, Write as _};
+mod logins;
+
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpListener;
 use std::path::PathBuf;
 use std::process::Command;
@@ -24,7 +26,8 @@ fn sink() -> Vec<u8> {
 fn add(project: &Project, token: &str, arguments: &[&str]) -> CommandEnd {
     let mut command = Command::new(paths::binary("weir"));
     command.args(["plugins", "add"]).args(arguments).current_dir(project.path()).env("WEIR_PLUGIN_TOKEN", token).env("NO_PROXY", "*");
-    let output = command.output().unwrap();
+    let path = format!("{}:{}", project.path().display(), std::env::var("PATH").unwrap());
+    let output = command.env("DOCKER_CONFIG", project.path()).env("PATH", path).output().unwrap();
     let [stdout, stderr] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
     assert!(!stderr.contains(TOKEN) && !stderr.contains("private-path"), "{stderr}");
     CommandEnd { code: output.status.code(), stdout, stderr }
@@ -40,14 +43,25 @@ fn installed(project: &Project) -> Vec<Vec<u8>> {
     std::fs::read_dir(project.join("plugins")).unwrap().map(|entry| std::fs::read(entry.unwrap().path()).unwrap()).collect()
 }
 
-/// Answers each request with these bytes. Returns its URL, and the heads of the requests.
+/// Answers each request with these bytes. Returns its URL, and the requests.
 fn server(answer: impl Fn() -> Vec<u8> + Send + 'static) -> (String, mpsc::Receiver<String>) {
+    server_by(move |_| answer())
+}
+
+/// Like [`server`]. The answer depends on the request, whose lines are joined.
+fn server_by(answer: impl Fn(&str) -> Vec<u8> + Send + 'static) -> (String, mpsc::Receiver<String>) {
     let (listener, (heads, seen)) = (TcpListener::bind("127.0.0.1:0").unwrap(), mpsc::channel());
     let url = format!("http://{}/private-path", listener.local_addr().unwrap());
     std::thread::spawn(move || {
         for mut socket in listener.incoming().flatten() {
-            let _ = heads.send(BufReader::new(&socket).lines().map_while(Result::ok).take_while(|line| !line.is_empty()).collect());
-            let _ = socket.write_all(&answer());
+            let mut reader = BufReader::new(&socket);
+            let head = Vec::from_iter((&mut reader).lines().map_while(Result::ok).take_while(|line| !line.is_empty()));
+            let length = head.iter().find_map(|line| line.to_lowercase().strip_prefix("content-length: ")?.parse().ok());
+            let mut request = head.concat();
+            let _ = reader.take(length.unwrap_or(0)).read_to_string(&mut request);
+            let answer = answer(&request);
+            let _ = heads.send(request);
+            let _ = socket.write_all(&answer);
         }
     });
     (url, seen)
@@ -144,7 +158,7 @@ mod on_registry {
             (Served::start(script("registry.sh").arg("serve")), Project::default(), Hash::of(&sink()).to_string());
         let [reference, ca] = publish(&registry, false);
         says(&add(&project, "", &[&reference]).stderr, &["plugin-not-fetched", "--ca-file"]);
-        says(&add(&project, "", &[&format!("{reference}.1"), "--ca-file", &ca]).stderr, &["404"]);
+        says(&add(&project, "", &[&format!("{reference}.1"), "--ca-file", &ca]).stderr, &["404", "\"manifest unknown\""]);
         let blob = reference.replace("oci:", "https:").replace("/team/orders:1.0", &format!("/v2/team/orders/blobs/sha256:{digest}"));
         for source in [&reference, &blob] {
             assert_added(&project, &add(&project, "", &[source, "--ca-file", &ca, "--sha256", &digest]));
@@ -171,6 +185,16 @@ mod on_registry {
         assert_added(&project, &add(&project, "", &[&reference, "--plain-http"]));
         says(&heads.try_iter().last().unwrap(), &["service=registry&scope=repository%3Ateam%2Forders%3Apull "]);
         assert_added(&project, &add(&project, TOKEN, &[&reference, "--plain-http", "--user", "me"]));
-        says(&heads.recv().unwrap(), &[&data_encoding::BASE64.encode(format!("me:{TOKEN}").as_bytes())]);
+        let login = data_encoding::BASE64.encode(format!("me:{TOKEN}").as_bytes());
+        says(&heads.recv().unwrap(), &[&login]);
+
+        let mut oras = Command::new("oras");
+        oras.args(["login", "--plain-http", "-u", "me", "-p", TOKEN, reference.split('/').nth(2).unwrap()]);
+        // With an entry in the file, oras looks for no credential helper of this machine.
+        project.write("config.json", r#"{ "auths": { "other.example": { "auth": "YTpi" } } }"#);
+        assert!(oras.env("DOCKER_CONFIG", project.path()).output().unwrap().status.success());
+        heads.try_iter().for_each(drop);
+        assert_added(&project, &add(&project, "", &[&reference, "--plain-http"]));
+        says(&heads.recv().unwrap(), &[&login]);
     }
 }

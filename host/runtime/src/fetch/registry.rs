@@ -8,6 +8,7 @@ use weir_engine::limits::MAX_COMPONENT_BYTES;
 use weir_protocol::Hash;
 
 use super::client::Client;
+use super::logins::{self, HUB_HOSTS, Login};
 use super::{Access, check_size};
 use crate::config::pin;
 
@@ -51,13 +52,25 @@ struct Repository<'a> {
     host: &'a str,
     name: &'a str,
     authorization: Option<String>,
+    /// `None` until the registry asks for a login, because a credential helper may ask for a passphrase.
+    identity: Option<Identity>,
+}
+
+/// Who pulls.
+#[derive(Default)]
+struct Identity {
+    login: Option<Login>,
+    is_stored: bool,
+    /// What to do if the registry refuses it.
+    advice: String,
 }
 
 /// `reference` is `HOST/NAME`, perhaps with `:TAG` and `@DIGEST`.
 pub(super) fn pull(reference: &str, access: &Access) -> Result<Vec<u8>, String> {
     let (host, name, version) = parse(reference).ok_or("the reference is invalid. Write `oci://HOST/NAME:TAG`, with NAME in lower case")?;
-    let mut repository = Repository { client: Client::new(access)?, access, host, name, authorization: None };
-    let mut manifest = repository.manifest(version)?;
+    let (host, name) = locate(host, name);
+    let mut repository = Repository { client: Client::new(access)?, access, host, name: &name, authorization: None, identity: None };
+    let mut manifest = repository.first_manifest(version)?;
     let is_for_wasm = |entry: &&Descriptor| entry.platform.as_ref().is_none_or(|platform| platform.architecture.starts_with("wasm"));
     if let Some(entry) = manifest.manifests.iter().find(is_for_wasm) {
         manifest = repository.manifest(&entry.reference()?)?;
@@ -80,6 +93,32 @@ fn parse(reference: &str) -> Option<(&str, &str, &str)> {
     Some((part(1)?, part(2)?, part(4).or(part(3)).unwrap_or("latest")))
 }
 
+/// The host that serves the API, and the repository's full name.
+fn locate<'a>(host: &'a str, name: &str) -> (&'a str, String) {
+    match HUB_HOSTS.iter().any(|hub| hub.eq_ignore_ascii_case(host)) {
+        true if name.contains('/') => (HUB_HOSTS[0], name.to_owned()),
+        true => (HUB_HOSTS[0], format!("library/{name}")),
+        false => (host, name.to_owned()),
+    }
+}
+
+impl Identity {
+    /// The command line comes before a stored login.
+    fn at(host: &str, access: &Access) -> Self {
+        let log_in = format!("`docker login{}`", if HUB_HOSTS.contains(&host) { String::new() } else { format!(" {host}") });
+        let needed = format!("Check the name. A private plugin needs {log_in}, or `--user` and a password in WEIR_PLUGIN_TOKEN");
+        if access.token.is_some() || access.user.is_some() {
+            let advice = "Check the name, and WEIR_PLUGIN_TOKEN. A password or an access token also needs `--user`".to_owned();
+            return Self { login: access.login(), is_stored: false, advice };
+        }
+        match logins::stored(host) {
+            Ok(None) => Self { advice: needed, ..Self::default() },
+            Ok(login) => Self { login, is_stored: true, advice: format!("Check the name, and renew the stored login with {log_in}") },
+            Err(why) => Self { advice: format!("{needed}; {why}"), ..Self::default() },
+        }
+    }
+}
+
 impl Descriptor {
     fn reference(&self) -> Result<String, String> {
         Ok(format!("sha256:{}", pin::parse(&self.digest).map_err(|_| "the manifest has a digest that is no SHA-256")?))
@@ -87,6 +126,15 @@ impl Descriptor {
 }
 
 impl Repository<'_> {
+    /// A stored login that has expired must not keep a user from a public plugin.
+    fn first_manifest(&mut self, version: &str) -> Result<Manifest, String> {
+        self.manifest(version).or_else(|error| {
+            let Some(stored) = self.identity.take().filter(|identity| identity.is_stored) else { return Err(error) };
+            (self.identity, self.authorization) = (Some(Identity { advice: stored.advice, ..Identity::default() }), None);
+            self.manifest(version).map_err(|_| error)
+        })
+    }
+
     fn manifest(&mut self, version: &str) -> Result<Manifest, String> {
         let bytes = self.get("manifests", version, MAX_MANIFEST_BYTES)?;
         serde_json::from_slice(&bytes).map_err(|_| format!("{} sends no OCI manifest. Check that it is a registry", self.host))
@@ -100,10 +148,11 @@ impl Repository<'_> {
             .map_err(|error| format!("the host is invalid: {error}"))?;
         let mut answer = self.client.get(&url, ACCEPTED, self.authorization.as_deref())?;
         if let Some(challenge) = answer.challenge() {
+            self.identity.get_or_insert_with(|| Identity::at(host, self.access));
             self.authorization = self.log_in(challenge)?;
             answer = self.client.get(&url, ACCEPTED, self.authorization.as_deref())?;
         }
-        let bytes = answer.bytes(limit)?;
+        let bytes = answer.bytes_of_registry(limit, &self.secrets(), self.advice())?;
         if version.strip_prefix("sha256:").is_some_and(|digest| digest != Hash::of(&bytes).to_string()) {
             return Err(format!("{host} sends other bytes than those of {version}. Ask the author to push the plugin again"));
         }
@@ -113,17 +162,41 @@ impl Repository<'_> {
     /// Most registries name a service that gives a short-lived token, also to anonymous users. A token
     /// without a user is such a token already.
     fn log_in(&self, challenge: &str) -> Result<Option<String>, String> {
-        let own = self.access.authorization();
-        if !challenge.to_ascii_lowercase().starts_with("bearer ") || (own.is_some() && self.access.user.is_none()) {
+        let login = self.login();
+        let own = login.and_then(Login::authorization);
+        if !challenge.to_ascii_lowercase().starts_with("bearer ") || matches!(login, Some(Login::Bearer(_))) {
             return Ok(own);
         }
         let unusable = || format!("{} asks for a login, but its service gives no token", self.host);
         let mut service = parameter(challenge, "realm").and_then(|realm| Url::parse(realm).ok()).ok_or_else(unusable)?;
         let scope = parameter(challenge, "scope").map_or_else(|| format!("repository:{}:pull", self.name), str::to_owned);
-        service.query_pairs_mut().extend_pairs(parameter(challenge, "service").map(|name| ("service", name))).append_pair("scope", &scope);
-        let answer = self.client.get(&service, "application/json", own.as_deref())?.bytes(MAX_MANIFEST_BYTES)?;
+        let mut fields = Vec::from_iter(parameter(challenge, "service").map(|name| ("service", name)));
+        fields.push(("scope", &scope));
+        let answer = if let Some(Login::Refresh(token)) = login {
+            fields.extend([("grant_type", "refresh_token"), ("client_id", "weir"), ("refresh_token", token)]);
+            self.client.post(&service, &fields)?
+        } else {
+            service.query_pairs_mut().extend_pairs(fields);
+            self.client.get(&service, "application/json", own.as_deref())?
+        };
+        let answer = answer.bytes_of_registry(MAX_MANIFEST_BYTES, &self.secrets(), self.advice())?;
         let token = serde_json::from_slice(&answer).ok().and_then(|Token { token, access_token }| token.or(access_token));
         Ok(Some(format!("Bearer {}", token.ok_or_else(unusable)?)))
+    }
+
+    fn advice(&self) -> &str {
+        self.identity.as_ref().map_or("Check the name, and that this machine may use the registry", |identity| &identity.advice)
+    }
+
+    fn login(&self) -> Option<&Login> {
+        self.identity.as_ref()?.login.as_ref()
+    }
+
+    /// A registry's error may quote what it was sent.
+    fn secrets(&self) -> Vec<String> {
+        let headers = [self.authorization.clone(), self.login().and_then(Login::authorization)];
+        let tokens = headers.iter().flatten().filter_map(|header| Some(header.split_once(' ')?.1));
+        tokens.chain(self.login().map(Login::secret)).filter(|secret| !secret.is_empty()).map(str::to_owned).collect()
     }
 }
 
@@ -143,6 +216,17 @@ mod tests {
         assert_eq!(parse("[::1]:5000/a:1.0_RC-1"), Some(("[::1]:5000", "a", "1.0_RC-1")));
         assert_eq!(parse(&format!("r.example/a:1@{digest}")), Some(("r.example", "a", digest.as_str())));
         assert_eq!(["a:1", "r/A", "me:word@r/a", "r/a@sha256:12"].map(parse), [None; 4]);
+    }
+
+    #[test]
+    fn docker_hub_has_another_host_for_its_api() {
+        for host in ["docker.io", "Docker.io", "index.docker.io", "registry-1.docker.io"] {
+            assert_eq!(locate(host, "team/orders"), ("registry-1.docker.io", "team/orders".to_owned()));
+            assert_eq!(locate(host, "orders").1, "library/orders");
+        }
+        for host in ["docker.io:5000", "my.docker.io", "docker.io.example"] {
+            assert_eq!(locate(host, "orders"), (host, "orders".to_owned()));
+        }
     }
 
     #[test]
