@@ -16,7 +16,7 @@ type Result<T> = std::result::Result<T, Box<dyn Error>>;
 const TARGET: &str = "wasm32-wasip2";
 
 /// The folders of `plugins/` that are built in.
-const SINKS: &str = "clickhouse doris file http iceberg kafka mysql postgres s3";
+const SINKS: &str = "clickhouse doris doris-decoupled file http iceberg kafka mysql postgres s3";
 /// Replaces that list, for a shorter build.
 const SINKS_VARIABLE: &str = "WEIR_BUILT_IN_SINKS";
 
@@ -47,7 +47,7 @@ fn build() -> Result<()> {
     let mut sinks = String::new();
     for name in names {
         let component = out.join(format!("{name}.wasm"));
-        fs::copy(target_folder.join(format!("{TARGET}/{profile}/{name}.wasm")), &component)?;
+        fs::copy(target_folder.join(format!("{TARGET}/{profile}/{}.wasm", name.replace('-', "_"))), &component)?;
         sinks += &format!("({name:?}, include_bytes!({component:?})),");
     }
     fs::write(out.join("sinks.rs"), format!("&[{sinks}]"))?;

@@ -1,6 +1,7 @@
 //! The command line. Apart from logs, only this module prints. Data goes to stdout, and messages go
 //! to stderr.
 
+mod alone;
 mod args;
 mod backup;
 mod check;
@@ -9,6 +10,7 @@ mod close;
 mod columns;
 mod confirm;
 mod copy_state;
+mod dev;
 mod display;
 mod dry;
 mod epochs;
@@ -24,6 +26,7 @@ mod output;
 mod plugins;
 mod reload;
 mod replay;
+mod reset;
 mod resolve;
 mod rewind;
 mod rewrite;
@@ -88,7 +91,7 @@ pub fn start_with(natives: Natives) -> ExitCode {
 async fn main(cli: Cli) -> Exit {
     let output = Output { json: cli.json };
     let display = MultiProgress::new();
-    let logs = cli.logs.options(matches!(&cli.command, Command::Run(args) if !args.dry) || matches!(cli.command, Command::Worker(_)));
+    let logs = cli.logs.options(&cli.command);
     let result = match telemetry::start(&logs, &display) {
         Ok(()) => command(cli.command, output, display).await,
         Err(message) => Err(Failure::Coded { code: code::USAGE_BAD_LOG, message, exit: Exit::Usage }),
@@ -100,6 +103,7 @@ async fn command(command: Command, output: Output, display: MultiProgress) -> Re
     match command {
         Command::Init(args) => init::init(args, output).await,
         Command::New(args) => new::new(&args, output),
+        Command::Dev(args) => dev::dev(args, output).await,
         Command::Explain { code } => explain::explain(code.as_deref(), output),
         Command::Run(args) if args.dry => dry::dry_run(args, output).await,
         Command::Run(args) => run::run(args, output, display).await,
@@ -113,6 +117,8 @@ async fn command(command: Command, output: Output, display: MultiProgress) -> Re
         Command::Checkpoint(args) => checkpoint::checkpoint(args, output).await,
         Command::Resolve(args) => resolve::resolve(args, output).await,
         Command::Replay(args) => replay::replay(args, output).await,
+        Command::Letters(args) => replay::list(args, output).await,
+        Command::Reset(args) => reset::reset(args, output).await,
         Command::Rewrite(args) => rewrite::rewrite(args, output).await,
         Command::Rekey(args) => resolve::rekey(args, output).await,
         Command::Close(args) => close::close(args, output).await,

@@ -3,28 +3,34 @@
 
 mod changes;
 pub(crate) mod configs;
+mod connections;
 mod interval;
 mod keys;
 mod labels;
 mod schemas;
+mod trial;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use futures_util::future::join_all;
+use weir_engine::Probed;
 use weir_ledger::Times;
 use weir_pipeline::reconfigured::{Changes, manifest};
 use weir_pipeline::stop::Stop;
 use weir_pipeline::window::check_store;
-use weir_pipeline::{Endpoints as _, Settings, Sink as _, budget, codes, deferred, missing};
-use weir_protocol::{Code, Fault, PipelineFacts, PipelineId, SinkId};
-use weir_records::Profile;
+use weir_pipeline::{Endpoints as _, Settings, Sink as _, budget, codes, deferred, filled, missing};
+use weir_protocol::{Code, Fault, PipelineFacts, PipelineId, Positions, SinkId};
+use weir_records::schema::Schema;
 use weir_records::source::Source;
+use weir_records::{PluginError, Profile};
 use weir_steps::Inputs;
 
 use crate::config::{Config, PipelineConfig, SinkConfig, StateBucket, StatePlace};
-use crate::endpoints::{Configured, Plugins, pipelines};
+use crate::endpoints::{Configured, PluginSink, Plugins, pipelines};
 use crate::error::code;
 use crate::{ledger, sample};
+use trial::Trial;
 
 /// The results of the checks.
 #[derive(Debug, Default)]
@@ -114,7 +120,8 @@ pub(crate) async fn try_sinks(ends: &Configured) -> Result<(), Stop> {
 /// Connects to everything that a configuration names. With `plans`, it looks further for new columns.
 pub async fn connect(config: &Config, plugins: &Plugins, plans: bool) -> Findings {
     let mut found = stay_offline(config, plugins).await;
-    let facts = match read_ledger(config, plugins, &mut found).await {
+    let mut finished = BTreeMap::new();
+    let facts = match read_ledger(config, plugins, &mut finished, &mut found).await {
         Ok(facts) => facts,
         Err(stop) => {
             found.problems.push(Problem::of(None, stop));
@@ -124,8 +131,10 @@ pub async fn connect(config: &Config, plugins: &Plugins, plans: bool) -> Finding
     for (id, pipeline) in &config.pipelines {
         found.notes.extend(interval::warnings(pipeline, plugins).iter().map(|warning| format!("pipeline {id}: {warning}")));
         probe_state_bucket(id, pipeline, &mut found).await;
-        check_pipeline(&Configured::new(id, pipeline, config, plugins), facts.get(id), plans, &mut found).await;
+        let finished = finished.remove(id).unwrap_or_default();
+        check_pipeline(&Configured::new(id, pipeline, config, plugins), facts.get(id), finished, plans, &mut found).await;
     }
+    found.notes.extend(connections::warnings(config, plugins, &found));
     found.problems.dedup();
     found
 }
@@ -152,6 +161,7 @@ async fn probe_state_bucket(id: &PipelineId, pipeline: &PipelineConfig, found: &
 async fn read_ledger(
     config: &Config,
     plugins: &Plugins,
+    finished: &mut BTreeMap<PipelineId, Positions>,
     found: &mut Findings,
 ) -> Result<BTreeMap<PipelineId, (PipelineFacts, Times)>, Stop> {
     let Some(reader) = ledger::open_reader(&config.ledger).await.map_err(Stop::from_ledger)? else {
@@ -183,12 +193,20 @@ async fn read_ledger(
     for id in config.pipelines.keys() {
         if let Some(known) = look(id).await.map_err(Stop::from_ledger)? {
             facts.insert(id.clone(), known);
+            finished.insert(id.clone(), sample::finished(&*reader, id).await.map_err(Stop::from_ledger)?);
         }
     }
     Ok(facts)
 }
 
-async fn check_pipeline(ends: &Configured, facts: Option<&(PipelineFacts, Times)>, plans: bool, found: &mut Findings) {
+/// `decided` begins with the finished splits.
+async fn check_pipeline(
+    ends: &Configured,
+    facts: Option<&(PipelineFacts, Times)>,
+    mut decided: Positions,
+    plans: bool,
+    found: &mut Findings,
+) {
     let Configured { id, config, .. } = ends;
     let (source, inputs) = match ask_source(ends, &mut found.notes).await {
         Ok((source, Some(inputs))) => (source, inputs),
@@ -202,18 +220,26 @@ async fn check_pipeline(ends: &Configured, facts: Option<&(PipelineFacts, Times)
         Err(stop) => return found.problems.push(Problem::of(Some(id), stop)),
     };
     let look = schemas::Look { ends, inputs: &inputs, reads_on: plans };
-    let mut next = match look.by_sink(facts.map(|(facts, _)| facts), &mut found.notes).await {
+    decided.extend(sample::decided(facts.map(|(facts, _)| facts)));
+    let (mut next, wanted) = match look.by_sink(&decided, &mut found.notes).await {
         Ok(next) => next,
         Err(error) => return found.problems.push(Problem::of(Some(id), Stop::from_discovery(error))),
     };
+    let trial = Trial::of(ends, &inputs, &decided, wanted).await;
+    trial.report_source(ends, found);
     let asked = config.all_sinks().filter_map(|(sink, sink_config)| {
         let (next, sink) = (next.remove(&sink).unwrap_or_default(), ends.sink(sink, sink_config, &inputs)?);
-        Some(async move { (sink.id.clone(), sink_config, sink.plan(next).await.map(|planned| (sink.manifest(&planned.0), planned))) })
+        let records = if sink.takes_dead_letters() { Vec::new() } else { trial.records() };
+        Some(async move {
+            let planned = plan(&sink, next, records, facts.map(|(facts, _)| facts)).await;
+            (sink.id.clone(), sink_config, planned.map(|planned| (sink.manifest(&planned.profile), planned)))
+        })
     });
     let mut sinks = Vec::new();
     for (sink, sink_config, answer) in join_all(asked).await {
         match answer {
-            Ok((entry, (profile, statements))) => {
+            Ok((entry, Probed { profile, statements, rejected })) => {
+                trial.report_sink(ends, &sink, &rejected, found);
                 found.statements.insert((id.clone(), sink.clone()), statements);
                 let short =
                     check_budget(id, &config.settings, (&sink, sink_config), &profile).filter(|short| !found.problems.contains(short));
@@ -251,6 +277,25 @@ async fn check_pipeline(ends: &Configured, facts: Option<&(PipelineFacts, Times)
         }
         Err(error) => found.problems.push(Problem::of(Some(id), error.into())),
     }
+}
+
+/// Only the probe tells a sink's target. So it runs again if it plans statements for a table that the ledger has filled.
+async fn plan(
+    sink: &PluginSink,
+    next: Vec<Arc<Schema>>,
+    records: Vec<Vec<u8>>,
+    facts: Option<&PipelineFacts>,
+) -> Result<Probed, PluginError> {
+    let probed = sink.plan(next.clone(), records.clone()).await?;
+    let follows = probed.profile.table.follows && !sink.takes_dead_letters();
+    let filled = facts.filter(|facts| follows && filled::by_decisions(facts).contains(&sink.id));
+    let is_filled =
+        filled.and_then(|facts| facts.manifest.sink(&sink.id)).is_some_and(|old| old.writes_where(&sink.manifest(&probed.profile)));
+    if is_filled && (next.is_empty() || !probed.statements.is_empty()) {
+        sink.note_filled();
+        return sink.plan(next, records).await;
+    }
+    Ok(probed)
 }
 
 /// The source, and the formats of the records if it reports its own in time.

@@ -7,15 +7,17 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use async_trait::async_trait;
 use tokio::net::{TcpStream, lookup_host};
-use weir_engine::{Grants, HostPort, Plugin};
+use weir_engine::{Grants, HostPort, Plugin, Probed, TableFacts};
 use weir_pipeline::clock::WallClock;
 use weir_pipeline::deferred::{DeferredSink, Folder, SetAside};
 use weir_pipeline::host::Pipeline;
 use weir_pipeline::queue::QueueSource;
-use weir_pipeline::settings::DEAD_LETTER_SINK;
+use weir_pipeline::server::{Connections, Server};
+use weir_pipeline::settings::{DEAD_LETTER_SINK, RecordIds};
 use weir_pipeline::window::StateStore;
 use weir_pipeline::{Endpoints, Sink, dead_letters};
 use weir_protocol::{Lane, LedgerId, PipelineId, SinkId, SinkManifest};
+use weir_records::schema::Schema;
 use weir_records::source::{Source, SourceError};
 use weir_records::{Arrival, Call, Committer, Format, Guarantee, Input, OpenRequest, PluginError, Profile, Sender, Writer, codes};
 use weir_sources::SourceState;
@@ -25,6 +27,7 @@ use crate::clock::SystemClock;
 use crate::config::hints::Hint as _;
 use crate::config::reach::Reach;
 use crate::config::{Config, LedgerConfig, PipelineConfig, SinkConfig};
+use crate::servers;
 use crate::spool_folder::SpoolFolder;
 use crate::state_store::{StatePlace, Stores};
 
@@ -38,6 +41,9 @@ pub(crate) type SourceStates = BTreeMap<PipelineId, SourceState>;
 
 /// Every pipeline of a configuration. Nothing is opened. Missing states are added.
 pub(crate) fn pipelines(config: &Config, plugins: &Plugins, states: &mut SourceStates) -> BTreeMap<PipelineId, Pipeline> {
+    for (address, connections) in servers::wanted(config, plugins) {
+        servers::at(&address).want(connections);
+    }
     let stores = Stores::default();
     let pipeline = |(id, pipeline): (&PipelineId, &PipelineConfig)| {
         let source_state = states.entry(id.clone()).or_default().clone();
@@ -61,13 +67,16 @@ pub(crate) struct Configured {
     is_shared: bool,
     /// It takes the place of the source.
     queue: Option<QueueSource>,
+    /// See [`Endpoints::rivals`].
+    rivals: Vec<PipelineId>,
 }
 
 impl Configured {
     pub(crate) fn new(id: &PipelineId, pipeline: &PipelineConfig, config: &Config, plugins: &Plugins) -> Self {
         let (folder, source_state) = (config.folder.clone(), SourceState::default());
         let (stores, is_shared) = (Stores::default(), matches!(config.ledger, LedgerConfig::Postgres { .. }));
-        Self { id: id.clone(), config: pipeline.clone(), folder, plugins: plugins.clone(), source_state, stores, is_shared, queue: None }
+        let (rivals, plugins) = (rivals(id, pipeline, config, plugins), plugins.clone());
+        Self { id: id.clone(), config: pipeline.clone(), folder, plugins, source_state, stores, is_shared, queue: None, rivals }
     }
 
     /// See [`Endpoints::for_queue`].
@@ -100,12 +109,29 @@ impl Configured {
         let input = if takes_late { &inputs.window } else { &inputs.sinks };
         // One lane writes a window's rows, and a dead letter replaces no other.
         let needs_order = !takes_dead_letters && self.config.settings.steps.window.is_none();
-        let plugin = self.plugins.get(&config.plugin)?;
+        let server = servers::address(config, &self.plugins).map(|address| servers::at(&address));
+        let has_filled = Arc::<AtomicBool>::default();
+        let creates = config.config_json.parse::<serde_json::Value>().is_ok_and(|keys| keys.get("create") == Some(&true.into()));
+        let fixed_schema = (takes_dead_letters && creates).then(|| Arc::new(dead_letters::schema()));
+        let plugin = self.plugins.get(&config.plugin)?.with_table(TableFacts {
+            declared: fixed_schema.as_deref().cloned().unwrap_or_else(|| self.config.settings.steps.declared_for(&id)),
+            first_records: Vec::new(),
+            has_filled: has_filled.clone(),
+            wanted_connections: server.as_ref().map_or(0, |server| server.wanted()),
+        });
+        let plugin = match &fixed_schema {
+            Some(schema) => plugin.with_schemas(vec![schema.clone()]),
+            None if self.has_types() && !takes_dead_letters => plugin.with_schemas(Vec::new()),
+            None => plugin,
+        };
         Some(PluginSink {
+            server,
+            fixed_schema,
+            has_filled,
             epoch_locks: Default::default(),
             pipeline: self.id.clone(),
             id,
-            plugin: if self.has_types() && !takes_dead_letters { plugin.with_schemas(Vec::new()) } else { plugin.clone() },
+            plugin,
             config: config.clone(),
             input: if takes_dead_letters { dead_letters::input() } else { input.clone() },
             lanes: self.config.settings.all_lanes(),
@@ -115,6 +141,17 @@ impl Configured {
             has_warned: AtomicBool::new(false),
         })
     }
+}
+
+/// The other pipelines with one of its idempotent plugins, if either has steps.
+fn rivals(id: &PipelineId, pipeline: &PipelineConfig, config: &Config, plugins: &Plugins) -> Vec<PipelineId> {
+    let is_idempotent = |name: &&String| plugins.get(*name).is_some_and(|plugin| plugin.description().guarantee == Guarantee::Idempotent);
+    let own = Vec::from_iter(pipeline.sinks.values().map(|sink| &sink.plugin).filter(is_idempotent));
+    let is_rival = |other: &PipelineConfig| {
+        let has_steps = [pipeline, other].iter().any(|one| !one.settings.steps.before.is_empty());
+        has_steps && other.settings.record_ids != RecordIds::Pipeline && other.sinks.values().any(|sink| own.contains(&&sink.plugin))
+    };
+    config.pipelines.iter().filter(|(name, other)| *name != id && is_rival(other)).map(|(name, _)| name.clone()).collect()
 }
 
 impl Endpoints for Configured {
@@ -151,6 +188,14 @@ impl Endpoints for Configured {
         Some(Arc::new(SpoolFolder::of_pipeline(self.config.spool.as_ref()?, ledger, &self.id)))
     }
 
+    fn replayed_pipeline(&self) -> Option<&PipelineId> {
+        Some(&self.queue.as_ref()?.queue.pipeline)
+    }
+
+    fn rivals(&self) -> &[PipelineId] {
+        &self.rivals
+    }
+
     fn wall_clock(&self) -> Arc<dyn WallClock> {
         Arc::new(SystemClock)
     }
@@ -169,18 +214,21 @@ pub(crate) struct PluginSink {
     missing_order: Option<String>,
     /// Whether an instance was told of the missing order.
     has_warned: AtomicBool,
+    has_filled: Arc<AtomicBool>,
+    fixed_schema: Option<Arc<Schema>>,
+    server: Option<Arc<Server>>,
     epoch_locks: std::sync::Mutex<BTreeMap<Lane, Arc<tokio::sync::Mutex<()>>>>,
 }
 
 impl PluginSink {
     /// Checks that the target would accept this sink's records. Writes nothing.
     pub(crate) async fn probe(&self) -> Result<Profile, PluginError> {
-        Ok(self.plan(Vec::new()).await?.0)
+        Ok(self.plan(Vec::new(), Vec::new()).await?.profile)
     }
 
-    /// The same, with the statements that records of these schemas would cause.
-    pub(crate) async fn plan(&self, next: Vec<Arc<weir_records::schema::Schema>>) -> Result<(Profile, Vec<String>), PluginError> {
-        let plugin = if next.is_empty() { self.plugin.clone() } else { self.plugin.with_schemas(next) };
+    /// The same, with the statements that records of these schemas would cause, and a trial of the first records.
+    pub(crate) async fn plan(&self, next: Vec<Arc<Schema>>, first_records: Vec<Vec<u8>>) -> Result<Probed, PluginError> {
+        let plugin = if next.is_empty() { self.plugin.clone() } else { self.plugin.with_schemas(next) }.with_first_records(first_records);
         let mut request = self.writer_request(Lane(0));
         // The first version of the contract promises names for CSV alone.
         if request.input.format != Format::Csv && self.plugin.inspection().contract == "0.1.0" {
@@ -189,14 +237,14 @@ impl PluginSink {
         plugin.plan(&request, &self.config.grants, &self.config.limits).await
     }
 
-    /// Gets the profile without any grants, so the plugin cannot reach its target.
+    /// Gets the profile without any grants, so the plugin cannot reach its target. It fails if the plugin tries.
     pub(crate) async fn profile_offline(&self) -> Result<Profile, PluginError> {
-        self.profile_with(&Grants::default()).await
+        self.profile_with(&Grants { is_offline: true, ..Grants::default() }).await
     }
 
     /// The same with its folders, which it may only read.
     pub(crate) async fn open_without_network(&self) -> Result<Profile, PluginError> {
-        let mut grants = Grants { http: Vec::new(), tcp: Vec::new(), ..self.config.grants.clone() };
+        let mut grants = Grants { http: Vec::new(), tcp: Vec::new(), is_offline: true, ..self.config.grants.clone() };
         grants.folders.iter_mut().for_each(|folder| folder.write = false);
         self.profile_with(&grants).await
     }
@@ -224,6 +272,10 @@ impl PluginSink {
             .into_iter()
             .filter(|address| http.contains(address))
             .collect()
+    }
+
+    async fn admit_open(&self) -> Connections {
+        self.server.as_ref()?.admit_call().await
     }
 
     /// Only the first instance learns of a missing order, so that the sink warns once.
@@ -265,6 +317,14 @@ impl Sink for PluginSink {
         self.plugin.description().guarantee == Guarantee::AtLeastOnce
     }
 
+    fn is_idempotent(&self) -> bool {
+        self.plugin.description().guarantee == Guarantee::Idempotent
+    }
+
+    fn fixed_schema(&self) -> Option<Arc<Schema>> {
+        self.fixed_schema.clone()
+    }
+
     fn exports_timer(&self) -> bool {
         self.plugin.exports_timer()
     }
@@ -278,11 +338,20 @@ impl Sink for PluginSink {
         if self.plugin.is_deferred() { Some(self) } else { None }
     }
 
+    fn server(&self) -> Option<Arc<Server>> {
+        self.server.clone()
+    }
+
+    fn note_filled(&self) {
+        self.has_filled.store(true, Ordering::Relaxed);
+    }
+
     fn manifest(&self, profile: &Profile) -> SinkManifest {
         SinkManifest { dead_letters: self.takes_dead_letters, ..manifest(&self.id, &self.plugin, &self.config, profile) }
     }
 
     async fn open_writer(&self, lane: Lane) -> Result<Writer, PluginError> {
+        let _connection = self.admit_open().await;
         self.plugin.open_writer(&self.writer_request(lane), &self.config.grants, &self.config.limits).await
     }
 
@@ -298,7 +367,12 @@ impl Sink for PluginSink {
     }
 
     async fn open_committer(&self) -> Result<Committer, PluginError> {
-        self.plugin.open_committer(&self.request(Lane(0)), &self.config.grants, &self.config.limits).await
+        let _connection = self.admit_open().await;
+        let committer = self.plugin.open_committer(&self.request(Lane(0)), &self.config.grants, &self.config.limits).await?;
+        if let Some(server) = &self.server {
+            server.spares(committer.profile().table.connections.unwrap_or(u16::MAX.into()));
+        }
+        Ok(committer)
     }
 }
 
@@ -341,6 +415,7 @@ pub(crate) fn manifest(sink: &SinkId, plugin: &Plugin, config: &SinkConfig, prof
         version: description.version.clone(),
         digest: plugin.digest(),
         target: plugin.stored_name(&profile.target),
+        shown_as: profile.shown_as.clone(),
         also_known_as: profile.also_known_as.iter().map(|name| plugin.stored_name(name)).collect(),
         handle_formats: description.handle_formats.clone(),
         settle_ms: profile.settle_ms,

@@ -124,9 +124,13 @@ pub mod code {
         REPLAY_INCOMPLETE = "replay-incomplete", User, Never, "`weir replay` has not delivered every letter.";
         CHECK_NO_COLUMNS = "check-no-columns", User, Never, "`weir check --columns` found no records with fields.";
         INIT_NOT_WRITTEN = "init-not-written", User, Never, "`weir init` cannot create its file or folder.";
+        INIT_BAD_TARGET = "init-bad-target", User, Never, "`weir init` cannot use the URL of `--to`.";
+        INIT_NO_TABLE = "init-no-table", User, Never, "`weir init` finds no table in the source.";
         USAGE_BAD_NAME = "usage-bad-name", User, Never, "The name of a new project is invalid.";
         NEW_NOT_WRITTEN = "new-not-written", User, Never, "`weir new` cannot create the project.";
         NEW_NOT_UPDATED = "new-not-updated", User, Never, "`weir new --update` cannot replace the project's SDK.";
+        DEV_NOT_POSSIBLE = "dev-not-possible", User, Never, "`weir dev` cannot run this project.";
+        DEV_BUILD_FAILED = "dev-build-failed", User, Never, "The build command of `weir dev` has failed.";
         PLUGIN_DIGEST = "plugin-digest", User, Never, "A plugin's file does not have the expected SHA-256.";
         PLUGIN_NOT_FETCHED = "plugin-not-fetched", User, Later, "`weir plugins add` cannot get the plugin from its source.";
         PLUGIN_NOT_ADDED = "plugin-not-added", User, Never, "`weir plugins add` cannot put the plugin into the folder.";

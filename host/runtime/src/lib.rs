@@ -35,6 +35,7 @@ pub mod error;
 #[cfg(feature = "faults")]
 pub mod faults;
 mod fetch;
+mod servers;
 mod signals;
 pub mod telemetry;
 mod tunables;

@@ -3,7 +3,8 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use weir_protocol::Positions;
+use weir_ledger::{LedgerError, LedgerReader};
+use weir_protocol::{PipelineFacts, PipelineId, PipelineState, Positions, SplitId};
 use weir_records::source::{
     BatchLimits, MAX_BATCH_BYTES, MAX_BATCH_RECORDS, MAX_RECORD_BYTES, Read, Source, SourceError, SplitReader, Undecodable,
 };
@@ -22,6 +23,41 @@ const PAUSE: Duration = Duration::from_millis(500);
 /// The source's format, if it reports one in time. A followed CSV source waits for its first file.
 pub(crate) async fn prepare(source: &mut dyn Source) -> Result<Option<Input>, SourceError> {
     tokio::time::timeout(TIME_LIMIT, source.prepare()).await.ok().transpose()
+}
+
+/// Where a run would go on.
+pub(crate) struct Unread {
+    /// The splits that may have records, in reading order.
+    pub(crate) splits: Vec<SplitId>,
+    pub(crate) positions: Positions,
+}
+
+impl Unread {
+    /// The source must be prepared. `decided` are its own positions, without those of steps.
+    pub(crate) async fn of(source: &mut dyn Source, decided: &Positions) -> Result<Self, SourceError> {
+        source.recall(decided, None);
+        let splits = source.discover(decided).await?;
+        let positions = source.beginnings().into_iter().chain(decided.clone()).chain(source.corrections(decided)).collect();
+        Ok(Self { splits, positions })
+    }
+}
+
+/// The source's own positions after a pipeline's newest decision.
+pub(crate) fn decided(facts: Option<&PipelineFacts>) -> Positions {
+    let state = facts.and_then(|facts| PipelineState::from_facts(facts).ok());
+    state.map(|state| weir_steps::position::all_of_source(state.positions())).unwrap_or_default()
+}
+
+/// The same for the splits in the ledger's table of finished ones.
+pub(crate) async fn finished(ledger: &dyn LedgerReader, pipeline: &PipelineId) -> Result<Positions, LedgerError> {
+    let mut all = Positions::new();
+    loop {
+        let page = ledger.finished(pipeline, all.keys().next_back()).await?;
+        if page.is_empty() {
+            return Ok(all);
+        }
+        all.extend(weir_steps::position::all_of_source(&page));
+    }
 }
 
 /// How much to read.

@@ -59,7 +59,8 @@ impl Worker {
         let mut first = part(sink, &config.sink, config.inputs.sinks.clone())?;
         first.request.arrival.updates = config.updates;
         if config.steps.types.id() != 0 || config.source.as_ref().is_some_and(|(source, _)| source.converts()) {
-            first.plugin = first.plugin.with_schemas(Vec::new());
+            let facts = weir_engine::TableFacts { declared: config.steps.types.clone(), ..Default::default() };
+            first.plugin = first.plugin.with_schemas(Vec::new()).with_table(facts);
         }
         let mut parts = vec![first];
         if let Some((letters, _)) = &config.dead_letter {

@@ -20,6 +20,7 @@ async fn read(source: &str, data: &[u8]) -> (Vec<String>, String) {
     emulator
         .create_table("shop", "orders", &[("id", ColumnType::Bigint), ("name", ColumnType::String), ("price", ColumnType::Double)])
         .await;
+    block_in_place(|| emulator.client.change_settings(&serde_json::json!({ "string_type_length_soft_limit_bytes": 32 << 20 }))).unwrap();
     project.folder("in");
     project.write("in/data", data);
     let config = orders_config(&project, &emulator, &format!("file: {{ path: in/data, {source} }}"), "interval: 1h");

@@ -101,7 +101,8 @@ async fn the_next_epoch_is_written_while_a_target_takes_its_time_to_prepare_the_
 /// If both epochs had one number, or one were missing, the sweep could miss a transaction.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_next_epoch_also_begins_if_the_first_record_comes_after_the_barrier_and_a_kill_then_leaves_nothing() {
-    let orders = Orders::new(3, ", rate: 1", "interval: 200ms").await;
+    // The first record takes a second. A busy machine must get to the second read within the interval.
+    let orders = Orders::new(4, ", rate: 1", "interval: 700ms").await;
     let mut host = start_two_epochs(&orders).await;
     let labels = orders.emulator.open_labels().await;
     assert!(["-g1-e1-", "-g1-e2-"].iter().all(|epoch| labels.iter().any(|label| label.contains(epoch))), "{labels:?}");

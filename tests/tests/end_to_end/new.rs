@@ -35,7 +35,7 @@ fn contents(folder: &Path) -> BTreeMap<PathBuf, String> {
 #[test]
 fn every_language_and_pattern_gives_a_project_under_its_own_name() {
     for language in ["rust", "python", "go", "typescript", "c"] {
-        let [staged, keyed, deferred] = PATTERNS.map(|pattern| {
+        let [staged, keyed, deferred, changes] = PATTERNS.map(|pattern| {
             let project = Project::default();
             says(
                 &weir(project.path(), &format!("new shop-orders --lang {language} --pattern {pattern}"), 0),
@@ -44,10 +44,12 @@ fn every_language_and_pattern_gives_a_project_under_its_own_name() {
             contents(&project.join("shop-orders"))
         });
         assert!(staged != keyed && keyed != deferred && deferred != staged, "{language}");
+        says(&changes[Path::new("weir.yaml")], &["long key", "deleted: __deleted"]);
         // Only Rust chooses its exports in the code.
-        let is_sender = [&staged, &keyed, &deferred].map(|files| files[Path::new("Makefile")].contains("\nPATTERN := deferred\n"));
-        assert_eq!(is_sender, [false, false, language != "rust"], "{language}");
-        for files in [staged, keyed, deferred] {
+        let is_sender =
+            [&staged, &keyed, &deferred, &changes].map(|files| files[Path::new("Makefile")].contains("\nPATTERN := deferred\n"));
+        assert_eq!(is_sender, [false, false, language != "rust", false], "{language}");
+        for files in [staged, keyed, deferred, changes] {
             says(&files[Path::new("Makefile")], &["shop-orders", "weir/build.mk"]);
             says(&files[Path::new("weir.yaml")], &[r#"plugin: "shop-orders""#]);
             for needed in ["weir/build.mk", "verify.yaml", "README.md", ".gitignore", "in/orders.jsonl", "out/.gitignore"] {

@@ -98,3 +98,29 @@ async fn a_pipeline_that_is_removed_while_it_owes_commits_shows_as_stopped_until
     reload(&orders, &host, (&without, &whole), r#"added=["orders"]"#).await;
     finish(&orders, host).await;
 }
+
+mod on_postgres {
+    use serde_json::json;
+    use weir_tests::database::Database;
+    use weir_tests::project::Project;
+
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_sink_that_does_not_open_ends_no_healthy_pipeline() {
+        let (project, db) = (Project::default(), Database::default());
+        db.sql("create table orders (id int)");
+        project.write("1.jsonl", "{\"id\":1}\n");
+        let keys = json!({ "table": "orders" });
+        let config = project.quick_config("file: { path: '*.jsonl', format: json, follow: true }", &db.sink(&keys), "");
+        let mut host = Host::start(&config, &[]);
+        host.runs_until("the first row is visible", async || db.count("orders") == 1).await;
+
+        edit(&config, &db.config(&keys).0["password"].to_string(), "wrong");
+        signal(host.pid(), "HUP");
+        host.says("reload-refused").await;
+        project.write("2.jsonl", "{\"id\":2}\n");
+        host.runs_until("the second row is visible", async || db.count("orders") == 2).await;
+        assert_eq!(generations(&host), 1);
+    }
+}

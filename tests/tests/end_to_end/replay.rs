@@ -58,7 +58,7 @@ async fn a_corrected_row_arrives_once_through_a_running_host() {
     let (one, other) = tokio::join!(replay(&project, &[], 0), replay(&project, &[], 0));
     says(&(one + &other), &["replayed 1 letter", "passed over 1"]);
     correct(&project, "2,b", "2,c");
-    says(&replay(&project, &[], 8).await, &["edited after its replay"]);
+    says(&replay(&project, &[], 0).await, &["edited after their replay"]);
     assert_eq!(lines(&project, "out"), ["1,a", "2,b", "id,note", "id,note"]);
     says(&host.read_log(), &["orders-replay-out-"]);
 }
@@ -171,11 +171,17 @@ mod on_postgres {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn a_table_without_the_new_fields_takes_letters_and_its_export_is_replayed() {
+        for create in [false, true] {
+            replay_from_a_table(create).await;
+        }
+    }
+
+    async fn replay_from_a_table(create: bool) {
         let (project, db) = (Project::default(), Database::default());
         db.sql("create table letters (pipeline text, split text, place text, record bigint, value text, refusals jsonb)");
         project.write("in.csv", "id,note\nshort\n");
         let config = configure(&project, "sqlite://weir.db", "path: in.csv, format: csv", OUT, "");
-        edit(&config, DEAD, &format!("dead_letter: {{ {} }}", db.sink(&json!({ "table": "letters" }))));
+        edit(&config, DEAD, &format!("dead_letter: {{ {} }}", db.sink(&json!({ "table": "letters", "create": create }))));
         says(&project.run(0).await, &["`stage` and `columns`"]);
         let export = project.write("export.json", db.sql("select to_json(letters) from letters").concat().replace("short", "1,a"));
         replay(&project, &[export.to_str().unwrap()], 0).await;

@@ -11,6 +11,9 @@ use weir_tests::pipeline::edit;
 use weir_tests::project::Project;
 use weir_tests::webhook::{Reply, Webhook};
 
+/// Without this line, the Doris sink asks the front end for its back ends.
+const BACK_END: &str = "          be: [http://localhost:8040]\n";
+
 /// A job for a file of two orders.
 async fn init(sink: &str) -> (Project, PathBuf) {
     let project = Project::default();
@@ -73,6 +76,12 @@ async fn a_redirect_leads_to_no_second_server() {
     let place = second.url("/api/shop/orders/_stream_load");
     named.reply(move |_, _| Reply::Answer(307, vec![("location", place.clone())], String::new()));
     edit(&config, "localhost:8030", &named.address);
+    // Without these keys, the first request is the load.
+    let table_keys = ["create: true", "exact: true", "table_properties:\n            replication_num: \"1\"", "time_zone: cluster"];
+    for key in table_keys {
+        edit(&config, &format!("          {key}\n"), "");
+    }
+    edit(&config, BACK_END, "");
     Host::start(&project.join("weir.yaml"), &[])
         .says(&format!(r#"add `grant: {{ http: ["{}", "{}"] }}`"#, named.address, second.address))
         .await;
@@ -83,6 +92,7 @@ async fn a_redirect_leads_to_no_second_server() {
 async fn a_corrected_address_works_after_a_kill() {
     let ((_project, config), server) = (init("doris").await, Webhook::start());
     edit(&config, "localhost:8030", "127.0.0.1:1");
+    edit(&config, BACK_END, "");
     let mut host = Host::start(&config, &[]);
     host.says("127.0.0.1:1 cannot be reached").await;
     assert!(host.kill().await);
@@ -109,7 +119,8 @@ mod with_all_plugins {
     async fn each_sink_passes_the_check_and_reaches_what_it_names() {
         for (sink, grant) in [
             ("clickhouse", r#"http: ["localhost:8123"]"#),
-            ("doris", r#"http: ["localhost:8030"]"#),
+            ("doris", r#"http: ["localhost:8030", "localhost:8040"]"#),
+            ("doris-decoupled", r#"http: ["localhost:8030", "localhost:8040"]"#),
             ("iceberg", r#"http: ["localhost:8181", "localhost:9000"]"#),
             ("kafka", r#"tcp: ["localhost:9092"]"#),
             ("mysql", r#"tcp: ["localhost:3306"]"#),
@@ -119,7 +130,8 @@ mod with_all_plugins {
             let (project, of_file) = init(sink).await;
             let of_topic = project.join("topic.yaml");
             expect(&of_topic, &["init", "--from", "kafka://127.0.0.1:9/shop.orders", "--to", sink], 0).await;
-            assert!(fs::read_to_string(&of_topic).unwrap().lines().count() <= 12);
+            // A job for Doris also has the keys for a new table on one node.
+            assert!(fs::read_to_string(&of_topic).unwrap().lines().count() <= if sink.starts_with("doris") { 17 } else { 12 });
             for config in [of_file, of_topic] {
                 project.write("secret", "a-secret");
                 let variables = ["DB_PASSWORD", "CLICKHOUSE_PASSWORD", "HOME"];

@@ -183,6 +183,11 @@ async fn lost_data_stops_the_pipeline_under_each_delivery() {
     for delivery in ["exactly-once", "at-least-once", "at-most-once"] {
         let job = Job::new(300, SINK, "records: 20, breach: loses-data", &format!("lanes: 2, delivery: {delivery}"));
         says(&job.project.run(5).await, &["data-lost", "the first epoch is gone"]);
+        if delivery == "exactly-once" {
+            job.configure(SINK, "records: 20", "lanes: 2");
+            job.project.run(0).await;
+            job.is_whole();
+        }
     }
 }
 

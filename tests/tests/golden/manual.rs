@@ -68,12 +68,17 @@ fn built_in_sinks() -> Vec<String> {
     line.split('"').nth(1).unwrap().split(' ').map(str::to_owned).collect()
 }
 
+/// It also names the folder with the sink's page.
+fn target_of(sink: &str) -> &str {
+    sink.trim_end_matches("-decoupled")
+}
+
 #[test]
 fn each_list_of_the_built_in_sinks_is_whole() {
     for (page, beginning, end) in [
-        ("README.md", "Weir moves records from files and Kafka", "\n\n"),
+        ("README.md", "Weir moves records from files, buckets and Kafka", "\n\n"),
         ("README.md", "| [sinks]", "\n"),
-        ("ARCHITECTURE.md", "| `plugins/` |", "\n"),
+        ("ARCHITECTURE.md", "| `plugins/` |", "|"),
         ("plugins/README.md", "| sink |", "\n\n"),
         ("docs/configuration.md", "* `plugin`: The plugin:", " or "),
         ("docs/errors/README.md", "plugins are `", "."),
@@ -84,7 +89,9 @@ fn each_list_of_the_built_in_sinks_is_whole() {
         assert!(text.contains(beginning), "{page} lacks {beginning:?}");
         for rest in text.split(beginning).skip(1) {
             let list = rest.split(end).next().unwrap().to_lowercase();
-            let lacking = Vec::from_iter(built_in_sinks().into_iter().filter(|sink| !list.contains(sink)));
+            // A list without code names targets, and two sinks share one.
+            let is_named = |sink: &String| list.contains(if list.contains('`') { sink } else { target_of(sink) });
+            let lacking = Vec::from_iter(built_in_sinks().into_iter().filter(|sink| !is_named(sink)));
             assert!(lacking.is_empty(), "{page} lacks {lacking:?} in: {list}");
         }
     }
@@ -115,7 +122,7 @@ fn the_pages_of_a_sink_have_each_of_its_keys() {
             "kafka" => &["docs/kafka.md", "docs/s3.md"],
             _ => &[],
         };
-        let pages = read(&format!("plugins/{name}/README.md")) + &String::from_iter(shared.iter().map(|page| read(page)));
+        let pages = read(&format!("plugins/{}/README.md", target_of(name))) + &String::from_iter(shared.iter().map(|page| read(page)));
         let blocks = pages.split("```").skip(1).step_by(2);
         let code = pages.split('`').skip(1).step_by(2).chain(blocks);
         let words = Vec::from_iter(code.flat_map(|code| code.split(|letter: char| !letter.is_alphanumeric() && letter != '_')));

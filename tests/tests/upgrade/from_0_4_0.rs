@@ -218,7 +218,9 @@ mod on_flink {
         kafka.write("orders", (0..10).map(change));
         let cluster = Cluster::of(&left.project, 1, 2).unwrap();
         let savepoint = left.project.join("savepoint");
-        let job = outcome(cluster.submit(&left.project).args(["--parallelism=2", "--savepoint"]).arg(savepoint)).unwrap();
+        // The savepoint names the folder in which it was made. Each run must have a register of its own.
+        let register = format!("--option=register=file://{}", left.project.join("checkpoints/weir").display());
+        let job = outcome(cluster.submit(&left.project).args(["--parallelism=2", &register, "--savepoint"]).arg(savepoint)).unwrap();
         cluster.until("the new changes arrive", || Ok((left.visible("out").len() >= 610).then_some(()))).unwrap();
         cluster.stop(&job, false).unwrap();
 

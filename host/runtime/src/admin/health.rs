@@ -35,7 +35,9 @@ pub enum Kind {
     SplitStuck,
     /// A target has refused decided records for long.
     StillRefused,
-    /// The same for a short time, as while a password is rotated. The host counts as healthy.
+    /// Most of the newest records have become dead letters, or were set aside.
+    MostlyRefused,
+    /// A target has refused decided records for a short time, as while a password is rotated. The host counts as healthy.
     Refused,
     /// This host runs nothing: another one holds the ledger's lease.
     StandingBy,
@@ -54,7 +56,7 @@ impl Kind {
     }
 }
 
-/// How old a decided transaction is before its pipeline counts as stalled.
+/// How long a decided transaction waits, or a pipeline restarts, before it counts as stalled.
 const STALLED_AFTER: Duration = Duration::from_secs(10);
 /// How long a timer may fail before the host counts as unhealthy.
 const TIMER_FAILING_AFTER: Duration = Duration::from_secs(10);
@@ -86,6 +88,7 @@ pub fn reasons(progress: &Progress, now: Instant) -> Vec<Reason> {
             let message = format!("a transaction that was decided {age} s ago is not visible, and its target may forget it in {left} s");
             reasons.push(about(Kind::ExpiryNear, message));
         }
+        reasons.extend(pipeline.mostly_refused(id).map(|message| about(Kind::MostlyRefused, message)));
         for (since, error) in pipeline.refusals.values() {
             let lasts = now.saturating_duration_since(*since) >= STUCK_AFTER;
             reasons.push(about(if lasts { Kind::StillRefused } else { Kind::Refused }, error.clone()));
@@ -104,10 +107,38 @@ pub fn reasons(progress: &Progress, now: Instant) -> Vec<Reason> {
                 && now.saturating_duration_since(*since) >= STUCK_AFTER;
             reasons.push(about(if is_stuck { Kind::SplitStuck } else { Kind::SplitBlocked }, message.clone()));
         }
-        if pipeline.state == PipelineState::Stalled && pipeline.prepared.is_some_and(|prepared| prepared.age(now) >= STALLED_AFTER) {
+        let has_stalled = match pipeline.state {
+            PipelineState::Stalled => pipeline.prepared.is_some_and(|prepared| prepared.age(now) >= STALLED_AFTER),
+            PipelineState::BackingOff => {
+                pipeline.restarting_since.is_some_and(|since| now.saturating_duration_since(since) >= STALLED_AFTER)
+            }
+            _ => false,
+        };
+        if has_stalled {
             let note = pipeline.note.clone().unwrap_or_else(|| "a target has not committed a decided transaction yet".to_owned());
             reasons.push(about(Kind::Stalled, note));
         }
     }
     reasons
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use weir_pipeline::progress::PipelineProgress;
+
+    use super::*;
+
+    #[test]
+    fn a_pipeline_that_keeps_restarting_says_why() {
+        let since = crate::clock::now();
+        let kinds = |state, seconds| {
+            let pipeline = PipelineProgress { state, restarting_since: Some(since), note: Some("down".into()), ..Default::default() };
+            let progress = Progress { pipelines: [("p".parse().unwrap(), pipeline)].into(), ..Default::default() };
+            Vec::from_iter(reasons(&progress, since + Duration::from_secs(seconds)).into_iter().map(|one| (one.reason, one.message)))
+        };
+        assert_eq!(kinds(PipelineState::BackingOff, 10), [(Kind::Stalled, "down".to_owned())]);
+        assert_eq!([kinds(PipelineState::BackingOff, 9), kinds(PipelineState::Idle, 10)], [[], []]);
+    }
 }

@@ -135,6 +135,7 @@ impl Page {
             ("Lag", lag),
             ("Newest epoch", Some(number(pipeline.decided))),
             ("Dead letters", Some(number(pipeline.dead_letters))),
+            ("Open letters", Some(number(pipeline.open_letters.unwrap_or(0)))),
         ];
         html! {
             section .(severity.class()) {
@@ -159,6 +160,7 @@ impl Page {
                 @if let Some(window) = &pipeline.window {
                     ul .window { @for line in window_status::explain(id, window) { li { (with_code(&line)) } } }
                 }
+                @if let Some(message) = pipeline.mostly_refused(id) { p .waiting { (with_code(&message)) } }
                 @for blocked in &pipeline.blocked { p .waiting { (with_code(&blocked.message)) } }
                 @for waiting in &pipeline.waiting { (self.transaction(waiting)) }
                 (self.error(pipeline))

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Parser, Subcommand};
 use serde::{Deserialize, Serialize};
-use weir_engine::Natives;
+use weir_engine::{Compiler, Natives};
 use weir_protocol::{Label, PipelineId, ProtocolError};
 
 use super::flink::args::FlinkCommand;
@@ -39,11 +39,14 @@ pub struct Cli {
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
     /// Write a weir.yaml for your source and sink, or a sample that is ready to run
-    #[command(after_help = "Example: weir init --from orders.csv --to postgres")]
+    #[command(after_help = "Example: weir init --from orders.csv --to postgres://loader@localhost/shop")]
     Init(InitArgs),
     /// Write a project for a sink of your own, or renew its copy of the SDK
     #[command(after_help = "Example: weir new orders --lang python")]
     New(NewArgs),
+    /// Build a sink and run it on a sample at each save, with a ledger of its own
+    #[command(after_help = "A project of `weir new` starts it with `make dev`.\n\nExample: weir dev --build 'zig build'")]
+    Dev(super::dev::DevArgs),
     /// Run the pipelines until their sources end or a signal stops them
     #[command(after_help = "Example: weir run weir.yaml")]
     Run(RunArgs),
@@ -80,6 +83,12 @@ pub(super) enum Command {
     /// Record the outcome of a transaction that its target has forgotten, for the next start
     #[command(after_help = "Example: weir resolve orders LABEL --as committed")]
     Resolve(ResolveArgs),
+    /// List a pipeline's open dead letters by their reasons
+    #[command(after_help = "Example: weir letters orders")]
+    Letters(super::replay::LettersArgs),
+    /// Start a stopped pipeline over, so that it reads everything again; the targets stay as they are
+    #[command(after_help = "Example: weir reset orders")]
+    Reset(super::reset::ResetArgs),
     /// Deliver dead letters and parts that were set aside, each once
     #[command(after_help = "Example: weir replay orders")]
     Replay(super::replay::ReplayArgs),
@@ -158,6 +167,9 @@ pub(super) struct EngineArgs {
     /// Set by the binary alone, in `start_with`.
     #[arg(skip)]
     pub(super) natives: Natives,
+    /// Only `weir dev` chooses another.
+    #[arg(skip)]
+    pub(super) compiler: Compiler,
 }
 
 #[derive(Debug, Args)]
@@ -167,9 +179,13 @@ pub(super) struct InitArgs {
     /// The path or pattern of files, or kafka://HOST:PORT/TOPIC
     #[arg(long, value_name = "SOURCE", requires = "to", value_parser = Source::parse)]
     pub(super) from: Option<Source>,
-    /// A sink that `weir plugins` lists
-    #[arg(long, value_name = "SINK", requires = "from")]
+    /// A URL with postgres://, mysql://, clickhouse:// or doris://, or parquet:FOLDER. With the name of a sink instead, Weir
+    /// reads nothing, and leaves the keys to you
+    #[arg(long, value_name = "TARGET", requires = "from")]
     pub(super) to: Option<String>,
+    /// With a URL: the name of the pipeline and its table. Default: that of the file or topic
+    #[arg(long, requires = "to")]
+    pub(super) name: Option<PipelineId>,
     #[command(flatten)]
     pub(super) engine: EngineArgs,
 }
@@ -234,6 +250,8 @@ pub(super) enum Pattern {
     Staged,
     /// The target stores each record under its id, so a repeat overwrites it
     Keyed,
+    /// The target takes upserts and deletes by key, and keeps a copy of a table
+    Changes,
     /// The target takes an idempotency key, as many HTTP APIs do
     Deferred,
 }
@@ -378,7 +396,7 @@ pub(super) struct CheckpointArgs {
 pub(super) struct ResolveArgs {
     /// The pipeline
     pub(super) pipeline: PipelineId,
-    /// The transaction's label, or the key of a part
+    /// The transaction's label, the key of a part, or `ids` after the error record-ids-changed
     #[arg(value_parser = label)]
     pub(super) label: Label,
     /// The outcome that you found in the target
@@ -471,9 +489,17 @@ pub(super) struct LogArgs {
 }
 
 impl LogArgs {
-    pub(super) fn options(&self, runs: bool) -> LogOptions {
+    pub(super) fn options(&self, command: &Command) -> LogOptions {
         let variable = || std::env::var(LOG_VARIABLE).ok().filter(|value| !value.is_empty());
-        let default = if runs { "info" } else { "warn" };
+        let default = match command {
+            Command::Run(args) if !args.dry => "info",
+            Command::Worker(_) => "info",
+            // Each of its runs begins with an empty ledger, on purpose.
+            Command::Dev(_) => "info,weir::ledger=error",
+            // The suite opens hundreds of instances, and disturbs them on purpose.
+            Command::Verify(_) => "warn,weir::plugin=off",
+            _ => "warn",
+        };
         let filter = self.log.clone().or_else(variable).unwrap_or_else(|| default.to_owned());
         LogOptions { filter, format: self.log_format }
     }

@@ -85,14 +85,9 @@ fn script(found: &Findings) -> String {
 
 /// The cells KEEPS (the lifetime of prepared transactions, or of keys) and TARGET.
 fn target(profile: Option<&Profile>, is_deferred: bool) -> [String; 2] {
-    match profile {
-        None => ["-".to_owned(), "did not answer".to_owned()],
-        Some(profile) if is_deferred => [profile.labels_kept.map_or_else(|| "not stated".to_owned(), time), profile.target.clone()],
-        Some(profile) => {
-            let keeps = profile.prepared_lifetime.map_or_else(|| "for ever".to_owned(), time);
-            [keeps, profile.target.clone()]
-        }
-    }
+    let Some(profile) = profile else { return ["-".to_owned(), "did not answer".to_owned()] };
+    let (keeps, otherwise) = if is_deferred { (profile.labels_kept, "not stated") } else { (profile.prepared_lifetime, "for ever") };
+    [keeps.map_or_else(|| otherwise.to_owned(), time), profile.shown_as.as_ref().unwrap_or(&profile.target).clone()]
 }
 
 fn as_json(config: &Config, plugins: &Plugins, found: &Findings, connected: bool) -> Value {

@@ -2,29 +2,23 @@
 
 use serde::Serialize;
 use serde_json::json;
-use tokio::sync::{Notify, watch};
-use weir_pipeline::checkpoint::Checkpoints;
-use weir_pipeline::lease::Wait;
-use weir_pipeline::progress::Progress;
-use weir_pipeline::shutdown;
 use weir_protocol::{PipelineFacts, PipelineId};
 use weir_steps::window::format_time;
 
+use super::alone::{Ran, run_alone};
 use super::args::CloseArgs;
 use super::ledger::{history, look, window_state};
 use super::load::{load, selected};
 use super::output::Output;
 use super::{Failure, run};
-use crate::endpoints::pipelines;
 use crate::error::{Exit, code};
-use crate::signals::{self, Hangups};
-use crate::supervisor::{self, Outcome, RunOptions};
+use crate::supervisor::Outcome;
 use crate::units::counted;
 
 pub(super) async fn close(args: CloseArgs, output: Output) -> Result<Exit, Failure> {
     let (mut config, plugins) = load(&args.config.config, &args.engine).await?;
-    let (id, only) = (&args.pipeline, vec![args.pipeline.clone()]);
-    selected(&config, &only)?;
+    let id = &args.pipeline;
+    selected(&config, std::slice::from_ref(id))?;
     let Some(window) = config.pipelines.get_mut(id).and_then(|pipeline| pipeline.settings.steps.window.as_mut()) else {
         let message = format!("pipeline {id} has no window; if you removed it, put it back until it is closed");
         return Err(Failure::Coded { code: code::USAGE_NO_WINDOW, message, exit: Exit::Usage });
@@ -33,28 +27,18 @@ pub(super) async fn close(args: CloseArgs, output: Output) -> Result<Exit, Failu
     let facts = async || history(look(&config.ledger).await?.as_ref(), id).await;
     let before = facts().await?;
 
-    let ((_reloads, pipelines), (progress, watched)) =
-        (watch::channel(pipelines(&config, &plugins, &mut Default::default())), watch::channel(Progress::default()));
-    let options = RunOptions { pipelines, checkpoints: Checkpoints::new(only.iter()), only, progress, wait: Wait::No };
-    let ((stopper, shutdown), ignored_reload) = (shutdown::channel(), Notify::new());
-    let hangups = Hangups::listen().map_err(run::no_signals)?;
-    // The signal handlers are in place before the ledger opens.
-    let outcome = tokio::select! {
-        biased;
-        error = signals::handle(hangups, &stopper, &ignored_reload) => return Err(run::no_signals(error)),
-        outcome = supervisor::run(&config.ledger, config.lease.period, options, shutdown.clone()) => outcome?,
-    };
+    let Ran { outcome, progress, was_interrupted } = run_alone(&config, &plugins, id).await?;
     if !matches!(outcome, Outcome::Done) {
-        run::tell(&outcome, &watched.borrow(), output);
+        run::tell(&outcome, &progress, output);
         return Ok(run::exit(&outcome));
     }
     let closed = Closed::between(&before, &facts().await?)?;
     if output.json {
         output.data(&json!(closed).to_string());
     } else {
-        closed.lines(shutdown.asked()).iter().for_each(|line| output.tell(&format!("{id}: {line}")));
+        closed.lines(was_interrupted).iter().for_each(|line| output.tell(&format!("{id}: {line}")));
     }
-    Ok(if shutdown.asked() && closed.open_windows > 0 { Exit::NotPossible } else { Exit::Done })
+    Ok(if was_interrupted && closed.open_windows > 0 { Exit::NotPossible } else { Exit::Done })
 }
 
 /// The result, as the ledger has it.

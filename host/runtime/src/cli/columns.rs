@@ -1,5 +1,5 @@
-//! `weir check --connect --columns` guesses the `columns` of a Parquet sink. It opens no ledger and no
-//! sink, because a sink refuses to open without its columns.
+//! `weir check --connect --columns` guesses the `columns` of a Parquet sink, or the `types` for a sink with `create`. It
+//! opens no ledger and no sink, because a sink refuses to open without its columns.
 
 use std::path::Path;
 
@@ -8,18 +8,20 @@ use weir_protocol::PipelineId;
 use weir_records::Format;
 use weir_records::schema::{self, Type};
 use weir_records::source::SourceError;
-use weir_steps::guess::{Column, Guess};
+use weir_steps::guess::{Column, Guess, Reading};
 
 use super::output::Output;
-use crate::config::{Config, PipelineConfig};
+use crate::config::{Config, PipelineConfig, SinkConfig};
 use crate::connect::Problem;
 use crate::error::{Exit, code};
 use crate::evaluate::evaluate;
 use crate::sample::{self, Sample, Wanted};
 use crate::units::counted;
 
-/// The most records that are read from a source.
+/// The most records that are read from any other source.
 const RECORDS: usize = 1000;
+/// Files up to this size are read whole, because a sorted file may have its first leading zero anywhere.
+const WHOLE_BYTES: u64 = 64 << 20;
 const NO_RECORDS: &str = "no record with fields would reach the sinks now; `weir run --dry` shows what the first records become";
 const NO_FIELDS: &str = "the records have no fields; set the source's `format` to `json` or `csv`";
 
@@ -50,6 +52,8 @@ struct Guessed {
     records: u64,
     undecodable: u64,
     drops_a_field: bool,
+    /// Whether the block is for the pipeline, and not for a sink.
+    is_for_types: bool,
     columns: Vec<Column>,
 }
 
@@ -60,11 +64,14 @@ impl Guessed {
         let input = sample::prepare(source.as_mut()).await?.ok_or_else(|| cannot(NO_RECORDS))?;
         source.describe_records(schema::Wanted::Columns);
         let (mut guess, mut own, mut records, mut undecodable) = (None, None, 0, 0);
+        let creates = |sink: &SinkConfig| sink.config_json.parse::<Value>().is_ok_and(|config| config.get("create") == Some(&true.into()));
+        let is_for_types = pipeline.sinks.values().any(creates);
+        let reading = Reading { keeps_local_times: is_for_types, ..Reading::default() };
         let mut add = async |sample: Sample| {
             let evaluation = evaluate(&pipeline.settings.steps, &input, &sample.decoded()).await?;
             let guess = match evaluation.format.format {
-                Format::Json => guess.get_or_insert_with(Guess::json),
-                Format::Csv => guess.get_or_insert_with(|| Guess::csv(&evaluation.format.columns)),
+                Format::Json => guess.get_or_insert_with(|| Guess::json().with(reading)),
+                Format::Csv => guess.get_or_insert_with(|| Guess::csv(&evaluation.format.columns).with(reading)),
                 Format::Lines | Format::Opaque => return Err(cannot(NO_FIELDS)),
             };
             records += evaluation.output().flatten().inspect(|record| guess.add(record)).count() as u64;
@@ -72,12 +79,14 @@ impl Guessed {
             own = own.take().or(sample.1);
             Ok(())
         };
+        let splits = if source.bounded() { source.discover(&Default::default()).await? } else { Vec::new() };
+        let reads_all = reads_all || source.bounded() && source.unread_bytes().is_some_and(|bytes| bytes <= WHOLE_BYTES);
         if !reads_all {
             add(Sample::read(source.as_mut(), &Wanted { records: RECORDS..=RECORDS, waits: true }).await?).await?;
         } else if !source.bounded() {
             return Err(cannot("`--all` needs a source that ends; set `follow: false` for the guess"));
         }
-        for split in if reads_all { source.discover(&Default::default()).await? } else { Vec::new() } {
+        for split in if reads_all { splits } else { Vec::new() } {
             let mut reader = Some(source.open(&split, source.beginnings().get(&split)).await?);
             while let sample = Sample::next(&mut reader).await?
                 && !sample.0.is_empty()
@@ -93,7 +102,11 @@ impl Guessed {
             }
         }
         let (drops_a_field, columns) = (guess.has_unnamed_values(), guess.columns());
-        if records == 0 || columns.is_empty() { Err(cannot(NO_RECORDS)) } else { Ok(Self { records, undecodable, drops_a_field, columns }) }
+        if records == 0 || columns.is_empty() {
+            Err(cannot(NO_RECORDS))
+        } else {
+            Ok(Self { records, undecodable, drops_a_field, is_for_types, columns })
+        }
     }
 
     fn yaml(&self, id: &PipelineId) -> String {
@@ -103,12 +116,13 @@ impl Guessed {
         };
         let lines: String = self.columns.iter().map(line).collect();
         let bad = if self.undecodable > 0 { format!(", without {} that cannot be decoded", self.undecodable) } else { String::new() };
-        let more = if self.drops_a_field {
-            "\nunknown_fields: ignore # drops a field without a name; the source's `columns` can name it"
-        } else {
-            ""
+        let more = match (self.drops_a_field, self.is_for_types) {
+            (false, _) => "",
+            (true, false) => "\nunknown_fields: ignore # drops a field without a name; the source's `columns` can name it",
+            (true, true) => "\n# A field has no name. Name it with the source's `columns`, or give the sink `unknown_fields: ignore`.",
         };
-        format!("# pipeline {id}: guessed from {}{bad}\ncolumns:{lines}{more}", counted(self.records, "record"))
+        let key = if self.is_for_types { "types" } else { "columns" };
+        format!("# pipeline {id}: guessed from {}{bad}\n{key}:{lines}{more}", counted(self.records, "record"))
     }
 
     fn json(&self) -> Value {

@@ -9,8 +9,8 @@ use super::args::Command;
 const GROUPS: [(&str, &str); 5] = [
     ("Run a job", "init check run status explain test"),
     ("Operate", "epochs transactions checkpoint backup close flink"),
-    ("Repair", "replay resolve rewrite rekey rewind copy-state"),
-    ("Write and share sinks", "plugins new verify"),
+    ("Repair", "letters replay reset resolve rewrite rekey rewind copy-state"),
+    ("Write and share sinks", "plugins new dev verify"),
     ("For other programs", "schema completions worker"),
 ];
 

@@ -1,6 +1,14 @@
-//! `weir init`.
+//! `weir init`. With the name of a sink, `job` writes the keys to begin with. With a URL, `whole` writes a job that runs:
+//! `target` reads the URL, `servers` asks the cluster, `bucket` finds the keys of a bucket, `survey` reads the source,
+//! and `text` spells the YAML.
 
+mod bucket;
 pub(super) mod job;
+mod servers;
+mod survey;
+mod target;
+mod text;
+mod whole;
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write as _};
@@ -28,6 +36,12 @@ const CHANGES: &str = r#"To move your own data, rename the pipeline and change t
 /// Writes a configuration, and creates its output folder.
 pub(super) async fn init(args: InitArgs, output: Output) -> Result<Exit, Failure> {
     let file = args.config.path();
+    if let Some((source, url)) = args.from.as_ref().zip(args.to.as_ref().filter(|to| to.contains(':'))) {
+        return whole::init(&args, source, url, output).await;
+    }
+    if args.name.is_some() {
+        return Err(target::unusable("`--name` needs a URL behind `--to`; remove it, and rename the pipeline in the file"));
+    }
     let (text, out) = match args.from.as_ref().zip(args.to.as_ref()) {
         Some((source, sink)) => job::write(file, source, sink, &installed(file, sink, &args.engine).await?),
         None => (CONFIG.to_owned(), Some("out".to_owned())),
@@ -39,7 +53,7 @@ pub(super) async fn init(args: InitArgs, output: Output) -> Result<Exit, Failure
     written
         .and_then(|()| out.iter().try_for_each(|out| fs::create_dir_all(out).map_err(|error| not_written(out, &error))))
         .inspect_err(|_| drop(fs::remove_file(file)))?;
-    let (shown, argument) = (file.display(), if file == DEFAULT_CONFIG { String::new() } else { format!(" {}", file.display()) });
+    let (shown, argument) = (file.display(), argument(file));
     if output.json {
         output.data(&json!({ "file": file, "folder": out }).to_string());
     } else if let Some(sink) = &args.to {
@@ -52,6 +66,11 @@ pub(super) async fn init(args: InitArgs, output: Output) -> Result<Exit, Failure
         output.tell(&format!("Wrote {shown}. Now `weir run{argument}` writes generated orders into {}/.\n\n{CHANGES}", out.display()));
     }
     Ok(Exit::Done)
+}
+
+/// What follows `weir run` for this file.
+fn argument(file: &Path) -> String {
+    if file == DEFAULT_CONFIG { String::new() } else { format!(" {}", file.display()) }
 }
 
 async fn installed(file: &Path, sink: &str, engine: &EngineArgs) -> Result<weir_engine::Plugin, Failure> {

@@ -55,7 +55,13 @@ pub(super) struct Loaded {
 
 /// Like [`load`], for a file that was read already.
 pub(super) async fn load_draft(draft: Draft, engine: &EngineArgs) -> Result<Loaded, Failure> {
-    let catalog = catalog(draft.plugins_folder().as_deref(), (draft.plugins_used(), draft.step_plugins_used()), engine).await?;
+    let folder = draft.plugins_folder();
+    load_draft_with(draft, folder.as_deref(), engine).await
+}
+
+/// Like [`load_draft`], with the plugins of another folder.
+pub(super) async fn load_draft_with(draft: Draft, plugins: Option<&Path>, engine: &EngineArgs) -> Result<Loaded, Failure> {
+    let catalog = catalog(plugins, (draft.plugins_used(), draft.step_plugins_used()), engine).await?;
     let config = draft.check(&catalog).await?;
     Ok(Loaded { config, digests: catalog.digests(), plugins: catalog.into_plugins() })
 }
@@ -154,7 +160,7 @@ pub(super) fn plugin_folder(config: &Path) -> Result<(PathBuf, bool), Failure> {
 /// unusable default cache only causes a warning.
 pub(super) fn start(args: &EngineArgs) -> Result<Engine, Failure> {
     let cache = if args.no_cache { None } else { args.cache.clone().or_else(default_cache) };
-    let start = |cache| Engine::new(EngineOptions { cache, natives: args.natives.clone() });
+    let start = |cache| Engine::new(EngineOptions { cache, natives: args.natives.clone(), compiler: args.compiler });
     let engine = match start(cache) {
         Err(error) if error.code() == codes::PLUGIN_CACHE && args.cache.is_none() => {
             tracing::warn!(%error, "plugins are compiled at each start; name a folder for them with --cache");

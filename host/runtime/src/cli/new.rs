@@ -1,7 +1,7 @@
 //! `weir new`.
 
 mod files;
-mod products;
+pub(super) mod products;
 mod receipt;
 mod update;
 

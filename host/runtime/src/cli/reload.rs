@@ -47,7 +47,7 @@ impl Reloader {
             match changed {
                 None => {
                     told.clear();
-                    let read = self.read().await;
+                    let read = self.read_and_try().await;
                     self.conclude(read);
                 }
                 Some(files) if follows_files => {
@@ -64,12 +64,14 @@ impl Reloader {
         }
     }
 
-    /// No operator has checked such a change, so its sinks must open before it applies.
+    /// The changed sinks must open first, so that a wrong password ends no healthy pipeline.
+    async fn read_and_try(&mut self) -> Result<Loaded, String> {
+        let next = self.read().await?;
+        self.try_changed_sinks(&next).await.map(|()| next)
+    }
+
     async fn follow_files(&mut self) {
-        let read = match self.read().await {
-            Ok(next) => self.try_changed_sinks(&next).await.map(|()| next),
-            refused => refused,
-        };
+        let read = self.read_and_try().await;
         // Otherwise the read may have mixed two states. The next rest brings another reload.
         if self.watcher.is_current().await {
             self.conclude(read);

@@ -1,26 +1,35 @@
 //! `weir resolve PIPELINE LABEL --as committed|lost` records the outcome of a transaction that its
 //! target has forgotten.
 
+use std::sync::Arc;
+
 use serde_json::json;
-use weir_ledger::{LedgerError, Times};
+use weir_ledger::{Ledger, LedgerError, Times};
 use weir_protocol::{Answer, Label, PipelineFacts, PipelineId, ProtocolError, Resolution};
 
 use super::Failure;
 use super::args::{FoundAs, RekeyArgs, ResolveArgs, part_key};
 use super::confirm::confirm;
-use super::ledger::{history, look, open, refused};
+use super::ledger::{alone, history, look, open, refused};
 use super::output::Output;
 use crate::config::{Draft, LedgerConfig, ProcessVariables};
 use crate::error::{Exit, code};
 use crate::units::grouped;
 use weir_pipeline::deferred::{Note, is_deferred};
+use weir_pipeline::ids;
+use weir_pipeline::lease::Lease;
 use weir_pipeline::owed::{Owed, OwedState, OwedTransaction};
+use weir_pipeline::progress::PipelineState;
+use weir_pipeline::standing::HostStatus;
 
 /// Records the answer.
 pub(super) async fn resolve(args: ResolveArgs, output: Output) -> Result<Exit, Failure> {
     let config = Draft::read(&args.config.config, &ProcessVariables)?.ledger()?;
     let reader = look(&config).await?;
     let facts = history(reader.as_ref(), &args.pipeline).await?;
+    if args.label.as_str() == ids::SUBJECT {
+        return resolve_ids(&args, &config, &facts, output).await;
+    }
     let owed = Owed::of(&facts, &Times::default()).map_err(refused)?;
     if part_key(args.label.as_str()).is_ok() && facts.manifest.sinks.iter().any(is_deferred) {
         return resolve_part(&args, &config, output).await;
@@ -50,6 +59,31 @@ pub(super) async fn resolve(args: ResolveArgs, output: Output) -> Result<Exit, F
         // A pipeline that retries a part does not stop by itself.
         let and_stopped = if sends_parts { "" } else { " and its pipeline has stopped" };
         output.tell(&format!("{holder} holds the ledger's lease. If that host is running{and_stopped}, restart the host"));
+    }
+    Ok(Exit::Done)
+}
+
+/// Lets a pipeline go on although its idempotent sinks may hold other records under the next ids.
+async fn resolve_ids(args: &ResolveArgs, config: &LedgerConfig, facts: &PipelineFacts, output: Output) -> Result<Exit, Failure> {
+    let risk = match args.found {
+        FoundAs::Committed => "If a record has another number than before, it replaces another record there, and some stay twice.",
+        FoundAs::Lost => "If you have not deleted the records that the error names, some may stay there twice.",
+    };
+    confirm(&format!("Pipeline {} will write its next records to its idempotent sinks.\n{risk}", args.pipeline), args.yes)?;
+    // A running generation needs its note.
+    let forget = async |ledger: &Arc<dyn Ledger>, _: &Lease| ids::forget(&**ledger, facts).await.map_err(refused);
+    let is_stopped = async {
+        let said = look(config).await?.standing().await.map_err(refused)?.map(|bytes| HostStatus::read(&bytes)).unwrap_or_default();
+        Ok::<_, Failure>(said.get(&args.pipeline).is_some_and(|told| told.state == PipelineState::Stopped))
+    };
+    let ledger = open(config).await?;
+    let had_any =
+        if is_stopped.await? { ids::forget(&*ledger, facts).await.map_err(refused)? } else { alone(ledger, config, forget).await? };
+    if output.json {
+        output.data(&json!({ "pipeline": args.pipeline, "resolved": had_any }).to_string());
+    } else {
+        let what = if had_any { "recorded. It takes effect when the pipeline starts next" } else { "no sink holds undecided records" };
+        output.tell(&format!("{}: {what}", args.pipeline));
     }
     Ok(Exit::Done)
 }

@@ -55,10 +55,14 @@ async fn plan_and_set_back(
     let planned = rewind(&facts, to).map_err(|why| cannot(&facts, &why))?;
     require_state(draft, &facts, to).await?;
     confirm(&consequences(&facts, to, &planned), args.yes)?;
-    set_back(ledger, lease, &facts, to).await.map_err(|why| match why {
-        RewindError::Cannot(why) => cannot(&facts, &why),
+    set_back(ledger, lease, &facts, to).await.map_err(|why| not_done(&facts, why))
+}
+
+pub(super) fn not_done(facts: &PipelineFacts, why: RewindError) -> Failure {
+    match why {
+        RewindError::Cannot(why) => cannot(facts, &why),
         RewindError::Stop(stop) => stopped(stop),
-    })
+    }
 }
 
 /// Refuses an epoch whose open windows are gone. Weir keeps fewer state files than decisions.
@@ -93,7 +97,7 @@ async fn require_state(draft: Draft, facts: &PipelineFacts, to: Epoch) -> Result
     Ok(())
 }
 
-fn stopped(stop: Stop) -> Failure {
+pub(super) fn stopped(stop: Stop) -> Failure {
     Failure::Coded { code: stop.code, message: stop.message, exit: Exit::LedgerRefused }
 }
 
@@ -120,7 +124,10 @@ fn cannot(facts: &PipelineFacts, why: &CannotRewind) -> Failure {
     let help = match why {
         CannotRewind::Unconfirmed(labels) => {
             let labels: Vec<String> = labels.iter().map(|label| format!("\n  - {label}")).collect();
-            format!("; run the pipeline until they are committed, then stop it and try again:{}", labels.concat())
+            format!(
+                "; run the pipeline until they are committed, then stop it and try again. To start over, run `weir reset`:{}",
+                labels.concat()
+            )
         }
         CannotRewind::NotKept { .. } | CannotRewind::Newest(_) => format!("; the possible epochs are {}", ranges(&rewindable(facts))),
         CannotRewind::Protocol(_) => String::new(),

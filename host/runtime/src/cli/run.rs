@@ -80,7 +80,7 @@ pub(super) async fn run(args: RunArgs, output: Output, display: MultiProgress) -
 }
 
 /// A run that has only set parts aside must not look like a success.
-fn unless_all_refused(outcome: Outcome, last: &Progress) -> Outcome {
+pub(super) fn unless_all_refused(outcome: Outcome, last: &Progress) -> Outcome {
     let refused = last.pipelines.iter().filter_map(|(id, pipeline)| {
         let (sink, _) =
             pipeline.sinks.iter().find(|(_, sink)| sink.parts.as_ref().is_some_and(|parts| parts.sent == 0 && parts.set_aside > 0))?;
@@ -139,6 +139,10 @@ pub(super) fn tell(outcome: &Outcome, last: &Progress, output: Output) {
         let (records, decided) = (grouped(pipeline.records), pipeline.decided);
         let late = pipeline.late_dropped.map(|late| format!(", {} dropped", counted(late, "late record"))).unwrap_or_default();
         output.tell(&format!("{id}: {}, {records} records read{letters}{aside}{late}, epoch {decided} decided", pipeline.state));
+        if !letters.is_empty() || !aside.is_empty() {
+            let of = last.pipelines.keys().find(|other| weir_pipeline::queue::is_of(id.as_str(), other.as_str())).unwrap_or(id);
+            output.tell(&format!("{id}: `weir letters {of}` lists the reasons"));
+        }
         if pipeline.lost > 0 {
             output.tell(&format!("{id}: {} records lost, as at-most-once allows; the log names them", grouped(pipeline.lost)));
         }

@@ -14,7 +14,7 @@ use super::ledger::{history, look, refused, unknown_pipeline, window_state};
 use super::output::{Output, table};
 use crate::config::{Draft, ProcessVariables};
 use crate::error::{Exit, code};
-use crate::units::{ago, grouped, time};
+use crate::units::{ago, counted, grouped, time};
 use crate::window_status;
 use weir_pipeline::owed::Owed;
 use weir_pipeline::standing::{HostStatus, PipelineStatus};
@@ -77,11 +77,12 @@ async fn show_records(reader: &dyn LedgerReader, pipelines: &[Pipeline], output:
                 kept.decisions.len()
             ));
         }
+        limits.extend(one.about_letters(&kept));
         if kept.manifest.sinks.iter().any(weir_pipeline::deferred::is_deferred) {
             limits.push(format!("{id}: DELIVERED includes any records that were set aside"));
         }
     }
-    output.data(&table(&["PIPELINE", "STATE", "SOURCE", "SINK", "TARGET", "DELIVERED", "DEAD LETTERS", "WAITING", "SINCE"], &rows));
+    output.data(&table(&["PIPELINE", "STATE", "SOURCE", "SINK", "TARGET", "DELIVERED", "OPEN LETTERS", "WAITING", "SINCE"], &rows));
     limits.iter().for_each(|limit| output.tell(limit));
     Ok(())
 }
@@ -93,7 +94,7 @@ async fn pipelines(reader: &dyn LedgerReader, only: Option<&PipelineId>, configu
     {
         return Err(unknown_pipeline(wanted, "the ledger", known.iter().map(|summary| summary.pipeline.as_str())));
     }
-    let mut pipelines = Vec::new();
+    let (mut pipelines, letters) = (Vec::new(), reader.open_letters().await.map_err(refused)?);
     for summary in known.iter().filter(|summary| only.is_none_or(|wanted| summary.pipeline == *wanted)) {
         // A pipeline is never removed from a ledger.
         let Some(facts) = reader.peek(&summary.pipeline).await.map_err(refused)? else { continue };
@@ -103,7 +104,8 @@ async fn pipelines(reader: &dyn LedgerReader, only: Option<&PipelineId>, configu
             configured.iter().any(|name| name == summary.pipeline.as_str() || weir_pipeline::queue::is_of(summary.pipeline.as_str(), name));
         let state = window_state(&facts)?;
         let decided_window = (facts.manifest.window.is_some() || state.windows > 0).then(|| WindowProgress::from(&state));
-        pipelines.push(Pipeline { facts, decided_window, times, owed, configured, told: None });
+        let open_letters = letters.get(&summary.pipeline).copied().unwrap_or(0);
+        pipelines.push(Pipeline { facts, decided_window, times, owed, configured, open_letters, told: None });
     }
     Ok(pipelines)
 }
@@ -114,6 +116,7 @@ struct Pipeline {
     owed: Owed,
     /// Whether the configuration has it.
     configured: bool,
+    open_letters: u64,
     /// Its window after the newest decision.
     decided_window: Option<WindowProgress>,
     /// The state that a running host reports.
@@ -128,16 +131,27 @@ impl Pipeline {
     /// The sink of dead letters has a row only while some wait.
     fn record_rows(&self, kept: &PipelineFacts) -> Vec<Vec<String>> {
         let state = self.told.as_ref().map_or_else(|| "not running".to_owned(), |told| told.state.to_string());
-        let letters = grouped(kept.decisions.iter().map(dead_letters).sum());
+        let letters = grouped(self.open_letters);
         let rows = kept.manifest.sinks.iter().filter_map(|sink| {
             let owed = || self.owed.transactions.iter().filter(|owed| owed.sink == sink.sink);
             let age = owed().filter_map(|owed| Some(owed.since.as_ref()?.age)).max();
             let names =
-                [kept.pipeline.to_string(), state.clone(), kept.manifest.source.clone(), sink.sink.to_string(), sink.target.clone()];
+                [kept.pipeline.to_string(), state.clone(), kept.manifest.source.clone(), sink.sink.to_string(), sink.shown().to_owned()];
             let counts = [grouped(delivered(kept, &sink.sink)), letters.clone(), grouped(owed().map(|owed| owed.records).sum())];
             (!sink.dead_letters || age.is_some()).then(|| names.into_iter().chain(counts).chain(age.map(ago)).collect())
         });
         rows.collect()
+    }
+
+    fn about_letters(&self, kept: &PipelineFacts) -> Option<String> {
+        let id = &kept.pipeline;
+        let of_records = kept.manifest.sinks.iter().filter(|sink| !sink.dead_letters);
+        let fewest = of_records.map(|sink| delivered(kept, &sink.sink)).min().unwrap_or(0);
+        let refused = kept.decisions.iter().map(dead_letters).sum::<u64>().min(self.open_letters);
+        let most = if refused > fewest { "most records were refused, and " } else { "" };
+        let verb = if self.open_letters == 1 { "is" } else { "are" };
+        (self.open_letters > 0)
+            .then(|| format!("{id}: {most}{} {verb} open; `weir letters {id}` lists the reasons", counted(self.open_letters, "letter")))
     }
 
     fn row(&self) -> Vec<String> {
@@ -207,6 +221,9 @@ impl Pipeline {
         });
         if let Some((data, told)) = data.as_object_mut().zip(self.told.as_ref().filter(|told| !told.blocked.is_empty())) {
             data.insert("blocked".to_owned(), json!(told.blocked));
+        }
+        if let Some(data) = data.as_object_mut().filter(|_| self.open_letters > 0) {
+            data.insert("open_letters".to_owned(), self.open_letters.into());
         }
         if let Some(data) = data.as_object_mut().filter(|_| self.facts.manifest.past.moved) {
             data.insert("moved".to_owned(), true.into());

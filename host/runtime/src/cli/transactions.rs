@@ -105,7 +105,7 @@ fn sweep_rows(owed: &OwedSweep) -> Vec<Vec<String>> {
             epochs.join(", "),
             owed.lanes.to_string(),
             tries.to_string(),
-            format!("abort at {}", sink.target),
+            format!("abort at {}", sink.shown),
         ]
     };
     owed.sinks.iter().map(row).collect()

@@ -3,7 +3,7 @@
 //! It polls by path. That also sees a file that an editor replaces by a rename, a link that
 //! Kubernetes swaps, and a change on a network mount.
 
-mod writers;
+pub(super) mod writers;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::fs::MetadataExt as _;
@@ -26,11 +26,11 @@ pub(super) struct Watcher {
     known: Stamps,
 }
 
-type Stamps = BTreeMap<PathBuf, Option<Stamp>>;
+pub(super) type Stamps = BTreeMap<PathBuf, Option<Stamp>>;
 
 /// Differs after any change of a file. Times are only compared, so a stepped clock does no harm.
 #[derive(Clone, Copy, PartialEq, Eq)]
-struct Stamp {
+pub(super) struct Stamp {
     device: u64,
     inode: u64,
     bytes: u64,
@@ -100,7 +100,7 @@ impl Watcher {
     }
 }
 
-fn stamps(paths: impl IntoIterator<Item = PathBuf>) -> Stamps {
+pub(super) fn stamps(paths: impl IntoIterator<Item = PathBuf>) -> Stamps {
     let stamp = |path: &Path| {
         // A configuration that came through a pipe cannot be read again.
         let file = path.metadata().ok().filter(|file| file.is_file())?;

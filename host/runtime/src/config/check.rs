@@ -268,7 +268,7 @@ impl Draft {
                 sinks.insert(id, sink);
             }
         }
-        if let Some(SourceConfig::File(file)) = &mut source
+        if let Some(file) = source.as_mut().and_then(SourceConfig::files_mut)
             && steps.before.is_empty()
             && steps.window.is_none()
             && sinks.values().all(|sink| needs_fields(sink, catalog))
@@ -276,6 +276,7 @@ impl Draft {
             file.detect_by_default();
         }
         let dead_letter = sinks::read_dead_letter(self, at, delivery, catalog);
+        let record_ids = self.field(at, "record_ids", raw::RecordIdsName::default());
         let same_target: Option<Vec<raw::SameTarget>> = self.field(at, "same_target", Vec::new());
         let abandon: Option<Vec<raw::Abandoned>> = self.field(at, "abandon", Vec::new());
         sinks::refuse_twins(self, at);
@@ -293,6 +294,8 @@ impl Draft {
                 same_target: same_target?.into_iter().map(|same| (same.was, same.now)).collect(),
                 abandon: abandon?.into_iter().filter_map(abandoned).collect(),
                 file: self.identity(),
+                record_ids: record_ids?.into(),
+                settles_only: false,
             },
             sinks,
             dead_letter,

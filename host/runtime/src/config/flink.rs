@@ -30,6 +30,7 @@ const PIPELINE: &[&str] = &[
     "restart",
     "sinks",
     "dead_letter",
+    "record_ids",
     "same_target",
     "abandon",
 ];

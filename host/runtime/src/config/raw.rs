@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use weir_pipeline::lease::LEASE_PERIOD;
+use weir_pipeline::settings::RecordIds;
 use weir_sources::SourceConfig;
 use weir_sources::values::{Attempts, Count, Share, Size, Time};
 
@@ -155,6 +156,11 @@ pub(crate) struct Pipeline {
     #[serde(default, skip_serializing)]
     #[schemars(with = "DeadLetter")]
     dead_letter: Option<DeadLetter>,
+    /// The ids that idempotent sinks see. With `source`, an id is the record's split and number. With
+    /// `pipeline`, it begins with the pipeline's name. `auto` means `pipeline` if the pipeline had steps
+    /// at its first start. A pipeline of Weir 0.4.0 keeps `source`. See docs/steps.md.
+    #[serde(default)]
+    record_ids: RecordIdsName,
     /// Targets that were renamed. Weir settles the transactions of the old name under the new name.
     #[serde(default)]
     same_target: Vec<SameTarget>,
@@ -241,6 +247,29 @@ impl From<DeliveryName> for weir_protocol::Delivery {
     }
 }
 
+#[derive(Default, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[schemars(inline)]
+pub(crate) enum RecordIdsName {
+    /// Weir chooses at the first start.
+    #[default]
+    Auto,
+    /// The split and the number.
+    Source,
+    /// The pipeline's name, the split and the number.
+    Pipeline,
+}
+
+impl From<RecordIdsName> for RecordIds {
+    fn from(name: RecordIdsName) -> Self {
+        match name {
+            RecordIdsName::Auto => Self::Auto,
+            RecordIdsName::Source => Self::Source,
+            RecordIdsName::Pipeline => Self::Pipeline,
+        }
+    }
+}
+
 /// After a temporary failure, the pipeline restarts from its last decision.
 #[derive(Serialize, JsonSchema)]
 #[serde(default)]
@@ -266,7 +295,7 @@ impl Default for Restart {
 #[schemars(deny_unknown_fields)]
 #[expect(dead_code, reason = "read key by key; the type is its schema")]
 pub(crate) struct Sink {
-    /// The plugin: `clickhouse`, `doris`, `file`, `http`, `iceberg`, `kafka`, `mysql`, `postgres`, `s3`,
+    /// The plugin: `clickhouse`, `doris`, `doris-decoupled`, `file`, `http`, `iceberg`, `kafka`, `mysql`, `postgres`, `s3`,
     /// or the name of a file in the plugin folder.
     #[schemars(extend("examples" = ["file"]))]
     plugin: String,
@@ -296,7 +325,7 @@ pub(crate) struct Sink {
 #[schemars(deny_unknown_fields)]
 #[expect(dead_code, reason = "read key by key; the type is its schema")]
 pub(crate) struct DeadLetter {
-    /// The plugin: `clickhouse`, `doris`, `file`, `http`, `iceberg`, `kafka`, `mysql`, `postgres`, `s3`,
+    /// The plugin: `clickhouse`, `doris`, `doris-decoupled`, `file`, `http`, `iceberg`, `kafka`, `mysql`, `postgres`, `s3`,
     /// or the name of a file in the plugin folder.
     /// It gets JSON lines, whatever the source reads.
     #[schemars(extend("examples" = ["file"]))]

@@ -45,9 +45,15 @@ impl Reach {
         http.into_iter().filter(|_| tcp.is_empty()).take(if self.bucket { 1 } else { usize::MAX }).collect()
     }
 
+    pub(super) fn bucket_of(&self, config: &Value) -> Option<weir_s3::Bucket> {
+        let keys = ["url", "region", "endpoint", "bucket_in_host", "credentials"].into_iter().filter(|_| self.bucket);
+        let keys: Value = keys.filter_map(|key| Some((key, config.get(key)?.clone()))).collect();
+        serde_json::from_value::<weir_s3::Config>(keys).ok()?.check().ok()
+    }
+
     pub(crate) fn named(&self, config: &Value) -> Named {
         let at = |pointers: &[String]| pointers.iter().filter_map(|pointer| config.pointer(pointer)).flat_map(texts).collect::<Vec<_>>();
-        let bucket = self.bucket.then(|| bucket_url(config)).flatten();
+        let bucket = self.bucket_of(config).map(|bucket| format!("http://{}:{}", bucket.server().host, bucket.server().port));
         let http = bucket.as_deref().into_iter().chain(at(&self.http)).filter_map(server_of);
         let database = self.database_port.and_then(|port| database_address(config, port));
         let tcp = database
@@ -111,13 +117,6 @@ fn texts(value: &Value) -> Vec<&str> {
         Value::Object(all) => all.values().filter_map(Value::as_str).collect(),
         one => one.as_str().into_iter().collect(),
     }
-}
-
-fn bucket_url(config: &Value) -> Option<String> {
-    let keys = ["url", "region", "endpoint", "bucket_in_host", "credentials"].into_iter();
-    let keys: Value = keys.filter_map(|key| Some((key, config.get(key)?.clone()))).collect();
-    let bucket = serde_json::from_value::<weir_s3::Config>(keys).ok()?.check().ok()?;
-    Some(format!("http://{}:{}", bucket.server().host, bucket.server().port))
 }
 
 /// A key wins over a parameter of `url`, and that over its authority.

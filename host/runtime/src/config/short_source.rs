@@ -15,6 +15,11 @@ pub(super) fn expand(root: &mut Node) {
     }
 }
 
+/// The long form of a source, as JSON.
+pub(crate) fn parse(short: &str) -> Option<Json> {
+    Some(long_form(&super::yaml::parse(&Json::from(short).to_string(), &mut Vec::new())?)?.to_json())
+}
+
 fn entries(node: &mut Node) -> std::slice::IterMut<'_, Entry> {
     if let Value::Map(entries) = &mut node.value { entries.iter_mut() } else { Default::default() }
 }

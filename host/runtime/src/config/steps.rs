@@ -9,7 +9,7 @@ mod window;
 use std::sync::Arc;
 
 use weir_protocol::{Code, Hash};
-use weir_records::schema::Column;
+use weir_records::schema::{Column, Schema};
 use weir_records::step::Step;
 use weir_records::{Format, Input};
 use weir_steps::Steps;
@@ -71,15 +71,8 @@ impl StepsReader<'_> {
         if let Some(window) = &mut steps.window {
             window.warnings = self.warnings(window);
         }
-        steps.types = keys(self.draft.node(&under(self.at, "types"))).iter().filter_map(|name| self.declared(name)).collect();
+        steps.types = self.draft.types(self.at);
         (steps, digests)
-    }
-
-    /// An entry of `types`.
-    fn declared(&mut self, name: &str) -> Option<Column> {
-        let at = under(&under(self.at, "types"), name);
-        let declared = Column::declare(name, &self.draft.section::<String>(&at)?);
-        declared.map_or_else(|help| self.draft.refuse(&at, code::CONFIG_BAD_VALUE, "this is not a type".to_owned(), &help), Some)
     }
 
     fn kind(&mut self, at: &[Segment]) -> Option<&'static str> {
@@ -140,4 +133,17 @@ impl StepsReader<'_> {
 
 fn json_records() -> Input {
     Input { format: Format::Json, columns: Vec::new() }
+}
+
+impl Draft {
+    /// The key `types` of a mapping.
+    pub(super) fn types(&mut self, at: &[Segment]) -> Schema {
+        let at = under(at, "types");
+        keys(self.node(&at)).iter().filter_map(|name| self.declared(&under(&at, name), name)).collect()
+    }
+
+    fn declared(&mut self, at: &[Segment], name: &str) -> Option<Column> {
+        let declared = Column::declare(name, &self.section::<String>(at)?);
+        declared.map_or_else(|help| self.refuse(at, code::CONFIG_BAD_VALUE, "this is not a type".to_owned(), &help), Some)
+    }
 }

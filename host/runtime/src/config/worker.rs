@@ -46,7 +46,7 @@ pub(crate) struct WorkerConfig {
 #[schemars(deny_unknown_fields, title = "the options of a sink")]
 #[expect(dead_code, reason = "read key by key; the type is its schema")]
 struct Keys {
-    /// The plugin: `clickhouse`, `doris`, `file`, `http`, `iceberg`, `kafka`, `mysql`, `postgres`, `s3`, or one of your own.
+    /// The plugin: `clickhouse`, `doris`, `doris-decoupled`, `file`, `http`, `iceberg`, `kafka`, `mysql`, `postgres`, `s3`, or one of your own.
     plugin: String,
     /// The SHA-256 of the plugin's file. Weir refuses any other file.
     #[serde(default, skip_serializing)]

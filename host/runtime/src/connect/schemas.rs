@@ -5,15 +5,23 @@ use std::sync::Arc;
 
 use weir_pipeline::schemas::Declared;
 use weir_pipeline::{Endpoints as _, Sink as _};
-use weir_protocol::{PipelineFacts, PipelineState, Positions, SinkId};
-use weir_records::schema::{Schema, Wanted};
+use weir_protocol::{Positions, SinkId};
+use weir_records::Format;
+use weir_records::schema::{Header, Schema, Wanted};
 use weir_records::source::{Read, SourceError};
-use weir_steps::{Inputs, position};
+use weir_steps::Inputs;
 
 use crate::endpoints::Configured;
-use crate::sample;
+use crate::sample::{self, Unread};
 
 type Schemas = Vec<Arc<Schema>>;
+
+#[derive(Default)]
+struct Found {
+    schemas: Schemas,
+    /// Those that differ from the first file's.
+    headers: Vec<Header>,
+}
 
 /// A look at the records behind the decided positions.
 pub(super) struct Look<'a> {
@@ -24,60 +32,68 @@ pub(super) struct Look<'a> {
 }
 
 impl Look<'_> {
-    /// Leaves out the sinks that do not ask for schemas.
+    /// Leaves out the sinks that do not ask for schemas. Also returns the most that one of them asks.
     pub(super) async fn by_sink(
         &self,
-        facts: Option<&PipelineFacts>,
+        decided: &Positions,
         notes: &mut Vec<String>,
-    ) -> Result<BTreeMap<SinkId, Schemas>, SourceError> {
-        let (asking, mut own) = (self.asking().await, Vec::new());
-        if let Some(wanted) = asking.values().max().filter(|_| self.ends.config.source.kind().has_schemas()) {
-            let decided =
-                facts.and_then(|facts| PipelineState::from_facts(facts).ok()).map(|state| position::all_of_source(state.positions()));
-            match tokio::time::timeout(sample::TIME_LIMIT, self.read(*wanted, &decided.unwrap_or_default(), &mut own)).await {
+    ) -> Result<(BTreeMap<SinkId, Schemas>, Wanted), SourceError> {
+        let (asking, takes_headers) = self.asking().await;
+        let has_schemas = self.ends.config.source.kind().has_schemas();
+        let (mut own, most) = (Found::default(), asking.values().max().copied().unwrap_or_default());
+        if let Some(wanted) = asking.values().max().filter(|_| has_schemas || takes_headers) {
+            match tokio::time::timeout(sample::TIME_LIMIT, self.read(*wanted, decided, &mut own)).await {
+                // A run reports the record at which it cannot go on.
+                Ok(Err(_)) if *wanted == Wanted::Values || !has_schemas => {}
                 Ok(read) => read?,
                 Err(_) => {
                     notes.push(format!("pipeline {}: not all records were read, and later ones may bring more columns", self.ends.id))
                 }
             }
-            if own.is_empty() {
-                return Ok(BTreeMap::new());
+            if has_schemas && own.schemas.is_empty() {
+                return Ok((BTreeMap::new(), most));
             }
         }
         let mut found = BTreeMap::new();
         for sink in asking.into_keys() {
             found.insert(sink.clone(), self.for_sink(&sink, &own).await?);
         }
-        Ok(found)
+        Ok((found, most))
     }
 
-    /// The probe reports a sink that does not open.
-    async fn asking(&self) -> BTreeMap<SinkId, Wanted> {
+    /// Also whether CSV headers may change. The probe reports a sink that does not open.
+    async fn asking(&self) -> (BTreeMap<SinkId, Wanted>, bool) {
+        let mut takes_headers = self.inputs.source.format == Format::Csv && self.ends.config.settings.steps.is_empty();
         let (mut asking, sinks) = (BTreeMap::new(), self.ends.config.sinks.iter().filter(|_| self.ends.has_types()));
         for sink in sinks.filter_map(|(id, config)| self.ends.sink(id.clone(), config, self.inputs)) {
             if let Ok(committer) = sink.open_committer().await {
                 asking.insert(sink.id, committer.profile().schemas);
+                takes_headers &= committer.profile().table.headers;
                 committer.close().await.ok();
             }
         }
         asking.retain(|_, wanted| *wanted != Wanted::Nothing);
-        asking
+        (asking, takes_headers)
     }
 
-    async fn read(&self, wanted: Wanted, decided: &Positions, found: &mut Schemas) -> Result<(), SourceError> {
+    async fn read(&self, wanted: Wanted, decided: &Positions, found: &mut Found) -> Result<(), SourceError> {
         let mut source = self.ends.source()?;
         source.prepare().await?;
         source.describe_records(wanted);
-        source.recall(decided, None);
-        for split in source.discover(decided).await? {
-            let mut reader = source.open(&split, decided.get(&split).or(source.beginnings().get(&split))).await?;
+        source.allow_other_headers();
+        let unread = Unread::of(&mut *source, decided).await?;
+        for split in &unread.splits {
+            let mut reader = source.open(split, unread.positions.get(split)).await?;
             loop {
                 match reader.read(&sample::LIMITS).await? {
-                    Read::Batch(batch) => found.extend(batch.schema.filter(|new| found.iter().all(|known| known.id() != new.id()))),
+                    Read::Batch(batch) => {
+                        found.schemas.extend(batch.schema.filter(|new| found.schemas.iter().all(|known| known.id() != new.id())));
+                        found.headers.extend(batch.header.filter(|new| !found.headers.contains(new)));
+                    }
                     Read::Undecodable(_) | Read::Skipped => continue,
                     Read::Idle | Read::End => break,
                 }
-                if !self.reads_on {
+                if !self.reads_on || self.inputs.source.format == Format::Csv {
                     break;
                 }
             }
@@ -85,16 +101,18 @@ impl Look<'_> {
         Ok(())
     }
 
-    async fn for_sink(&self, sink: &SinkId, own: &Schemas) -> Result<Schemas, SourceError> {
+    async fn for_sink(&self, sink: &SinkId, own: &Found) -> Result<Schemas, SourceError> {
         let steps = &self.ends.config.settings.steps;
         let mut before = steps.open_before(&self.inputs.source).await?;
-        let mut all: Schemas = own.iter().filter_map(|schema| before.schema(Some(schema))).collect();
+        let mut all: Schemas = own.schemas.iter().filter_map(|schema| before.schema(Some(schema))).collect();
         if let Some(step) = steps.window.as_ref().filter(|step| step.late.as_ref() != Some(sink)) {
             let input = all.iter().fold(Schema::default(), |older, newer| older.merged(newer)).with_declared(&steps.types);
             all = Vec::from_iter(step.open_after().await?.schema(Some(&step.window.schema(&input))));
         }
         Ok(match Declared::new(steps, self.inputs, sink) {
-            Some(declared) if all.is_empty() => Vec::from_iter(declared.over(None)),
+            Some(declared) if all.is_empty() => {
+                declared.over(None).into_iter().chain(own.headers.iter().map(|header| declared.under(header))).collect()
+            }
             Some(declared) => all.iter().filter_map(|own| declared.over(Some(own))).collect(),
             None => all,
         })

@@ -48,3 +48,21 @@ fn every_longer_page_is_linked_and_printed() {
         assert!(pages::page(code).ends_with(page.strip_prefix(&format!("# {code}\n")).unwrap().trim()), "{code}");
     }
 }
+
+#[test]
+fn every_code_has_a_test_of_its_advice_or_a_reason() {
+    let list = fs::read_to_string(super::root().join("tests/advice.txt")).unwrap().replace("\n  ", " ");
+    let entries = Vec::from_iter(list.lines().filter(|line| !line.starts_with('#')).filter_map(|line| line.split_once(": ")));
+    let patterns = Vec::from_iter(entries.iter().flat_map(|(codes, _)| codes.split(' ')));
+    let fits = |pattern: &str, code: &str| pattern.strip_suffix('*').map_or(pattern == code, |start| code.starts_with(start));
+    for code in all_codes() {
+        assert_eq!(patterns.iter().filter(|pattern| fits(pattern, code.text)).count(), 1, "{code} needs one line in tests/advice.txt");
+    }
+    for pattern in patterns {
+        assert!(all_codes().iter().any(|code| fits(pattern, code.text)), "{pattern} is no code");
+    }
+    for (file, test) in entries.iter().filter_map(|(_, test)| test.split_once("::")) {
+        let read = |folder: &str| fs::read_to_string(super::root().join(format!("{folder}/{file}.rs")));
+        assert!(read("tests/tests").or_else(|_| read(".")).unwrap().contains(&format!("fn {test}")), "{file} has no test {test}");
+    }
+}

@@ -18,6 +18,7 @@ pub(super) fn manifest() -> Manifest {
         settle_ms: 0,
         call_ms: 0,
         prepared_lifetime_s: None,
+        shown_as: None,
         also_known_as: vec![],
         labels_kept_s: None,
         dead_letters: false,
@@ -76,6 +77,7 @@ pub(super) fn decision(ledger: &SqliteLedger, pipeline: &PipelineId, base: Head,
         handles: handles.to_vec(),
         once: Vec::new(),
         rewound_to: None,
+        finished: Vec::new(),
         state: None,
     }
 }

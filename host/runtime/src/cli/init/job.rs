@@ -7,6 +7,8 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 use weir_engine::{Grants, Plugin, Remedy};
 
+use super::bucket;
+use super::text::Line;
 use crate::config::example::{example, flow};
 use crate::config::hints::Hint;
 use crate::config::reach::Reach;
@@ -23,39 +25,72 @@ impl Hint for FirstConfig {
 #[derive(Clone, Debug)]
 pub(in crate::cli) enum Source {
     Files(String),
-    Topic { brokers: String, topic: String },
+    /// The URL, with its query.
+    Objects(String),
+    Topic {
+        brokers: String,
+        topic: String,
+    },
 }
 
 impl Source {
     pub(in crate::cli) fn parse(text: &str) -> Result<Self, &'static str> {
         let Some((scheme, rest)) = text.split_once("://") else { return Ok(Self::Files(text.to_owned())) };
+        if scheme == "s3" {
+            return Ok(Self::Objects(text.to_owned()));
+        }
         let parts = rest.split_once('/').filter(|(brokers, topic)| scheme == "kafka" && brokers.contains(':') && !topic.is_empty());
-        let (brokers, topic) = parts.ok_or("write the path or pattern of files, or kafka://HOST:PORT/TOPIC")?;
+        let (brokers, topic) = parts.ok_or("write the path or pattern of files, s3://BUCKET/PATTERN, or kafka://HOST:PORT/TOPIC")?;
         Ok(Self::Topic { brokers: brokers.to_owned(), topic: topic.to_owned() })
     }
 
-    /// A name for the pipeline, and the text behind `source:`.
-    fn describe(&self, config: &Path) -> (String, String) {
+    /// A name for the pipeline.
+    pub(super) fn name(&self) -> String {
+        name_of(match self {
+            Self::Topic { topic, .. } => topic.split('?').next().unwrap_or_default(),
+            Self::Files(path) => stem(path),
+            Self::Objects(url) => stem(bucket::split(url).0),
+        })
+    }
+
+    /// The text behind `source:`.
+    fn describe(&self, config: &Path) -> String {
         match self {
-            Self::Topic { brokers, topic } => {
-                let (name, keys) = topic.split_once('?').unwrap_or((topic, "format=json"));
-                (name_of(name), format!(" {}", flow(&format!("kafka://{brokers}/{name}?{keys}").into())))
-            }
-            Self::Files(path) => {
-                let name = path.rsplit('/').next().unwrap_or_default().to_lowercase();
-                let format = name.rsplit('.').find_map(|extension| match extension {
-                    "csv" | "tsv" => Some(extension),
-                    "json" | "jsonl" | "ndjson" => Some("json"),
-                    _ => None,
-                });
-                // A relative path in a configuration starts at its folder.
-                let is_elsewhere = config.parent().is_some_and(|folder| folder != "" && folder != ".");
-                let path = std::path::absolute(path).ok().filter(|_| is_elsewhere).map_or(path.clone(), |path| path.display().to_string());
-                let keys = format!("\n      file:\n        path: {}\n        format: {}", flow(&path.into()), format.unwrap_or("lines"));
-                (name_of(name.split('.').next().unwrap_or_default()), keys)
-            }
+            Self::Topic { brokers, topic } => format!(" {}", flow(&topic_url(brokers, topic).into())),
+            Self::Files(path) => block("file", vec![Line::new("path", seen_from(config, path))], path),
+            Self::Objects(url) => block("s3", bucket::keys(url), bucket::split(url).0),
         }
     }
+}
+
+/// A source of files, with the format that their names suggest.
+fn block(kind: &str, mut keys: Vec<Line>, pattern: &str) -> String {
+    let name = pattern.rsplit('/').next().unwrap_or_default().to_lowercase();
+    let format = name.rsplit('.').find_map(|extension| match extension {
+        "csv" | "tsv" | "parquet" => Some(extension),
+        "json" | "jsonl" | "ndjson" => Some("json"),
+        _ => None,
+    });
+    keys.push(Line::new("format", format.unwrap_or("lines")));
+    format!("\n{}", Line::block(kind, keys).yaml(6).trim_end())
+}
+
+/// The file's name without its endings. For a pattern into a tree of folders, it is that of the top folder.
+fn stem(pattern: &str) -> &str {
+    let top = pattern.split("/**").next().unwrap_or_default().trim_end_matches('/');
+    top.rsplit('/').next().and_then(|name| name.split('.').next()).unwrap_or_default()
+}
+
+/// The short form of a Kafka source.
+pub(super) fn topic_url(brokers: &str, topic: &str) -> String {
+    let (name, keys) = topic.split_once('?').unwrap_or((topic, "format=json"));
+    format!("kafka://{brokers}/{name}?{keys}")
+}
+
+/// A relative path in a configuration starts at its folder.
+pub(super) fn seen_from(config: &Path, path: &str) -> String {
+    let is_elsewhere = config.parent().is_some_and(|folder| folder != "" && folder != ".");
+    std::path::absolute(path).ok().filter(|_| is_elsewhere).map_or(path.to_owned(), |path| path.display().to_string())
 }
 
 fn name_of(text: &str) -> String {
@@ -67,7 +102,8 @@ fn name_of(text: &str) -> String {
 
 /// The text, and the folder that its sink writes to.
 pub(super) fn write(file: &Path, source: &Source, sink: &str, plugin: &Plugin) -> (String, Option<String>) {
-    let ((name, source), schema) = (source.describe(file), &plugin.description().config_schema);
+    let (name, source) = (source.name(), source.describe(file));
+    let schema = &plugin.description().config_schema;
     let (sink, shown) = (flow(&sink.into()), flow(&name.as_str().into()));
     let mut text = format!("pipelines:\n  {shown}:\n    source:{source}\n    sinks:\n      out:\n        plugin: {sink}\n");
     let mut config =

@@ -14,16 +14,20 @@ pub(super) enum Reason {
     NoLetter,
     #[error("has a copy with another value; remove one of the two")]
     CopiesDiffer,
-    #[error("was edited after its replay; if it was refused again, correct its newer letter")]
-    Edited,
+    #[error("has passed steps, or may have; replay it without `--reprocess`. If it has not, add `\"stage\": \"before-steps\"`")]
+    HasPassedSteps,
     #[error("{}", advice(*.0))]
     NotAccepted(Risk),
     #[error("is for sink {0}, which the pipeline lacks; put it back")]
     SinkIsGone(SinkId),
     #[error("would have to pass a window; write its record to the source again")]
     BeforeWindow,
-    #[error("has not passed the source's decoder; write its `value` as plain JSON or CSV, and add `\"stage\": \"before-steps\"`")]
+    #[error(
+        "has not passed the source's decoder; pass `--reprocess`, or write its `value` as plain JSON or CSV, and add `\"stage\": \"before-steps\"`"
+    )]
     Undecoded,
+    #[error("cannot be decoded with the source's keys; write its `value` as plain JSON or CSV, and add `\"stage\": \"before-steps\"`")]
+    StillUndecoded,
     #[error("names no `columns`, and the source has no header now; add them, or put a file with the header back")]
     NoColumns,
     #[error("{0}; correct its `value`")]
@@ -36,6 +40,8 @@ pub(super) enum Reason {
     UncheckedChange(SinkId),
     #[error("is a change for sink {0}: {1}")]
     RefusedChange(SinkId, String),
+    #[error("would wait for sink {0}: {1}")]
+    SinkRefuses(SinkId, String),
     #[error(transparent)]
     NoQueue(ProtocolError),
 }
@@ -44,6 +50,10 @@ fn advice(risk: Risk) -> &'static str {
     match risk {
         Risk::Cut => "has a cut value; complete it and remove `value_is_cut`, or pass `--accept cut`",
         Risk::NoId => "has no lasting id, so its record may have another letter; `--accept no-id` replays it",
+        Risk::ReadAgain => {
+            "is from before a rewind or from another ledger, and the pipeline may read its record again; if the target lacks that after a run, \
+             pass `--accept read-again`, and otherwise `--discard`"
+        }
         Risk::MaybeStored => "may be in its target already; remove the letters of the records that are, and pass `--accept maybe-stored`",
     }
 }

@@ -8,7 +8,7 @@ use serde::{Deserialize, Deserializer};
 use serde_json::json;
 use serde_json::value::RawValue;
 use weir_pipeline::dead_letters::Stage;
-use weir_protocol::{Positions, Refusal};
+use weir_protocol::{Hash, Label, Positions, Refusal};
 use weir_records::batch::{Metadata, UNKNOWN_TIMESTAMP};
 use weir_records::source::SourceError;
 use weir_sources::{SourceConfig, SourceState};
@@ -17,13 +17,14 @@ use super::{Failure, LeftOut, Reason, incomplete};
 use crate::sample::Sample;
 
 /// A table's export has null for a missing key.
-#[derive(Deserialize)]
+#[derive(Clone, Deserialize)]
 pub(super) struct Letter {
     /// Its number and its file, for messages.
     #[serde(skip)]
     pub(super) at: String,
     pub(super) pipeline: String,
     pub(super) split: Option<String>,
+    pub(super) place: Option<String>,
     pub(super) record: Option<u64>,
     pub(super) refusals: Vec<Refusal>,
     pub(super) stage: Option<Stage>,
@@ -38,14 +39,14 @@ pub(super) struct Letter {
     headers: Option<Vec<Header>>,
 }
 
-#[derive(Deserialize)]
+#[derive(Clone, Deserialize)]
 struct Header {
     name: String,
     value: Option<String>,
     value_base64: Option<Encoded>,
 }
 
-#[derive(Deserialize)]
+#[derive(Clone, Deserialize)]
 #[serde(try_from = "String")]
 struct Encoded(Vec<u8>);
 
@@ -70,6 +71,15 @@ fn either<'a>(text: Option<&'a str>, encoded: Option<&'a Encoded>) -> Option<&'a
 impl Letter {
     pub(super) fn value(&self) -> Option<&[u8]> {
         either(self.value.as_ref().and_then(Option::as_deref), self.value_base64.as_ref())
+    }
+
+    pub(super) fn hash(&self) -> Hash {
+        Hash::of(self.value().unwrap_or_default())
+    }
+
+    /// Flink's records have the label of their transaction as their split.
+    pub(super) fn has_id(&self) -> bool {
+        self.record.is_some() && self.split.clone().is_some_and(|split| Label::try_from(split).is_err())
     }
 
     pub(super) fn metadata(&self) -> Metadata<'_> {

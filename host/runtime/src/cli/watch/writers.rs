@@ -7,7 +7,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 
 /// One of the files that a process may still write to, and the id of that process.
-pub(super) fn find(files: &[PathBuf]) -> Option<(PathBuf, u32)> {
+pub(in crate::cli) fn find(files: &[PathBuf]) -> Option<(PathBuf, u32)> {
     let by_target: BTreeMap<PathBuf, &PathBuf> = files.iter().filter_map(|file| Some((file.canonicalize().ok()?, file))).collect();
     fs::read_dir("/proc").ok()?.flatten().find_map(|process| {
         let id = process.file_name().to_str()?.parse().ok()?;

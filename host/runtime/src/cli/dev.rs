@@ -1,0 +1,131 @@
+//! `weir dev` builds a sink and runs it, and does so again at each save. The build and the run are
+//! child processes, so that a save can end a run that hangs.
+
+mod child;
+mod saves;
+mod scratch;
+mod trial;
+
+use std::convert::Infallible;
+use std::process::Command;
+
+use clap::Args;
+use tokio::signal::unix::{SignalKind, signal};
+use weir_protocol::PipelineId;
+
+use super::Failure;
+use super::args::FileArgs;
+use super::output::Output;
+use super::run::no_signals;
+use crate::clock;
+use crate::error::{Exit, code};
+
+use child::Child;
+use saves::Saves;
+use scratch::Scratch;
+
+/// Tells the process that it is the child that makes one run.
+const TRIAL_VARIABLE: &str = "WEIR_DEV_TRIAL";
+
+#[derive(Debug, Args)]
+pub(super) struct DevArgs {
+    #[command(flatten)]
+    config: FileArgs,
+    /// The shell command that builds the plugin, into .weir-dev/plugins or the plugin folder
+    #[arg(long, value_name = "COMMAND", default_value = "make")]
+    build: String,
+    /// Run only this pipeline; may be given several times
+    #[arg(long, short, value_name = "NAME")]
+    pipeline: Vec<PipelineId>,
+    /// Build and run once, and exit as `weir run` does
+    #[arg(long)]
+    once: bool,
+}
+
+pub(super) async fn dev(args: DevArgs, output: Output) -> Result<Exit, Failure> {
+    let scratch = Scratch::beside(args.config.path())?;
+    if std::env::var_os(TRIAL_VARIABLE).is_some() {
+        return trial::run(&args, &scratch, output).await;
+    }
+    let _lock = scratch.claim()?;
+    let listen = |kind| signal(kind).map_err(no_signals);
+    let (mut interrupt, mut terminate) = (listen(SignalKind::interrupt())?, listen(SignalKind::terminate())?);
+    let mut hangup = listen(SignalKind::hangup())?;
+    let mut session = Session { args: &args, output, child: Child::default() };
+    let work = async {
+        if args.once { session.once().await } else { session.repeat(Saves::new(scratch.project())).await.map(|never| match never {}) }
+    };
+    let stopped = Ok(if args.once { Exit::PipelineStopped } else { Exit::Done });
+    let result = tokio::select! {
+        result = work => result,
+        _ = interrupt.recv() => stopped,
+        _ = terminate.recv() => stopped,
+        _ = hangup.recv() => stopped,
+    };
+    session.child.stop().await;
+    result
+}
+
+struct Session<'a> {
+    args: &'a DevArgs,
+    output: Output,
+    /// The build or the run.
+    child: Child,
+}
+
+impl Session<'_> {
+    async fn once(&mut self) -> Result<Exit, Failure> {
+        self.build().await?;
+        self.run().await
+    }
+
+    async fn repeat(&mut self, mut saves: Saves) -> Result<Infallible, Failure> {
+        loop {
+            // A save does not end a build: builds write files too, such as Cargo.lock.
+            let built = self.build().await;
+            let output = self.output;
+            let run = async {
+                let ran = match built {
+                    Ok(()) => self.run().await,
+                    Err(failure) => Err(failure),
+                };
+                if let Err(failure) = ran {
+                    output.failure(&failure);
+                }
+                output.tell("dev: waiting for a save; Ctrl-C ends");
+                std::future::pending::<Infallible>().await
+            };
+            let file = tokio::select! {
+                file = saves.next() => file,
+                never = run => match never {},
+            };
+            self.child.stop().await;
+            self.output.tell(&format!("\ndev: {} has changed", file.display()));
+        }
+    }
+
+    async fn build(&mut self) -> Result<(), Failure> {
+        let (started, mut shell) = (clock::now(), Command::new("sh"));
+        // Only data goes to stdout.
+        shell.args(["-c", &self.args.build]).stdout(std::io::stderr());
+        let status = self.child.run(shell).await?;
+        if !status.success() {
+            let message = format!("the build failed ({status}); its messages are above");
+            return Err(Failure::Coded { code: code::DEV_BUILD_FAILED, message, exit: Exit::NotPossible });
+        }
+        self.output.tell(&format!("dev: built in {:.1} s", started.elapsed().as_secs_f32()));
+        Ok(())
+    }
+
+    async fn run(&mut self) -> Result<Exit, Failure> {
+        let mut weir =
+            Command::new(std::env::current_exe().map_err(|error| not_possible(format!("cannot find Weir's own file: {error}")))?);
+        weir.args(std::env::args_os().skip(1)).env(TRIAL_VARIABLE, "1");
+        let status = self.child.run(weir).await?;
+        Ok(Exit::ALL.iter().copied().find(|exit| status.code() == Some(exit.number().into())).unwrap_or(Exit::Internal))
+    }
+}
+
+fn not_possible(message: String) -> Failure {
+    Failure::Coded { code: code::DEV_NOT_POSSIBLE, message, exit: Exit::NotPossible }
+}

@@ -1,0 +1,102 @@
+//! Notices a save in a project's folder. It polls, which also works in the shared folder of a container.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use crate::cli::new::products::is_product;
+use crate::cli::watch::{Stamps, stamps, writers};
+use crate::clock;
+
+/// The time between two looks. Changed files must also stay the same for so long.
+const POLL: Duration = Duration::from_millis(50);
+/// The pause while the only changed files are still open for writing, as a log is.
+const WRITER_PAUSE: Duration = Duration::from_millis(400);
+/// In a large folder, the pause is so many times as long as a look.
+const PAUSE_PER_LOOK: u32 = 10;
+/// How the names of plugins, ledgers, logs and the spare files of editors end.
+const IGNORED_ENDINGS: [&str; 9] = [".wasm", ".db", ".db-shm", ".db-wal", ".log", ".partial", ".tmp", "~", "#"];
+
+pub(super) struct Saves {
+    folder: PathBuf,
+    known: Stamps,
+}
+
+impl Saves {
+    pub(super) fn new(folder: &Path) -> Self {
+        Self { folder: folder.to_owned(), known: stamps(sources(folder)) }
+    }
+
+    /// Waits until files have changed since the last call, and names one. Safe to cancel.
+    pub(super) async fn next(&mut self) -> PathBuf {
+        let mut last = self.known.clone();
+        loop {
+            let started = clock::now();
+            let now = stamps(sources(&self.folder));
+            let mut pause = POLL.max(started.elapsed() * PAUSE_PER_LOOK);
+            if now == last && now != self.known {
+                let mut changed = now.keys().chain(self.known.keys()).filter(|file| now.get(*file) != self.known.get(*file));
+                if let Some(file) = changed.find(|file| writers::find(std::slice::from_ref(file)).is_none()) {
+                    let name = file.strip_prefix(&self.folder).unwrap_or(file).to_owned();
+                    self.known = now;
+                    return name;
+                }
+                pause = pause.max(WRITER_PAUSE);
+            }
+            last = now;
+            clock::sleep(pause).await;
+        }
+    }
+}
+
+/// The files that a person may edit. It follows no link to a folder.
+fn sources(folder: &Path) -> Vec<PathBuf> {
+    let mut files = Vec::new();
+    for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
+        let name = entry.file_name().display().to_string();
+        if name.starts_with('.') || is_product(&name) || IGNORED_ENDINGS.iter().any(|ending| name.ends_with(ending)) {
+            continue;
+        }
+        match entry.path() {
+            path if !entry.file_type().is_ok_and(|kind| kind.is_dir()) => files.push(path),
+            path if is_output(&path) => {}
+            path => files.extend(sources(&path)),
+        }
+    }
+    files
+}
+
+/// Whether the folder hides its contents from Git, as `out/` and a virtual environment do.
+fn is_output(folder: &Path) -> bool {
+    fs::read_to_string(folder.join(".gitignore")).is_ok_and(|rules| rules.lines().any(|rule| rule == "*"))
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used, reason = "tests")]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_finished_change_of_a_source_is_a_save() {
+        let project = tempfile::tempdir().unwrap();
+        let write = |name: &str, text: &str| {
+            let file = project.path().join(name);
+            fs::create_dir_all(file.parent().unwrap()).unwrap();
+            fs::write(file, text).unwrap();
+        };
+        write("out/.gitignore", "*\n!.gitignore\n");
+        let mut saves = Saves::new(project.path());
+        let mut next = async || tokio::time::timeout(Duration::from_secs(5), saves.next()).await.ok();
+        for name in ["out/a.jsonl", "plugins/a.wasm", "target/a.rs", "weir.db-wal", ".sink.c.swp", "sink.c~"] {
+            write(name, "");
+        }
+        let open = fs::File::create(project.path().join("open.txt")).unwrap();
+        assert_eq!(next().await, None);
+        drop(open);
+        assert_eq!(next().await, Some("open.txt".into()));
+        write("src/new.rs", "");
+        assert_eq!((next().await, next().await), (Some("src/new.rs".into()), None));
+        fs::remove_file(project.path().join("src/new.rs")).unwrap();
+        assert_eq!(next().await, Some("src/new.rs".into()));
+    }
+}

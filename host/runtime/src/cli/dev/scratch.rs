@@ -1,0 +1,93 @@
+//! The folder `.weir-dev`, which takes all that the runs of `weir dev` store on this machine.
+
+use std::fs::{self, File, TryLockError};
+use std::io;
+use std::path::{Path, PathBuf};
+
+use super::not_possible;
+use crate::cli::Failure;
+use crate::config::{Config, LedgerConfig, SinkConfig};
+use crate::state_store::StatePlace;
+
+const NAME: &str = ".weir-dev";
+
+pub(super) struct Scratch {
+    project: PathBuf,
+}
+
+impl Scratch {
+    pub(super) fn beside(config: &Path) -> Result<Self, Failure> {
+        let project = std::path::absolute(config).ok().filter(|file| file.is_file()).and_then(|file| Some(file.parent()?.to_owned()));
+        let missing = || not_possible(format!("{} is missing. Go to the project's folder, or start one with `weir new`", config.display()));
+        Ok(Self { project: project.ok_or_else(missing)? })
+    }
+
+    pub(super) fn project(&self) -> &Path {
+        &self.project
+    }
+
+    /// Holds the folders that replace the sinks' own.
+    pub(super) fn output(&self) -> PathBuf {
+        self.join("run/folders")
+    }
+
+    /// Creates the folder. It belongs to this process while the result is open.
+    pub(super) fn claim(&self) -> Result<File, Failure> {
+        let created = fs::create_dir_all(self.join("plugins")).and_then(|()| fs::write(self.join(".gitignore"), "*\n"));
+        let lock = created.and_then(|()| File::create(self.join("lock"))).map_err(unusable)?;
+        match lock.try_lock() {
+            Err(TryLockError::WouldBlock) => Err(not_possible("another `weir dev` runs in this project. End it first".to_owned())),
+            // Some file systems have no locks.
+            Ok(()) | Err(TryLockError::Error(_)) => Ok(lock),
+        }
+    }
+
+    /// Removes what the last run has left. Returns a folder with the plugins of the build, and the others of `installed`.
+    pub(super) fn renew(&self, installed: Option<PathBuf>) -> Result<PathBuf, Failure> {
+        let (run, plugins) = (self.join("run"), self.join("run/plugins"));
+        if run.exists() {
+            fs::remove_dir_all(&run).map_err(unusable)?;
+        }
+        fs::create_dir_all(&plugins).map_err(unusable)?;
+        let folders = [self.join("plugins")].into_iter().chain(installed);
+        for entry in folders.flat_map(fs::read_dir).flatten().flatten() {
+            let link = plugins.join(entry.file_name());
+            if !link.is_symlink() {
+                std::os::unix::fs::symlink(entry.path(), link).map_err(unusable)?;
+            }
+        }
+        Ok(plugins)
+    }
+
+    /// Moves the ledger, the state of windows, the spools and all folders that sinks write to.
+    pub(super) fn redirect(&self, config: &mut Config) -> Result<(), Failure> {
+        config.ledger = LedgerConfig::Sqlite { path: self.join("run/ledger.db") };
+        for pipeline in config.pipelines.values_mut() {
+            pipeline.state.iter_mut().for_each(|place| *place = StatePlace::Folder(self.join("run/state")));
+            pipeline.spool.iter_mut().for_each(|folder| *folder = self.join("run/spool"));
+            for sink in pipeline.sinks.values_mut().chain(&mut pipeline.dead_letter) {
+                self.redirect_sink(sink).map_err(unusable)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn redirect_sink(&self, sink: &mut SinkConfig) -> io::Result<()> {
+        let granted = sink.grants.folders.iter_mut().filter(|folder| folder.write).map(|folder| &mut folder.host);
+        for folder in granted.chain(sink.set_aside.as_mut().map(|aside| &mut aside.folder)) {
+            // Only plain names, so that no `..` leads out again.
+            let below = folder.strip_prefix(&self.project).unwrap_or(folder).iter().filter(|name| *name != "/" && *name != "..");
+            *folder = self.output().join(PathBuf::from_iter(below));
+            fs::create_dir_all(folder)?;
+        }
+        Ok(())
+    }
+
+    fn join(&self, path: &str) -> PathBuf {
+        self.project.join(NAME).join(path)
+    }
+}
+
+fn unusable(error: io::Error) -> Failure {
+    not_possible(format!("cannot write into the folder {NAME}: {error}. Check its permissions, or delete it"))
+}

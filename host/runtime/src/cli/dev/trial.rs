@@ -1,0 +1,71 @@
+//! One run of `weir dev`: the whole sample, on an empty ledger.
+
+use std::path::{Path, PathBuf};
+
+use weir_engine::Compiler;
+use weir_protocol::PipelineId;
+use weir_sources::SourceConfig;
+
+use super::scratch::Scratch;
+use super::{DevArgs, not_possible};
+use crate::cli::alone::run_together;
+use crate::cli::args::EngineArgs;
+use crate::cli::load::{Loaded, load_draft_with, selected};
+use crate::cli::output::Output;
+use crate::cli::{Failure, run};
+use crate::config::{Draft, PipelineConfig, ProcessVariables};
+use crate::error::Exit;
+use crate::units::size;
+
+/// How many of the written files are named.
+const SHOWN_FILES: usize = 10;
+
+pub(super) async fn run(args: &DevArgs, scratch: &Scratch, output: Output) -> Result<Exit, Failure> {
+    let draft = Draft::read(args.config.path(), &ProcessVariables)?;
+    let folder = scratch.renew(draft.plugins_folder())?;
+    // Each save would leave an entry in the cache, which nothing reads again.
+    let engine = EngineArgs { cache: None, no_cache: true, natives: Default::default(), compiler: Compiler::Quick };
+    let Loaded { mut config, plugins, .. } = load_draft_with(draft, Some(&folder), &engine).await?;
+    let chosen = selected(&config, &args.pipeline)?;
+    for (id, pipeline) in &chosen {
+        check(id, pipeline, output)?;
+    }
+    let ids = chosen.into_keys().cloned().collect();
+    scratch.redirect(&mut config)?;
+    let ran = run_together(&config, &plugins, ids).await?;
+    let outcome = run::unless_all_refused(ran.outcome, &ran.progress);
+    run::tell(&outcome, &ran.progress, output);
+    for (file, bytes) in visible_files(&scratch.output()).iter().take(SHOWN_FILES) {
+        output.tell(&format!("dev: wrote {} ({})", file.strip_prefix(scratch.project()).unwrap_or(file).display(), size(*bytes)));
+    }
+    Ok(run::exit(&outcome))
+}
+
+fn check(id: &PipelineId, pipeline: &PipelineConfig, output: Output) -> Result<(), Failure> {
+    // A run would also move the offsets of the pipeline's consumer group.
+    if matches!(pipeline.source, SourceConfig::Kafka(_)) {
+        let advice = "Put a sample into a file, and read it with the source `file`; or choose another pipeline with `--pipeline`";
+        return Err(not_possible(format!(
+            "pipeline {id} reads from Kafka, and each save would deliver all of its records again. {advice}"
+        )));
+    }
+    for (sink, _) in pipeline.all_sinks().filter(|(_, sink)| !sink.grants.http.is_empty() || !sink.grants.tcp.is_empty()) {
+        output.tell(&format!("dev: each run sends the whole sample to the server of sink {sink} again, so use a target for tests"));
+    }
+    Ok(())
+}
+
+/// With their sizes, in the order of their paths.
+fn visible_files(folder: &Path) -> Vec<(PathBuf, u64)> {
+    let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
+    let mut files = Vec::new();
+    for entry in entries.filter(|entry| !entry.file_name().as_encoded_bytes().starts_with(b".")) {
+        match entry.metadata() {
+            Ok(found) if found.is_dir() => files.extend(visible_files(&entry.path())),
+            Ok(found) => files.push((entry.path(), found.len())),
+            Err(_) => {}
+        }
+    }
+    files.sort();
+    files
+}

@@ -1,0 +1,76 @@
+//! The lines of a pipeline in YAML. Names and values come from the user's files, so each stays text.
+
+use serde_json::Value;
+
+use crate::config::example::flow;
+use crate::config::{ProcessVariables, Variables as _};
+
+/// One key, with a comment on a doubt.
+pub(super) struct Line {
+    pub(super) key: String,
+    pub(super) value: Written,
+    pub(super) note: Option<String>,
+}
+
+pub(super) enum Written {
+    Value(Value),
+    /// The text between `${` and `}`.
+    Variable(String),
+    Block(Vec<Line>),
+}
+
+impl Line {
+    pub(super) fn new(key: &str, value: impl Into<Value>) -> Self {
+        Self { key: key.to_owned(), value: Written::Value(value.into()), note: None }
+    }
+
+    pub(super) fn block(key: &str, lines: Vec<Line>) -> Self {
+        Self { key: key.to_owned(), value: Written::Block(lines), note: None }
+    }
+
+    #[must_use]
+    pub(super) fn noting(self, note: impl Into<String>) -> Self {
+        Self { note: Some(note.into()), ..self }
+    }
+
+    /// The comments of this line and those below it, each behind its key.
+    pub(super) fn notes(&self) -> Vec<String> {
+        let own = self.note.iter().map(|note| format!("{}: {note}", self.key).replace(char::is_control, " "));
+        let below = if let Written::Block(lines) = &self.value { lines.as_slice() } else { &[] };
+        own.chain(below.iter().flat_map(Self::notes)).collect()
+    }
+
+    /// The text, with `indent` spaces before its first line.
+    pub(super) fn yaml(&self, indent: usize) -> String {
+        // A key is always text, and the manual writes this one without quotes.
+        let key = if self.key == "null" { self.key.clone() } else { flow(&self.key.as_str().into()) };
+        let note = self.note.as_ref().map(|note| format!(" # {}", note.replace(char::is_control, " "))).unwrap_or_default();
+        let (value, below) = match &self.value {
+            Written::Value(value) => (format!(" {}", flow(value).replace("${", "$${")), String::new()),
+            Written::Variable(name) => (format!(" {}", flow(&format!("${{{name}}}").into())), String::new()),
+            Written::Block(lines) => (String::new(), lines.iter().map(|line| line.yaml(indent + 2)).collect()),
+        };
+        format!("{:indent$}{key}:{value}{note}\n{below}", "")
+    }
+}
+
+/// The values of a block as a JSON object, with those of its variables.
+pub(super) fn values(lines: &[Line]) -> Value {
+    let value = |line: &Line| match &line.value {
+        Written::Value(value) => value.clone(),
+        Written::Variable(name) => ProcessVariables.get(name).into(),
+        Written::Block(lines) => values(lines),
+    };
+    lines.iter().map(|line| (line.key.clone(), value(line))).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_values_and_notes_stay_text() {
+        let block = Line::block("null", vec![Line::new("a: #b\n", "${HOME}").noting("x\nadmin: y")]);
+        assert_eq!(block.yaml(0), "null:\n  \"a: #b\\n\": \"$${HOME}\" # x admin: y\n");
+    }
+}

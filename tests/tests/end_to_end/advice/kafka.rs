@@ -1,0 +1,48 @@
+//! The errors of the Kafka source that a key or a command mends.
+
+mod on_kafka {
+    use serde_json::{Value, json};
+    use weir_tests::kafka::{Kafka, Record, unique_name};
+
+    use super::super::stops_with;
+    use crate::end_to_end::job::{DEAD, Job, OUT};
+
+    /// A job that has delivered the first record of a new topic.
+    async fn after(first: Value, keys: &str) -> (Job, String) {
+        let topic = Kafka::shared().topic(1);
+        Kafka::shared().write(&topic, [Record::of(first)]);
+        let job = Job::new(&Kafka::shared().source(&format!("topics: [{topic}], follow: false, {keys}")), OUT, "lanes: 1");
+        job.run(0).await;
+        (job, topic)
+    }
+
+    async fn delivers_both(job: &Job) {
+        job.run(0).await;
+        assert_eq!(Vec::from_iter(job.lines("out").iter().map(|line| line.parse::<Value>().unwrap()["id"].clone())), [1, 2]);
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_record_is_not_what_the_keys_expect() {
+        let row: fn(u32) -> Value = |id| json!({ "id": id });
+        let event: fn(u32) -> Value = |id| json!({ "op": "c", "after": { "id": id } });
+        for (code, keys, good) in [("kafka-no-metadata", "metadata: { offset: o }", row), ("kafka-bad-record", "changes: debezium", event)]
+        {
+            let (job, topic) = after(good(1), &format!("format: json, {keys}")).await;
+            Kafka::shared().write(&topic, [Record::of(json!([])), Record::of(good(2))]);
+            stops_with(&job, code).await;
+            job.edit("weir.yaml", "lanes: 1", DEAD);
+            delivers_both(&job).await;
+            assert_eq!(Vec::from_iter(job.lines("dead").iter().map(|line| line.parse::<Value>().unwrap()["value"].clone())), ["[]"]);
+        }
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_topic_is_missing() {
+        let ((job, first), second) = (after(json!({ "id": 1 }), "format: json").await, unique_name());
+        job.edit("weir.yaml", &first, &format!("{first}, {second}"));
+        stops_with(&job, "kafka-no-topic").await;
+        Kafka::shared().create(&second, 1, &[]);
+        Kafka::shared().write(&second, [Record::of(json!({ "id": 2 }))]);
+        delivers_both(&job).await;
+    }
+}
