@@ -8,7 +8,7 @@ STATICCHECK_VERSION := v0.7.0
 export STATICCHECK := $(if $(filter /%,$(firstword $(TOOLS))),,$(CURDIR)/)$(TOOLS)/staticcheck-$(STATICCHECK_VERSION)/staticcheck
 
 EXAMPLE := ../../guest-examples/valkey-go
-GUESTS := $(wildcard ../../tests/sdk-guests/*-go)
+GUESTS := $(wildcard ../../tests/sdk-guests/*-go) ../../guest-examples/mongodb-go
 SOURCES := weir template $(EXAMPLE) $(GUESTS)
 
 export CGO_ENABLED := 0

@@ -5,8 +5,8 @@
 EXAMPLE := ../../guest-examples/valkey-typescript
 GUESTS := ../../tests/sdk-guests/network-typescript ../../tests/sdk-guests/mirror-typescript
 FETCH := ../../guest-examples/fetch-typescript/sink.ts
-# Its build checks its types, after it has installed the libraries.
-LIBRARIES := ../../tests/sdk-guests/libraries-typescript/sink.ts
+# Their builds check their types, after they have installed the libraries.
+LIBRARIES := ../../tests/sdk-guests/libraries-typescript/sink.ts ../../guest-examples/meilisearch-typescript/sink.ts
 TESTS := $(wildcard test/*.test.ts template/*/*.test.ts $(EXAMPLE)/*.test.ts)
 SINKS := $(wildcard template/*/sink.ts) $(EXAMPLE)/sink.ts $(GUESTS:=/sink.ts) $(FETCH)
 
@@ -21,7 +21,7 @@ BIOME = $(TASK) run @biomejs/biome biome check --error-on-warnings --config-path
 
 lint: node
 	@$(BIOME)
-	@$(TASK) check-sandbox $(SINKS)
+	@$(TASK) check-sandbox $(SINKS) weir/wasi/slot.ts
 	@$(TASK) check-node $(TESTS) weir/tools/main.mjs
 
 format: node

@@ -1,5 +1,7 @@
 //! A sink's way from `weir new` to a pipeline that is killed, as docs/write-a-sink.md describes it.
 
+pub mod copy;
+
 use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
@@ -7,7 +9,7 @@ use std::time::Duration;
 use tokio::process::Command;
 
 use crate::compare::{Comparison, Records};
-use crate::host::Host;
+use crate::host::{Host, says};
 use crate::moments::Moments;
 use crate::project::Project;
 use crate::{orders, paths, pipeline};
@@ -15,10 +17,10 @@ use crate::{orders, paths, pipeline};
 /// The languages that have an SDK.
 pub const LANGUAGES: [&str; 5] = ["c", "go", "python", "rust", "typescript"];
 /// The patterns of `weir new`.
-pub const PATTERNS: [&str; 3] = ["staged", "keyed", "deferred"];
+pub const PATTERNS: [&str; 4] = ["staged", "keyed", "deferred", "changes"];
 
 /// The longest time for the page's commands. They install a compiler, on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(1500);
+pub const PATIENCE: Duration = Duration::from_secs(1500);
 /// The choice that the page makes.
 const CHOICE: &str = "--lang python --pattern staged";
 const RECORDS: u64 = 3_000;
@@ -38,7 +40,40 @@ pub async fn write_a_sink(language: &str, pattern: &str) {
     let (outside, commands) = (Project::default(), block_of_the_page("sh"));
     assert!(commands.contains(CHOICE), "{commands}");
     run(outside.path(), &commands.replace(CHOICE, &format!("--lang {language} --pattern {pattern}"))).await;
-    delivers_through_kills(&outside, "orders").await;
+    match pattern {
+        "changes" => copies_through_kills(&Project::at(outside.join("orders"))).await,
+        _ => delivers_through_kills(&outside, "orders").await,
+    }
+}
+
+async fn copies_through_kills(project: &Project) {
+    let rows = |folder: &str| {
+        let files = std::fs::read_dir(project.join(folder)).unwrap().map(|entry| entry.unwrap().path());
+        let visible = files.filter(|file| file.extension().is_some_and(|ending| ending == "jsonl"));
+        // A host may remove a file meanwhile.
+        String::from_iter(visible.filter_map(|file| std::fs::read_to_string(file).ok()))
+    };
+    let sample = copy::table(&rows("out"));
+    assert_eq!(Vec::from_iter(sample.iter().map(|(id, row)| (*id, row["item"].as_str().unwrap()))), [(1, "teapot"), (3, "notebook")]);
+
+    project.folder("killed");
+    let sink = "plugin: orders, config: { directory: /out, deleted: __deleted }, grant: { folders: { /out: ./killed } }";
+    let config = |source: &str| {
+        let source = format!("file: {{ path: 'changes/*.jsonl', format: json, {source} }}");
+        project.config_with("ledger: sqlite://killed.db", &project.join("plugins"), &copy::pipeline(&source, sink, ""))
+    };
+    // Followed files take turns, so the sink refuses them until the source has `ordered`.
+    project.write("changes/00.jsonl", "{\"id\":0,\"__deleted\":true}\n");
+    let end = Host::start(&config("follow: true"), &[]).wait().await;
+    says(&end.log, &["plugin-refused", "add `ordered: true`"]);
+
+    let mut files = 0;
+    let write = |changes: &[copy::Change]| {
+        files += 1;
+        project.write(&format!("changes/{files:02}.jsonl"), String::from_iter(changes.iter().map(|change| format!("{}\n", change.flat()))));
+    };
+    let config = |follow: bool| config(&format!("ordered: true, poll: 50ms, follow: {follow}"));
+    copy::stays_equal(KILLS, config, write, || rows("killed")).await;
 }
 
 /// A project that a released version wrote must pass its own tests and work, with today's SDK and no other change.
@@ -63,7 +98,8 @@ async fn delivers_through_kills(outside: &Project, name: &str) {
     assert_eq!(read.compare(&shown), Comparison { found: RECORDS, missing: 0, duplicated: 0 });
 }
 
-async fn run(folder: &Path, commands: &str) {
+/// A shell as a sink's author has it, with `weir` on its path.
+pub fn shell(folder: &Path, commands: &str) -> Command {
     let weir = paths::binary("weir");
     let path = format!("{}:{}", weir.parent().unwrap().display(), std::env::var("PATH").unwrap());
     let mut shell = Command::new("sh");
@@ -73,7 +109,12 @@ async fn run(folder: &Path, commands: &str) {
     for variable in ["MAKEFLAGS", "MAKELEVEL", "MFLAGS", "CI"] {
         shell.env_remove(variable);
     }
-    let output = tokio::time::timeout(PATIENCE, shell.output()).await.expect("the commands did not end").unwrap();
+    shell
+}
+
+/// Runs commands in a [`shell`]. They must succeed.
+pub async fn run(folder: &Path, commands: &str) {
+    let output = tokio::time::timeout(PATIENCE, shell(folder, commands).output()).await.expect("the commands did not end").unwrap();
     assert!(output.status.success(), "{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
 }
 

@@ -15,7 +15,7 @@ static const weir_field config[] = {
     WEIR_FIELD(password, "Secret.", .secret = true),
     WEIR_FIELD(tls, "TLS.", .default_value = "true"),
     WEIR_FIELD(port, "Port.", .default_value = "80", .range = {1, 65535}),
-    WEIR_FIELD(big, "Big."),
+    WEIR_FIELD(big, "Big.", .advice = "write digits"),
     WEIR_FIELD(share, "Share.", .range = {0, 1}),
     WEIR_FIELD(tags, "Tags.", .default_value = "[\"x\"]"),
     WEIR_FIELD(extra, "Extra."),
@@ -45,7 +45,7 @@ static void the_schema_has_each_key_in_order(void) {
         JSON("password":{"type":"string","description":"Secret.","writeOnly":true},)
         JSON("tls":{"type":"boolean","description":"TLS.","default":true},)
         JSON("port":{"type":"integer","description":"Port.","minimum":1,"maximum":65535,"default":80},)
-        JSON("big":{"type":"integer","description":"Big."},)
+        JSON("big":{"type":"integer","description":"Big.","x-weir-write":"write digits"},)
         JSON("share":{"type":"number","description":"Share.","minimum":0,"maximum":1},)
         JSON("tags":{"type":"array","items":{"type":"string"},"description":"Tags.","default":["x"]},)
         JSON("extra":{"type":"object","description":"Extra."}) "}," JSON("required":["server"]) "}"));

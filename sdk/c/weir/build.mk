@@ -1,5 +1,5 @@
-# Builds, tests and verifies a sink in C. A project's Makefile sets NAME, and includes this file.
-# It may also set the variables with `?=`, and CFLAGS and LDLIBS. A deferred sink needs
+# Builds, tests and verifies a sink in C or C++. A project's Makefile sets NAME, and includes this file.
+# It may also set the variables with `?=`, and CFLAGS, CXXFLAGS and LDLIBS. A deferred sink needs
 # `PATTERN := deferred`, because it exports another interface.
 
 WEIR_SDK := $(patsubst %/,%,$(dir $(lastword $(MAKEFILE_LIST))))
@@ -13,9 +13,12 @@ PYTHON ?= python3
 # Each test is a program of its own, and is linked with the sources.
 TESTS ?= $(wildcard *_test.c)
 SOURCES ?= $(filter-out %_test.c,$(wildcard *.c))
-HEADERS ?= $(wildcard *.h)
+CXX_SOURCES ?= $(if $(wildcard sink.cpp),$(wildcard *.cpp))
+HEADERS ?= $(wildcard *.h *.hpp)
 
 WEIR_FLAGS := -std=gnu17 -Wall -Wextra -I$(WEIR_SDK)/include
+# Zig's C++ library for WASI cannot throw.
+WEIR_CXX_FLAGS := -std=gnu++20 -fno-exceptions -Wall -Wextra -Wno-missing-field-initializers -I$(WEIR_SDK)/include
 WEIR_COMMON := $(wildcard $(WEIR_SDK)/src/*.c)
 WEIR_WASI := $(WEIR_COMMON) $(wildcard $(WEIR_SDK)/src/wasi/*.c)
 WEIR_NATIVE := $(WEIR_COMMON) $(wildcard $(WEIR_SDK)/src/native/*.c)
@@ -34,20 +37,27 @@ ZIG = ZIG_GLOBAL_CACHE_DIR='$(ZIG_HOME)/cache' ZIG_LOCAL_CACHE_DIR='$(ZIG_HOME)/
 WEIR_SPACE := $(subst ,, )
 WEIR_OUT := $(subst $(WEIR_SPACE),\ ,$(OUT))
 
-.PHONY: build test verify clean
+.PHONY: build dev test verify clean
 
 build: $(WEIR_OUT)
 
 # A running host may watch the folder, so the finished file arrives there by a rename.
-$(WEIR_OUT): $(SOURCES) $(HEADERS) $(WEIR_WASI) $(WEIR_HEADERS) $(MAKEFILE_LIST)
+$(WEIR_OUT): $(SOURCES) $(CXX_SOURCES) $(HEADERS) $(WEIR_WASI) $(WEIR_HEADERS) $(MAKEFILE_LIST)
 	@$(INSTALL_TOOL) ziglang $(ZIG_VERSION)
 	@echo 'building $(OUT)'
 	@set -e; mkdir -p "$$(dirname '$(OUT)')"; work=$$(mktemp -d); trap 'rm -rf "$$work"' EXIT; \
-	$(ZIG) cc $(WASM_FLAGS) $(WEIR_EXPORTS) $(WEIR_FLAGS) $(CFLAGS) $(SOURCES) $(WEIR_WASI) $(LDLIBS) -o "$$work/sink.wasm"; \
+	$(foreach source,$(CXX_SOURCES),$(ZIG) c++ $(WASM_FLAGS) $(WEIR_CXX_FLAGS) $(CXXFLAGS) -c $(source) -o "$$work/$(subst /,-,$(source)).o";) \
+	$(ZIG) cc $(WASM_FLAGS) $(WEIR_EXPORTS) $(WEIR_FLAGS) $(CFLAGS) $(SOURCES) $(WEIR_WASI) \
+		$(if $(CXX_SOURCES),"$$work"/*.o -lc++) $(LDLIBS) -o "$$work/sink.wasm"; \
 	$(PYTHON) $(WEIR_SDK)/scripts/strip-dwarf.py "$$work/sink.wasm" '$(OUT)'
 
 test:
-	@CC='$(CC)' sh $(WEIR_SDK)/scripts/run-tests.sh '$(TESTS)' '$(WEIR_FLAGS) $(CFLAGS)' '$(SOURCES) $(WEIR_NATIVE)' '$(LDLIBS)'
+	@CC='$(CC)' CXX='$(CXX)' CXXFLAGS='$(WEIR_CXX_FLAGS) $(CXXFLAGS)' sh $(WEIR_SDK)/scripts/run-tests.sh \
+		'$(TESTS)' '$(WEIR_FLAGS) $(CFLAGS)' '$(SOURCES) $(CXX_SOURCES) $(WEIR_NATIVE)' '$(LDLIBS)'
+
+# Its builds stay out of the plugin folder, where a host may take them up.
+dev:
+	@exec "$(WEIR)" dev --build '$(MAKE) -s build OUT=".weir-dev/plugins/$(notdir $(OUT))"' $(DEV_FLAGS)
 
 verify: build
 	$(WEIR) verify '$(OUT)' --config verify.yaml

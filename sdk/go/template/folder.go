@@ -54,8 +54,8 @@ func appendDurably(path string, data []byte) error {
 	return errors.Join(err, file.Sync(), file.Close())
 }
 
-// whyNoLine says why a value cannot be a line of a file, or returns "".
-func whyNoLine(value []byte) string {
+// WhyNoLine says why a value cannot be a line of a file, or returns "".
+func WhyNoLine(value []byte) string {
 	switch {
 	case value == nil:
 		return "the value is null"

@@ -37,6 +37,7 @@ func wantFiles(t *testing.T, directory string, want map[string]string) {
 }
 
 func TestAMissingFolderIsRefused(t *testing.T) {
+	weirtest.Types(t, "id: long key") // A sink for changes checks its key first.
 	_, _, err := plugin.Open(weirtest.Setup(t, map[string]any{"directory": filepath.Join(t.TempDir(), "missing")}))
 	weirtest.WantError(t, err, weir.Refused)
 }

@@ -7,8 +7,14 @@ WEIR ?= weir
 GO ?= go
 
 # The SDK's allocator calls a private function of Go's runtime, which any other release may change.
-GO_RELEASE := go1.26
-GO_TOOLCHAIN := go1.26.8
+# So any other Go installs GO_TOOLCHAIN, and builds with that.
+GO_RELEASES := go1.26 go1.27
+GO_TOOLCHAIN := go1.27.3
+
+WEIR_GO_FOUND := $(shell "$(GO)" env GOVERSION 2>/dev/null)
+ifeq ($(filter $(GO_RELEASES:=.%),$(WEIR_GO_FOUND)),)
+export GOTOOLCHAIN := $(GO_TOOLCHAIN)
+endif
 
 export CGO_ENABLED ?= 0
 
@@ -16,7 +22,7 @@ export CGO_ENABLED ?= 0
 WEIR_TAGS = $(if $(filter deferred,$(PATTERN)),$(or $(lastword $(filter -tags=%,$(GOFLAGS))),-tags=)$(WEIR_COMMA)weir_deferred)
 WEIR_COMMA := ,
 
-.PHONY: build test verify go-version
+.PHONY: build dev test verify go-version
 
 # Go knows the inputs best, and leaves a current file alone. So it builds into a copy of the last
 # result, which replaces OUT only if it differs.
@@ -31,12 +37,16 @@ build: go-version
 test: go-version
 	"$(GO)" test -vet=off ./...
 
+# Its builds stay out of the plugin folder, where a host may take them up.
+dev:
+	@exec "$(WEIR)" dev --build '$(MAKE) -s build OUT=".weir-dev/plugins/$(notdir $(OUT))"' $(DEV_FLAGS)
+
 verify: build
 	"$(WEIR)" verify "$(OUT)" --config verify.yaml
 
 go-version:
 	@command -v "$(GO)" >/dev/null || { \
 		echo "Go is missing. Install it with 'brew install go' or 'sudo snap install go --classic'." >&2; exit 1; }
-	@found=$$("$(GO)" env GOVERSION) || exit 1; case "$$found" in $(GO_RELEASE).*) ;; *) \
-		echo "This SDK needs $(GO_RELEASE), but found $$found." \
-			"Run 'export GOTOOLCHAIN=$(GO_TOOLCHAIN)', and Go 1.21 or later installs it." >&2; exit 1;; esac
+	@case "$$("$(GO)" env GOVERSION)" in $(subst $(subst ,, ),|,$(GO_RELEASES:=.*))) ;; *) \
+		echo "This SDK needs one of $(GO_RELEASES), and Go cannot install $(GO_TOOLCHAIN)." \
+			"Install one of them yourself, or check that Go 1.21 or later can reach its module proxy." >&2; exit 1;; esac

@@ -1,8 +1,8 @@
 // Package weir turns a Go type into a sink plugin for Weir.
 //
-// A sink is a struct. Its exported fields are its config, and its methods follow one of five
-// patterns: [Staged], [Keyed], [Deferred], [Simple] or [Bare]. The main package hands it to the
-// host in init:
+// A sink is a struct. Its exported fields are its config, and its methods follow one of six
+// patterns: [Staged], [Keyed], [Changes], [Deferred], [Simple] or [Bare]. The main package hands it
+// to the host in init:
 //
 //	var plugin = weir.Staged[Table](weir.About{Name: "table", Summary: "Fills a table."})
 //
@@ -19,6 +19,7 @@
 //	json:",omitzero"  the key may be left out; so does omitempty
 //	json:"-"          the field is no key
 //	doc:"text"        the key's description
+//	advice:"text"     what to write in place of a wrong value
 //	default:"value"   a text as it is, and any other value as JSON
 //	enum:"a,b"        the allowed texts
 //	min:"1" max:"9"   the range of a number

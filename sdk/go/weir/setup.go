@@ -77,8 +77,8 @@ type Profile struct {
 	PreparedLifetime time.Duration
 	// LabelsKept is how long the target remembers an ended transaction at least; 0 is for ever.
 	LabelsKept time.Duration
-	// Settle is how long a request can still take effect after its sender is gone. In a staged sink,
-	// 0 means one second, and a negative value means no time.
+	// Settle is how long a request can still take effect after its sender is gone. In a staged sink
+	// and one for changes, 0 means one second, and a negative value means no time.
 	Settle time.Duration
 	// Gaps lets a batch span gaps and tombstones. Then use [Batch.Number], never First + i.
 	Gaps bool

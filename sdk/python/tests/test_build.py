@@ -4,7 +4,8 @@ from pathlib import Path
 
 import pytest
 
-from weir._build import leak, packages, plugin, wasm
+from weir._build import leak, packages, plugin, quick, wasm
+from weir._guest import slot
 
 PINS = [leak.LEAKING_BUILDER]
 EXPORTS = wasm.sized(leak.POP_LIST) + b"\0\1" + wasm.sized(leak.DEALLOC_BYTES) + b"\0\2"
@@ -62,6 +63,31 @@ def test_only_a_changed_input_starts_a_build(monkeypatch: pytest.MonkeyPatch) ->
         assert is_built() == is_input
     assert is_built("deferred")
     assert [file.name for file in Path("a b").iterdir()] == ["out.wasm"]
+
+
+def test_a_quick_build_needs_the_builder_only_for_a_new_library(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    builds: list[dict[Path, bytes]] = []
+
+    def componentize(_: Path, sources: dict[Path, bytes], *__: object) -> bytes:
+        builds.append(sources)
+        return COMPONENT + wasm.custom_section("memory", slot.empty())
+
+    def build(source: str) -> bytes:
+        Path("sink.py").write_text(source)
+        quick.build(Path("out.wasm"), [], Path("tools"), PINS, "sink")
+        return Path("out.wasm").read_bytes()
+
+    monkeypatch.setattr(plugin, "_componentize", componentize)
+    monkeypatch.setattr(packages, "tool", lambda *_: Path())
+    Path("own.py").touch()
+    build("import csv")
+    assert b"import own, json" in build("import own, json\nimport re")
+    build("from redis.client import Redis\nimport weir\nimport re")
+    assert builds == [{Path(".imports"): b"csv"}, {Path(".imports"): b"re redis.client"}]
+    build("#" * slot.SIZE)
+    assert list(builds[2]) == [Path("own.py"), Path("sink.py")]
 
 
 def test_the_build_takes_modules_packages_and_named_files() -> None:

@@ -12,8 +12,8 @@ from fake_host import Host
 from wit_world.imports import network, streams, tls
 
 import weir
-from weir._guest import addresses, ssl
-from weir._guest.sockets import Socket, select
+from weir._guest import addresses, pairs, ssl
+from weir._guest.sockets import Socket, select, socketpair
 from weir._guest.streams import deadline
 
 
@@ -108,6 +108,42 @@ def test_the_garbage_collector_drops_a_connection_in_order() -> None:
 def test_udp_is_not_supported() -> None:
     with pytest.raises(OSError, match="cannot use"):
         Socket(type=socket.SOCK_DGRAM)
+
+
+def pair_over_loopback() -> tuple[Socket, Socket]:
+    with Socket() as listener:
+        listener.bind(("127.0.0.1", 0))
+        listener.listen()
+        client = Socket()
+        client.connect(listener.getsockname())
+        return client, listener.accept()[0]
+
+
+@pytest.mark.parametrize("make", [socketpair, pair_over_loopback])
+def test_a_pair_wakes_a_select(make: Any) -> None:
+    sender, receiver = make()
+    with connected() as connection:
+        assert select([connection, receiver], [sender], [], 1) == ([], [sender], [])
+        sender.sendall(b"ab")
+        assert select([connection, receiver], [], []) == ([receiver], [], [])
+    assert receiver.recv(1) + receiver.recv(9) == b"ab"
+    sender.setblocking(False)
+    with pytest.raises(BlockingIOError):
+        sender.sendall(bytes(pairs.MAX_UNREAD_BYTES + 1))
+    sender.close()
+    assert [len(receiver.recv(1 << 20)) for _ in range(2)] == [pairs.MAX_UNREAD_BYTES, 0]
+    with pytest.raises(BrokenPipeError):
+        receiver.send(b"a")
+
+
+def test_a_plugin_is_no_server() -> None:
+    with Socket() as listener:
+        with pytest.raises(OSError, match="cannot use bind"):
+            listener.bind(("127.0.0.1", 8080))
+        listener.bind(("127.0.0.1", 0))
+        listener.listen()
+        with pytest.raises(OSError, match="cannot use accept"):
+            listener.accept()
 
 
 def test_tls_can_follow_plain_messages(host: Host) -> None:

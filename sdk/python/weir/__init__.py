@@ -1,12 +1,14 @@
 """Turns a Python class into a sink plugin for Weir.
 
-Derive the class from `Staged`, `Keyed`, `Deferred`, `Simple` or `Sink`, and mark it with
+Derive the class from `Staged`, `Keyed`, `Changes`, `Deferred`, `Simple` or `Sink`, and mark it with
 `@weir.export` in `sink.py`. The same class runs under an ordinary Python, through
 `weir.testing`.
 """
 
 from . import schema
 from .batch import Batch, Column, Headers, Record
+from .change import Change
+from .changes import Changes
 from .contract import (
     Format,
     Framing,
@@ -34,6 +36,8 @@ __all__ = [
     "Batch",
     "Broken",
     "Cause",
+    "Change",
+    "Changes",
     "Column",
     "Conflict",
     "Deferred",

@@ -18,13 +18,18 @@ SDK_PARENT := $(dir $(lastword $(MAKEFILE_LIST)))..
 STEP = mkdir -p "$(TOOLS)" && PYTHONPYCACHEPREFIX="$$(cd "$(TOOLS)" && pwd)/pycache" \
 	PYTHONPATH="$(SDK_PARENT)" $(PYTHON) -P -m weir._build --tools "$(TOOLS)"
 
-.PHONY: build test verify python
+.PHONY: build dev test verify python
 
 build: python
-	@$(STEP) --tool "$(BUILDER)" build --world $(if $(filter deferred,$(PATTERN)),deferred,sink) "$(OUT)" $(FILES)
+	@$(STEP) --tool "$(BUILDER)" build $(if $(WEIR_QUICK),--quick) \
+		--world $(if $(filter deferred,$(PATTERN)),deferred,sink) "$(OUT)" $(FILES)
 
 test: python
 	@$(STEP) --tool "$(PYTEST)" run pytest -q -p no:cacheprovider $(PYTEST_FLAGS)
+
+# Its builds stay out of the plugin folder, where a host may take them up.
+dev:
+	@exec "$(WEIR)" dev --build '$(MAKE) -s build WEIR_QUICK=yes OUT=".weir-dev/plugins/$(notdir $(OUT))"' $(DEV_FLAGS)
 
 verify: build
 	$(WEIR) verify "$(OUT)" --config verify.yaml

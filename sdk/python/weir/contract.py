@@ -116,7 +116,7 @@ class Profile:
     prepared_lifetime_s: int | None = None
     """How long the target keeps a prepared transaction. `None` is for ever."""
     settle_ms: int | None = None
-    """How long a sent request can still take effect. By default 1000 for `Staged`, else 0."""
+    """How long a sent request can take effect. By default 1000 for `Staged` and `Changes`."""
     also_known_as: Sequence[str] = ()
     """Other values of `target` for the same place."""
     labels_kept_s: int | None = None

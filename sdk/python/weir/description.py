@@ -43,14 +43,17 @@ def describe(sink: type[Plugin]) -> Description:
     documentation = inspect.cleandoc(sink.__doc__ or "") or f"The sink {sink.name}."
     summary = " ".join(documentation.split("\n\n")[0].split())
     config = _config_of(sink)
-    schema = json.dumps({"$schema": DRAFT, **config.schema, **sink.schema_hints}, allow_nan=False)
-    return Description(summary, documentation, config, schema)
+    schema = {"$schema": DRAFT, **config.schema, **sink._added_hints(), **sink.schema_hints}
+    schema["properties"] = {**config.schema["properties"], **sink._added_keys()}
+    return Description(summary, documentation, config, json.dumps(schema, allow_nan=False))
 
 
 def _check(sink: type[Plugin]) -> None:
     title = sink.__name__
     if not issubclass(sink, Sink | Deferred):
-        raise TypeError(f"derive {title} from weir.Staged, Keyed, Deferred, Simple or Sink")
+        raise TypeError(
+            f"derive {title} from weir.Staged, Keyed, Changes, Deferred, Simple or Sink"
+        )
     if missing := sorted(sink.__abstractmethods__):
         raise TypeError(f"{title} must implement {', '.join(missing)}")
     if not NAME.fullmatch(getattr(sink, "name", "")):

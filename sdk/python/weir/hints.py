@@ -13,6 +13,8 @@ INSTEAD = {
     "asyncpg psycopg psycopg2 psycopg_binary": "pg8000",
     "aiokafka confluent_kafka kafka": "the built-in sink `kafka`",
     "orjson ujson": "json",
+    "paho": "paho-mqtt's `loop` in place of `loop_start`",
+    "aio_pika aiormq pika": "amqp",
     "pydantic pydantic_core": "dataclasses",
     "s3transfer": "`put_object`, or `TransferConfig(use_threads=False)`",
 }

@@ -24,6 +24,10 @@ class Opened(Generic[S]):
         self._role = setup.role
         with self._explained():
             self.sink = sink()
+            if isinstance(config, dict):
+                added = {key: config[key] for key in sink._added_keys() if key in config}
+                config = {key: value for key, value in config.items() if key not in added}
+                self.sink._take_added_keys(added, setup)
             profile = self.sink.open(shape.read(config, "config"), setup)
             self.profile = self.sink._adopt(_answer("open", profile, Profile))
 

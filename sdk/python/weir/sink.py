@@ -1,7 +1,7 @@
 """The bare contract, on which the patterns build."""
 
 from abc import ABC, abstractmethod
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping, Sequence, Sized
 from typing import Any, ClassVar
 
 from .batch import Batch
@@ -40,6 +40,19 @@ class Plugin(ABC):
 
         Annotate `config` with a dataclass, which declares the config's keys.
         """
+
+    @classmethod
+    def _added_keys(cls) -> Mapping[str, object]:
+        """The keys that a pattern adds to the config, with their schemas."""
+        return {}
+
+    @classmethod
+    def _added_hints(cls) -> Mapping[str, object]:
+        """The same for `schema_hints`."""
+        return {}
+
+    def _take_added_keys(self, added: Mapping[str, object], setup: Setup) -> None:
+        """Gives a pattern the values of its keys, before `open`."""
 
     def _adopt(self, profile: Profile) -> Profile:
         """Lets a pattern read and complete the profile that `open` returned."""
@@ -81,7 +94,7 @@ class Sink(Plugin):
         """Makes sure that the records never show. Raise `Conflict` if they are committed."""
 
 
-def check_rejections(rejections: Rejections, batch: Batch) -> list[Rejection]:
+def check_rejections(rejections: Rejections, batch: Sized) -> list[Rejection]:
     """Returns the rejections in the order of their records."""
     found: dict[int, Rejection] = {}
     for rejection in () if rejections is None else rejections:

@@ -9,8 +9,20 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from itertools import accumulate
 
+from . import schema
 from .batch import UNKNOWN_TIME, Batch, Column, Header, Headers
-from .contract import Framing, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict
+from .changes import Changes
+from .contract import (
+    Format,
+    Framing,
+    Prepared,
+    Profile,
+    Rejection,
+    Role,
+    Setup,
+    Transaction,
+    Verdict,
+)
 from .deferred import Deferred
 from .description import describe
 from .instance import DeferredInstance, Instance
@@ -56,13 +68,27 @@ def batch(
     )
 
 
+def types(*columns: str) -> None:
+    """Sets the columns of later batches, as a pipeline's `types` do: `types("id: long key")`."""
+    schema.pretend(*map(_declared, columns))
+
+
+def _declared(column: str) -> schema.Column:
+    name, _, rest = column.partition(": ")
+    words, flags = rest.split(" "), set()
+    while words and words[-1] in ("key", "required"):
+        flags.add(words.pop())
+    return schema.Column(name, " ".join(words), required=bool(flags), key="key" in flags)
+
+
 class Driver:
     """Opens a sink, and calls it as a host would. Failures are raised as `weir.Error`."""
 
     def __init__(
         self, sink: type[Sink], config: Mapping[str, object], setup: Setup | None = None
     ) -> None:
-        self._instance = Instance(sink, describe(sink).config, dict(config), setup or Setup())
+        setup = setup or (Setup(format=Format.JSON) if issubclass(sink, Changes) else Setup())
+        self._instance = Instance(sink, describe(sink).config, dict(config), setup)
         self.sink = self._instance.sink
         self.profile = self._instance.profile
 

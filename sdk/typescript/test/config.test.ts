@@ -71,3 +71,7 @@ test('a wrong config is refused with its key, and without its value', () => {
 test('a default must fit its field', () => {
   assert.throws(() => field.integer('', { minimum: 1 }).default(0), /`default` takes an integer from 1/);
 });
+
+test('advice becomes a hint on its key', () => {
+  assert.equal(field.integer().advice('write digits').optional().schema['x-weir-write'], 'write digits');
+});

@@ -7,6 +7,8 @@ WEIR ?= weir
 # The file whose default export is the plugin.
 SINK ?= sink.ts
 TESTS ?= $(wildcard *.test.ts test/*.test.ts)
+# A sink gets its libraries' builds for browsers if their general builds need Node's modules. `browser` always takes them.
+NPM_BUILDS ?=
 
 # npm packages. Each is installed into $(TOOLS) when it is first needed.
 PINS := componentize-qjs@0.5.0 esbuild@0.28.2 typescript@7.1.2 @types/node@20.19.43
@@ -14,9 +16,10 @@ PINS := componentize-qjs@0.5.0 esbuild@0.28.2 typescript@7.1.2 @types/node@20.19
 PINS += core-js-pure@3.51.0 web-streams-polyfill@4.5.1 @noble/hashes@2.5.1
 
 WEIR_SDK := $(dir $(lastword $(MAKEFILE_LIST)))
-TASK = WEIR_TOOLS="$(TOOLS)" WEIR_PINS="$(PINS)" node "$(WEIR_SDK)tools/main.mjs"
+TASK = WEIR_TOOLS="$(TOOLS)" WEIR_PINS="$(PINS)" WEIR_NPM_BUILDS="$(NPM_BUILDS)" WEIR_QUICK="$(WEIR_QUICK)" \
+	node "$(WEIR_SDK)tools/main.mjs"
 
-.PHONY: build test verify node
+.PHONY: build dev test verify node
 
 # The task compares the times itself: only the bundler knows all inputs.
 build: node
@@ -24,6 +27,10 @@ build: node
 
 test: node
 	@$(TASK) test $(TESTS)
+
+# Its builds stay out of the plugin folder, where a host may take them up.
+dev:
+	@exec "$(WEIR)" dev --build '$(MAKE) -s build WEIR_QUICK=yes OUT=".weir-dev/plugins/$(notdir $(OUT))"' $(DEV_FLAGS)
 
 verify: build
 	"$(WEIR)" verify "$(OUT)" --config verify.yaml

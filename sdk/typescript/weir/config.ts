@@ -25,6 +25,11 @@ export class Field<T> {
     return new Field({ ...this.schema, default: fallback }, read, false);
   }
 
+  /** Says what to write in place of a wrong value. */
+  advice(text: string): Field<T> {
+    return new Field({ ...this.schema, 'x-weir-write': text }, this.read, this.required);
+  }
+
   /** The sink gets `undefined` if the key is left out. */
   optional(): Field<T | undefined> {
     return new Field(this.schema, (value, path) => (value === undefined ? undefined : this.read(value, path)), false);

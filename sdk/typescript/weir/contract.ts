@@ -48,7 +48,7 @@ export interface Profile {
   maxBatchRecords?: number;
   /** How long the target keeps a prepared transaction. The default is for ever. */
   preparedLifetimeS?: number;
-  /** How long a request can take effect after its sender is gone. The default is 1000 if staged, else 0. */
+  /** How long a request can take effect after its sender is gone. The default is 1000 in `staged` and `changes`, else 0. */
   settleMs?: number;
   /** Other values of `target` that name the same place. */
   alsoKnownAs?: string[];

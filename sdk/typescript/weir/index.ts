@@ -2,6 +2,9 @@
 
 export { Batch, type Header, type SinkRecord } from './batch.ts';
 export { concat, type Data, decode, encode } from './bytes.ts';
+export type { Change } from './changes/reader.ts';
+export type { Value } from './changes/value.ts';
+export { type ChangesSink, changes } from './changes.ts';
 export { type Config, type Field, type Fields, field } from './config.ts';
 export type * from './contract.ts';
 export { type DeferredPlugin, type DeferredSink, deferred } from './deferred.ts';

@@ -77,7 +77,8 @@ export class Instance {
   }
 }
 
-function checked(answer: Rejections, count: number): Rejection[] {
+/** The rejections in the order of their indexes. */
+export function checked(answer: Rejections, count: number): Rejection[] {
   if (answer === undefined) return [];
   if (!Array.isArray(answer)) throw broken('a sink must return a list of rejections, or nothing');
   const rejections: Rejection[] = answer.toSorted((a, b) => a.index - b.index);

@@ -48,7 +48,8 @@ function direct<F extends Fields, S>(
   return bare({ ...about, guarantee, handleFormats: ['empty/1'], open });
 }
 
-function counting(sink: SimpleSink): Sink {
+/** The contract for a target that shows records as they arrive. */
+export function counting(sink: SimpleSink): Sink {
   let records = 0;
   return {
     profile: sink.profile,

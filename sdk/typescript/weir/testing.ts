@@ -7,6 +7,7 @@ import type { Prepared, Profile, Rejection, Setup, Verdict } from './contract.ts
 import { DeferredInstance, type DeferredPlugin } from './deferred.ts';
 import { Instance } from './instance.ts';
 import type { Plugin } from './plugin.ts';
+import { schema } from './schema.ts';
 
 type Value = string | Uint8Array | null;
 
@@ -51,6 +52,16 @@ export function batch(
       values: column(headers.map(([, value]) => value)),
     },
   });
+}
+
+/** Sets the columns of all later batches, as a pipeline's `types` do: `types('id: long key', 'name: string')`. */
+export function types(...columns: string[]): void {
+  const declared = columns.map((column) => {
+    const [, name = '', kind = '', flags = ''] = /^(.*?):(.*?)((?: key| required)*)$/.exec(column) ?? [];
+    const key = flags.includes('key');
+    return { name, kind: kind.trim(), key, required: flags !== '', hasDefault: false, metadata: false };
+  });
+  schema.pretend(declared);
 }
 
 /** Opens a sink, by default as a writer. It checks the config, and fills in the defaults. */

@@ -12,11 +12,15 @@ from datetime import datetime
 from typing import Any
 from urllib.parse import urlsplit
 
+import amqp
 import boto3
 import dateutil.tz
+import elasticsearch
 import httpx
 import nats
+import paho.mqtt.client as mqtt
 import pg8000.native
+import pika
 import pymongo
 import pymysql
 import redis
@@ -52,6 +56,35 @@ def with_boto3(url: str) -> Any:
     return stored.get()["Body"].read().decode()
 
 
+def with_amqp(url: str) -> Any:
+    with amqp.Connection(urlsplit(url).netloc, confirm_publish=True) as connection:
+        channel = connection.channel()
+        channel.queue_declare("words", durable=True, auto_delete=False)
+        channel.basic_publish(amqp.Message(TEXT), routing_key="words")
+        return channel.basic_get("words", no_ack=True).body
+
+
+def with_elasticsearch(url: str) -> Any:
+    operations = [{"index": {"_id": "1"}}, {"word": TEXT}]
+    return elasticsearch.Elasticsearch(url).bulk(index="words", operations=operations)["errors"]
+
+
+def mqtt_client(url: str) -> Any:
+    client = mqtt.Client(mqtt.CallbackAPIVersion.VERSION2, userdata=[])
+    client.on_message = lambda _, received, message: received.append(message.payload)
+    client.connect(login(url)["host"], login(url)["port"])
+    return client
+
+
+def with_paho(url: str) -> Any:
+    client = mqtt_client(url)
+    client.subscribe("words")
+    sent = client.publish("words", TEXT, qos=1)
+    while not (sent.is_published() and client.user_data_get()):
+        assert client.loop() == mqtt.MQTT_ERR_SUCCESS
+    return client.user_data_get()[0].decode()
+
+
 def with_pymysql(url: str) -> Any:
     cursor = pymysql.connect(**login(url), ssl_disabled=True).cursor()
     cursor.execute("select %s", TEXT)
@@ -64,10 +97,15 @@ def with_sqlalchemy(url: str) -> Any:
 
 
 TRIALS: dict[str, Callable[[str], Any]] = {
+    "amqp": with_amqp,
     "boto3": with_boto3,
+    "elasticsearch": with_elasticsearch,
     "httpx": lambda url: post(httpx, url),
     "nats-py": lambda url: asyncio.run(nats.connect(url)),
+    "paho-mqtt": with_paho,
+    "paho-mqtt in a thread": lambda url: mqtt_client(url).loop_start(),
     "pg8000": lambda url: pg8000.native.Connection(**login(url)).run(USES_TLS)[0][0],
+    "pika": lambda url: pika.BlockingConnection(pika.URLParameters(url)),
     "psycopg": lambda _: importlib.import_module("psycopg"),
     "pydantic": lambda _: importlib.import_module("pydantic").BaseModel,
     "pymongo": lambda url: pymongo.MongoClient(url).server_info(),

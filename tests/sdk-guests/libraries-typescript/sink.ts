@@ -1,8 +1,11 @@
 // Tries one library of docs/libraries.md in `open`, and logs the result.
 
 import { createClient } from '@clickhouse/client-web';
+import { InfluxDB, Point } from '@influxdata/influxdb-client';
 import * as msgpack from '@msgpack/msgpack';
+import { QdrantClient } from '@qdrant/js-client-rest';
 import { AwsClient } from 'aws4fetch';
+import axios from 'axios';
 import dayjs from 'dayjs';
 import moment from 'moment-timezone';
 import * as uuid from 'uuid';
@@ -19,6 +22,17 @@ const trials: Record<string, (url: string) => unknown> = {
     const rows = await client.query({ query: 'select word from words', format: 'JSONEachRow' });
     return (await rows.json<{ word: string }>())[0].word;
   },
+  async '@influxdata/influxdb-client'(url) {
+    const writer = new InfluxDB({ url, token: 'TokenOfTheTests' }).getWriteApi('team', 'words');
+    writer.writePoint(new Point('words').stringField('word', TEXT));
+    await writer.close();
+    return 'closed';
+  },
+  async '@qdrant/js-client-rest'(url) {
+    const points = [{ id: 1, vector: [0.5], payload: { word: TEXT } }];
+    return (await new QdrantClient({ url, checkCompatibility: false }).upsert('words', { wait: true, points })).status;
+  },
+  axios: async (url) => (await axios.post(url, TEXT, { timeout: 30000 })).data,
   async aws4fetch(url) {
     const client = new AwsClient({
       accessKeyId: 'KEYOFTHETESTS',

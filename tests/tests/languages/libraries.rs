@@ -10,6 +10,7 @@ use weir_tests::host::{Host, says, weir};
 use weir_tests::mysql::Flavor;
 use weir_tests::project::Project;
 use weir_tests::s3::Store;
+use weir_tests::script::{Served, script};
 use weir_tests::valkey::Valkey;
 use weir_tests::webhook::{Reply, Webhook};
 use weir_tests::{orders, paths, sql};
@@ -55,6 +56,16 @@ impl Target {
     }
 }
 
+/// For a product whose server the tests lack. It answers only the requests to `path` that hold [`TEXT`].
+fn stand_in(path: &'static str, reply: Reply) -> Webhook {
+    let webhook = Webhook::start();
+    webhook.reply(move |_, request| match request.path.starts_with(path) && request.text().contains(TEXT) {
+        true => reply.clone(),
+        false => Reply::status(400, "an unexpected request"),
+    });
+    webhook
+}
+
 /// Opens the sink once. Returns whether that succeeded, and all that Weir said.
 async fn open(language: &str, library: &str, Target { url, address, ca_file }: &Target) -> (bool, String) {
     let (project, mut grant) = (Project::default(), json!({ "tcp": [address], "http": [address] }));
@@ -95,7 +106,14 @@ async fn statuses_have_their_kinds(language: &str, library: &str) {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_libraries_of_python() {
     let (project, postgres, mariadb, valkey) = (Project::default(), Database::default(), Flavor::MariaDb.database(), Valkey::start());
+    let [mosquitto, rabbitmq] = ["mosquitto", "rabbitmq"].map(|broker| Served::start(script("broker.sh").args(["serve", broker])));
+    let headers = vec![("content-type", "application/json".to_owned()), ("x-elastic-product", "Elasticsearch".to_owned())];
+    let elasticsearch = stand_in("/words/_bulk", Reply::Answer(200, headers, r#"{"errors":false}"#.to_owned()));
+    let mqtt = Target::at("mqtt://", &mosquitto.address, "");
     rows_are_true("Python", |library| match library {
+        "amqp" | "pika" => (Target::at("amqp://", &rabbitmq.address, ""), TEXT),
+        "elasticsearch" => (Target::at("http://", &elasticsearch.address, ""), "False"),
+        "paho-mqtt" => (mqtt.clone(), TEXT),
         "boto3" => (Target::bucket(), TEXT),
         "httpx" | "requests" | "urllib3" => (Target::https(&project), "ok"),
         "pg8000" | "SQLAlchemy" => (Target::postgres(&postgres), "true"),
@@ -109,6 +127,8 @@ async fn the_libraries_of_python() {
         statuses_have_their_kinds("Python", library).await;
         says(&open("Python", library, &Target { ca_file: None, ..Target::https(&project) }).await.1, &["plugin-refused", "ca_file"]);
     }
+    says(&open("Python", "pika", &Target::at("amqp://", &rabbitmq.address, "")).await.1, &["Use amqp"]);
+    says(&open("Python", "paho-mqtt in a thread", &mqtt).await.1, &["needs threads", "`loop` in place of"]);
     sqlite_rolls_back_after_a_kill().await;
 }
 
@@ -140,16 +160,21 @@ async fn sqlite_rolls_back_after_a_kill() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_libraries_of_typescript() {
     let (project, clickhouse) = (Project::default(), ClickHouse::start());
+    let (influx, json) = (stand_in("/api/v2/write?", Reply::status(204, "")), vec![("content-type", "application/json".to_owned())]);
+    let qdrant = stand_in("/collections/words/points?", Reply::Answer(200, json, r#"{"result":{"status":"completed"}}"#.to_owned()));
     rows_are_true("TypeScript", |library| match library {
+        "@influxdata/influxdb-client" => (Target::at("http://", &influx.address, ""), "closed"),
+        "@qdrant/js-client-rest" => (Target::at("http://", &qdrant.address, ""), "completed"),
         "@clickhouse/client-web" => (Target::at(&format!("http://weir:{}@", clickhouse::PASSWORD), &clickhouse.address, ""), TEXT),
         "aws4fetch" => (Target::bucket(), TEXT),
-        "fetch" => (Target::https(&project), "ok"),
+        "axios" | "fetch" => (Target::https(&project), "ok"),
         "dayjs" => (Target::none(), "02-29"),
         "moment-timezone" => (Target::none(), "CEST"),
         "uuid" | "zod" => (Target::none(), "true"),
         _ => (Target::none(), TEXT),
     })
     .await;
+    assert_eq!(influx.requests().len(), 1);
     statuses_have_their_kinds("TypeScript", "fetch").await;
     says(&open("TypeScript", "fetch without await", &Target::none()).await.1, &["`fetch` was pending"]);
     says(&open("TypeScript", "timeZone", &Target::none()).await.1, &["no time zone Asia/Shanghai", "sink.ts:"]);

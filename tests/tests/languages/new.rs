@@ -1,4 +1,4 @@
-//! One pattern for each language, and a deferred one where that builds fastest. `make soak` tries all.
+//! One pattern for each language, changes in each, and a deferred one where that builds fastest. `make soak` tries all.
 
 use weir_tests::languages::write_a_sink;
 
@@ -30,4 +30,29 @@ async fn a_new_sink_in_rust_works() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_sink_in_typescript_works() {
     write_a_sink("typescript", "staged").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_sink_for_changes_in_c_works() {
+    write_a_sink("c", "changes").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_sink_for_changes_in_go_works() {
+    write_a_sink("go", "changes").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_sink_for_changes_in_python_works() {
+    write_a_sink("python", "changes").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_sink_for_changes_in_rust_works() {
+    write_a_sink("rust", "changes").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_sink_for_changes_in_typescript_works() {
+    write_a_sink("typescript", "changes").await;
 }

@@ -3,6 +3,7 @@
 
 #include "weir/batch.h"
 #include "weir/bytes.h"
+#include "weir/change.h"
 #include "weir/config.h"
 #include "weir/error.h"
 #include "weir/files.h"

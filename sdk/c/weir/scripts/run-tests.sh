@@ -1,6 +1,6 @@
 #!/bin/sh
 # run-tests.sh TESTS FLAGS SOURCES LIBRARIES: builds each test with $CC, and runs it. Each argument
-# is a list of words. A test of several files joins them with `+`.
+# is a list of words. A test of several files joins them with `+`. Sources in C++ take $CXX and $CXXFLAGS.
 # shellcheck disable=SC2046,SC2086 # The lists are split into words on purpose.
 set -eu
 if ! $CC --version >/dev/null 2>&1; then
@@ -20,15 +20,22 @@ echo 'int main(void) { return 0; }' >"$work/probe.c"
 for sanitizers in -fsanitize=address,undefined -fsanitize=undefined ''; do
     if $CC $sanitizers "$work/probe.c" -o "$work/probe" 2>/dev/null && "$work/probe" 2>/dev/null; then break; fi
 done
-flags="-g -pthread $sanitizers ${sanitizers:+-fno-sanitize-recover=all} $2"
+checks="-g -pthread $sanitizers ${sanitizers:+-fno-sanitize-recover=all}"
+flags="$checks $2"
 
-count=0
+count=0 runtime=
 for source in $3; do
     count=$((count + 1))
-    $CC $flags -c "$source" -o "$work/$count.o"
+    case $source in
+        *.cpp | *.cc)
+            $CXX $checks $CXXFLAGS -c "$source" -o "$work/$count.o"
+            runtime=-lstdc++
+            ;;
+        *) $CC $flags -c "$source" -o "$work/$count.o" ;;
+    esac
 done
 for test in $1; do
-    $CC $flags $(echo "$test" | tr + ' ') "$work"/*.o $4 -o "$work/test"
+    $CC $flags $(echo "$test" | tr + ' ') "$work"/*.o $4 $runtime -o "$work/test"
     "$work/test"
     echo "passed ${test%%+*} (${sanitizers:-no sanitizers})"
 done

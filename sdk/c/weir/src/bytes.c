@@ -99,3 +99,9 @@ size_t weir_utf8_length(const char *text, size_t size) {
     const bool is_surrogate = point >= 0xD800 && point <= 0xDFFF;
     return point < smallest[length] || point > 0x10FFFF || is_surrogate ? 0 : length;
 }
+
+int weir_compare(weir_bytes one, weir_bytes other) {
+    const size_t shared = (size_t)weir_min(one.size, other.size);
+    const int order = shared > 0 ? memcmp(one.data, other.data, shared) : 0;
+    return order != 0 ? order : (one.size > other.size) - (one.size < other.size);
+}

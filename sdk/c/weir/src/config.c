@@ -123,7 +123,8 @@ int weir_config_read(weir_instance *instance) {
     for (const weir_json *member = instance->config->first; member; member = member->next) {
         const weir_field *field = fields;
         while (field->key && !weir_equals(member->key, field->key)) field++;
-        if (!field->key) return FAIL(WEIR_REFUSED, "the config key `%s` is unknown; remove it", member->key.data);
+        if (field->key || weir_is_key_of_changes(instance->plugin, member->key)) continue;
+        return FAIL(WEIR_REFUSED, "the config key `%s` is unknown; remove it", member->key.data);
     }
     for (const weir_field *field = fields; field->key; field++) {
         const weir_json *value = weir_json_get(instance->config, field->key);

@@ -51,6 +51,7 @@ static void release(weir_instance *instance) {
     weir_rejections_free(&instance->rejections);
     weir_buffer_free(&instance->prepared.handle);
     weir_buffer_free(&instance->label);
+    weir_buffer_free(&instance->changes.key);
     free(instance->sink);
     *instance = (weir_instance){0};
 }
@@ -65,7 +66,7 @@ int weir_open(weir_instance *instance, const weir_plugin *plugin, const weir_set
         .labels_kept_s = WEIR_FOREVER,
     };
     instance->sink = weir_allocate(1, plugin->size);
-    if (weir_config_read(instance) < 0) {
+    if (weir_config_read(instance) < 0 || (plugin->changes.upsert && weir_changes_check(instance) < 0)) {
         release(instance);
         return WEIR_FAILED;
     }
@@ -75,6 +76,7 @@ int weir_open(weir_instance *instance, const weir_plugin *plugin, const weir_set
         weir_close(instance);
         return WEIR_FAILED;
     }
+    if (plugin->changes.upsert) weir_changes_opened(instance);
     if (instance->profile.target.size == 0) weir_printf(&instance->profile.target, "%s", plugin->name);
     return 0;
 }

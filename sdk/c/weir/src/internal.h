@@ -25,6 +25,8 @@ static inline uint64_t weir_min(uint64_t a, uint64_t b) { return a < b ? a : b; 
 void *weir_allocate(size_t count, size_t size);
 /// Like realloc. Never NULL.
 void *weir_resize(void *memory, size_t size);
+/// Orders byte strings, like strcmp.
+int weir_compare(weir_bytes one, weir_bytes other);
 /// A new C string with these bytes.
 char *weir_copy(weir_bytes bytes);
 __attribute__((format(printf, 2, 0))) void weir_vprintf(weir_buffer *buffer, const char *format, va_list arguments);
@@ -46,6 +48,14 @@ void weir_append_error(weir_buffer *buffer);
 // batch.c
 
 void weir_rejections_free(weir_rejections *rejections);
+
+// changes.c and change_reader.c
+
+/// Whether the pattern for changes adds this key to the plugin's config.
+bool weir_is_key_of_changes(const weir_plugin *plugin, weir_bytes key);
+/// Run before and after the sink's `open`.
+int weir_changes_check(const weir_instance *instance);
+void weir_changes_opened(weir_instance *instance);
 
 // config.c
 
@@ -93,6 +103,7 @@ weir_pattern weir_pattern_of(const weir_plugin *plugin);
 
 weir_pattern weir_staged_pattern(const weir_plugin *plugin);
 weir_pattern weir_direct_pattern(weir_guarantee guarantee);
+weir_pattern weir_changes_pattern(const weir_plugin *plugin);
 weir_pattern weir_bare_pattern(const weir_plugin *plugin);
 
 /// Ends the instance unless this member of `plugin` is set.

@@ -31,7 +31,7 @@ func (s *Sink) Open(setup weir.Setup) (weir.Profile, error) {
 func (s *Sink) Send(key string, part *weir.Part) error {
 	s.lines = s.lines[:0]
 	for i, value := range part.Values() {
-		if reason := whyNoLine(value); reason != "" {
+		if reason := WhyNoLine(value); reason != "" {
 			return weir.Errorf(weir.BadData, "record %s: %s", part.ID(i), reason)
 		}
 		s.lines = append(append(s.lines, value...), '\n')

@@ -29,7 +29,7 @@ func (s *Sink) Put(batch *weir.Batch) ([]weir.Rejection, error) {
 	var rejections []weir.Rejection
 	var line []byte
 	for i, value := range batch.Values() {
-		if reason := whyNoLine(value); reason != "" {
+		if reason := WhyNoLine(value); reason != "" {
 			rejections = append(rejections, weir.Rejection{Index: i, Reason: reason})
 			continue
 		}

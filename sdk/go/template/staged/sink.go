@@ -43,7 +43,7 @@ func (s *Sink) Stage(label string, batch *weir.Batch) ([]weir.Rejection, error) 
 	var rejections []weir.Rejection
 	s.lines = s.lines[:0]
 	for i, value := range batch.Values() {
-		if reason := whyNoLine(value); reason != "" {
+		if reason := WhyNoLine(value); reason != "" {
 			rejections = append(rejections, weir.Rejection{Index: i, Reason: reason})
 		} else {
 			s.lines = append(append(s.lines, value...), '\n')

@@ -37,6 +37,14 @@ func DialContext(ctx context.Context, network, address string) (net.Conn, error)
 	return dial(ctx, network, host, port)
 }
 
+// A Dialer serves libraries that take an object in the place of a function.
+type Dialer struct{}
+
+// DialContext calls [DialContext].
+func (Dialer) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
+	return DialContext(ctx, network, address)
+}
+
 // LookupHost is like [net.Resolver.LookupHost], for libraries that resolve a name before they dial.
 // It returns the name itself. [Dial] resolves it later, and can then name a missing grant.
 func LookupHost(_ context.Context, host string) ([]string, error) {

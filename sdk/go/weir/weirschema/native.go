@@ -6,7 +6,7 @@ import "log"
 
 var pretended []Column
 
-// Pretend sets the columns of all later batches. Only native tests have it.
+// Pretend sets the columns of all later batches. It works only in native tests.
 func Pretend(columns ...Column) { pretended = columns }
 
 func ask(bool) bool { return len(pretended) > 0 }

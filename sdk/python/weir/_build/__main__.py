@@ -6,7 +6,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from . import packages, plugin
+from . import packages, plugin, quick
 
 
 def main() -> int:
@@ -16,6 +16,7 @@ def main() -> int:
     commands = parser.add_subparsers(dest="command", required=True)
     build = commands.add_parser("build", help="build the plugin, unless it is up to date")
     build.add_argument("--world", choices=plugin.WORLDS, required=True)
+    build.add_argument("--quick", action="store_true", help="build for `make dev`")
     build.add_argument("out", type=Path)
     build.add_argument("files", type=Path, nargs="*", help="more files for the build")
     bindings = commands.add_parser("bindings", help="write the module wit_world, for type checks")
@@ -26,7 +27,8 @@ def main() -> int:
     options = parser.parse_args()
     tools = options.tools.resolve()
     if options.command == "build":
-        plugin.build(options.out, options.files, tools, options.tool, options.world)
+        builder = quick.build if options.quick else plugin.build
+        builder(options.out, options.files, tools, options.tool, options.world)
         return 0
     tool = packages.tool(tools, options.tool)
     if options.command == "bindings":
@@ -34,7 +36,9 @@ def main() -> int:
         return 0
     path = [Path.cwd(), plugin.SDK.parent, *packages.requirements(tools), tool]
     environment = os.environ | {"PYTHONPATH": os.pathsep.join(map(str, path))}
-    return subprocess.call([sys.executable, "-m", options.module, *options.arguments], env=environment)
+    return subprocess.call(
+        [sys.executable, "-m", options.module, *options.arguments], env=environment
+    )
 
 
 if __name__ == "__main__":

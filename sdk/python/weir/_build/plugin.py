@@ -21,21 +21,35 @@ RANDOM_DRAW = (
 
 def build(out: Path, files: list[Path], tools: Path, pins: list[str], world: str) -> None:
     """Does nothing if `out` was built from the same inputs. It ends in their hash."""
-    if not Path("sink.py").is_file():
-        raise packages.BuildError("there is no sink.py in this folder")
-    sources = project_files(files)
-    stamp = wasm.custom_section("weir-inputs", _digest(sources, [*pins, world]))
+    build_from(out, {path: path.read_bytes() for path in project_files(files)}, tools, pins, world)
+
+
+def build_from(
+    out: Path,
+    sources: dict[Path, bytes],
+    tools: Path,
+    pins: list[str],
+    world: str,
+    key: list[str] | None = None,
+) -> None:
+    """With a `key`, `out` is up to date whatever the sources are, until that key changes."""
+    digest = _digest(sources if key is None else {}, [*pins, world, *(key or [])])
+    stamp = wasm.custom_section("weir-inputs", digest)
     if out.is_file() and out.read_bytes().endswith(stamp):
         return
     builder, requirements = packages.tool(tools, pins), packages.requirements(tools)
     print(f"building {out}", file=sys.stderr)
     with tempfile.TemporaryDirectory() as work:
         component = _componentize(Path(work), sources, builder, requirements, world)
-    component = leak.repair(component, pins[0])
+    write(out, leak.repair(component, pins[0]) + stamp)
+
+
+def write(out: Path, component: bytes) -> None:
+    """A host may watch the folder, so the file arrives by a rename."""
     out.parent.mkdir(parents=True, exist_ok=True)
     partial = out.with_name(f".{out.name}.{os.getpid()}")
     try:
-        partial.write_bytes(component + stamp)
+        partial.write_bytes(component)
         partial.replace(out)
     finally:
         partial.unlink(missing_ok=True)
@@ -43,6 +57,8 @@ def build(out: Path, files: list[Path], tools: Path, pins: list[str], world: str
 
 def project_files(more: list[Path]) -> list[Path]:
     """The modules and packages at the project's top, without tests and the SDK."""
+    if not Path("sink.py").is_file():
+        raise packages.BuildError("there is no sink.py in this folder")
     for path in more:
         if not path.exists() or path.is_absolute() or ".." in path.parts:
             raise packages.BuildError(f"FILES names {path}, which is not in the project")
@@ -57,22 +73,23 @@ def _files(top: Path) -> list[Path]:
     return sorted(path for path in paths if path.is_file() and "__pycache__" not in path.parts)
 
 
-def _digest(sources: list[Path], settings: list[str]) -> bytes:
+def _digest(sources: dict[Path, bytes], settings: list[str]) -> bytes:
     sdk = [*SDK.rglob("*.py"), *_files(SDK / "wit")]
-    named = {str(path): path for path in [*sources, *_files(packages.REQUIREMENTS)]}
-    named |= {f"weir/{path.relative_to(SDK)}": path for path in sdk}
-    hashes = [(name, hashlib.sha256(path.read_bytes()).digest()) for name, path in named.items()]
+    named = {str(path): data for path, data in sources.items()}
+    named |= {str(path): path.read_bytes() for path in _files(packages.REQUIREMENTS)}
+    named |= {f"weir/{path.relative_to(SDK)}": path.read_bytes() for path in sdk}
+    hashes = [(name, hashlib.sha256(data).digest()) for name, data in named.items()]
     return hashlib.sha256(repr((settings, sorted(hashes))).encode()).digest()
 
 
 def _componentize(
-    work: Path, sources: list[Path], builder: Path, requirements: list[Path], world: str
+    work: Path, sources: dict[Path, bytes], builder: Path, requirements: list[Path], world: str
 ) -> bytes:
     # The builder writes files beside the modules, so it gets copies.
     project, sdk, out = work / "project", work / "sdk", work / "out.wasm"
-    for source in sources:
+    for source, data in sources.items():
         (project / source).parent.mkdir(parents=True, exist_ok=True)
-        shutil.copyfile(source, project / source)
+        (project / source).write_bytes(data)
     shutil.copytree(SDK, sdk / "weir", ignore=shutil.ignore_patterns("wit", "__pycache__"))
     paths = [f"--python-path={folder}" for folder in (project, sdk, *requirements)]
     call_builder(builder, [world], ["componentize", *paths, f"--output={out}", "weir._guest.app"])

@@ -32,6 +32,16 @@ def keep(root: str) -> None:
         _folders[folder] = sorted(folders + files)
 
 
+def add(path: str, data: bytes) -> None:
+    """Adds a file, and its folders up to one that is kept."""
+    _files[path] = len(data), zlib.compress(data, 0)
+    is_kept = False
+    while not is_kept:
+        path, name = os.path.split(path)
+        is_kept = path in _folders
+        _folders[path] = sorted({*_folders.get(path, []), name})
+
+
 def install() -> None:
     """Must run before a library copies one of these functions."""
     opening = _unless_kept(io.open, _open)

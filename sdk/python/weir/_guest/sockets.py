@@ -7,11 +7,12 @@ also wait beyond the call limit.
 import errno
 import itertools
 import socket
+import sys
 import weakref
 from collections.abc import Iterable
 from typing import Any
 
-from . import addresses
+from . import addresses, pairs
 from .connection import Connection
 from .streams import Reader, Writer, deadline, ready
 
@@ -32,6 +33,10 @@ class Socket(socket.socket):
         self._options: dict[tuple[int, int], Any] = {}
         self._connection: Connection | None = None
         self._peeked = b""
+        # These three serve a pair of sockets: its address, a listener's ends, and this end.
+        self._bound: Any = None
+        self._unaccepted: list[pairs.End] | None = None
+        self._end: pairs.End | None = None
         self._number = next(_numbers)
         is_tcp = self._family in (socket.AF_INET, socket.AF_INET6)
         if not is_tcp or type not in (-1, socket.SOCK_STREAM) or fileno is not None:
@@ -88,6 +93,10 @@ class Socket(socket.socket):
         if self._connection:
             self._connection.streams(0)
             raise OSError(errno.EISCONN, "the socket is already connected")
+        if tuple(address[:2]) in pairs.ADDRESSES:
+            return self._connect_pair(address)
+        if self._bound:
+            raise _unsupported("bind")
         found = addresses.getaddrinfo(address[0], address[1], self._family)[0][4]
         connection = Connection(found)
         self._own(connection)
@@ -113,9 +122,11 @@ class Socket(socket.socket):
         return 0
 
     def getpeername(self) -> Any:
-        return self._connected().address
+        return self._bound if self._end else self._connected().address
 
     def getsockname(self) -> Any:
+        if self._bound:
+            return self._bound
         if self._connection:
             return self._connection.local_address()
         return ("0.0.0.0", 0) if self._family == socket.AF_INET else ("::", 0, 0, 0)
@@ -137,30 +148,51 @@ class Socket(socket.socket):
 
     def send(self, data: Any, flags: int = 0, /) -> int:
         view = memoryview(data).cast("B")
-        return self._streams()[1].write(view, self._timeout) if view else 0
+        return (self._end or self._streams()[1]).write(view, self._timeout) if view else 0
 
     def sendall(self, data: Any, flags: int = 0, /) -> None:
-        writer = self._streams()[1]
+        writer = self._end or self._streams()[1]
         rest = data if type(data) is bytes else memoryview(data).cast("B")
         while rest and (size := writer.write(rest, self._timeout)) < len(rest):
             rest = memoryview(rest)[size:]
-        if self._timeout != 0:
+        if self._timeout != 0 and isinstance(writer, Writer):
             writer.wait(self._timeout)
 
     def sendfile(self, file: Any, offset: int = 0, count: int | None = None) -> int:
         return int(self._sendfile_use_send(file, offset, count))  # type: ignore[attr-defined]
 
     def shutdown(self, how: int, /) -> None:
-        self._connected().shutdown(how)
+        if self._end:
+            self._end.is_closed |= how != socket.SHUT_RD
+        else:
+            self._connected().shutdown(how)
 
     def bind(self, address: Any, /) -> None:
-        raise _unsupported("bind")
+        if tuple(address[:2]) not in pairs.ADDRESSES:
+            raise _unsupported("bind")
+        self._bound = tuple(address[:2])
 
     def listen(self, backlog: int = 0, /) -> None:
-        raise _unsupported("listen")
+        if not self._bound:
+            raise _unsupported("listen")
+        self._unaccepted = []
+
+    def accept(self) -> tuple["Socket", Any]:
+        if not self._unaccepted:
+            raise _unsupported("accept")
+        accepted = Socket(self._family)
+        accepted._bound, accepted._end = self._bound, self._unaccepted.pop(0)
+        return accepted, self._bound
+
+    def _connect_pair(self, address: Any) -> None:
+        for listener in reversed(list(_by_number.values())):
+            if listener._unaccepted is not None:
+                self._bound, self._end = listener._bound, pairs.End()
+                return listener._unaccepted.append(self._end.peer)
+        raise ConnectionRefusedError(errno.ECONNREFUSED, f"{addresses.show(address)} has no server")
 
     def _read(self, size: int) -> bytes:
-        return self._streams()[0].read(size, self._timeout)
+        return (self._end or self._streams()[0]).read(size, self._timeout)
 
     def _streams(self) -> tuple[Reader, Writer]:
         return self._connected().streams(self._timeout)
@@ -188,8 +220,21 @@ class Socket(socket.socket):
         """`close` calls this when the files of `makefile` are closed too."""
         if self._connection:
             self._disown().close()
+        if self._end:
+            self._end.is_closed = True
         _by_number.pop(self._number, None)
-        self._number, self._peeked = -1, b""
+        self._number, self._peeked, self._end = -1, b"", None
+
+
+def socketpair(*_: object, **__: object) -> tuple[Socket, Socket]:
+    """Replaces the function of `socket`."""
+    # An event loop would start, and fail later in a way that is hard to explain.
+    if sys._getframe(1).f_globals.get("__package__") == "asyncio":
+        raise _unsupported("asyncio")
+    one, other = Socket(), Socket()
+    one._end = pairs.End()
+    other._end = one._end.peer
+    return one, other
 
 
 def select(
@@ -205,7 +250,11 @@ def select(
     for writing, items in enumerate((readers, writers)):
         for item in items:
             owner = _by_number.get(item if isinstance(item, int) else item.fileno())
-            connection = owner._connection if owner and (writing or not owner._peeked) else None
+            if owner and owner._peeked and not writing:
+                owner = None
+            if owner and owner._end and not owner._end.is_ready(writing=bool(writing)):
+                continue
+            connection = owner._connection if owner else None
             if pollable := connection and connection.pollable(writing=bool(writing)):
                 waiting.append((item, found[writing]))
                 pollables.append(pollable)

@@ -15,6 +15,7 @@ def install() -> None:
     sys.modules["ssl"] = ssl
     vars(socket).update(
         socket=sockets.Socket,
+        socketpair=sockets.socketpair,
         getaddrinfo=addresses.getaddrinfo,
         gethostbyname=addresses.gethostbyname,
     )

@@ -1,9 +1,10 @@
-import { spawnSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
-import { bundle } from './bundle.mjs';
+import { bundle, SANDBOX } from './bundle.mjs';
+import { componentize } from './componentize.mjs';
 import { ENTRY, origins, placesStatement } from './places.mjs';
-import { Failure, SDK, tool } from './run.mjs';
+import { quickComponent } from './quick.mjs';
+import { Failure, filesBelow, SDK } from './run.mjs';
 import { checkTypes } from './types.mjs';
 
 /**
@@ -20,26 +21,29 @@ export async function build(sink, out, world, scratch) {
   const inputs = [...(await bundleSink(sink, world, script)), ...filesBelow(SDK), 'Makefile', 'tsconfig.json'];
   if (inputs.every((input) => changed(input) <= changed(out))) return console.log(`${out} is up to date`);
   checkTypes('sandbox', [sink], scratch);
-  const component = componentize(script, world);
+  fs.mkdirSync(dirname(out), { recursive: true });
+  const quick = process.env.WEIR_QUICK ? await quickComponent(script, world, `${out}.base`) : undefined;
+  const component = quick ?? wholeComponent(script, world);
   // A host may watch the folder. It ignores this name, and then sees the whole file at once.
   const partial = join(dirname(out), `.${basename(out)}.${process.pid}`);
-  fs.mkdirSync(dirname(out), { recursive: true });
-  fs.copyFileSync(component, partial);
+  fs.writeFileSync(partial, component);
   // An input that was saved during the build must count as newer.
   fs.utimesSync(partial, started, started);
   fs.renameSync(partial, out);
   console.log(`built ${out}`);
 }
 
+/**
+ * @param {string} script
+ * @param {string} world
+ */
+function wholeComponent(script, world) {
+  fs.appendFileSync(script, placesStatement(fs.readFileSync(script, 'utf8'), origins(script)));
+  return fs.readFileSync(componentize(script, world));
+}
+
 /** @param {string} file */
 const changed = (file) => fs.statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? 0;
-
-/**
- * @param {string} path
- * @returns {string[]}
- */
-const filesBelow = (path) =>
-  fs.statSync(path).isDirectory() ? fs.readdirSync(path).flatMap((name) => filesBelow(join(path, name))) : [path];
 
 /**
  * Joins the sink, its libraries and the SDK into one script.
@@ -58,36 +62,21 @@ function bundleSink(sink, world, script) {
     `export const ${name} = exported(plugin);`,
     world === 'deferred' ? '' : 'export const joint = sink;',
   ];
-  const sandbox = { platform: 'neutral', mainFields: ['browser', 'module', 'main'], external: ['wasi:*', 'weir:*'] };
+  // The sandbox has no `document`, like a web worker.
+  const browser = { platform: 'browser', conditions: ['worker', 'module'] };
+  // A general build that bundles comes first: the same library's build for browsers may need `window`.
+  const isBrowserFirst = process.env.WEIR_NPM_BUILDS === 'browser';
   const advice =
     'It needs a default export, and cannot import the modules of Node. Choose libraries for browsers or edge runtimes, which are built on `fetch`';
   return bundle(
     {
-      ...sandbox,
+      ...SANDBOX,
+      ...(isBrowserFirst ? browser : {}),
       outfile: script,
       sourcemap: 'external',
       stdin: { contents: entry.join('\n'), sourcefile: ENTRY, resolveDir: '.' },
     },
     `esbuild cannot bundle ${sink}. ${advice}`,
+    isBrowserFirst ? undefined : browser,
   );
-}
-
-/**
- * Puts the script into QuickJS. That runs its top-level code, and saves the state.
- * @param {string} script
- * @param {string} world
- * @returns {string} the component's file
- */
-function componentize(script, world) {
-  const originOf = origins(script);
-  fs.appendFileSync(script, placesStatement(fs.readFileSync(script, 'utf8'), originOf));
-  const args = ['--sync', '--wit', `${SDK}wit`, '--world', world, '--js', script, '--output', `${script}.wasm`];
-  const env = { ...process.env, RUST_BACKTRACE: '0' };
-  const done = spawnSync(tool('componentize-qjs'), args, { cwd: dirname(script), env, encoding: 'utf8' });
-  if (done.status === 0) return `${script}.wasm`;
-  const said = (done.stderr ?? `${done.error}`).replace(/^( +at .* \().*:(\d+):(\d+)\)\n/gm, (_, at, line, column) => {
-    const origin = originOf(line - 1, column - 1);
-    return origin?.file ? `${at}${origin.file}:${origin.line})\n` : '';
-  });
-  throw new Failure(`the sink's top-level code failed. It runs during the build, so do all I/O in \`open\`.\n${said}`);
 }

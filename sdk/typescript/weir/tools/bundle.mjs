@@ -11,14 +11,26 @@ const WEB =
   /\b(fetch|URL|URLSearchParams|Headers|Request|Response|Abort(Controller|Signal)|(Readable|Writable|Transform)Stream|subtle|structuredClone)\b/;
 /** A test and its helpers run on Node's own event loop. */
 const TEST = /^test\/|\.test\.ts$/;
+/** The options for code that runs in a plugin. */
+export const SANDBOX = {
+  platform: 'neutral',
+  mainFields: ['browser', 'module', 'main'],
+  external: ['wasi:*', 'weir:*'],
+};
+
+/** @returns {any} */
+export const esbuild = () => createRequire(join(modules('esbuild'), 'any.js'))('esbuild');
+
+/** The result of `withoutAsync` for each file. A build bundles up to four times. */
+const converted = new Map();
 
 /**
  * @param {object} options esbuild's
  * @param {string} failure
+ * @param {object} [fallback] further options, for a second try if the first has errors
  * @returns {Promise<string[]>} the files that went in
  */
-export async function bundle(options, failure) {
-  const esbuild = createRequire(join(modules('esbuild'), 'any.js'))('esbuild');
+export async function bundle(options, failure, fallback) {
   const alias = { weir: `${SDK}index.ts`, 'weir/testing': `${SDK}testing.ts` };
   const shared = {
     bundle: true,
@@ -32,7 +44,7 @@ export async function bundle(options, failure) {
   };
   /** @param {boolean} usesWeb */
   const attempt = (usesWeb) =>
-    esbuild
+    esbuild()
       .build({ ...shared, ...options, plugins: [{ name: 'weir', setup: setup.bind(null, usesWeb) }] })
       .catch((/** @type {unknown} */ error) => error);
   let result = await attempt(false);
@@ -40,10 +52,11 @@ export async function bundle(options, failure) {
   if (inputs().some((file) => !resolve(file).startsWith(SDK) && WEB.test(readFileSync(file, 'utf8'))))
     result = await attempt(true);
   if (!result.errors) throw result;
+  if (result.errors.length > 0 && fallback) return bundle({ ...options, ...fallback }, failure);
   // Its notes advise flags that a sink cannot set.
   const plain = result.errors.map((/** @type {object} */ error) => ({ ...error, notes: [] }));
-  const errors = (await esbuild.formatMessages(plain.slice(0, 5), { kind: 'error' })).join('');
-  process.stderr.write((await esbuild.formatMessages(result.warnings, { kind: 'warning' })).join('') + errors);
+  const errors = (await esbuild().formatMessages(plain.slice(0, 5), { kind: 'error' })).join('');
+  process.stderr.write((await esbuild().formatMessages(result.warnings, { kind: 'warning' })).join('') + errors);
   if (errors) throw new Failure(failure);
   for (const { path, contents } of result.outputFiles) writeFileSync(path, contents);
   return inputs();
@@ -65,9 +78,10 @@ function setup(usesWeb, build) {
       resolveDir: modules(wanted.split('/', wanted.startsWith('@') ? 2 : 1).join('/')),
     });
   });
-  build.onLoad({ filter: /\.[cm]?[jt]s$/, namespace: 'file' }, (/** @type {{ path: string }} */ { path }) =>
-    withoutAsync(build.esbuild, path),
-  );
+  build.onLoad({ filter: /\.[cm]?[jt]s$/, namespace: 'file' }, (/** @type {{ path: string }} */ { path }) => {
+    if (!converted.has(path)) converted.set(path, withoutAsync(build.esbuild, path));
+    return converted.get(path);
+  });
 }
 
 /**

@@ -1,12 +1,19 @@
 // Installs and runs the pinned tools.
 
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, renameSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 /** The SDK's folder, with a final slash. */
 export const SDK = fileURLToPath(new URL('..', import.meta.url));
+
+/**
+ * @param {string} path
+ * @returns {string[]}
+ */
+export const filesBelow = (path) =>
+  statSync(path).isDirectory() ? readdirSync(path).flatMap((name) => filesBelow(join(path, name))) : [path];
 
 /** A failure that needs no stack trace. */
 export class Failure extends Error {}

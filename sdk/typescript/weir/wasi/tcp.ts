@@ -71,9 +71,15 @@ class TcpConnection implements Connection {
   /** Waits for room, and reads meanwhile. A server that answers a long request early would otherwise stop reading. */
   #listen(until: number): true {
     wait(until, this.#output, ...(this.#ended ? [] : [this.#input]));
-    const bytes = this.#ended ? null : readNow(this.#input);
-    if (bytes === null) this.#ended = true;
-    else if (bytes.length > 0) this.#received.push(bytes);
+    try {
+      const bytes = this.#ended ? null : readNow(this.#input);
+      if (bytes === null) this.#ended = true;
+      else if (bytes.length > 0) this.#received.push(bytes);
+    } catch (error) {
+      // A server may answer and hang up as soon as it has the last byte. The read after that answer fails.
+      if (this.#received.length === 0) throw error;
+      this.#ended = true;
+    }
     return true;
   }
 

@@ -6,6 +6,10 @@
 #include "bytes.h"
 #include "sha256.h"
 
+#ifdef __cplusplus
+extern "C" {
+#endif
+
 /// The timestamp of a record whose source gave no time.
 #define WEIR_NO_TIMESTAMP INT64_MIN
 
@@ -98,3 +102,7 @@ void weir_id_hash(const weir_batch *batch, uint32_t index, char hash[WEIR_HASH_S
 /// Says that the target can never take this record, and why. The sink must not write the record.
 /// If it is rejected twice, the first reason counts. A deferred sink cannot reject records.
 WEIR_FORMAT(3) void weir_reject(const weir_batch *batch, uint32_t index, const char *format, ...);
+
+#ifdef __cplusplus
+}
+#endif

@@ -6,11 +6,24 @@
 #include <stdint.h>
 #include <string.h>
 
+#ifdef __cplusplus
+extern "C" {
+#endif
+
 /// Lets the compiler check a function's format like that of printf.
 #define WEIR_FORMAT(position) __attribute__((format(printf, position, (position) + 1)))
 
+#ifndef __cplusplus
 /// An array of strings that ends in NULL. It lives as long as the enclosing block or file.
 #define WEIR_LIST(...) ((const char *const[]){__VA_ARGS__, NULL})
+#else
+/// In C++, the strings must be constants, and the array lives for ever.
+#define WEIR_LIST(...)                                            \
+    [] {                                                          \
+        static const char *const list[] = {__VA_ARGS__, nullptr}; \
+        return list;                                              \
+    }()
+#endif
 
 /// Borrowed bytes, without a terminating zero. `data` is NULL for a null value.
 typedef struct {
@@ -81,3 +94,7 @@ WEIR_FORMAT(2) void weir_strings_add(weir_strings *strings, const char *format, 
 
 /// Leaves an empty list that can be used again.
 void weir_strings_free(weir_strings *strings);
+
+#ifdef __cplusplus
+}
+#endif

@@ -4,6 +4,10 @@
 #include "bytes.h"
 #include "json.h"
 
+#ifdef __cplusplus
+extern "C" {
+#endif
+
 /// The config and state of one instance. The sink's author defines this struct.
 typedef struct weir_sink weir_sink;
 
@@ -30,8 +34,12 @@ typedef struct {
     struct {
         int64_t min, max;
     } range; ///< The bounds of an integer or a number, such as `{1, 65535}`.
+
+    /// What to write in place of a wrong value.
+    const char *advice;
 } weir_field;
 
+#ifndef __cplusplus
 // clang-format off
 #define WEIR_FIELD_TYPE(value) _Generic((value), \
     const char *: WEIR_FIELD_STRING,             \
@@ -49,3 +57,23 @@ typedef struct {
      .offset = offsetof(weir_sink, member),             \
      .type = WEIR_FIELD_TYPE(((weir_sink *)0)->member), \
      .description = __VA_ARGS__}
+#else
+}
+
+constexpr weir_field_type weir_type_of(const char **) { return WEIR_FIELD_STRING; }
+constexpr weir_field_type weir_type_of(bool *) { return WEIR_FIELD_BOOLEAN; }
+constexpr weir_field_type weir_type_of(int64_t *) { return WEIR_FIELD_INTEGER; }
+constexpr weir_field_type weir_type_of(double *) { return WEIR_FIELD_NUMBER; }
+constexpr weir_field_type weir_type_of(weir_strings *) { return WEIR_FIELD_STRINGS; }
+constexpr weir_field_type weir_type_of(const weir_json **) { return WEIR_FIELD_OBJECT; }
+
+template <typename Member> constexpr weir_field weir_typed(weir_field field) {
+    field.type = weir_type_of(static_cast<Member *>(nullptr));
+    return field;
+}
+
+/// In C++, the options must keep the order of weir_field.
+#define WEIR_FIELD(member, ...)              \
+    weir_typed<decltype(weir_sink::member)>( \
+        {.key = #member, .offset = offsetof(weir_sink, member), .description = __VA_ARGS__})
+#endif

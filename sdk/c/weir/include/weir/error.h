@@ -3,6 +3,10 @@
 
 #include "bytes.h"
 
+#ifdef __cplusplus
+extern "C" {
+#endif
+
 /// The result of a failed function. It differs from the -1 of the C library.
 #define WEIR_FAILED (-1000)
 
@@ -68,3 +72,7 @@ WEIR_FORMAT(1) int weir_with_context(const char *format, ...);
 WEIR_FORMAT(4) int weir_fail_at(const char *file, int line, weir_error_kind kind, const char *format, ...);
 WEIR_FORMAT(3) int weir_fail_errno_at(const char *file, int line, const char *format, ...);
 int weir_pass_on(const char *file, int line, int64_t result, const char *call);
+
+#ifdef __cplusplus
+}
+#endif

@@ -4,6 +4,10 @@
 
 #include "bytes.h"
 
+#ifdef __cplusplus
+extern "C" {
+#endif
+
 typedef struct {
     const char *method;         ///< Default POST with a body, else GET.
     const char *url;            ///< Errors show only its host and port.
@@ -31,3 +35,7 @@ const char *weir_response_header(const weir_response *response, const char *name
 int weir_response_check(const weir_response *response);
 
 void weir_response_free(weir_response *response);
+
+#ifdef __cplusplus
+}
+#endif

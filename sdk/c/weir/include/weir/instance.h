@@ -5,6 +5,10 @@
 #include "error.h"
 #include "plugin.h"
 
+#ifdef __cplusplus
+extern "C" {
+#endif
+
 typedef struct {
     uint32_t index;
     char *reason;
@@ -30,6 +34,10 @@ typedef struct {
     weir_json *config;          ///< The sink's members point into this tree and the next.
     weir_json *defaults;
     bool is_repair; ///< The last transaction replaces a lost one.
+    struct {
+        weir_buffer key;   ///< The names of the key's columns, from the first batch on.
+        uint64_t quiet_at; ///< From then on, no request of an earlier generation can take effect.
+    } changes;             ///< Private.
 } weir_instance;
 
 /// Reads the config, and opens the sink. `plugin` and `setup` must outlive the instance.
@@ -65,3 +73,7 @@ void weir_close(weir_instance *instance);
 
 /// Appends the JSON Schema of a plugin's config.
 void weir_append_schema(weir_buffer *buffer, const weir_plugin *plugin);
+
+#ifdef __cplusplus
+}
+#endif

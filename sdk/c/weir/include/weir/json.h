@@ -3,6 +3,10 @@
 
 #include "bytes.h"
 
+#ifdef __cplusplus
+extern "C" {
+#endif
+
 /// How deep arrays and objects may be nested.
 #define WEIR_JSON_DEPTH 128
 
@@ -40,3 +44,7 @@ bool weir_json_integer(const weir_json *value, int64_t *integer);
 
 /// Appends a JSON string with its quotes, or `null`. Bytes that are not UTF-8 become U+FFFD.
 void weir_append_json(weir_buffer *buffer, weir_bytes text);
+
+#ifdef __cplusplus
+}
+#endif

@@ -6,7 +6,12 @@
 
 #include "batch.h"
 #include "bytes.h"
+#include "change.h"
 #include "config.h"
+
+#ifdef __cplusplus
+extern "C" {
+#endif
 
 /// A time in the profile that never ends.
 #define WEIR_FOREVER UINT32_MAX
@@ -49,7 +54,7 @@ typedef struct {
     bool headers;                 ///< Asks for their headers.
     uint32_t max_batch_bytes;     ///< 0 leaves it to the host. A longer record comes alone.
     uint32_t max_batch_records;   ///< 0 leaves it to the host.
-    uint32_t settle_ms;           ///< How late a sent request can take effect. Default 1000 if staged, else 0.
+    uint32_t settle_ms;           ///< How late a sent request can take effect. Default 1000 in staged and changes.
     uint32_t prepared_lifetime_s; ///< How long the target keeps a prepared transaction. Default WEIR_FOREVER.
     uint32_t labels_kept_s;       ///< How long it remembers a label's outcome. Default WEIR_FOREVER.
 
@@ -80,6 +85,19 @@ typedef struct {
     /// Durably stores each record under its id, so that a replay overwrites it.
     int (*put)(weir_sink *sink, const weir_batch *batch);
 } weir_keyed;
+
+/// Idempotent, for a target that keeps a copy of a table. The SDK adds `deleted` to the config.
+/// Each function gets at least one change, and at most one for each key. When it returns, each must
+/// be durable, or rejected with weir_reject_change.
+typedef struct {
+    /// Creates or replaces each whole row.
+    int (*upsert)(weir_sink *sink, const weir_change *changes, size_t count);
+    /// Removes each row. A missing one is a success.
+    int (*remove)(weir_sink *sink, const weir_change *changes, size_t count);
+    /// Promises that the target ignores a change if it holds a greater version, also that of a
+    /// deleted row. The SDK then adds `version` to the config.
+    bool compares_versions;
+} weir_changes;
 
 /// What the records of a part are.
 typedef struct {
@@ -178,7 +196,7 @@ typedef struct {
     /// drops an instance without it.
     void (*close)(weir_sink *sink);
 
-    // Fill in exactly one of these. Only `bare` gets empty batches.
+    // Fill in exactly one of these, or `changes`. Only `bare` gets empty batches.
     weir_staged staged;
     weir_keyed keyed;
     weir_deferred deferred;
@@ -190,7 +208,13 @@ typedef struct {
     int (*commit_all)(weir_sink *sink, const weir_decided *all, size_t count, weir_verdict *verdicts);
     /// Members for the top of the config's schema, as JSON: `WEIR_LIST("\"x-weir-needs-fields\": true")`.
     const char *const *schema_hints;
+    /// A pattern, in the place of `staged` and the others.
+    weir_changes changes;
 } weir_plugin;
 
 /// The sink that the module exports. The sink's author defines it.
 extern const weir_plugin weir_export;
+
+#ifdef __cplusplus
+}
+#endif

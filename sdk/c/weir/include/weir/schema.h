@@ -3,6 +3,10 @@
 
 #include "bytes.h"
 
+#ifdef __cplusplus
+extern "C" {
+#endif
+
 typedef struct {
     weir_bytes name;
     weir_bytes type;  ///< Such as `decimal(12,2)`. Empty if the field has none.
@@ -30,3 +34,7 @@ void weir_schema_plan(const char *statement);
 
 /// Only in native tests: sets the schema of all later batches.
 void weir_schema_pretend(weir_record_schema schema);
+
+#ifdef __cplusplus
+}
+#endif

@@ -3,6 +3,10 @@
 
 #include "bytes.h"
 
+#ifdef __cplusplus
+extern "C" {
+#endif
+
 /// The size of a hash as a C string of hex digits.
 #define WEIR_HASH_SIZE 65
 
@@ -21,3 +25,7 @@ void weir_sha256_end(weir_sha256 *hash, uint8_t digest[32]);
 
 /// Ends the hash, and gives 64 lower-case hex digits.
 void weir_sha256_hex(weir_sha256 *hash, char hex[WEIR_HASH_SIZE]);
+
+#ifdef __cplusplus
+}
+#endif

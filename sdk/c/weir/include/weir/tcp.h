@@ -7,6 +7,10 @@
 
 #include "bytes.h"
 
+#ifdef __cplusplus
+extern "C" {
+#endif
+
 /// A connection. Start with `{0}`. Only `timeout_ms` is public.
 typedef struct {
     uint32_t timeout_ms; ///< A limit for each function. With 0, only connecting has one, of 10 s.
@@ -41,3 +45,7 @@ int weir_tcp_read_some(weir_tcp *tcp, void *into, size_t size);
 
 /// Frees everything. It does nothing to a closed connection.
 void weir_tcp_close(weir_tcp *tcp);
+
+#ifdef __cplusplus
+}
+#endif

@@ -5,6 +5,10 @@
 #include "../weir.h"
 #include "instance.h"
 
+#ifdef __cplusplus
+extern "C" {
+#endif
+
 /// Ends the test unless the condition holds, and shows the last error.
 #define WEIR_CHECK(condition) ((condition) ? (void)0 : weir_test_fail(__FILE__, __LINE__, #condition))
 
@@ -31,6 +35,10 @@ weir_batch *weir_test_batch(const weir_test_record *records, uint32_t count);
 /// The setup of a writer of JSON records, for weir_open. The arguments format its config.
 WEIR_FORMAT(1) weir_setup *weir_test_setup(const char *config, ...);
 
+/// Sets the columns of all later batches, as a pipeline's `types` do: `WEIR_LIST("id: long key")`.
+/// NULL removes them.
+void weir_test_types(const char *const *columns);
+
 /// Runs one transaction from begin to commit. Returns the weir_verdict or WEIR_FAILED.
 int weir_test_deliver(weir_instance *instance, const char *label, const weir_batch *batch);
 
@@ -56,3 +64,7 @@ extern int (*weir_test_http)(const weir_request *request, weir_response *respons
 // The functions behind the macros.
 _Noreturn void weir_test_fail(const char *file, int line, const char *condition);
 weir_batch *weir_test_values(const char *const *values, uint32_t count);
+
+#ifdef __cplusplus
+}
+#endif

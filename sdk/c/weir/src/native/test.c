@@ -61,6 +61,28 @@ weir_batch *weir_test_values(const char *const *values, uint32_t count) {
     return batch;
 }
 
+// Removes a word from the end of a type.
+static bool take_flag(weir_bytes *type, const char *flag) {
+    const size_t size = strlen(flag);
+    if (type->size < size || memcmp(type->data + type->size - size, flag, size) != 0) return false;
+    type->size -= size;
+    return true;
+}
+
+void weir_test_types(const char *const *columns) {
+    weir_buffer all = {0};
+    for (; columns && *columns; columns++) {
+        const char *text = keep(weir_copy(weir_text(*columns))), *colon = strchr(text, ':');
+        if (!colon) weir_panic("write a column as `NAME: TYPE`, not as `%s`", text);
+        weir_schema_column column = {.name = {text, (size_t)(colon - text)}, .type = weir_text(colon + 1)};
+        column.key = take_flag(&column.type, " key");
+        column.required = take_flag(&column.type, " required") || column.key;
+        while (column.type.size > 0 && column.type.data[0] == ' ') column.type.data++, column.type.size--;
+        weir_append(&all, &column, sizeof column);
+    }
+    weir_schema_pretend((weir_record_schema){keep(all.data), all.size / sizeof(weir_schema_column)});
+}
+
 static const weir_header_columns *make_headers(const weir_test_record *records, uint32_t count) {
     column_builder names = {0}, values = {0};
     weir_buffer ends = {0};

@@ -9,7 +9,7 @@ import (
 )
 
 type login struct {
-	User string `doc:"Who \"logs\" in."`
+	User string `doc:"Who \"logs\" in." advice:"write a name"`
 }
 
 type everything struct {
@@ -39,7 +39,7 @@ func shapeFor[T any](t *testing.T) *Shape {
 
 func TestTheSchemaHasTheFieldsInTheirOrder(t *testing.T) {
 	want := `{"$schema":"https://json-schema.org/draft/2020-12/schema","type":"object","properties":{` +
-		`"user":{"type":"string","description":"Who \"logs\" in."},` +
+		`"user":{"type":"string","description":"Who \"logs\" in.","x-weir-write":"write a name"},` +
 		`"mode":{"type":"string","enum":["fast","safe"],"default":"safe"},` +
 		`"tcp_port":{"type":"integer","minimum":1,"maximum":65535,"default":6379},` +
 		`"timeout":{"type":"string","default":"1m 30s"},` +

@@ -19,6 +19,23 @@ func WithKeyword(schema, name string, value any) string {
 	return string(members.json())
 }
 
+// WithKey adds an optional key to a result of [Shape.Schema], after the sink's own.
+func WithKey(schema, name string, kind any, doc string) string {
+	var key, all object
+	key.add("type", kind)
+	key.add("description", doc)
+	var parts struct{ Properties json.RawMessage }
+	if err := json.Unmarshal([]byte(schema), &parts); err != nil {
+		panic(err)
+	}
+	own := string(parts.Properties)
+	if own != "{}" {
+		all = object{own[1 : len(own)-1]}
+	}
+	all.add(name, key.json())
+	return strings.Replace(schema, `"properties":`+own, `"properties":`+string(all.json()), 1)
+}
+
 func (s *Shape) keywords() (schema object) {
 	if s.kind != "" {
 		schema.add("type", s.kind)
@@ -55,6 +72,9 @@ func (k key) keywords() object {
 	schema := k.shape.keywords()
 	if k.doc != "" {
 		schema.add("description", k.doc)
+	}
+	if k.advice != "" {
+		schema.add("x-weir-write", k.advice)
 	}
 	if k.fallback != nil {
 		schema.add("default", k.fallback)

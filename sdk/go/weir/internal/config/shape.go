@@ -34,6 +34,8 @@ type key struct {
 	index     []int
 	shape     *Shape
 	optional  bool
+	// advice says what to write in place of a wrong value.
+	advice string
 	// fallback is the default, or nil.
 	fallback json.RawMessage
 }
@@ -139,6 +141,7 @@ func keysOf(field reflect.StructField, outer []reflect.Type) ([]key, error) {
 		return nil, err
 	}
 	found := key{name: cmp.Or(name, snakeCase(field.Name)), doc: field.Tag.Get("doc"), shape: shape}
+	found.advice = field.Tag.Get("advice")
 	found.optional = field.Type.Kind() == reflect.Pointer || strings.Contains(options, "omit") ||
 		shape.isStruct() && len(shape.required()) == 0
 	if text, ok := field.Tag.Lookup("default"); ok {

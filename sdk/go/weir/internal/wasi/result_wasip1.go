@@ -1,14 +1,12 @@
 package wasi
 
 import (
-	"sync"
 	"unsafe"
 
 	"weir/internal/abi"
 )
 
 var (
-	lock sync.Mutex
 	// result is as large as the largest result, that of an HTTP response.
 	result [8]uint64
 	// Out is the last argument of an import whose result is more than one number.
@@ -16,13 +14,10 @@ var (
 )
 
 // Lock takes the package's lock.
-func Lock() { lock.Lock() }
+func Lock() { abi.Lock() }
 
 // Unlock also frees the results of imports.
-func Unlock() {
-	abi.FreeResults()
-	lock.Unlock()
-}
+func Unlock() { abi.Unlock() }
 
 // Result reads a field of the last result, at its offset in bytes.
 func Result[T any](offset int) T { return *(*T)(unsafe.Add(Out, offset)) }
