@@ -161,6 +161,34 @@ conda_packages() { # FOLDER PACKAGE...
   fi
 }
 
+# Installs a server of conda-forge into a folder, unless an earlier call has completed that.
+conda_server() ( # FOLDER PACKAGE...
+  [ -e "$1/installed" ] || lock "$(basename "$1")"
+  [ ! -e "$1/installed" ] || return 0
+  say "installing ${*:2} into $1"
+  umask 022
+  rm -rf "$1"
+  mkdir -p "$(dirname "$1")"
+  conda_packages "$@" && touch "$1/installed"
+)
+
+# Prints a server's address as soon as the command succeeds. When stdin closes, it ends the server and removes
+# its folder. The server writes its log to FOLDER/log.
+serve_child() { # PID FOLDER ADDRESS COMMAND...
+  pid=$1 folder=$2
+  trap 'kill "$pid" 2>/dev/null; wait; rm -rf "$folder"' EXIT
+  for _ in $(seq 600); do
+    if "${@:4}" 2>/dev/null; then
+      echo "$3"
+      cat > /dev/null
+      return
+    fi
+    kill -0 "$pid" 2>/dev/null || break
+    sleep 0.1
+  done
+  die "the server did not start: $(cat "$folder/log")"
+}
+
 # Makes a private authority, and signs certificates for the server `localhost` and the user `client`:
 # FOLDER/{ca,server,client}.{pem,key}.
 certificates() { # FOLDER

@@ -6,7 +6,7 @@ set -euo pipefail
 . "$(dirname "$0")/common.sh"
 
 release=$objects/release
-all=(host deferred postgres mysql s3 iceberg kafka languages flink install)
+all=(host deferred postgres mysql s3 iceberg tables kafka languages flink install)
 
 full_size() { # FILTER_OR_FLAG...
   WEIR_SOAK=1 WEIR_TEST_BINARIES=$root/build cargo test --workspace --test system -- --nocapture "$@"
@@ -25,6 +25,7 @@ for suite; do
       (cd plugins && WEIR_SOAK=1 CARGO_TARGET_DIR=$plugin_objects cargo test --release -p "weir-plugin-$suite")
       full_size --test-threads 1 "${suite}_plugin" "${suite}_sink"
       ;;
+    tables) full_size random_lives ;;
     kafka)
       "$release/kafka" soak
       "$release/kafka" restarts

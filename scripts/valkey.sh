@@ -14,18 +14,7 @@ serve() {
   port=$(free_port)
   folder=$(mktemp -d)
   "$server" --bind 127.0.0.1 --port "$port" --dir "$folder" --save '' > "$folder/log" < /dev/null &
-  pid=$!
-  trap 'kill "$pid" 2>/dev/null; wait; rm -rf "$folder"' EXIT
-  for _ in $(seq 600); do
-    if grep -q 'Ready to accept connections' "$folder/log"; then
-      echo "127.0.0.1:$port"
-      cat > /dev/null
-      return
-    fi
-    kill -0 "$pid" 2>/dev/null || break
-    sleep 0.1
-  done
-  die "the server did not start: $(cat "$folder/log")"
+  serve_child $! "$folder" "127.0.0.1:$port" grep -q 'Ready to accept connections' "$folder/log"
 }
 
 case ${1:-} in
