@@ -26,7 +26,7 @@ export CARGO_TARGET_DIR ?= $(or $(WEIR_CACHE),$(CURDIR))/target
 export WEIR_PLUGIN_TARGET_DIR := $(CARGO_TARGET_DIR)/plugins
 export WEIR_PLUGIN_RUSTC := $(CACHE)/wasm-toolchain/bin/rustc
 # Tests use plugins without link-time optimisation. These goals use them as they ship.
-WITH_SHIPPED_PLUGINS := plugins guests bench soak real-doris
+WITH_SHIPPED_PLUGINS := plugins guests bench soak
 export PLUGIN_PROFILE ?= $(if $(filter $(WITH_SHIPPED_PLUGINS),$(MAKECMDGOALS)),release,quick)
 export WEIR_STAMPS := $(CACHE)/stamps
 # VRL takes minutes to build, and cargo locks a folder meanwhile.
@@ -107,8 +107,8 @@ bench: all plugins steps guests flink ## Run the side-by-side benchmarks of docs
 	@"$(RELEASE)/bench" $(BENCH)
 
 .PHONY: real-doris
-real-doris: all plugins ## Run the main job against a real Doris; see tests/real-doris/README.md
-	@"$(RELEASE)/real_doris"
+real-doris: for-tests for-doris ## Run the table suite on a real Doris; see tests/real-doris/README.md
+	@WEIR_TEST_REAL_DORIS=1 $(CARGO_TEST) --test system -- $(foreach module,tables tables::values tables::kills,$(addprefix $(module)::,on_decoupled_doris $(if $(DECOUPLED),,on_doris)))
 
 # Builds a second host binary with fault points. It uses the same target folder, so cargo rebuilds
 # only our own crates and `fail`.
@@ -151,6 +151,7 @@ all-tests-run:
 	@WEIR_TEST_COMMANDS='$(CARGO_SUITES)' scripts/suites.py check $(CARGO_TEST)
 
 test-disks: ## Test full and read-only disks; needs root
+test-doris: ## Test the tables of the Doris sinks, and decoupled storage, on the emulator
 test-postgres: ## Test the PostgreSQL ledger and sink
 test-mysql: ## Test the MySQL sink, on MySQL and MariaDB
 test-s3: ## Test the S3 client and sink, and Parquet
@@ -178,11 +179,12 @@ BESIDE_languages := nice -n 19 $(MAKE) test-sdks
 BESIDE_flink := scripts/flink-connector.sh test
 
 # What each suite needs beyond `make test`.
-for-postgres: install-postgres
-for-mysql: install-mysql
-for-s3: install-s3 install-parquet install-kafka
+for-doris: install-kafka
+for-postgres: install-postgres install-kafka
+for-mysql: install-mysql install-kafka
+for-s3: install-s3 install-postgres install-parquet install-kafka
 for-iceberg: install-s3 install-iceberg install-kafka
-for-clickhouse: install-clickhouse
+for-clickhouse: install-clickhouse install-kafka
 for-kafka: install-kafka install-postgres
 for-changes: install-kafka install-parquet install-debezium install-confluent install-postgres install-mysql compiled-steps
 for-languages: dev sdk-guests valkey-rust steps $(addprefix install-,postgres mysql s3 clickhouse registry)
@@ -195,7 +197,7 @@ for-sink-crashes-long for-verify-long: servers
 for-flink-long: install-kafka install-postgres install-flink flink-dev
 for-faults-long: install-parquet install-postgres
 for-servers-long: servers sdk-tools compiled-steps install-flink flink-dev
-for-libraries-long: compiled-libraries
+for-libraries-long: compiled-libraries install-broker install-kafka install-mongodb install-meilisearch
 for-new-sinks-long for-released-sinks-long: sdk-tools
 for-outages-long: servers compiled-steps
 
@@ -258,7 +260,7 @@ lint-host: objects
 .PHONY: bless
 bless: dev plugins steps ## Regenerate the expected outputs of the golden tests
 	@BLESS=1 TRYCMD=overwrite $(CARGO_TEST) --test golden
-	@BLESS=1 $(CARGO_TEST) --test system golden::
+	@BLESS=1 $(CARGO_TEST) --test system -- golden:: tables::cases::
 
 CI_MINUTES ?= $(if $(wildcard $(DEBUG)/weir),40,60)
 # The lint of the VRL step needs its build, which uses the processors while tests wait. The other lints keep their
@@ -287,7 +289,8 @@ steps: setup objects ## Build the plugin for `filter` and `map`: build/steps/vrl
 
 .PHONY: guests valkey-rust rust-guests sdk-guests sdk-tools
 guests: rust-guests sdk-guests valkey-rust ## Build the example plugins and the misbehaving test plugins: build/guests, build/test-guests
-	@scripts/build-on-sdk.sh build/guests guest-examples/{boto3-python,pg8000-python,fetch-typescript}
+	@scripts/build-on-sdk.sh build/guests guest-examples/{boto3-python,pg8000-python,fetch-typescript,files-cpp,files-zig}
+	@scripts/build-on-sdk.sh build/guests guest-examples/{mongodb-go,meilisearch-typescript}
 	@scripts/build-on-sdk.sh build/test-guests tests/sdk-guests/libraries-*
 valkey-rust: setup objects
 	@$(call BUILD_PLUGINS,guests) guest-examples/$@

@@ -9,6 +9,7 @@ pub mod clickhouse;
 pub mod compare;
 pub mod database;
 pub mod disk;
+pub mod doris;
 pub mod emulator;
 pub mod flink;
 pub mod host;

@@ -18,4 +18,5 @@ mod mysql_plugin;
 mod postgres_plugin;
 mod s3_client;
 mod s3_plugin;
+mod tables;
 mod upgrade;
