@@ -37,8 +37,7 @@ class Store(weir.Changes):
     def call(self, name: str, changes: Sequence[weir.Change]) -> weir.Rejections:
         calls.append((name, changes))
         bad = [index for index, change in enumerate(changes) if "bad" in change.json]
-        for index in bad + self.rejects:
-            yield weir.Rejection(index, "no")
+        return (weir.Rejection(index, "no") for index in bad + self.rejects)
 
 
 class Versioned(Store):

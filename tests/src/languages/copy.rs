@@ -32,10 +32,8 @@ impl Change {
     fn new(number: u64) -> Self {
         let mixed = number.wrapping_mul(0x9E37_79B9_7F4A_7C15).rotate_left(29).wrapping_mul(0xBF58_476D_1CE4_E5B9) >> 32;
         let id = FIRST_KEY + (mixed % KEYS) as i64;
-        Self {
-            id,
-            row: (mixed / KEYS % 3 != 0).then(|| json!({ "id": id, "name": format!("Grüße {number}"), "cents": i64::MAX - number as i64 })),
-        }
+        let row = json!({ "id": id, "name": format!("Grüße {number}"), "cents": i64::MAX - number as i64 });
+        Self { id, row: (!(mixed / KEYS).is_multiple_of(3)).then_some(row) }
     }
 
     /// With the mark of deletes.

@@ -22,12 +22,16 @@ use weir_tests::webhook::Webhook;
 use crate::conformance::verification::{AWKWARD, REPLAYS, WISHES, components, sender_cases, sink_cases, verify};
 use crate::s3_plugin::stores;
 
-/// What this file, `steps.rs` and `languages/examples.rs` test. A component that is missing here fails a test below.
-const PLUGINS: &[&str] = &["clickhouse", "doris", "file", "http", "iceberg", "kafka", "mysql", "postgres", "s3"];
+/// What this file, `steps.rs` and the tests in `languages/` test. A component that is missing here fails a test below.
+const PLUGINS: &[&str] = &["clickhouse", "doris", "doris-decoupled", "file", "http", "iceberg", "kafka", "mysql", "postgres", "s3"];
 const EXAMPLES: &[&str] = &[
     "boto3-python",
     "count-rust",
     "fetch-typescript",
+    "files-cpp",
+    "files-zig",
+    "meilisearch-typescript",
+    "mongodb-go",
     "pg8000-python",
     "valkey-c",
     "valkey-go",

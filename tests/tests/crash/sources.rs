@@ -52,6 +52,7 @@ const HARMLESS_CALLS: &[(&str, &str)] = &[
     ("Sender::close", "drops an instance"),
     ("Unordered::profile", "asks the host's own memory"),
     ("Unordered::plan", "changes only the host's own memory"),
+    ("Unordered::announce", "changes the host's own memory"),
     ("Unordered::announce_repairs", "changes the host's own memory"),
     ("Unordered::activity", "asks the host's own memory"),
     ("Unordered::memory_bytes", "asks the host's own memory"),

@@ -55,7 +55,7 @@ static bool read_float(weir_bytes word, double *number) {
     double unit = 1;
     for (size_t at = word.size; at > 0 && word.data[at - 1] == '0'; at--) unit *= 10;
     // Both parts are exact in a double.
-    const int64_t low = exact % ((int64_t)1 << 32);
+    const int64_t low = exact % INT64_C(0x100000000);
     return fabs(*number - (double)(exact - low) - (double)low) < unit;
 }
 
