@@ -83,6 +83,7 @@ impl Session<'_> {
         loop {
             // A save does not end a build: builds write files too, such as Cargo.lock.
             let built = self.build().await;
+            saves.ignore_rewrites();
             let output = self.output;
             let run = async {
                 let ran = match built {

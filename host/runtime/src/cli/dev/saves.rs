@@ -1,8 +1,11 @@
 //! Notices a save in a project's folder. It polls, which also works in the shared folder of a container.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+
+use weir_protocol::Hash;
 
 use crate::cli::new::products::is_product;
 use crate::cli::watch::{Stamps, stamps, writers};
@@ -14,17 +17,30 @@ const POLL: Duration = Duration::from_millis(50);
 const WRITER_PAUSE: Duration = Duration::from_millis(400);
 /// In a large folder, the pause is so many times as long as a look.
 const PAUSE_PER_LOOK: u32 = 10;
+/// The largest file whose content is compared.
+const MAX_COMPARED_BYTES: u64 = 16 << 20;
 /// How the names of plugins, ledgers, logs and the spare files of editors end.
 const IGNORED_ENDINGS: [&str; 9] = [".wasm", ".db", ".db-shm", ".db-wal", ".log", ".partial", ".tmp", "~", "#"];
 
 pub(super) struct Saves {
     folder: PathBuf,
     known: Stamps,
+    /// The contents of the files that have changed so far.
+    contents: BTreeMap<PathBuf, Hash>,
 }
 
 impl Saves {
     pub(super) fn new(folder: &Path) -> Self {
-        Self { folder: folder.to_owned(), known: stamps(sources(folder)) }
+        Self { folder: folder.to_owned(), known: stamps(sources(folder)), contents: BTreeMap::new() }
+    }
+
+    /// Call this after a build. One that generates a source each time would otherwise start the next build, without end.
+    pub(super) fn ignore_rewrites(&mut self) {
+        for (file, stamp) in stamps(self.contents.keys().cloned()) {
+            if self.known.get(&file) != Some(&stamp) && content(&file).as_ref() == self.contents.get(&file) {
+                self.known.insert(file, stamp);
+            }
+        }
     }
 
     /// Waits until files have changed since the last call, and names one. Safe to cancel.
@@ -35,9 +51,12 @@ impl Saves {
             let now = stamps(sources(&self.folder));
             let mut pause = POLL.max(started.elapsed() * PAUSE_PER_LOOK);
             if now == last && now != self.known {
-                let mut changed = now.keys().chain(self.known.keys()).filter(|file| now.get(*file) != self.known.get(*file));
-                if let Some(file) = changed.find(|file| writers::find(std::slice::from_ref(file)).is_none()) {
+                let changed =
+                    BTreeSet::from_iter(now.keys().chain(self.known.keys()).filter(|file| now.get(*file) != self.known.get(*file)));
+                if let Some(file) = changed.iter().find(|file| writers::find(std::slice::from_ref(file)).is_none()) {
                     let name = file.strip_prefix(&self.folder).unwrap_or(file).to_owned();
+                    self.contents.retain(|file, _| !changed.contains(file));
+                    self.contents.extend(changed.into_iter().filter_map(|file| Some((file.clone(), content(file)?))));
                     self.known = now;
                     return name;
                 }
@@ -47,6 +66,11 @@ impl Saves {
             clock::sleep(pause).await;
         }
     }
+}
+
+fn content(file: &Path) -> Option<Hash> {
+    file.metadata().ok().filter(|found| found.is_file() && found.len() <= MAX_COMPARED_BYTES)?;
+    Some(Hash::of(&fs::read(file).ok()?))
 }
 
 /// The files that a person may edit. It follows no link to a folder.
@@ -98,5 +122,17 @@ mod tests {
         assert_eq!((next().await, next().await), (Some("src/new.rs".into()), None));
         fs::remove_file(project.path().join("src/new.rs")).unwrap();
         assert_eq!(next().await, Some("src/new.rs".into()));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_build_that_writes_the_same_source_again_is_no_save() {
+        let project = tempfile::tempdir().unwrap();
+        let mut saves = Saves::new(project.path());
+        for (text, is_save) in [("first", true), ("first", false), ("other", true), ("other", false)] {
+            fs::write(project.path().join("new.tmp"), text).unwrap();
+            fs::rename(project.path().join("new.tmp"), project.path().join("generated.ts")).unwrap();
+            saves.ignore_rewrites();
+            assert_eq!(tokio::time::timeout(Duration::from_secs(5), saves.next()).await.is_ok(), is_save, "{text}");
+        }
     }
 }
