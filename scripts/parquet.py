@@ -5,6 +5,7 @@
   parquet.py each FOLDER                  the same with pyarrow, for files of different schemas
   parquet.py digest PLACE                 prints the number of rows, and a hash of them
   parquet.py convert JSONL FILE COLUMNS NAME=TYPE...   converts a file with DuckDB, in one thread
+  parquet.py sql STATEMENTS               runs them in DuckDB, in one thread
 
 PLACE is a folder, or `ENDPOINT BUCKET/PATH ACCESS_KEY SECRET_KEY`. The readers find the files
 themselves, and take columns from folders such as `day=1`.
@@ -127,7 +128,18 @@ def convert(source, target, selection, *columns):
     database.execute(f"copy (select {selection} from given) to " + quoted(target, "'"))
 
 
-COMMANDS = {"table": table, "json": json_lines, "each": each, "digest": digest, "convert": convert}
+def sql(statements: str) -> None:
+    connect(threads=1).execute(statements)
+
+
+COMMANDS = {
+    "table": table,
+    "json": json_lines,
+    "each": each,
+    "digest": digest,
+    "convert": convert,
+    "sql": sql,
+}
 if len(sys.argv) < 3 or sys.argv[1] not in COMMANDS:
     sys.exit(__doc__)
 COMMANDS[sys.argv[1]](*sys.argv[2:])

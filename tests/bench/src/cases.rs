@@ -22,6 +22,7 @@ mod pipelines;
 mod postgres;
 mod remembered;
 mod s3;
+mod shapes;
 mod sql;
 mod start;
 mod state;
@@ -60,6 +61,8 @@ pub(crate) enum Case {
     File,
     /// JSON orders into Parquet files, beside DuckDB with one thread
     Parquet,
+    /// Wide and nested records into Parquet and through steps, beside DuckDB with one thread
+    Shapes,
     /// Records made on the spot into files, beside Apache Flink
     Generated,
     /// Orders summed up by minute and product, beside Apache Flink
@@ -119,6 +122,7 @@ impl Case {
             Self::Iceberg => iceberg::measure(bench),
             Self::File => file::measure(bench),
             Self::Parquet => parquet::measure(bench),
+            Self::Shapes => shapes::measure(bench),
             Self::Generated => generated::measure(bench),
             Self::Window => window::measure(bench),
             Self::State => state::measure(bench),

@@ -72,16 +72,17 @@ impl Runner {
         Ok(())
     }
 
-    /// Runs JSON lines into files in `out`. `keys` are indented lines of the pipeline, and `config` goes to the sink.
+    /// Runs a file of CSV or JSON lines into files in `out`. `keys` are indented lines of the pipeline, and `config` goes to the sink.
     pub(crate) fn copy_to_files(&self, input: &Path, keys: &str, config: &str) -> anyhow::Result<Usage> {
+        let format = if input.extension().is_some_and(|ending| ending == "csv") { "csv, null: ''" } else { "json" };
         let pipeline = format!(
-            "orders:\n  source: {{ file: {{ path: '{}', format: json }} }}\n{keys}  sinks:\n    \
+            "orders:\n  source: {{ file: {{ path: '{}', format: {format} }} }}\n{keys}  sinks:\n    \
              files: {{ plugin: file, config: {{ directory: /out, {config} }}, grant: {{ folders: {{ /out: ./out }} }} }}\n",
             input.display()
         );
         self.write(
             "ledger: sqlite://weir.db",
-            &if keys.contains("map:") { paths::steps() } else { paths::plugins() },
+            &if keys.contains("steps:") { paths::steps() } else { paths::plugins() },
             &pipeline,
             &["out"],
         )?;

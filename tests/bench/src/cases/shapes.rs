@@ -1,0 +1,100 @@
+//! Wide and nested records, with nulls, quotes and long text: into Parquet and through steps, beside DuckDB with one
+//! thread. DuckDB makes the inputs, from the queries in `tests/bench/shapes`.
+
+mod jobs;
+
+use std::path::{Path, PathBuf};
+
+use anyhow::{bail, ensure};
+use weir_tests::parquet::Place;
+use weir_tests::script::script;
+
+use super::Bench;
+use crate::content::Content;
+use crate::measure::{self, Usage};
+use crate::report::{Goal, Row};
+use crate::series::{Contestant, Figure, rehearse, rounds};
+
+use jobs::{JOBS, Job, Work};
+
+const DICE: &str = include_str!("../../shapes/dice.sql");
+/// The records, as a part of those of the large cases.
+const PART: u64 = 20;
+
+pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
+    let records = (bench.arguments.records() / PART).max(100);
+    JOBS.iter().map(|job| measure_job(bench, job, records)).collect()
+}
+
+fn measure_job(bench: &Bench, job: &Job, records: u64) -> anyhow::Result<Row> {
+    let (all, tenth) = (Input::make(bench, job, records)?, Input::make(bench, job, records / 10)?);
+    let mut contestants = vec![
+        Contestant::new("a tenth of the records", records / 10, || tenth.in_weir(bench, job)),
+        Contestant::new(job.name, records, || all.in_weir(bench, job)),
+        Contestant::new("DuckDB, one thread", records, || in_duckdb(bench, job, &all.file)),
+    ];
+    rehearse(contestants.get_mut(..1).unwrap_or_default())?;
+    let series = rounds(bench.arguments.runs, contestants)?;
+    let [tenth, _, weir, duckdb] = series.as_slice() else { bail!("four series were expected") };
+    Ok(Row::of(weir).against(weir, duckdb, Figure::Cpu, Some(Goal::AtMost(job.goal))).against(weir, tenth, Figure::Peak, Some(super::FLAT)))
+}
+
+struct Input {
+    file: PathBuf,
+    /// The digest of DuckDB's output.
+    expected: String,
+}
+
+impl Input {
+    fn make(bench: &Bench, job: &Job, records: u64) -> anyhow::Result<Self> {
+        let file = bench.join(&format!("shape-{records}.{}", job.format));
+        let rows = format!("create view rows as select range as i from range({records})");
+        sql(bench, &format!("{DICE}{rows}; copy ({}) to {}", job.shape.query, quoted(&file)))?;
+        in_duckdb(bench, job, &file)?;
+        Ok(Self { file, expected: digest(job, &bench.join("duckdb"))? })
+    }
+
+    fn in_weir(&self, bench: &Bench, job: &Job) -> anyhow::Result<Usage> {
+        let (keys, config) = match job.work {
+            Work::Parquet => (String::new(), format!("prefix: shape, format: parquet, columns: {{ {} }}", job.shape.columns)),
+            Work::Step { step, .. } => (format!("  steps: [{{ {step} }}]\n"), "prefix: shape".to_owned()),
+        };
+        let project = bench.project("shapes");
+        let usage = project.copy_to_files(&self.file, &keys, &config)?;
+        let found = digest(job, &project.join("out"))?;
+        ensure!(found == self.expected, "{}: the output has the digest {found} instead of {}", job.name, self.expected);
+        Ok(usage)
+    }
+}
+
+impl Drop for Input {
+    fn drop(&mut self) {
+        drop(std::fs::remove_file(&self.file));
+    }
+}
+
+fn in_duckdb(bench: &Bench, job: &Job, file: &Path) -> anyhow::Result<Usage> {
+    let (query, types, out) = match job.work {
+        Work::Parquet => ("from given", job.shape.in_duckdb, "shape.parquet"),
+        Work::Step { query, types, .. } => (query, types, "shape.json"),
+    };
+    let options = if job.format == "csv" { "header = true, auto_detect = false" } else { "format = 'newline_delimited'" };
+    let given = format!("read_{}({}, {options}, columns = {{ {types} }})", job.format, quoted(file));
+    sql(bench, &format!("copy (with given as (from {given}) {query}) to {}", quoted(&bench.empty("duckdb")?.join(out))))
+}
+
+/// Parquet is compared by its values, and JSON by its bytes.
+fn digest(job: &Job, folder: &Path) -> anyhow::Result<String> {
+    Ok(match job.work {
+        Work::Parquet => Place::folder(folder).digest(),
+        Work::Step { .. } => format!("{:?}", Content::of_folder(folder)?),
+    })
+}
+
+fn sql(bench: &Bench, statements: &str) -> anyhow::Result<Usage> {
+    measure::run(script("parquet.sh").args(["sql", statements]), &bench.log())
+}
+
+fn quoted(file: &Path) -> String {
+    format!("'{}'", file.display().to_string().replace('\'', "''"))
+}
