@@ -39,8 +39,12 @@ pub use keys::{DateOrder, DecimalMark, Keys, Missing, Mode, TimeUnit, Unknown};
 pub use mapping::warn_of_dropped;
 pub use mapping::{Mapping, NO_COLUMN, Written};
 pub use names::respell;
+#[cfg(feature = "parquet")]
+pub(crate) use rows::NOT_UNICODE;
 pub use rows::{Converter, decode};
 pub use server::Server;
+#[cfg(feature = "parquet")]
+pub(crate) use shuffled::value_of;
 pub use url::{Product, Url};
 
 /// How one database spells values and rows.

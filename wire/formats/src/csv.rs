@@ -4,6 +4,7 @@
 use std::borrow::Cow;
 use std::ops::Range;
 
+use crate::short::{append, find};
 use crate::{Rows, Value, json};
 
 const NULL: &[u8] = b"\\N";
@@ -47,7 +48,7 @@ pub fn split(row: &[u8]) -> impl Iterator<Item = Result<&[u8], &'static str>> {
 #[inline(always)]
 fn first_length(row: &[u8]) -> Result<usize, &'static str> {
     if row.first() != Some(&b'"') {
-        return Ok(row.iter().position(|byte| *byte == b',').unwrap_or(row.len()));
+        return Ok(find(row, b',').unwrap_or(row.len()));
     }
     let rest = skip_quoted(row)?;
     if matches!(rest, [] | [b',', ..]) { Ok(row.len() - rest.len()) } else { Err(AFTER_QUOTE) }
@@ -57,7 +58,7 @@ fn first_length(row: &[u8]) -> Result<usize, &'static str> {
 #[inline(always)]
 fn skip_quoted(mut rest: &[u8]) -> Result<&[u8], &'static str> {
     while let [b'"', inside @ ..] = rest {
-        rest = inside.iter().position(|byte| *byte == b'"').and_then(|quote| inside.get(quote + 1..)).ok_or(OPEN_QUOTE)?;
+        rest = find(inside, b'"').and_then(|quote| inside.get(quote + 1..)).ok_or(OPEN_QUOTE)?;
     }
     Ok(rest)
 }
@@ -66,17 +67,20 @@ fn skip_quoted(mut rest: &[u8]) -> Result<&[u8], &'static str> {
 #[inline(always)]
 pub fn decode(written: &[u8]) -> Field<'_> {
     match written {
-        [b'"', inside @ .., b'"'] if inside.contains(&b'"') => Some(undouble(inside).into()),
+        [b'"', inside @ .., b'"'] if find(inside, b'"').is_some() => Some(undouble(inside).into()),
         [b'"', inside @ .., b'"'] => Some(inside.into()),
         NULL => None,
         plain => Some(plain.into()),
     }
 }
 
-fn undouble(inside: &[u8]) -> Vec<u8> {
+fn undouble(mut inside: &[u8]) -> Vec<u8> {
     let mut text = Vec::with_capacity(inside.len());
-    // Every other piece is the second quote of a pair.
-    inside.split_inclusive(|byte| *byte == b'"').step_by(2).for_each(|piece| text.extend_from_slice(piece));
+    while let Some((piece, rest)) = find(inside, b'"').and_then(|quote| inside.split_at_checked(quote + 1)) {
+        append(&mut text, piece);
+        inside = rest.get(1..).unwrap_or_default();
+    }
+    append(&mut text, inside);
     text
 }
 

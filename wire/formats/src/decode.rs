@@ -152,7 +152,7 @@ impl<'a> Datum<'a> {
 }
 
 fn slot_of<'a, T>(name: &str, names: &[&str], slots: &'a mut [T]) -> Option<&'a mut T> {
-    slots.get_mut(names.iter().position(|wanted| json::is_same(wanted.as_bytes(), name.as_bytes()))?)
+    slots.get_mut(names.iter().position(|wanted| crate::short::is_same(wanted.as_bytes(), name.as_bytes()))?)
 }
 
 /// Checks that bytes are one JSON value, and returns it without the white space around it.

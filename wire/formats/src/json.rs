@@ -1,6 +1,7 @@
 //! Checks a JSON record (RFC 8259), and finds fields in the same pass. With `serde_json`, a value
 //! can be kept as written or searched for fields, but not both. A test compares the two parsers.
 
+mod cursor;
 mod layout;
 pub mod quick;
 
@@ -10,10 +11,15 @@ use std::ops::Range;
 use serde::de::IgnoredAny;
 
 use crate::Value;
+use crate::short::{append, is_same};
+pub use cursor::Cursor;
 pub use layout::Layout;
 
 /// How many levels of objects and lists a field can reach into.
 pub const MAX_DEPTH: usize = 128;
+/// The limits of a [plain](quick::value) value. A float keeps each number of this length.
+const PLAIN_DEPTH: usize = 100;
+const PLAIN_NUMBER_BYTES: usize = 15;
 const NO_OBJECT: &str = "the record is not a JSON object";
 
 /// How deep a record may be nested.
@@ -65,7 +71,7 @@ pub(crate) struct LastObject {
 impl LastObject {
     /// Sets the spans if the record has the same layout, and valid values.
     fn fits(&self, record: &[u8], allowed: Depth, spans: &mut [Range<usize>]) -> bool {
-        let mut scanner = Scanner { spans, depth: 1, allowed, top: &mut Vec::new() };
+        let mut scanner = Scanner { spans, depth: 1, allowed, top: &mut Vec::new(), is_plain: true };
         let end = self.layout.walk(record, 0, |start, index| {
             let end = scanner.value(record, start, &[]).ok()?;
             if let Some(index) = index {
@@ -146,7 +152,7 @@ fn scan<'a>(
     top: &mut Vec<TopValue>,
 ) -> Result<&'a str, String> {
     let text = utf8(bytes)?;
-    let mut scanner = Scanner { spans, depth: 0, allowed, top };
+    let mut scanner = Scanner { spans, depth: 0, allowed, top, is_plain: true };
     match scanner.value(bytes, space(bytes, 0), wanted).map(|end| space(bytes, end)) {
         Ok(end) if end == bytes.len() => Ok(text),
         _ if scanner.depth > MAX_DEPTH => Err(format!("the record is nested more than {MAX_DEPTH} levels deep")),
@@ -166,27 +172,41 @@ struct Scanner<'a> {
     spans: &'a mut [Range<usize>],
     depth: usize,
     allowed: Depth,
+    is_plain: bool,
 }
 
 impl Scanner<'_> {
     #[inline(always)]
     fn value(&mut self, bytes: &[u8], at: usize, wanted: &[Member]) -> Scanned {
         match bytes.get(at) {
-            Some(b'"') => string(bytes, at + 1).map(|(end, _)| end),
+            Some(b'"') => self.note(string(bytes, at + 1)),
             Some(b'{') => self.items::<b'}'>(bytes, at + 1, wanted),
             Some(b'[') => self.items::<b']'>(bytes, at + 1, &[]),
             Some(b't') => word(bytes, at, b"true"),
             Some(b'f') => word(bytes, at, b"false"),
             Some(b'n') => word(bytes, at, b"null"),
-            _ => number(bytes, at),
+            _ => self.note(number(bytes, at)),
         }
+    }
+
+    /// Takes the end of a string or a number, and whether it is unusual.
+    #[inline(always)]
+    fn note(&mut self, scanned: Result<(usize, bool), usize>) -> Scanned {
+        let (end, is_unusual) = scanned?;
+        if is_unusual {
+            self.is_plain = false;
+        }
+        Ok(end)
     }
 
     /// The rest of an object or a list.
     fn items<const CLOSE: u8>(&mut self, bytes: &[u8], mut at: usize, wanted: &[Member]) -> Scanned {
         self.depth += 1;
-        if self.depth > MAX_DEPTH {
-            return self.skip_deep(bytes, at - 1);
+        if self.depth > PLAIN_DEPTH {
+            self.is_plain = false;
+            if self.depth > MAX_DEPTH {
+                return self.skip_deep(bytes, at - 1);
+            }
         }
         at = space(bytes, at);
         if bytes.get(at) != Some(&CLOSE) {
@@ -225,7 +245,10 @@ impl Scanner<'_> {
         let (after_name, has_escapes) = string(bytes, word(bytes, at, b"\"")?)?;
         let find = |name: &[u8]| wanted.iter().find(|member| is_same(member.name.as_bytes(), name));
         let member = match has_escapes {
-            true => bytes.get(at..after_name).and_then(unescape).and_then(|name| find(name.as_bytes())),
+            true => {
+                self.is_plain = false;
+                bytes.get(at..after_name).and_then(unescape).and_then(|name| find(name.as_bytes()))
+            }
             false => bytes.get(at + 1..after_name - 1).and_then(find),
         };
         let start = space(bytes, word(bytes, space(bytes, after_name), b":")?);
@@ -258,15 +281,10 @@ impl Scanner<'_> {
     }
 }
 
-/// Most names differ in length or in their first byte, which saves the call of `memcmp`.
-#[inline(always)]
-pub(crate) fn is_same(one: &[u8], other: &[u8]) -> bool {
-    one.len() == other.len() && one.first() == other.first() && one == other
-}
-
 #[inline(always)]
 pub(crate) fn space(bytes: &[u8], mut at: usize) -> usize {
-    while matches!(bytes.get(at), Some(b' ' | b'\t' | b'\r' | b'\n')) {
+    // The first comparison settles nearly all bytes.
+    while bytes.get(at).is_some_and(|byte| *byte <= b' ' && matches!(byte, b' ' | b'\t' | b'\r' | b'\n')) {
         at += 1;
     }
     at
@@ -287,17 +305,18 @@ fn digits(bytes: &[u8], start: usize) -> Scanned {
     if at > start { Ok(at) } else { Err(at) }
 }
 
+/// Also says whether the number is long, or has an exponent.
 #[inline(always)]
-fn number(bytes: &[u8], at: usize) -> Scanned {
-    let at = word(bytes, at, b"-").unwrap_or(at);
+fn number(bytes: &[u8], start: usize) -> Result<(usize, bool), usize> {
+    let at = word(bytes, start, b"-").unwrap_or(start);
     let mut at = word(bytes, at, b"0").or_else(|_| digits(bytes, at))?;
     if bytes.get(at) == Some(&b'.') {
         at = digits(bytes, at + 1)?;
     }
     if matches!(bytes.get(at), Some(b'e' | b'E')) {
-        at = digits(bytes, at + 1 + usize::from(matches!(bytes.get(at + 1), Some(b'+' | b'-'))))?;
+        return Ok((digits(bytes, at + 1 + usize::from(matches!(bytes.get(at + 1), Some(b'+' | b'-'))))?, true));
     }
-    Ok(at)
+    Ok((at, at - start > PLAIN_NUMBER_BYTES))
 }
 
 /// The rest of a string, and whether it has escapes.
@@ -383,7 +402,7 @@ pub fn write_line(record: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
 pub fn write_text(text: &str, out: &mut Vec<u8>) {
     if plain_text(text.as_bytes(), 0) == text.len() {
         out.push(b'"');
-        out.extend_from_slice(text.as_bytes());
+        append(out, text.as_bytes());
         return out.push(b'"');
     }
     // Writing text to memory cannot fail.

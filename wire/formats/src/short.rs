@@ -41,6 +41,27 @@ fn append_long(out: &mut Vec<u8>, mut bytes: &[u8]) {
     overlap::<SHORT_BYTES>(out, bytes);
 }
 
+/// Like `==`.
+#[inline(always)]
+pub fn is_same(one: &[u8], other: &[u8]) -> bool {
+    one.len() == other.len() && ends(one) == ends(other) && (one.len() <= SHORT_BYTES || words(one).eq(words(other)))
+}
+
+/// The place of the first `wanted`.
+#[inline(always)]
+pub fn find(bytes: &[u8], wanted: u8) -> Option<usize> {
+    let (each, mut at) = (|byte: u8| u64::from_le_bytes([byte; 8]), 0);
+    while let Some(word) = bytes.get(at..).and_then(<[u8]>::first_chunk).map(|word| u64::from_le_bytes(*word) ^ each(wanted)) {
+        // The subtraction sets the top bit of a zero byte. Its borrow can only mark later bytes.
+        let found = word.wrapping_sub(each(1)) & !word & each(0x80);
+        if found != 0 {
+            return Some(at + found.trailing_zeros() as usize / 8);
+        }
+        at += 8;
+    }
+    Some(at + bytes.get(at..)?.iter().position(|byte| *byte == wanted)?)
+}
+
 /// The first and the last bytes. With the length, they tell all short strings apart.
 #[inline(always)]
 fn ends(bytes: &[u8]) -> (u64, u64) {
@@ -143,6 +164,18 @@ mod tests {
             let mut out = vec![0];
             append(&mut out, &Vec::from_iter(1..=length));
             assert!(out.into_iter().eq(0..=length));
+        }
+    }
+
+    #[test]
+    fn one_byte_is_found_and_makes_a_difference_at_each_place() {
+        for length in 0..40 {
+            let plain = vec![b'-'; length];
+            assert!(find(&plain, b',').is_none() && is_same(&plain, &plain) && !is_same(&plain, &vec![b'-'; length + 1]));
+            for at in 0..length {
+                let other = Vec::from_iter((0..length).map(|each| if each == at { b',' } else { b'-' }));
+                assert!(find(&other, b',') == Some(at) && !is_same(&plain, &other));
+            }
         }
     }
 

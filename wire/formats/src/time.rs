@@ -13,7 +13,7 @@ use chrono::{DateTime, NaiveDate, Timelike};
 
 use crate::Number;
 
-pub use iso::iso_micros;
+pub use iso::{iso_days, iso_micros};
 pub use zones::TimeZone;
 
 /// The years 1 to 9999, in milliseconds since 1970.

@@ -1,8 +1,9 @@
-//! A fast path for the usual JSON record: a flat object with exactly the written fields, in their
-//! order, and without escapes. With the full parser alone, a sink takes as much CPU as the server.
+//! A fast path for the usual JSON record: an object with exactly the written fields, in their
+//! order. With the full parser alone, a sink takes as much CPU as the server.
 
-use weir_formats::json::{self, Layout};
+use weir_formats::json::{self, Layout, quick};
 
+use super::shuffled::value_of;
 use super::{Dialect, Mapping, Value, Written};
 
 /// The layouts of such records, without and with a space after each comma. They come from the columns
@@ -22,15 +23,20 @@ pub(super) fn layouts<T>(columns: &[Written<T>]) -> [Layout; 2] {
     })
 }
 
-/// False leaves the record to the full parser, and appends nothing. The server checks UTF-8.
-pub(super) fn append<D: Dialect>(dialect: &D, mapping: &Mapping<D::Type>, record: &[u8], out: &mut Vec<u8>) -> bool {
-    let start = out.len();
+/// False leaves the record to the full parser, and appends nothing. The server checks the UTF-8 of a record
+/// that has only simple values. `text` is a buffer.
+pub(super) fn append<D: Dialect>(dialect: &D, mapping: &Mapping<D::Type>, record: &[u8], text: &mut Vec<u8>, out: &mut Vec<u8>) -> bool {
+    let (start, mut checked) = (out.len(), None);
     for layout in &mapping.flat {
         let mut columns = mapping.written.iter();
         let end = layout.walk(record, 0, |at, ()| {
-            let column = columns.next().filter(|column| !dialect.takes_json(&column.kind))?;
-            let (value, rest) = first_value(record.get(at..)?)?;
-            dialect.value(&column.kind, value, out).ok().map(|()| record.len() - rest.len())
+            let column = columns.next()?;
+            let takes_json = dialect.takes_json(&column.kind);
+            let (value, end) = match if takes_json { None } else { first_value(record.get(at..)?) } {
+                Some((value, rest)) => (value, record.len() - rest.len()),
+                None => other_value((*checked.get_or_insert_with(|| json::utf8(record))).ok()?, at, takes_json, text)?,
+            };
+            dialect.value(&column.kind, value, out).ok().map(|()| end)
         });
         if end == Some(record.len()) {
             return true;
@@ -49,6 +55,14 @@ fn first_value(text: &[u8]) -> Option<(Value<'_>, &[u8])> {
         [b'"', ..] => string(text).map(|(text, rest)| (Value::PlainText(text), rest)),
         _ => literal(text).map(|(text, rest)| (Value::Literal(text), rest)),
     }
+}
+
+/// Any value, and its end.
+#[inline(never)]
+fn other_value<'a>(record: &'a str, at: usize, takes_json: bool, text: &'a mut Vec<u8>) -> Option<(Value<'a>, usize)> {
+    let start = at + usize::from(record.as_bytes().get(at) == Some(&b' '));
+    let (end, is_plain) = quick::value(record.as_bytes(), start)?;
+    Some((value_of(record.get(start..end)?, is_plain, takes_json, text)?, end))
 }
 
 /// Only a string without escapes.
@@ -70,7 +84,7 @@ fn literal(text: &[u8]) -> Option<(&[u8], &[u8])> {
         [b'-', whole @ ..] | whole => digits(whole)?,
     };
     let rest = if let [b'.', fraction @ ..] = rest { digits(fraction)? } else { rest };
-    Some(text.split_at(text.len() - rest.len()))
+    (!matches!(rest, [b'e' | b'E', ..])).then(|| text.split_at(text.len() - rest.len()))
 }
 
 /// Skips one or more digits.

@@ -19,6 +19,17 @@ pub const TOO_LONG: &str = "the value is too long for the column";
 pub(super) const TOO_LARGE: &str = "the number is too large for its column; give the column a wider type";
 /// Any number of this many digits fits a `u64`.
 const U64_DIGITS: usize = 19;
+/// Without an exponent, a number of this length is neither near zero nor too large for a float.
+const MODERATE_BYTES: usize = 30;
+#[allow(clippy::indexing_slicing, reason = "the compiler checks it")]
+static POWERS_OF_TEN: [u64; U64_DIGITS] = {
+    let (mut powers, mut at) = ([1; U64_DIGITS], 1);
+    while at < U64_DIGITS {
+        powers[at] = 10 * powers[at - 1];
+        at += 1;
+    }
+    powers
+};
 
 /// Rewrites a number such as `1.234,5` as `1234.5`. Thousands must be in groups of three, so `1.5` is
 /// never taken for 15. Other text is left to later checks.
@@ -56,10 +67,13 @@ pub fn check_float<F: FromStr + LowerExp>(number: &[u8], safe_digits: u32) -> Re
     if number.len() <= safe_digits as usize && split(number).1.is_empty() {
         return Ok(());
     }
-    let (float, given) = (parse::<F>(number).ok_or("the value is not a decimal number")?, significant(number));
-    let same = |printed: String| significant(printed.as_bytes()) == given;
+    let (float, digits) = (parse::<F>(number).ok_or("the value is not a decimal number")?, significant(number).count());
+    if digits <= safe_digits as usize && number.len() <= MODERATE_BYTES && split(number).1.is_empty() {
+        return Ok(());
+    }
+    let same = |printed: String| significant(printed.as_bytes()).eq(significant(number));
     // `format!` panics above this precision.
-    let precision = given.len().saturating_sub(1).min(usize::from(u16::MAX - 1));
+    let precision = digits.saturating_sub(1).min(usize::from(u16::MAX - 1));
     if same(format!("{float:e}")) || same(format!("{float:.precision$e}")) { Ok(()) } else { Err(ROUNDED) }
 }
 
@@ -69,7 +83,7 @@ pub fn check_half(number: &[u8]) -> Result<(), &'static str> {
     check_float::<f32>(number, f32::DIGITS)?;
     let size = parse::<f32>(number).ok_or("the value is not a decimal number")?.abs();
     let is_exact = size.to_bits().trailing_zeros() >= f32::MANTISSA_DIGITS - 11 && (size * 2_f32.powi(24)).fract() == 0.0;
-    if is_exact || (size >= 2_f32.powi(-14) && significant(number).len() <= 3) { Ok(()) } else { Err(ROUNDED) }
+    if is_exact || (size >= 2_f32.powi(-14) && significant(number).count() <= 3) { Ok(()) } else { Err(ROUNDED) }
 }
 
 /// The number with exactly `scale` decimals, with halves rounded away from zero. `None` if it is not
@@ -103,21 +117,49 @@ pub fn units(number: &[u8], scale: usize, may_round: bool) -> Result<i128, &'sta
 /// The fast path, for a short number such as `-12` or `1.50` that needs no rounding.
 #[inline(always)]
 pub(crate) fn plain_units(number: &[u8], scale: usize) -> Option<i64> {
-    let digits = number.strip_prefix(b"-").unwrap_or(number);
-    let (mut units, mut point) = (0_u64, None);
-    for (at, byte) in digits.iter().enumerate() {
-        match byte {
-            b'0'..=b'9' => units = units.wrapping_mul(10).wrapping_add((byte - b'0').into()),
-            b'.' if point.is_none() => point = Some(at),
-            _ => return None,
-        }
-    }
-    let (whole, decimals) = point.map_or((digits.len(), 0), |at| (at, digits.len() - at - 1));
-    if whole == 0 || decimals > scale || whole + scale > U64_DIGITS {
+    let Plain { is_negative, digits, whole, decimals } = Plain::parse(number)?;
+    if decimals > scale || whole + scale > U64_DIGITS {
         return None;
     }
-    let units = i64::try_from((decimals..scale).fold(units, |units, _| units * 10)).ok()?;
-    Some(if digits.len() < number.len() { -units } else { units })
+    let units = i64::try_from(digits * POWERS_OF_TEN.get(scale - decimals)?).ok()?;
+    Some(if is_negative { -units } else { units })
+}
+
+/// The same for a double. Both parts of the division are exact, so it gives the nearest one.
+#[cfg(feature = "parquet")]
+#[inline(always)]
+pub(crate) fn plain_double(number: &[u8]) -> Option<f64> {
+    let Plain { is_negative, digits, decimals, .. } =
+        Plain::parse(number).filter(|plain| plain.whole + plain.decimals <= f64::DIGITS as usize)?;
+    let size = digits as i64 as f64 / *POWERS_OF_TEN.get(decimals)? as i64 as f64;
+    Some(if is_negative { -size } else { size })
+}
+
+/// A number without an exponent.
+struct Plain {
+    is_negative: bool,
+    /// Without the point. It is wrong if there are more than [`U64_DIGITS`].
+    digits: u64,
+    /// How many are before the point, and behind it.
+    whole: usize,
+    decimals: usize,
+}
+
+impl Plain {
+    #[inline(always)]
+    fn parse(number: &[u8]) -> Option<Self> {
+        let ([b'-', size @ ..] | size) = number;
+        let (mut digits, mut point) = (0_u64, None);
+        for (at, byte) in size.iter().enumerate() {
+            match byte {
+                b'0'..=b'9' => digits = digits.wrapping_mul(10).wrapping_add((byte - b'0').into()),
+                b'.' if point.is_none() => point = Some(at),
+                _ => return None,
+            }
+        }
+        let (whole, decimals) = point.map_or((size.len(), 0), |at| (at, size.len() - at - 1));
+        (whole > 0).then_some(Self { is_negative: size.len() < number.len(), digits, whole, decimals })
+    }
 }
 
 #[inline(never)]
@@ -135,15 +177,25 @@ pub fn float<F: FromStr + LowerExp + Into<f64> + Copy>(number: &[u8], safe_digit
     let (number, float) = (number.trim_ascii(), parse::<F>(number).ok_or(NO_NUMBER)?);
     match float.into().is_finite() {
         false if number.iter().any(u8::is_ascii_digit) => Err(TOO_LARGE),
-        true if !may_round => check_float::<F>(number, safe_digits).map(|()| float),
+        true if !may_round && (safe_digits != f64::DIGITS || !is_printed_double(float.into(), number)) => {
+            check_float::<F>(number, safe_digits).map(|()| float)
+        }
         _ => Ok(float),
     }
 }
 
-fn significant(number: &[u8]) -> Vec<u8> {
-    let mut digits: Vec<_> = split(number).0.iter().copied().filter(u8::is_ascii_digit).skip_while(|digit| *digit == b'0').collect();
-    while digits.pop_if(|digit| *digit == b'0').is_some() {}
-    digits
+/// Most long numbers are doubles that another program has printed, and serde_json prints one several times as fast as `format!`.
+fn is_printed_double(double: f64, number: &[u8]) -> bool {
+    let mut printed = [b'e'; 32];
+    number.len() > f64::DIGITS as usize
+        && serde_json::to_writer(printed.as_mut_slice(), &double).is_ok()
+        && significant(&printed).eq(significant(number))
+}
+
+fn significant(number: &[u8]) -> impl Iterator<Item = &u8> {
+    let (mantissa, counts) = (split(number).0, |byte: &u8| matches!(byte, b'1'..=b'9'));
+    let ends = mantissa.iter().position(counts).zip(mantissa.iter().rposition(counts));
+    ends.and_then(|(first, last)| mantissa.get(first..=last)).unwrap_or_default().iter().filter(|byte| byte.is_ascii_digit())
 }
 
 /// Splits before the exponent's letter.

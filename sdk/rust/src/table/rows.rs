@@ -9,6 +9,7 @@ use super::{Dialect, Mapping, Value, Written, flat};
 use crate::schema::{self, Schema};
 use crate::{Batch, Error, Rejection};
 
+pub(crate) const NOT_UNICODE: &str = "the string is not valid Unicode";
 const TOO_FEW: &str = "the row has fewer fields than the header";
 const UNNAMED: &str = "a column without a name has a value";
 const TOO_MANY: &str = "the row has more fields than the header";
@@ -62,7 +63,9 @@ impl<'a, D: Dialect> Converter<'a, D> {
         match &self.mapping.header {
             Some(header) if self.own_header.is_empty() => self.csv(header, record, out),
             Some(_) => self.csv_in_any_order(record, out),
-            None if !self.mapping.takes_changes && flat::append(&self.dialect, self.mapping, record, out) => Ok(()),
+            None if !self.mapping.takes_changes && flat::append(&self.dialect, self.mapping, record, &mut self.shuffled.text, out) => {
+                Ok(())
+            }
             None if !self.mapping.takes_changes && self.shuffled.append(&self.dialect, self.mapping, self.schema, record, out) => Ok(()),
             None => self.json(record, out),
         }
@@ -190,7 +193,7 @@ impl<'a, D: Dialect> Converter<'a, D> {
 #[inline]
 pub fn decode<E: From<&'static str>>(written: &str, then: impl FnOnce(Value<'_>) -> Result<(), E>) -> Result<(), E> {
     use weir_formats::Value as Read;
-    let read = json::value(written).ok_or("the string is not valid Unicode")?;
+    let read = json::value(written).ok_or(NOT_UNICODE)?;
     then(match &read {
         Read::Missing | Read::Null => Value::Null,
         Read::Text(text) => Value::Text(text.as_bytes()),

@@ -1,4 +1,4 @@
-//! The second fast path: JSON whose fields come in any order, have escapes, or are missing or ignored.
+//! The second fast path: JSON whose fields come in any order, or are missing or ignored.
 
 use weir_formats::json::{self, quick};
 
@@ -8,11 +8,11 @@ use crate::schema::Schema;
 /// Buffers that all records of a batch use.
 #[derive(Default)]
 pub(super) struct Shuffled<'a> {
-    /// For each column: its field as written, and whether that has escapes.
+    /// For each column: its field as written, and whether that is plain.
     fields: Vec<(&'a str, bool)>,
     /// The same for the fields without a column of their name.
     others: Vec<(&'a [u8], (&'a str, bool))>,
-    text: Vec<u8>,
+    pub(super) text: Vec<u8>,
 }
 
 impl<'a> Shuffled<'a> {
@@ -38,10 +38,10 @@ impl<'a> Shuffled<'a> {
     #[inline(always)]
     fn find<T>(&mut self, mapping: &Mapping<T>, schema: Option<&Schema>, record: &'a [u8]) -> Option<()> {
         self.fields.resize(mapping.written.len(), ("", false));
-        quick::members(json::utf8(record).ok()?, |name, written, has_escapes| match mapping.names.get(name) {
-            Some(place) => std::mem::replace(self.fields.get_mut(place)?, (written, has_escapes)).0.is_empty().then_some(()),
+        quick::members(json::utf8(record).ok()?, |name, written, is_plain| match mapping.names.get(name) {
+            Some(place) => std::mem::replace(self.fields.get_mut(place)?, (written, is_plain)).0.is_empty().then_some(()),
             None => {
-                self.others.push((name, (written, has_escapes)));
+                self.others.push((name, (written, is_plain)));
                 Some(())
             }
         })?;
@@ -62,21 +62,29 @@ impl<'a> Shuffled<'a> {
     #[inline(always)]
     fn convert<D: Dialect>(&mut self, dialect: &D, mapping: &Mapping<D::Type>, schema: Option<&Schema>, out: &mut Vec<u8>) -> Option<()> {
         for (to, field) in mapping.written.iter().zip(&mut self.fields) {
-            let (written, has_escapes) = std::mem::take(field);
-            let value = match written.as_bytes() {
-                [] => mapping.allow_missing(to, schema).ok()?,
-                [b'n', ..] => Value::Null,
-                [first, ..] if matches!(first, b'{' | b'[') || dialect.takes_json(&to.kind) => Value::Json(written),
-                [b'"', inside @ .., _] if has_escapes => {
-                    self.text.clear();
-                    quick::unescape(inside, &mut self.text)?;
-                    Value::Text(&self.text)
-                }
-                [b'"', inside @ .., _] => Value::Text(inside),
-                literal => Value::Literal(literal),
+            let (written, is_plain) = std::mem::take(field);
+            let value = match written {
+                "" => mapping.allow_missing(to, schema).ok()?,
+                _ => value_of(written, is_plain, dialect.takes_json(&to.kind), &mut self.text)?,
             };
             dialect.value(&to.kind, value, out).ok()?;
         }
         Some(())
     }
+}
+
+/// Decodes valid JSON, if need be into the buffer `text`. `None` leaves it to [`decode`](super::decode).
+#[inline(always)]
+pub(crate) fn value_of<'a>(written: &'a str, is_plain: bool, takes_json: bool, text: &'a mut Vec<u8>) -> Option<Value<'a>> {
+    Some(match written.as_bytes() {
+        [b'n', ..] => Value::Null,
+        [first, ..] if matches!(first, b'{' | b'[') || takes_json => Value::Json(written),
+        [b'"', inside @ .., _] if is_plain => Value::Text(inside),
+        [b'"', inside @ .., _] => {
+            text.clear();
+            quick::unescape(inside, text)?;
+            Value::Text(text)
+        }
+        literal => Value::Literal(literal),
+    })
 }

@@ -1,24 +1,38 @@
 //! Reads ordinary JSON without allocations. `None` leaves a text to the full parser, which also words the errors.
 
-use super::{Depth, Scanner, plain_text, space, string};
+use super::{Depth, Scanner, number, plain_text, space, string, word};
 use crate::short::append;
 
-/// Checks one object, and gives each name, its value as written, and whether that is a string with escapes. It takes no
-/// name with escapes.
+/// Checks the value that begins at `at`, except for its UTF-8, and gives its end. It also says whether the value is *plain*:
+/// without escapes, exponents, numbers of over 15 characters, or more than 100 levels.
+#[inline(always)]
+pub fn value(bytes: &[u8], at: usize) -> Option<(usize, bool)> {
+    let (end, is_unusual) = match bytes.get(at)? {
+        b'"' => string(bytes, at + 1).ok()?,
+        b'-' | b'0'..=b'9' => number(bytes, at).ok()?,
+        b'n' => (word(bytes, at, b"null").ok()?, false),
+        _ => return other_value(bytes, at),
+    };
+    Some((end, !is_unusual))
+}
+
+#[inline(never)]
+fn other_value(bytes: &[u8], at: usize) -> Option<(usize, bool)> {
+    let mut scanner = Scanner { spans: &mut [], depth: 1, allowed: Depth::Any, top: &mut Vec::new(), is_plain: true };
+    Some((scanner.value(bytes, at, &[]).ok()?, scanner.is_plain))
+}
+
+/// Checks one object, and gives each name, its value as written, and whether that is plain. It takes no name with escapes.
 #[inline(always)]
 pub fn members<'a>(object: &'a str, mut take: impl FnMut(&'a [u8], &'a str, bool) -> Option<()>) -> Option<()> {
-    let (bytes, mut scanner) = (object.as_bytes(), Scanner { spans: &mut [], depth: 1, allowed: Depth::Any, top: &mut Vec::new() });
+    let bytes = object.as_bytes();
     let mut at = behind(bytes, 0, b'{')?;
     loop {
         let name = behind(bytes, at, b'"')?;
         let quote = Some(plain_text(bytes, name)).filter(|end| bytes.get(*end) == Some(&b'"'))?;
-        let colon = behind(bytes, quote + 1, b':')?;
-        let start = if *bytes.get(colon)? > b' ' { colon } else { space(bytes, colon) };
-        let (end, has_escapes) = match bytes.get(start)? {
-            b'"' => string(bytes, start + 1).ok()?,
-            _ => (scanner.value(bytes, start, &[]).ok()?, false),
-        };
-        take(bytes.get(name..quote)?, object.get(start..end)?, has_escapes)?;
+        let start = space(bytes, behind(bytes, quote + 1, b':')?);
+        let (end, is_plain) = value(bytes, start)?;
+        take(bytes.get(name..quote)?, object.get(start..end)?, is_plain)?;
         match behind(bytes, end, b',') {
             Some(next) => at = next,
             None => return (space(bytes, behind(bytes, end, b'}')?) == bytes.len()).then_some(()),
@@ -32,7 +46,7 @@ fn behind(bytes: &[u8], at: usize, mark: u8) -> Option<usize> {
     if bytes.get(at) == Some(&mark) { Some(at + 1) } else { Some(space(bytes, at) + 1).filter(|next| bytes.get(next - 1) == Some(&mark)) }
 }
 
-/// Appends the text of a valid string, which comes without its quotes. It takes no surrogates.
+/// Appends the text of a valid string, which comes without its quotes. `None` for half a surrogate pair.
 #[inline]
 pub fn unescape(mut inside: &[u8], out: &mut Vec<u8>) -> Option<()> {
     loop {
@@ -40,9 +54,8 @@ pub fn unescape(mut inside: &[u8], out: &mut Vec<u8>) -> Option<()> {
         append(out, plain);
         inside = match rest {
             [_, b'u', rest @ ..] => {
-                let (digits, rest) = rest.split_first_chunk::<4>()?;
-                let code = digits.iter().try_fold(0, |code, digit| Some(code << 4 | char::from(*digit).to_digit(16)?))?;
-                append(out, char::from_u32(code)?.encode_utf8(&mut [0; 4]).as_bytes());
+                let (letter, rest) = escaped_letter(rest)?;
+                append(out, letter.encode_utf8(&mut [0; 4]).as_bytes());
                 rest
             }
             [_, letter, rest @ ..] => {
@@ -59,4 +72,15 @@ pub fn unescape(mut inside: &[u8], out: &mut Vec<u8>) -> Option<()> {
             _ => return Some(()),
         };
     }
+}
+
+/// Takes what follows a `\u`.
+fn escaped_letter(text: &[u8]) -> Option<(char, &[u8])> {
+    let unit = |digits: &[u8; 4]| digits.iter().try_fold(0, |unit, digit| Some(unit << 4 | char::from(*digit).to_digit(16)? as u16));
+    let (first, rest) = text.split_first_chunk()?;
+    if let Some(letter) = char::from_u32(unit(first)?.into()) {
+        return Some((letter, rest));
+    }
+    let (second, rest) = rest.strip_prefix(b"\\u")?.split_first_chunk()?;
+    Some((char::decode_utf16([unit(first)?, unit(second)?]).next()?.ok()?, rest))
 }

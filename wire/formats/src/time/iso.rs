@@ -8,15 +8,10 @@ use super::Zone;
 /// 1970 on the written clock, and the written zone.
 #[inline]
 pub fn iso_micros(text: &[u8]) -> Option<(i64, Option<Zone>)> {
-    let (month, [tens @ b'0'..=b'3', ones @ b'0'..=b'9', b'T' | b' ', rest @ ..]) = text.split_first_chunk()? else { return None };
+    let (date, [b'T' | b' ', rest @ ..]) = text.split_at_checked(10)? else { return None };
     let (clock, mut rest) = rest.split_first_chunk()?;
-    let ([century, _, year, _, _, month, ..], [hour @ ..24, _, _, minute @ ..60, _, _, second @ ..60, _]) =
-        (pairs(*month, *b"0000-00-")?, pairs(*clock, *b"00:00:00")?)
-    else {
-        return None;
-    };
-    let date = NaiveDate::from_ymd_opt(i32::from(century) * 100 + i32::from(year), month.into(), two(*tens, *ones).into())?;
-    let seconds = ((i64::from(date.to_epoch_days()) * 24 + i64::from(hour)) * 60 + i64::from(minute)) * 60 + i64::from(second);
+    let [hour @ ..24, _, _, minute @ ..60, _, _, second @ ..60, _] = pairs(*clock, *b"00:00:00")? else { return None };
+    let seconds = ((i64::from(iso_days(date)?) * 24 + i64::from(hour)) * 60 + i64::from(minute)) * 60 + i64::from(second);
     let (mut micros, mut worth) = (seconds * 1_000_000, [100_000, 10_000, 1000, 100, 10, 1].iter());
     if let [b'.', b'0'..=b'9', ..] = rest {
         rest = rest.get(1..)?;
@@ -30,6 +25,14 @@ pub fn iso_micros(text: &[u8]) -> Option<(i64, Option<Zone>)> {
         offset => Some(super::spellings::strict_zone(offset)?),
     };
     Some((micros, zone))
+}
+
+/// Reads `2026-03-01`, and returns the days since 1970.
+#[inline(always)]
+pub fn iso_days(text: &[u8]) -> Option<i32> {
+    let (month, [tens @ b'0'..=b'3', ones @ b'0'..=b'9']) = text.split_first_chunk()? else { return None };
+    let [century, _, year, _, _, month, ..] = pairs(*month, *b"0000-00-")?;
+    Some(NaiveDate::from_ymd_opt(i32::from(century) * 100 + i32::from(year), month.into(), two(*tens, *ones).into())?.to_epoch_days())
 }
 
 #[inline(always)]

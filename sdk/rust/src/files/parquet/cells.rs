@@ -9,7 +9,7 @@ use std::cell::RefCell;
 use parquet::basic::Type as Physical;
 use weir_formats::json::{self, Depth};
 use weir_formats::short::append;
-use weir_formats::time::iso_micros;
+use weir_formats::time::{iso_days, iso_micros};
 
 use super::kind::{Kind, WIDE_BYTES};
 use super::table::{Column, ColumnUnit, Table};
@@ -101,7 +101,14 @@ impl Cells<'_> {
     /// The fast path of [`Cells::cell`], for usual values. `None` appends nothing.
     #[inline(always)]
     pub(super) fn quick(&self, column: &Column, value: Value<'_>, out: &mut Vec<u8>) -> Option<()> {
-        let (Value::Cell(text) | Value::Text(text) | Value::PlainText(text) | Value::Literal(text)) = value else { return None };
+        let text = match value {
+            Value::Cell(text) | Value::Text(text) | Value::PlainText(text) | Value::Literal(text) => text,
+            Value::Null if !column.required && !matches!(column.kind, Kind::Nested(_) | Kind::Unsupported) => {
+                out.push(NULL);
+                return Some(());
+            }
+            _ => return None,
+        };
         let number = match column.kind {
             Kind::String if text.is_ascii() || json::utf8(text).is_ok() => {
                 out.push(PRESENT);
@@ -114,7 +121,9 @@ impl Cells<'_> {
                 (micros, None) => self.0.zone.to_utc(micros.div_euclid(1000)) * 1000 + micros.rem_euclid(1000),
             },
             Kind::LocalTimestamp => iso_micros(text).filter(|(_, zone)| zone.is_none())?.0,
+            Kind::Date => iso_days(text)?.into(),
             _ if self.0.decimal_mark.is_some() => return None,
+            Kind::Double => number::plain_double(text)?.to_bits() as i64,
             Kind::Int | Kind::Long => number::plain_units(text, 0)?,
             Kind::Decimal { scale, limit, .. } => {
                 number::plain_units(text, scale.into()).filter(|units| u128::from(units.unsigned_abs()) < limit)?

@@ -3,21 +3,21 @@
 //! Each single value inside them is a *leaf*, which the file stores as a column. A leaf's cell in a row has entries, and
 //! then the byte [`END`]. An entry is a repetition level, the definition level of what lies around the value, and a plain cell.
 
+mod shredder;
+
 use std::borrow::Cow;
-use std::collections::BTreeSet;
 use std::ops::Range;
 
-use weir_formats::json;
+use weir_formats::json::{self, Depth};
 use weir_formats::names::Matcher;
 
-use super::cells::{Cells, NULL};
+use super::cells::Cells;
 use super::field::{Content, Field};
 use super::kind::Kind;
 use super::table::Column;
-use crate::table::{NO_COLUMN, Unknown, Value, decode, warn_of_dropped};
+use crate::table::Value;
 
 pub(super) const END: u8 = u8::MAX;
-const NO_OBJECT: &str = "a map or a struct needs an object";
 
 /// One nested column.
 #[derive(Debug)]
@@ -33,8 +33,11 @@ struct Node {
     path: String,
     /// Those inside it.
     leaves: Range<usize>,
-    /// Its name, if it takes no null.
-    required: Option<String>,
+    name: String,
+    /// It counts the nodes of its tree, whose root comes last.
+    number: usize,
+    /// Whether it takes no null.
+    required: bool,
     default: Option<String>,
 }
 
@@ -48,19 +51,11 @@ enum Shape {
     Struct(Vec<Node>, Matcher, bool),
 }
 
-#[derive(Clone, Copy, Default)]
-struct Levels {
-    repetition: u8,
-    definition: u8,
-    /// How many lists and maps lie around.
-    depth: u8,
-}
-
 impl Tree {
     /// `whole` has the place of its first leaf, and the rules of all.
     pub(super) fn new(field: &Field, whole: Column, round: &[String]) -> Self {
         let mut leaves = Vec::new();
-        Self { root: Node::new(field, field.name.clone(), whole, round, &mut leaves), leaves }
+        Self { root: Node::new(field, field.name.clone(), whole, round, &mut leaves, &mut 0), leaves }
     }
 
     /// Appends a cell for each leaf.
@@ -68,24 +63,22 @@ impl Tree {
     pub(super) fn write(&self, cells: &Cells<'_>, value: Value<'_>, out: &mut Vec<u8>) -> Result<(), String> {
         let written = match value {
             Value::Json(text) => text,
-            Value::Cell(text @ [_, ..]) => json::utf8(text)?.trim(),
+            Value::Cell(text @ [_, ..]) => {
+                let text = json::utf8(text)?.trim();
+                json::check(text.as_bytes(), Depth::Any).map_err(|_| self.root.misfit())?;
+                text
+            }
             _ => "null",
         };
-        let mut shredder = Shredder { cells, entries: vec![Vec::new(); self.leaves.len()] };
-        shredder.add(&self.root, written, Levels::default())?;
-        for entries in shredder.entries {
-            out.extend(entries);
-            out.push(END);
-        }
-        Ok(())
+        shredder::shred(self, cells, written, out)
     }
 }
 
 impl Node {
-    fn new(field: &Field, path: String, mut whole: Column, round: &[String], leaves: &mut Vec<Column>) -> Self {
+    fn new(field: &Field, path: String, mut whole: Column, round: &[String], leaves: &mut Vec<Column>, nodes: &mut usize) -> Self {
         whole.may_round |= round.contains(&path);
         let first = leaves.len();
-        let mut inner = |field: &Field, path| Self::new(field, path, whole, round, leaves);
+        let mut inner = |field: &Field, path| Self::new(field, path, whole, round, leaves, nodes);
         let shape = match &field.content {
             Content::List(item) => Shape::List(inner(item, path.clone()).into()),
             Content::Map(pair) => Shape::Map(pair.each_ref().map(|part| inner(part, path.clone())).into()),
@@ -109,11 +102,14 @@ impl Node {
                 Shape::Leaf(leaf)
             }
         };
+        *nodes += 1;
         Self {
             shape,
             path,
             leaves: first..leaves.len(),
-            required: field.required.then(|| field.name.clone()),
+            name: field.name.clone(),
+            number: *nodes - 1,
+            required: field.required,
             default: field.default.clone(),
         }
     }
@@ -122,6 +118,16 @@ impl Node {
     #[cold]
     fn blame(&self, why: &str) -> String {
         if self.path.contains('.') { format!("in {}, {why}", self.path) } else { why.to_owned() }
+    }
+
+    /// The reason for a value of another shape.
+    #[cold]
+    fn misfit(&self) -> String {
+        self.blame(match self.shape {
+            Shape::Leaf(_) => "the value is not valid JSON",
+            Shape::List(_) => "the value is no list",
+            Shape::Map(_) | Shape::Struct(..) => "a map or a struct needs an object",
+        })
     }
 
     /// The entries of a map. One whose keys are no strings comes as a list of objects with `key` and `value`.
@@ -136,111 +142,6 @@ impl Node {
             (first == "key" && second == "value").then_some((key, value))
         };
         let entries = json::members(written.as_bytes()).ok().map(Iterator::collect);
-        entries.or_else(|| json::items(written.as_bytes()).ok()?.map(pair).collect()).ok_or_else(|| self.blame(NO_OBJECT))
+        entries.or_else(|| json::items(written.as_bytes()).ok()?.map(pair).collect()).ok_or_else(|| self.misfit())
     }
-}
-
-impl Levels {
-    /// Those inside a value that is not null.
-    fn present(self, node: &Node) -> Self {
-        Self { definition: self.definition + u8::from(node.required.is_none()), ..self }
-    }
-
-    /// Those of an item, from those inside its list or map.
-    fn item(self, index: usize) -> Self {
-        Self {
-            repetition: if index == 0 { self.repetition } else { self.depth + 1 },
-            definition: self.definition + 1,
-            depth: self.depth + 1,
-        }
-    }
-}
-
-/// Takes one value apart.
-struct Shredder<'a> {
-    cells: &'a Cells<'a>,
-    /// For each leaf.
-    entries: Vec<Vec<u8>>,
-}
-
-impl Shredder<'_> {
-    fn add(&mut self, node: &Node, written: &str, levels: Levels) -> Result<(), String> {
-        let inside = levels.present(node);
-        match &node.shape {
-            _ if written == "null"
-                && let Some(name) = &node.required =>
-            {
-                return Err(format!("its part {name:?} is required, but is missing or null"));
-            }
-            _ if written == "null" => self.stop(node, levels),
-            Shape::Leaf(Column { kind: Kind::Json, .. }) => self.leaf(node, Value::Json(written), levels)?,
-            Shape::Leaf(_) => decode(written, |value| self.leaf(node, value, levels)).map_err(|why| node.blame(why))?,
-            Shape::List(item) => {
-                let mut items = json::items(written.as_bytes()).map_err(|_| node.blame("the value is no list"))?.peekable();
-                if items.peek().is_none() {
-                    self.stop(node, inside);
-                }
-                items.enumerate().try_for_each(|(index, written)| self.add(item, written, inside.item(index)))?;
-            }
-            Shape::Map(pair) => {
-                let ([key, value], mut seen) = (&**pair, BTreeSet::new());
-                for (name, written) in node.entries(written)? {
-                    self.leaf(key, Value::Text(name.as_bytes()), inside.item(seen.len()))?;
-                    self.add(value, written, inside.item(seen.len()))?;
-                    seen.replace(name).map_or(Ok(()), |name| Err(twice(&name)))?;
-                }
-                if seen.is_empty() {
-                    self.stop(node, inside);
-                }
-            }
-            Shape::Struct(fields, names, may_differ) => {
-                let mut values = vec![None; fields.len()];
-                let mut others = Vec::new();
-                for (name, written) in json::members(written.as_bytes()).map_err(|_| node.blame(NO_OBJECT))? {
-                    match names.exact(&name).and_then(|place| values.get_mut(place)).map(|value| value.replace(written)) {
-                        Some(Some(_)) => return Err(twice(&name)),
-                        Some(None) => {}
-                        None => others.push((name, written)),
-                    }
-                }
-                for (name, written) in others {
-                    let place = names.other(&name, |place| *may_differ && values.get(place) == Some(&None));
-                    match place.and_then(|place| values.get_mut(place)) {
-                        Some(value) => *value = Some(written),
-                        None if self.cells.0.unknown == Unknown::Reject => {
-                            return Err(node
-                                .blame(&format!("its field {name:?} {NO_COLUMN}; add it to the struct, or set `unknown_fields: ignore`")));
-                        }
-                        None => warn_of_dropped(&format!("{}.{name}", node.path), || "to write it, add it to the struct".into()),
-                    }
-                }
-                fields
-                    .iter()
-                    .zip(values)
-                    .try_for_each(|(field, written)| self.add(field, written.or(field.default.as_deref()).unwrap_or("null"), inside))?;
-            }
-        }
-        Ok(())
-    }
-
-    fn leaf(&mut self, node: &Node, value: Value<'_>, levels: Levels) -> Result<(), &'static str> {
-        let (Shape::Leaf(column), Some(out)) = (&node.shape, self.entries.get_mut(node.leaves.start)) else {
-            return Err("a leaf is missing");
-        };
-        out.extend([levels.repetition, levels.definition]);
-        self.cells.cell(column, value, out)
-    }
-
-    /// No leaf inside the node has a value.
-    fn stop(&mut self, node: &Node, levels: Levels) {
-        self.entries
-            .get_mut(node.leaves.clone())
-            .into_iter()
-            .flatten()
-            .for_each(|out| out.extend([levels.repetition, levels.definition, NULL]));
-    }
-}
-
-fn twice(name: &str) -> String {
-    format!("the key {name:?} appears twice")
 }

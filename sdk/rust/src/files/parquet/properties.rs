@@ -31,12 +31,14 @@ fn record(draw: &mut Rng) -> Vec<u8> {
     let mut fields = vec![
         format!(r#""n":{}"#, draw.choice(["0", "-12", "1e3", "null", r#""7""#]).unwrap()),
         format!(r#""s":{}"#, draw.choice(texts).unwrap()),
-        format!(r#""a name of more than sixteen bytes" : {} "#, draw.choice(texts).unwrap()),
+        format!(r#""a name of more than sixteen bytes"{}{}"#, draw.choice([":", ": ", " :\t"]).unwrap(), draw.choice(texts).unwrap()),
         format!(r#""t":"2026-03-01T12:0{}:0{}Z""#, draw.u8(..3), draw.u8(..3)),
         format!(r#""{}":1"#, draw.choice(["other", "n", r"\u0073"]).unwrap()),
     ];
     fields.truncate(draw.usize(3..=5));
-    draw.shuffle(&mut fields);
+    if draw.bool() {
+        draw.shuffle(&mut fields);
+    }
     damaged(draw, &format!("{{{}}}", fields.join(",")), b"\"\\,:{} 0u\n\xff")
 }
 
@@ -44,10 +46,28 @@ const COLUMNS: &str = r#""columns":{"n":"int","s":"string","a name of more than 
 
 #[test]
 fn a_quick_cell_is_the_plain_cell() {
-    let columns = r#""columns":{"a":"int","b":"long","c":"decimal(9,2)","d":"decimal(18,3)","e":"decimal(30,1)","f":"string","g":"timestamp","h":"local_timestamp"}"#;
-    let numbers = ["0", "-2147483648", "2147483647", "9999999.99", "-0.5", "9223372036854775807", "999999999999999.999", "é"];
-    let times = ["2024-02-29T23:59:59Z", "0000-01-01 00:00:00", "1969-12-31 23:59:59.999999", "9999-12-31T12:30:00.5-01:30"];
-    let (mut draw, inputs, mut compared) = (Rng::with_seed(48), RefCell::default(), [0; 8]);
+    let columns = r#""columns":{"a":"int","b":"long","c":"decimal(9,2)","d":"decimal(18,3)","e":"decimal(30,1)","f":"string","g":"timestamp","h":"local_timestamp","i":"double","j":"date"}"#;
+    let numbers = [
+        "0",
+        "-2147483648",
+        "2147483647",
+        "9999999.99",
+        "-0.5",
+        "9223372036854775807",
+        "999999999999999.999",
+        "-0.0",
+        "0.1234567890123",
+        "é",
+    ];
+    let times = [
+        "2024-02-29T23:59:59Z",
+        "2024-02-29",
+        "0001-01-01",
+        "0000-01-01 00:00:00",
+        "1969-12-31 23:59:59.999999",
+        "9999-12-31T12:30:00.5-01:30",
+    ];
+    let (mut draw, inputs, mut compared) = (Rng::with_seed(48), RefCell::default(), [0; 10]);
     for keys in ["", r#","time_zone":"+05:45","time_unit":"ms""#, r#","decimal_mark":"comma""#] {
         let table = parquet("o", &format!("{columns}{keys}")).table.unwrap();
         for text in numbers.iter().chain(&times).cycle().take(24_000).map(|text| damaged(&mut draw, text, b"0123456789.,-+: TZ/\xff")) {
@@ -61,7 +81,7 @@ fn a_quick_cell_is_the_plain_cell() {
             }
         }
     }
-    assert_eq!(compared.iter().filter(|count| **count > 1000).count(), 7, "{compared:?}");
+    assert_eq!(compared.iter().filter(|count| **count > 1000).count(), 9, "{compared:?}");
 }
 
 #[test]

@@ -1,0 +1,211 @@
+//! Takes a nested value apart, in one pass over its JSON. Each leaf has its own buffer, so the order of a struct's fields does not matter.
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+
+use weir_formats::json::Cursor;
+use weir_formats::names::Matcher;
+use weir_formats::short::{append, is_same};
+
+use super::{END, Node, Shape, Tree};
+use crate::files::parquet::cells::{Cells, NULL};
+use crate::files::parquet::kind::Kind;
+use crate::table::{NO_COLUMN, NOT_UNICODE, Unknown, Value, value_of, warn_of_dropped};
+
+/// A larger buffer is freed after its row.
+const KEPT_BYTES: usize = 8 << 10;
+
+thread_local! {
+    static BUFFERS: RefCell<Buffers> = RefCell::default();
+}
+
+/// All rows use the same ones.
+#[derive(Default)]
+struct Buffers {
+    /// For each leaf.
+    entries: Vec<Vec<u8>>,
+    /// How many structs have begun.
+    structs: u64,
+    /// For each node: the number of the last struct that had it as a field.
+    seen_in: Vec<u64>,
+    text: Vec<u8>,
+}
+
+#[derive(Clone, Copy, Default)]
+struct Levels {
+    repetition: u8,
+    definition: u8,
+    /// How many lists and maps lie around.
+    depth: u8,
+}
+
+impl Levels {
+    /// Those inside a value that is not null.
+    fn present(self, node: &Node) -> Self {
+        Self { definition: self.definition + u8::from(!node.required), ..self }
+    }
+
+    /// Those of an item, from those inside its list or map.
+    fn item(self, index: usize) -> Self {
+        Self {
+            repetition: if index == 0 { self.repetition } else { self.depth + 1 },
+            definition: self.definition + 1,
+            depth: self.depth + 1,
+        }
+    }
+}
+
+/// Appends a cell for each leaf. `written` is valid JSON.
+pub(super) fn shred(tree: &Tree, cells: &Cells<'_>, written: &str, out: &mut Vec<u8>) -> Result<(), String> {
+    BUFFERS.with_borrow_mut(|buffers| {
+        buffers.entries.resize_with(buffers.entries.len().max(tree.leaves.len()), Vec::new);
+        buffers.seen_in.resize(buffers.seen_in.len().max(tree.root.number + 1), 0);
+        let result = Shredder { cells, buffers }.add(&tree.root, &mut Cursor::new(written), Levels::default());
+        for entries in buffers.entries.iter_mut().take(tree.leaves.len()) {
+            append(out, entries);
+            out.push(END);
+            entries.clear();
+            entries.shrink_to(KEPT_BYTES);
+        }
+        result
+    })
+}
+
+struct Shredder<'a> {
+    cells: &'a Cells<'a>,
+    buffers: &'a mut Buffers,
+}
+
+impl Shredder<'_> {
+    /// Takes the cursor's next value.
+    #[inline(always)]
+    fn add(&mut self, node: &Node, cursor: &mut Cursor<'_>, levels: Levels) -> Result<(), String> {
+        let Shape::Leaf(column) = &node.shape else { return self.add_nested(node, cursor, levels) };
+        let ((written, is_plain), Buffers { entries, text, .. }) = (cursor.value().ok_or_else(|| node.misfit())?, &mut *self.buffers);
+        match value_of(written, is_plain, column.kind == Kind::Json, text).ok_or_else(|| node.blame(NOT_UNICODE))? {
+            Value::Null => self.add_null(node, levels),
+            value => leaf(self.cells, entries, node, value, levels).map_err(|why| node.blame(why)),
+        }
+    }
+
+    #[inline(never)]
+    fn add_nested(&mut self, node: &Node, cursor: &mut Cursor<'_>, levels: Levels) -> Result<(), String> {
+        let (inside, mut count) = (levels.present(node), 0);
+        match (&node.shape, cursor.peek()) {
+            (_, Some(b'n')) => {
+                cursor.value();
+                return self.add_null(node, levels);
+            }
+            (Shape::Struct(fields, names, may_differ), Some(b'{')) => {
+                return self.add_struct(node, fields, names, *may_differ, cursor, inside);
+            }
+            (Shape::List(item), Some(b'[')) => {
+                cursor.enter();
+                while cursor.has_more() {
+                    self.add(item, cursor, inside.item(count))?;
+                    count += 1;
+                }
+            }
+            (Shape::Map(pair), _) => {
+                let ([key, value], mut seen) = (&**pair, BTreeSet::new());
+                for (name, written) in node.entries(cursor.value().ok_or_else(|| node.misfit())?.0)? {
+                    leaf(self.cells, &mut self.buffers.entries, key, Value::Text(name.as_bytes()), inside.item(count))?;
+                    self.add_written(value, written, inside.item(count))?;
+                    seen.replace(name).map_or(Ok(()), |name| Err(twice(&name)))?;
+                    count += 1;
+                }
+            }
+            _ => return Err(node.misfit()),
+        }
+        if count == 0 {
+            self.stop(node, inside);
+        }
+        Ok(())
+    }
+
+    fn add_struct(
+        &mut self,
+        node: &Node,
+        fields: &[Node],
+        names: &Matcher,
+        may_differ: bool,
+        cursor: &mut Cursor<'_>,
+        inside: Levels,
+    ) -> Result<(), String> {
+        self.buffers.structs += 1;
+        let (this, mut next, mut others) = (self.buffers.structs, 0, Vec::new());
+        cursor.enter();
+        while cursor.has_more() {
+            let name = cursor.name().ok_or_else(|| node.misfit())?;
+            // Fields usually come in their order.
+            let is_next = fields.get(next).is_some_and(|field| is_same(field.name.as_bytes(), name.as_bytes()));
+            let place = if is_next { Some(next) } else { names.exact(&name) };
+            match place.and_then(|place| Some((place, fields.get(place)?))) {
+                Some((place, field)) if self.see(field, this) => {
+                    self.add(field, cursor, inside)?;
+                    next = place + 1;
+                }
+                Some(_) => return Err(twice(&name)),
+                None => others.push((name, cursor.value().ok_or_else(|| node.misfit())?.0)),
+            }
+        }
+        for (name, written) in others {
+            let is_free =
+                |place| may_differ && fields.get(place).is_some_and(|field: &Node| self.buffers.seen_in.get(field.number) != Some(&this));
+            match names.other(&name, is_free).and_then(|place| fields.get(place)) {
+                Some(field) => {
+                    self.see(field, this);
+                    self.add_written(field, written, inside)?;
+                }
+                None if self.cells.0.unknown == Unknown::Reject => {
+                    return Err(
+                        node.blame(&format!("its field {name:?} {NO_COLUMN}; add it to the struct, or set `unknown_fields: ignore`"))
+                    );
+                }
+                None => warn_of_dropped(&format!("{}.{name}", node.path), || "to write it, add it to the struct".into()),
+            }
+        }
+        for field in fields {
+            if self.see(field, this) {
+                self.add_written(field, field.default.as_deref().unwrap_or("null"), inside)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// False if the struct of this number has had the field before.
+    #[inline(always)]
+    fn see(&mut self, field: &Node, number: u64) -> bool {
+        self.buffers.seen_in.get_mut(field.number).is_some_and(|last| std::mem::replace(last, number) != number)
+    }
+
+    #[inline(never)]
+    fn add_written(&mut self, node: &Node, written: &str, levels: Levels) -> Result<(), String> {
+        self.add(node, &mut Cursor::new(written), levels)
+    }
+
+    fn add_null(&mut self, node: &Node, levels: Levels) -> Result<(), String> {
+        if node.required {
+            return Err(format!("its part {:?} is required, but is missing or null", node.name));
+        }
+        self.stop(node, levels);
+        Ok(())
+    }
+
+    /// No leaf inside the node has a value.
+    fn stop(&mut self, node: &Node, levels: Levels) {
+        let leaves = self.buffers.entries.get_mut(node.leaves.clone()).into_iter().flatten();
+        leaves.for_each(|out| out.extend([levels.repetition, levels.definition, NULL]));
+    }
+}
+
+#[inline(never)]
+fn leaf(cells: &Cells<'_>, entries: &mut [Vec<u8>], node: &Node, value: Value<'_>, levels: Levels) -> Result<(), &'static str> {
+    let (Shape::Leaf(column), Some(out)) = (&node.shape, entries.get_mut(node.leaves.start)) else { return Err("a leaf is missing") };
+    out.extend([levels.repetition, levels.definition]);
+    cells.quick(column, value, out).map_or_else(|| cells.cell(column, value, out), Ok)
+}
+
+fn twice(name: &str) -> String {
+    format!("the key {name:?} appears twice")
+}
