@@ -6,15 +6,21 @@ use vrl::compiler::codes::{ExprCode, ValueCode, VariableCode};
 use vrl::compiler::{CompileConfig, Program, TypeState, compile_with_state};
 use vrl::diagnostic::{Diagnostic, Note};
 
+use crate::drops::Drops;
 use crate::each::{Error, Span};
-use crate::{functions, nesting};
+use crate::syntax::Syntax;
+use crate::{functions, nesting, splice};
 
-pub(crate) fn map(text: &str) -> Result<Program, Error> {
-    Source { pointer: "/map", text }.compile(CompileConfig::default())
+/// Also says whether the program [only moves fields](crate::splice).
+pub(crate) fn map(text: &str) -> Result<(Program, bool), Error> {
+    let source = Source::new("/map", text)?;
+    let (syntax, mut config) = (Syntax::of(text), CompileConfig::default());
+    config.set_custom(Drops(syntax.drops()));
+    Ok((source.compile(config)?, syntax.only_moves(splice::MARK)))
 }
 
 pub(crate) fn filter(text: &str) -> Result<Program, Error> {
-    let source = Source { pointer: "/filter", text };
+    let source = Source::new("/filter", text)?;
     let mut config = CompileConfig::default();
     config.set_read_only();
     let program = source.compile(config)?;
@@ -32,12 +38,16 @@ struct Source<'a> {
     text: &'a str,
 }
 
-impl Source<'_> {
+impl<'a> Source<'a> {
+    /// Fails if VRL's parser could overflow the stack.
+    fn new(pointer: &'static str, text: &'a str) -> Result<Self, Error> {
+        let source = Self { pointer, text };
+        let Some(at) = nesting::too_deep_at(text) else { return Ok(source) };
+        let message = "this expression is too long or nested too deeply; split it with variables, or use `includes` for a list";
+        Err(source.error(message.to_owned(), at..at + 1))
+    }
+
     fn compile(&self, mut config: CompileConfig) -> Result<Program, Error> {
-        if let Some(at) = nesting::too_deep_at(self.text) {
-            let message = "this expression is too long or nested too deeply; split it with variables, or use `includes` for a list";
-            return Err(self.error(message.to_owned(), at..at + 1));
-        }
         config.disable_unused_expression_check();
         match compile_with_state(self.text, &functions::all(), &TypeState::default(), config) {
             Ok(compiled) => Ok(compiled.program),

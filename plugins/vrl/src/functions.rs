@@ -5,7 +5,7 @@ use vrl::stdlib;
 
 use crate::guard::{self, Guard};
 use crate::wrapped::Wrapped;
-use crate::{exists, nginx, syslog};
+use crate::{drops, exists, nginx, syslog};
 
 macro_rules! boxed {
     ($($name:ident),*) => { vec![$(Box::new(stdlib::$name)),*] };
@@ -15,7 +15,7 @@ pub(crate) fn all() -> Vec<Box<dyn Function>> {
     let mut all: Vec<Box<dyn Function>> = boxed! {
         Abs, Append, Array, Assert, AssertEq, BaseName, Boolean, Camelcase, Ceil, Chunks, CommunityID, Compact, Contains,
         ContainsAll, Crc, DecodeBase16, DecodeBase64, DecodeCharset, DecodeGzip, DecodeLz4, DecodeMimeQ, DecodePercent,
-        DecodePunycode, DecodeSnappy, DecodeZlib, Del, DirName, Downcase, EncodeBase16, EncodeBase64, EncodeCharset, EncodeCsv,
+        DecodePunycode, DecodeSnappy, DecodeZlib, DirName, Downcase, EncodeBase16, EncodeBase64, EncodeCharset, EncodeCsv,
         EncodeGzip, EncodeJson, EncodeKeyValue, EncodeLogfmt, EncodeLz4, EncodePercent, EncodePunycode, EncodeSnappy, EncodeZlib,
         EndsWith, Filter, Find, Flatten, Float, Floor, ForEach, FormatInt, FormatNumber, FormatTimestamp, FromEntries,
         FromUnixTimestamp, Get, Haversine, Hmac, Includes, Integer, IpAton, IpCidrContains, IpNtoa, IpNtop, IpPton, IpSubnet,
@@ -31,6 +31,7 @@ pub(crate) fn all() -> Vec<Box<dyn Function>> {
         ToSyslogLevel, ToSyslogSeverity, ToUnixTimestamp, Truncate, TypeDef, Unique, Unnest, Upcase, UuidFromFriendlyId, Values,
         Xxhash, Zip
     };
+    all.push(Box::new(Wrapped(stdlib::Del, drops::WithoutReading)));
     all.push(Box::new(Wrapped(stdlib::Exists, exists::WithoutReading)));
     all.push(Box::new(Wrapped(stdlib::ParseJson, Guard(guard::exact_json))));
     all.push(Box::new(Wrapped(stdlib::ParseNginxLog, nginx::WithShortcut)));

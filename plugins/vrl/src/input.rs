@@ -1,172 +1,135 @@
-//! Turns a record's bytes into the object that a program sees as `.`. Only the fields that the program
-//! uses become values.
+//! Cuts a record of any format into its values, and decodes none.
 
-use std::borrow::Cow;
+use std::ops::Range;
 
-use vrl::value::{ObjectMap, Value};
-use weir_formats::{Value as Written, csv, json};
+use weir_formats::{csv, json};
 
 use crate::each::{Format, Shape};
-use crate::layout::Layouts;
-use crate::numbers;
-use crate::record::{Record, Rest, Unused};
-use crate::uses::Uses;
+use crate::layout::{Layout, Layouts};
+use crate::order::Order;
+use crate::uses::Named;
 
-pub(crate) enum Reader {
-    Json(Uses, Layouts),
-    /// `named` is sorted by name. `count` includes the columns without a name, which spreadsheets leave.
-    Csv {
-        named: Vec<Column>,
-        count: usize,
-    },
+/// The field that holds a record without fields.
+pub(crate) const MESSAGE: &str = "message";
+
+pub(crate) struct Reader {
+    format: Reading,
+    /// Of the current record, in its order.
+    values: Vec<Place>,
+}
+
+enum Reading {
+    Json(Layouts),
+    /// The count includes the columns without a name, which spreadsheets leave.
+    Csv(Order, usize),
+    Text(Order),
+}
+
+#[derive(Clone)]
+pub(crate) struct Place {
+    pub(crate) written: Range<usize>,
+    pub(crate) form: Form,
+}
+
+/// What it takes to write a value as VRL would.
+#[derive(Clone, Copy)]
+pub(crate) enum Form {
+    /// A copy of so many of its bytes.
+    Spelt(usize),
+    /// A copy between quotes.
+    Bare,
+    /// A [plain](json::quick::value) object or list, whose names must be sorted.
+    Nested,
+    /// Any other JSON.
+    Other,
+    /// Any other field of CSV.
+    Csv,
+    /// Any other text.
     Text,
 }
 
-pub(crate) struct Column {
-    name: String,
-    index: usize,
-    is_used: bool,
+/// A record, and where its values lie.
+pub(crate) struct Cut<'r, 'a> {
+    pub(crate) bytes: &'a [u8],
+    /// The same. It is empty for a row of CSV that is not UTF-8.
+    pub(crate) text: &'a str,
+    pub(crate) values: &'r [Place],
+    pub(crate) order: &'r Order,
+    /// For JSON.
+    pub(crate) layout: Option<&'r Layout>,
 }
 
 impl Reader {
-    pub(crate) fn new(shape: &Shape, uses: Uses) -> Self {
-        match shape.format {
-            Format::Json => Self::Json(uses, Layouts::default()),
+    pub(crate) fn new(shape: &Shape, program: &Named) -> Self {
+        let format = match shape.format {
+            Format::Json => Reading::Json(Layouts::default()),
             Format::Csv => {
-                let names = shape.columns.iter().enumerate().filter(|(_, name)| !name.is_empty());
-                let mut named: Vec<_> =
-                    names.map(|(index, name)| Column { name: name.clone(), index, is_used: uses.field(name).is_some() }).collect();
-                named.sort_by(|one, other| one.name.cmp(&other.name));
-                Self::Csv { named, count: shape.columns.len() }
+                let names = shape.columns.iter().map(String::as_str).enumerate().filter(|(_, name)| !name.is_empty());
+                Reading::Csv(Order::new(names.collect(), program), shape.columns.len())
             }
-            Format::Lines | Format::Opaque => Self::Text,
-        }
+            Format::Lines | Format::Opaque => Reading::Text(Order::new(vec![(0, MESSAGE)], program)),
+        };
+        Self { format, values: Vec::new() }
     }
 
-    pub(crate) fn read<'a>(&'a mut self, bytes: &'a [u8]) -> Result<Record<'a>, String> {
-        let (fields, rest) = match self {
-            Self::Json(uses, layouts) => json_record(bytes, uses, layouts)?,
-            Self::Csv { named, count } => row(bytes, named, *count)?,
-            Self::Text => {
-                let text = str::from_utf8(bytes).map_err(|error| format!("the record is not UTF-8: {error}"))?;
-                (message(text.into()), Rest::new())
+    /// `checked` is the same as `bytes`, if that is known to be UTF-8.
+    #[inline]
+    pub(crate) fn cut<'a>(&mut self, bytes: &'a [u8], checked: Option<&'a str>, program: &Named) -> Result<Cut<'_, 'a>, String> {
+        let (text, values) = (checked.map_or_else(|| json::utf8(bytes), Ok), &mut self.values);
+        let (order, layout) = match &mut self.format {
+            Reading::Json(layouts) => layouts.cut(text?, program, values).map(|layout| (&layout.order, Some(layout)))?,
+            Reading::Csv(order, count) => cut_row(bytes, text.is_ok(), *count, values).map(|()| (&*order, None))?,
+            Reading::Text(order) => {
+                checked.map_or_else(|| str::from_utf8(bytes), Ok).map_err(|error| format!("the record is not UTF-8: {error}"))?;
+                values.clear();
+                values.push(Place { written: 0..bytes.len(), form: Form::Text });
+                (&*order, None)
             }
         };
-        Ok(Record::new(fields, rest))
+        Ok(Cut { bytes, text: text.unwrap_or_default(), values, order, layout })
     }
 }
 
-pub(crate) fn message(value: Value) -> ObjectMap {
-    let mut fields = ObjectMap::new();
-    fields.insert("message".into(), value);
-    fields
-}
-
-fn json_record<'a>(bytes: &'a [u8], uses: &Uses, layouts: &'a mut Layouts) -> Result<(ObjectMap, Rest<'a>), String> {
-    let Some(members) = layouts.members(json::utf8(bytes)?, uses) else { return object(bytes, uses) };
-    let (mut fields, mut rest) = (ObjectMap::new(), Rest::with_capacity(members.len()));
-    for (member, written, spelt) in members {
-        let name = Cow::Borrowed(member.name.as_str());
-        match spelt {
-            Some(value) if !member.is_used => rest.push((name, Unused::Spelt { label: &member.label, value })),
-            _ => add(name, written, uses, &mut fields, &mut rest)?,
-        }
-    }
-    Ok((fields, rest))
-}
-
-pub(crate) fn object<'a>(written: &'a [u8], uses: &Uses) -> Result<(ObjectMap, Rest<'a>), String> {
-    let members = members(written)?;
-    let (mut fields, mut rest) = (ObjectMap::new(), Rest::with_capacity(members.len()));
-    members.into_iter().try_for_each(|(name, written)| add(name, written, uses, &mut fields, &mut rest))?;
-    Ok((fields, rest))
-}
-
-/// Adds a member to the fields or to the rest. `uses` is of the object.
-fn add<'a>(name: Cow<'a, str>, written: &'a str, uses: &Uses, fields: &mut ObjectMap, rest: &mut Rest<'a>) -> Result<(), String> {
-    match uses.field(&name) {
-        None => rest.push((name, Unused::Json(written))),
-        Some(uses @ Uses::Fields(_)) if written.starts_with('{') => {
-            let (mut inner, unused) = object(written.as_bytes(), uses).map_err(in_field(&name))?;
-            // Without a placeholder, `del` with `compact` could take the object for empty.
-            if let Some((first, _)) = unused.iter().find(|(_, each)| matches!(each, Unused::Json(_))) {
-                inner.insert(first.as_ref().into(), Value::Null);
-            }
-            fields.insert(name.as_ref().into(), Value::Object(inner));
-            rest.push((name, Unused::Inside(unused)));
-        }
-        Some(_) => {
-            fields.insert(name.as_ref().into(), value(json::value(written)).map_err(in_field(&name))?);
-        }
-    }
-    Ok(())
-}
-
-/// The members of an object, sorted by name. The last of two equal names wins.
-pub(crate) fn members(object: &[u8]) -> Result<Vec<(Cow<'_, str>, &str)>, String> {
-    let mut members = Vec::with_capacity(16);
-    for (name, written) in json::members(object)? {
-        // Only a name that cannot be decoded keeps its quotes.
-        if matches!(name, Cow::Borrowed(name) if name.starts_with('"')) {
-            return Err(format!("the name {name:.60} is not valid Unicode"));
-        }
-        members.push((name, written));
-    }
-    members.sort_by(|(one, _), (other, _)| one.bytes().cmp(other.bytes()));
-    members.dedup_by(|later, earlier| {
-        let is_same = later.0.bytes().eq(earlier.0.bytes());
-        if is_same {
-            earlier.1 = later.1;
-        }
-        is_same
-    });
-    Ok(members)
-}
-
-/// Takes the result of `json::value` or `csv::value`.
-pub(crate) fn value(written: Option<Written>) -> Result<Value, String> {
-    Ok(match written.ok_or(NOT_UNICODE)? {
-        Written::Missing | Written::Null => Value::Null,
-        Written::Boolean(word) => Value::Boolean(word == "true"),
-        Written::Text(text) => text.as_ref().into(),
-        // VRL reads `-0` as a float.
-        Written::Number(number) if let Some(integer) = number.parse().ok().filter(|_| number != "-0") => Value::Integer(integer),
-        Written::Number(text) | Written::Nested(text) => {
-            numbers::check(text)?;
-            serde_json::from_str(text).map_err(|error| format!("cannot read the value: {error}"))?
-        }
-    })
-}
-
-pub(crate) const NOT_UNICODE: &str = "the text is not valid Unicode";
-
-/// Puts a field's name before a reason for rejecting a record.
-pub(crate) fn in_field(name: &str) -> impl FnOnce(String) -> String {
-    move |reason| match reason.strip_prefix("field `") {
-        Some(inner) => format!("field `{name}.{inner}"),
-        None => format!("field `{name}`: {reason}"),
-    }
-}
-
-fn row<'a>(row: &'a [u8], named: &'a [Column], count: usize) -> Result<(ObjectMap, Rest<'a>), String> {
+fn cut_row(row: &[u8], is_utf8: bool, count: usize, values: &mut Vec<Place>) -> Result<(), String> {
     if count == 0 {
         return Err("the CSV columns have no names; set `columns` at the source".to_owned());
     }
-    let mut cells = Vec::with_capacity(count);
+    values.clear();
+    // The next byte that JSON escapes. One search passes many fields.
+    let (mut start, mut special) = (0, json::plain_text(row, 0));
     for written in csv::split(row) {
-        cells.push(written.map_err(|_| format!("CSV field {} has a misplaced quote", cells.len() + 1))?);
+        let written = written.map_err(|_| format!("CSV field {} has a misplaced quote", values.len() + 1))?;
+        let end = start + written.len();
+        let form = match written {
+            _ if !is_utf8 => Form::Csv,
+            _ if special >= end => Form::Bare,
+            [b'"', ..] if json::plain_text(row, start + 1) + 1 == end => Form::Spelt(written.len()),
+            _ => Form::Csv,
+        };
+        values.push(Place { written: start..end, form });
+        (start, special) = (end + 1, if special < end { json::plain_text(row, end) } else { special });
     }
-    if cells.len() != count {
-        return Err(format!("the row has {} fields, but the CSV input names {count} columns", cells.len()));
+    if values.len() == count {
+        Ok(())
+    } else {
+        Err(format!("the row has {} fields, but the CSV input names {count} columns", values.len()))
     }
-    let (mut fields, mut rest) = (ObjectMap::new(), Rest::with_capacity(count));
-    for Column { name, index, is_used } in named {
-        let written = cells.get(*index).copied().unwrap_or_default();
-        if *is_used {
-            fields.insert(name.as_str().into(), value(csv::value(written)).map_err(in_field(name))?);
-        } else {
-            rest.push((name.into(), Unused::Csv(written)));
+}
+
+impl<'a> Cut<'_, 'a> {
+    /// A value of JSON as it is written.
+    #[inline(always)]
+    pub(crate) fn written(&self, place: &Place) -> &'a str {
+        self.text.get(place.written.clone()).unwrap_or_default()
+    }
+
+    /// `None` for text that is not Unicode.
+    #[inline]
+    pub(crate) fn value(&self, place: &Place) -> Option<weir_formats::Value<'a>> {
+        match place.form {
+            Form::Bare | Form::Text => Some(weir_formats::Value::Text(self.written(place).into())),
+            Form::Csv => csv::value(self.bytes.get(place.written.clone())?),
+            Form::Spelt(_) | Form::Nested | Form::Other => json::value(self.written(place)),
         }
     }
-    Ok((fields, rest))
 }

@@ -1,142 +1,143 @@
-//! Most JSON records have the same names in the same order as an earlier one. A map then needs to
-//! decode, sort and escape no name. `weir_formats::Picker` cannot do this, because it does not tell
-//! whether a record has other fields.
+//! Cuts a JSON record into its values. Most records have the same names in the same order as an earlier one, and so share
+//! its [`Order`].
 
 use std::cell::OnceCell;
-use std::ops::Range;
 
-use serde::de::IgnoredAny;
-use vrl::compiler::Program;
-use weir_formats::json;
+use weir_formats::json::{self, quick};
+use weir_formats::short::{Interner, append};
 
+use crate::input::{Form, Place};
+use crate::order::Order;
 use crate::splice::Template;
-use crate::uses::Uses;
-use crate::{input, numbers};
+use crate::uses::Named;
+use crate::{decode, numbers};
 
-const MAX_LAYOUTS: usize = 8;
-/// Once there are that many, one in so many unknown layouts replaces the oldest.
-const LEARN_EVERY: usize = 64;
-/// A larger record would keep too much memory.
-const MAX_RECORD_BYTES: usize = 64 << 10;
+/// All layouts are forgotten when they are so many, or when their names have this size together.
+const MAX_LAYOUTS: usize = 1024;
+const MAX_NAME_BYTES: usize = 256 << 10;
+/// With more white space for each value, the text between them would take too much memory.
+const MAX_GAP_BYTES: usize = 32;
+/// It ends a name, and no text has it.
+const NAME_END: u8 = u8::MAX;
 
 #[derive(Default)]
 pub(crate) struct Layouts {
+    /// The names of each known layout.
+    keys: Interner,
     known: Vec<Layout>,
-    misses: usize,
-    /// Of the current record, in its order.
-    values: Vec<Place>,
+    /// The index of the last record's.
+    last: usize,
+    key: Vec<u8>,
 }
 
-struct Layout {
-    text: json::Layout,
-    /// Sorted by name.
-    members: Vec<Member>,
-    template: OnceCell<Option<Template>>,
-}
-
-pub(crate) struct Member {
-    pub(crate) name: String,
-    /// `"name":` as the output spells it.
-    pub(crate) label: Vec<u8>,
-    pub(crate) is_used: bool,
-    /// The index of its value.
-    pub(crate) index: usize,
-}
-
-#[derive(Clone)]
-pub(crate) struct Place {
-    pub(crate) written: Range<usize>,
-    /// The end of the part that the output can copy, if the value needs no other change.
-    pub(crate) spelt_end: Option<usize>,
+pub(crate) struct Layout {
+    /// It is learnt from the second record, because some names never come again.
+    text: OnceCell<json::Layout>,
+    pub(crate) order: Order,
+    pub(crate) template: OnceCell<Option<Template>>,
 }
 
 impl Layouts {
-    /// The members of a valid object with a known layout, sorted by name. Each comes with its value as
-    /// written, and as the output spells it if that is a plain copy.
-    pub(crate) fn members<'a>(
-        &'a mut self,
-        record: &'a str,
-        uses: &Uses,
-    ) -> Option<impl ExactSizeIterator<Item = (&'a Member, &'a str, Option<&'a str>)> + use<'a>> {
-        let Some(found) = self.known.iter().position(|layout| layout.cut(record, &mut self.values).is_some()) else {
-            self.learn(record, uses);
-            return None;
-        };
-        let values = &self.values;
-        Some(self.known.get(found)?.members.iter().map(move |member| {
-            let Place { written, spelt_end } = values.get(member.index).cloned().unwrap_or(Place { written: 0..0, spelt_end: None });
-            let spelt = spelt_end.and_then(|end| record.get(written.start..end));
-            (member, record.get(written).unwrap_or_default(), spelt)
-        }))
-    }
-
-    /// For a program that only moves fields. See [`Template::fill`].
-    pub(crate) fn splice(&mut self, program: &Program, record: &str, out: &mut Vec<u8>) -> Option<()> {
-        let layout = self.known.iter().find(|layout| layout.cut(record, &mut self.values).is_some())?;
-        layout.template.get_or_init(|| Template::learn(program, &layout.members)).as_ref()?.fill(record, &self.values, out)
-    }
-
-    fn learn(&mut self, record: &str, uses: &Uses) {
-        self.misses = (self.misses + 1) % LEARN_EVERY;
-        if record.len() <= MAX_RECORD_BYTES
-            && (self.known.len() < MAX_LAYOUTS || self.misses == 0)
-            && let Some(layout) = Layout::of(record.as_bytes(), uses)
-        {
-            self.known.truncate(MAX_LAYOUTS - 1);
-            self.known.insert(0, layout);
+    /// Checks that the record is an object, and replaces `values`.
+    #[inline]
+    pub(crate) fn cut(&mut self, record: &str, program: &Named, values: &mut Vec<Place>) -> Result<&Layout, String> {
+        if self.known.get(self.last).and_then(|last| last.cut(record.as_bytes(), values)).is_none() {
+            self.last = self.find(record, program, values)?;
         }
+        self.known.get(self.last).ok_or_else(|| "the layout is missing".to_owned())
+    }
+
+    #[inline(never)]
+    fn find(&mut self, record: &str, program: &Named, values: &mut Vec<Place>) -> Result<usize, String> {
+        if self.scan(record, values).is_none() {
+            self.scan_fully(record, values)?;
+        }
+        if let Some((index, layout)) = self.keys.get(&self.key).and_then(|index| Some((index, self.known.get(index)?))) {
+            layout.text.get_or_init(|| {
+                let mut text = json::Layout::default();
+                if record.len() <= self.key.len() + values.iter().map(|value| value.written.len() + MAX_GAP_BYTES).sum::<usize>() {
+                    text.learn(record.as_bytes(), values.iter().map(|value| (value.written.clone(), ())));
+                }
+                text
+            });
+            return Ok(index);
+        }
+        if self.known.len() == MAX_LAYOUTS || self.keys.bytes() > MAX_NAME_BYTES {
+            (self.keys, self.known) = Default::default();
+        }
+        let names = self.key.split(|byte| *byte == NAME_END).take(values.len()).map(|name| str::from_utf8(name).unwrap_or_default());
+        self.known.push(Layout {
+            text: OnceCell::new(),
+            order: Order::new(names.enumerate().collect(), program),
+            template: OnceCell::new(),
+        });
+        Ok(self.keys.add(&self.key))
+    }
+
+    /// Sets the key and the values of an ordinary object.
+    fn scan(&mut self, record: &str, values: &mut Vec<Place>) -> Option<()> {
+        self.key.clear();
+        values.clear();
+        quick::members(record, |name, written, is_plain| {
+            append(&mut self.key, name);
+            self.key.push(NAME_END);
+            values.push(place(record, written, is_plain));
+            Some(())
+        })
+    }
+
+    fn scan_fully(&mut self, record: &str, values: &mut Vec<Place>) -> Result<(), String> {
+        self.key.clear();
+        values.clear();
+        for (name, written) in json::members(record.as_bytes())? {
+            self.key.extend(decode::unicode(name)?.bytes().chain([NAME_END]));
+            values.push(place(record, written, false));
+        }
+        Ok(())
     }
 }
 
 impl Layout {
-    fn of(record: &[u8], uses: &Uses) -> Option<Self> {
-        let values: Vec<&str> = json::members(record).ok()?.map(|(_, value)| value).collect();
-        let mut text = json::Layout::default();
-        text.learn_members(record, values.iter().copied());
-        let members = input::members(record).ok()?.into_iter().map(|(name, value)| {
-            let mut label = Vec::new();
-            json::write_text(&name, &mut label);
-            label.push(b':');
-            let index = values.binary_search_by_key(&value.as_ptr(), |value| value.as_ptr()).ok()?;
-            Some(Member { is_used: uses.field(&name).is_some(), name: name.into_owned(), label, index })
-        });
-        Some(Self { text, template: OnceCell::new(), members: members.collect::<Option<_>>()? })
+    pub(crate) fn has_repeated(&self) -> bool {
+        self.text.get().is_some()
     }
 
     /// Fails unless the record has this layout, and valid values.
-    fn cut(&self, record: &str, values: &mut Vec<Place>) -> Option<()> {
+    #[inline(always)]
+    fn cut(&self, record: &[u8], values: &mut Vec<Place>) -> Option<()> {
         values.clear();
-        let end = self.text.walk(record.as_bytes(), 0, |start, ()| {
-            let (length, spelt) = first_value(record.as_bytes().get(start..)?)?;
-            values.push(Place { written: start..start + length, spelt_end: spelt.map(|length| start + length) });
+        let end = self.text.get()?.walk(record, 0, |start, ()| {
+            let rest = record.get(start..)?;
+            let (length, form) = match rest.first()? {
+                b'-' | b'0'..=b'9' if let Some((length, spelt)) = numbers::plain_decimal(rest) => {
+                    (length, spelt.map_or(Form::Other, Form::Spelt))
+                }
+                first => quick::value(rest, 0).map(|(length, is_plain)| (length, form(*first, length, is_plain)))?,
+            };
+            values.push(Place { written: start..start + length, form });
             Some(start + length)
         })?;
         (end == record.len()).then_some(())
     }
 }
 
-/// The length of the value that a text begins with, and of the part that the output can copy.
+/// `written` is a part of the record.
 #[inline(always)]
-fn first_value(text: &[u8]) -> Option<(usize, Option<usize>)> {
-    let plain = match text {
-        [b'"', inside @ ..] => plain_text(inside).map(|length| (length + 2, Some(length + 2))),
-        [b't', b'r', b'u', b'e', ..] | [b'n', b'u', b'l', b'l', ..] => Some((4, Some(4))),
-        [b'f', b'a', b'l', b's', b'e', ..] => Some((5, Some(5))),
-        [b'-' | b'0'..=b'9', ..] => numbers::plain_decimal(text),
-        [b'{' | b'[', ..] => None,
-        _ => return None,
+fn place(record: &str, written: &str, is_plain: bool) -> Place {
+    let (start, bytes) = (written.as_ptr().addr() - record.as_ptr().addr(), written.as_bytes());
+    let form = match bytes.first() {
+        Some(b'-' | b'0'..=b'9') => numbers::plain_decimal(bytes).and_then(|(_, spelt)| spelt).map_or(Form::Other, Form::Spelt),
+        first => form(first.copied().unwrap_or_default(), bytes.len(), is_plain),
     };
-    plain.or_else(|| Some((other_value(text)?, None)))
+    Place { written: start..start + bytes.len(), form }
 }
 
-#[inline(never)]
-fn other_value(text: &[u8]) -> Option<usize> {
-    let mut values = serde_json::Deserializer::from_slice(text).into_iter::<IgnoredAny>();
-    values.next()?.ok().map(|_| values.byte_offset())
-}
-
-/// The bytes before the closing quote, if none is a backslash or a control character.
+/// For all but numbers without an exponent.
 #[inline(always)]
-fn plain_text(bytes: &[u8]) -> Option<usize> {
-    Some(json::plain_text(bytes, 0)).filter(|end| bytes.get(*end) == Some(&b'"'))
+fn form(first: u8, length: usize, is_plain: bool) -> Form {
+    match first {
+        _ if !is_plain => Form::Other,
+        b'{' | b'[' => Form::Nested,
+        _ => Form::Spelt(length),
+    }
 }

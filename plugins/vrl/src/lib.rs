@@ -3,6 +3,8 @@
 mod bindings;
 mod columns;
 mod compile;
+mod decode;
+mod drops;
 mod exists;
 mod functions;
 mod guard;
@@ -12,10 +14,12 @@ mod lookup;
 mod nesting;
 mod nginx;
 mod numbers;
+mod order;
 mod output;
 mod record;
 mod splice;
 mod step;
+mod syntax;
 mod syslog;
 mod touched;
 mod uses;
@@ -51,7 +55,7 @@ impl Guest for Component {
     }
 
     fn apply(records: Column) -> Result<Passed, Error> {
-        STEP.with_borrow_mut(|step| step.as_mut().ok_or_else(|| error("called before open"))?.apply(&records))
+        STEP.with_borrow_mut(|step| step.as_mut().ok_or_else(|| error("called before open"))?.apply(records))
     }
 }
 

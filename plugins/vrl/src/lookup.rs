@@ -1,6 +1,7 @@
 //! Shows a JSON record to a filter. A value is decoded only when the filter reads it, so no other
 //! value can reject the record.
 
+use std::borrow::Cow;
 use std::cell::OnceCell;
 
 use vrl::compiler::{ProgramInfo, SecretTarget, Target};
@@ -8,9 +9,8 @@ use vrl::path::{OwnedSegment, OwnedTargetPath, OwnedValuePath, PathPrefix};
 use vrl::value::{ObjectMap, Value};
 use weir_formats::{Field, Picked, Picker, Slot, Value as Written, json};
 
-use crate::input;
-use crate::record::without_secrets;
-use crate::uses::Uses;
+use crate::decode::{self, Text, in_field};
+use crate::record::{not_announced, without_secrets};
 use crate::verdicts::{self, Verdicts};
 
 const READ_ONLY: &str = "a filter cannot change the record";
@@ -90,11 +90,18 @@ impl<'a> View<'a> {
 
     fn read(&self, query: &Query) -> Result<Option<Value>, String> {
         if query.path.is_root() {
-            return Ok(Some(Value::Object(input::object(self.record, &Uses::All)?.0)));
+            let field = |(name, written): (Cow<str>, _)| {
+                Ok((name.as_ref().into(), Text::default().value(json::value(written)).map_err(in_field(&name))?))
+            };
+            return decode::members(json::utf8(self.record)?)?
+                .into_iter()
+                .map(field)
+                .collect::<Result<_, String>>()
+                .map(|all| Some(Value::Object(all)));
         }
         match self.find(query) {
             Some(Written::Missing) => Ok(None),
-            found => input::value(found).map(Some).map_err(|reason| input::in_field(&query.path.to_string())(reason)),
+            found => Text::default().value(found).map(Some).map_err(|reason| in_field(&query.path.to_string())(reason)),
         }
     }
 
@@ -104,19 +111,10 @@ impl<'a> View<'a> {
             Some(slot) => self.picked.get(slot).ok(),
             None => json::utf8(self.record).ok().map(Written::Nested),
         };
-        query.path.segments.iter().skip(query.picked_segments).fold(start, |outer, segment| match outer {
-            Some(Written::Nested(outer)) => json::value(child(outer.as_bytes(), segment).unwrap_or_default()),
+        match (start, query.path.segments.get(query.picked_segments..).unwrap_or_default()) {
+            (found, []) => found,
+            (Some(Written::Nested(outer)), inside) => json::value(decode::find(outer, inside).unwrap_or_default()),
             _ => Some(Written::Missing),
-        })
-    }
-}
-
-fn child<'a>(outer: &'a [u8], segment: &OwnedSegment) -> Option<&'a str> {
-    match segment {
-        OwnedSegment::Field(name) => json::members(outer).ok()?.filter(|(each, _)| each == name.as_str()).last().map(|(_, value)| value),
-        OwnedSegment::Index(index) => {
-            let items: Vec<_> = json::items(outer).ok()?.collect();
-            items.get(usize::try_from(*index).ok().or_else(|| items.len().checked_add_signed(*index))?).copied()
         }
     }
 }
@@ -129,7 +127,7 @@ impl Target for View<'_> {
         let fail = |reason| self.failure.set(reason).ok().and(None);
         Ok(match self.query(&at.path) {
             Some(query) => query.value.get_or_init(|| self.read(query).unwrap_or_else(fail)).as_ref(),
-            None => self.failure.set(format!("VRL did not announce that the filter reads `{at}`")).ok().and(None),
+            None => self.failure.set(not_announced(at)).ok().and(None),
         })
     }
 

@@ -50,12 +50,19 @@ pub(crate) fn plain_decimal(text: &[u8]) -> Option<(usize, Option<usize>)> {
     Some((end, (end <= SAFE_DIGITS && !is_changed).then_some(end - zeros)))
 }
 
+/// Whether it is a float in the spelling that VRL gives it, as most long ones are.
+pub(crate) fn is_as_printed(number: &str) -> bool {
+    let mut printed = [0; 32];
+    number.parse().is_ok_and(|float: f64| serde_json::to_writer(printed.as_mut_slice(), &float).is_ok())
+        && printed.strip_prefix(number.as_bytes()).is_some_and(|rest| rest.first() == Some(&0))
+}
+
 fn is_short(number: &str) -> bool {
     number.len() <= SAFE_DIGITS && !number.bytes().any(|byte| matches!(byte, b'e' | b'E'))
 }
 
 fn is_rounded(number: &str) -> bool {
-    if is_short(number) || number.parse::<i64>().is_ok() {
+    if is_short(number) || number.parse::<i64>().is_ok() || is_as_printed(number) {
         return false;
     }
     let is_integer = !number.contains(['.', 'e', 'E']);

@@ -1,18 +1,22 @@
 //! Writes the result of a map as JSON. An unused field is spelt as if VRL had read and written it.
 
 use vrl::value::{ObjectMap, Value};
-use weir_formats::{csv, json};
+use weir_formats::json::{self, quick};
+use weir_formats::short::append;
 
+use crate::decode::{self, NOT_UNICODE, Rest, Text, Unused, in_field};
 use crate::each::Column;
-use crate::input::{self, NOT_UNICODE, in_field};
-use crate::record::{Record, Rest, Unused};
+use crate::input::{Cut, Form, MESSAGE, Place};
+use crate::order::Entry;
+use crate::record::{Record, Slot, State};
 use crate::{nesting, numbers};
 
 /// After an error, `values` may hold a part of the output.
-pub(crate) fn write(Record { value, rest, .. }: Record, values: &mut Column) -> Result<(), String> {
-    match value {
-        Value::Array(elements) => elements.into_iter().try_for_each(|element| write_one(element, &rest, values)),
-        value => write_one(value, &rest, values),
+pub(crate) fn write(record: &mut Record, cut: &Cut, values: &mut Column) -> Result<(), String> {
+    match record.whole.take() {
+        Some(Value::Array(elements)) => elements.into_iter().try_for_each(|element| write_whole(element, values)),
+        Some(value) => write_whole(value, values),
+        None => write_fields(&record.slots, cut, &mut values.bytes).map(|()| end_record(values)),
     }
 }
 
@@ -20,13 +24,76 @@ pub(crate) fn end_record(values: &mut Column) {
     values.ends.push(values.bytes.len() as u32);
 }
 
-fn write_one(value: Value, rest: &Rest, values: &mut Column) -> Result<(), String> {
+/// Appends `,"name":`.
+pub(crate) fn write_label(name: &str, out: &mut Vec<u8>) {
+    out.push(b',');
+    json::write_text(name, out);
+    out.push(b':');
+}
+
+fn write_whole(value: Value, values: &mut Column) -> Result<(), String> {
     let fields = match value {
         Value::Object(fields) => fields,
-        other => input::message(other),
+        other => ObjectMap::from_iter([(MESSAGE.into(), other)]),
     };
-    write_object(&fields, rest, 0, &mut values.bytes)?;
-    end_record(values);
+    write_object(&fields, &Rest::new(), 0, &mut values.bytes).map(|()| end_record(values))
+}
+
+fn write_fields(slots: &[Slot], cut: &Cut, out: &mut Vec<u8>) -> Result<(), String> {
+    let start = out.len();
+    for entry in &cut.order.entries {
+        match entry {
+            Entry::Kept(kept) => {
+                append(out, cut.order.label(kept));
+                let place = cut.values.get(kept.index).ok_or("a value is missing")?;
+                write_place(cut, place, out).map_err(|reason| in_field(cut.order.name(kept))(reason))?;
+            }
+            Entry::Named(place) => slots.get(*place).map_or(Ok(()), |slot| write_slot(slot, out))?,
+        }
+    }
+    // The first label needs no comma.
+    match out.get_mut(start) {
+        Some(comma) => *comma = b'{',
+        None => out.push(b'{'),
+    }
+    out.push(b'}');
+    Ok(())
+}
+
+fn write_slot(Slot { field, state, .. }: &Slot, out: &mut Vec<u8>) -> Result<(), String> {
+    if !matches!(state, State::Missing) {
+        append(out, &field.label);
+    }
+    match state {
+        State::Missing => Ok(()),
+        State::Written(written) => respell(written, 1, out),
+        State::Decoded(Value::Object(fields), rest) => write_object(fields, rest, 1, out),
+        State::Decoded(value, _) => write_value(value, 1, out),
+    }
+    .map_err(in_field(&field.name))
+}
+
+/// Writes the value of a top-level field that the program does not use.
+#[inline(always)]
+pub(crate) fn write_place(cut: &Cut, place: &Place, out: &mut Vec<u8>) -> Result<(), String> {
+    let start = place.written.start;
+    match place.form {
+        Form::Spelt(length) => append(out, cut.bytes.get(start..start + length).unwrap_or_default()),
+        Form::Bare => {
+            out.push(b'"');
+            append(out, cut.bytes.get(place.written.clone()).unwrap_or_default());
+            out.push(b'"');
+        }
+        Form::Nested => return respell(cut.written(place), 1, out),
+        Form::Other => return write_kept(cut.written(place), 1, out),
+        Form::Csv | Form::Text => return write_text(cut, place, out),
+    }
+    Ok(())
+}
+
+#[inline(never)]
+fn write_text(cut: &Cut, place: &Place, out: &mut Vec<u8>) -> Result<(), String> {
+    json::write(&cut.value(place).ok_or(NOT_UNICODE)?, out);
     Ok(())
 }
 
@@ -94,22 +161,9 @@ fn write_value(value: &Value, level: usize, out: &mut Vec<u8>) -> Result<(), Str
     Ok(())
 }
 
-#[inline(always)]
 fn write_unused(name: &str, unused: &Unused, level: usize, out: &mut Vec<u8>) -> Result<(), String> {
     match unused {
-        Unused::Spelt { label, value } => {
-            if out.last() != Some(&b'{') {
-                out.push(b',');
-            }
-            out.extend_from_slice(label);
-            out.extend_from_slice(value.as_bytes());
-            Ok(())
-        }
         Unused::Json(written) => write_field(name, out, |out| write_kept(written, level, out)),
-        Unused::Csv(written) => write_field(name, out, |out| {
-            json::write(&csv::value(written).ok_or(NOT_UNICODE)?, out);
-            Ok(())
-        }),
         // The program has emptied and removed this object.
         Unused::Inside(_) => Ok(()),
     }
@@ -117,8 +171,8 @@ fn write_unused(name: &str, unused: &Unused, level: usize, out: &mut Vec<u8>) ->
 
 /// Writes the value of an unused field. One with a number that VRL cannot hold stays as it is.
 #[inline(never)]
-pub(crate) fn write_kept(written: &str, level: usize, out: &mut Vec<u8>) -> Result<(), String> {
-    if written.starts_with('"') || numbers::check(written).is_ok() {
+fn write_kept(written: &str, level: usize, out: &mut Vec<u8>) -> Result<(), String> {
+    if written.starts_with('"') || !numbers::is_as_printed(written) && numbers::check(written).is_ok() {
         return respell(written, level, out);
     }
     // Pretty-printed input has line ends between its tokens.
@@ -129,22 +183,40 @@ pub(crate) fn write_kept(written: &str, level: usize, out: &mut Vec<u8>) -> Resu
 /// Takes valid JSON whose numbers VRL can hold.
 fn respell(written: &str, level: usize, out: &mut Vec<u8>) -> Result<(), String> {
     match written.as_bytes() {
-        object @ [b'{', ..] => {
+        [b'{', ..] => {
             let inside = enter(level)?;
             out.push(b'{');
-            for (name, value) in input::members(object)? {
+            for (name, value) in decode::members(written)? {
                 write_field(&name, out, |out| respell(value, inside, out))?;
             }
             out.push(b'}');
         }
-        array @ [b'[', ..] => {
+        [b'[', ..] => {
             let inside = enter(level)?;
-            write_array(json::items(array)?, out, |item, out| respell(item, inside, out))?;
+            write_array(decode::items(written), out, |item, out| respell(item, inside, out))?;
         }
-        word @ [b't' | b'f' | b'n', ..] => out.extend_from_slice(word),
-        text @ [b'"', ..] if !text.contains(&b'\\') => out.extend_from_slice(text),
-        number if let Some((_, Some(length))) = numbers::plain_decimal(number) => out.extend(number.iter().take(length)),
-        _ => write_value(&input::value(json::value(written))?, level, out)?,
+        word @ [b't' | b'f' | b'n', ..] => append(out, word),
+        text @ [b'"', ..] if has_only_short_escapes(text) => append(out, text),
+        [b'"', inside @ .., _] => {
+            let mut text = Vec::with_capacity(inside.len());
+            quick::unescape(inside, &mut text).ok_or(NOT_UNICODE)?;
+            json::write_text(json::utf8(&text)?, out);
+        }
+        number if let Some((_, Some(length))) = numbers::plain_decimal(number) => append(out, number.get(..length).unwrap_or(number)),
+        _ => write_value(&Text::default().value(json::value(written))?, level, out)?,
     }
     Ok(())
+}
+
+/// Whether VRL would escape this string in the same way.
+fn has_only_short_escapes(quoted: &[u8]) -> bool {
+    let mut at = 1;
+    loop {
+        at = json::plain_text(quoted, at) + 2;
+        match quoted.get(at - 1) {
+            None => return true,
+            Some(b'u' | b'/') => return false,
+            Some(_) => {}
+        }
+    }
 }

@@ -1,63 +1,188 @@
-//! A record as a program sees it, and the fields that stay text because the program does not use them.
+//! A record as a program sees it. Only the fields that the program names become values, and of an object or a list only
+//! the paths that it reads, until it changes one.
 
-use std::borrow::Cow;
+use std::cell::OnceCell;
+use std::mem::take;
 
 use vrl::compiler::{SecretTarget, Target};
-use vrl::path::{OwnedTargetPath, PathPrefix};
+use vrl::path::{OwnedSegment, OwnedTargetPath, PathPrefix};
 use vrl::value::{ObjectMap, Value};
+use weir_formats::json;
 
-/// The fields of an object that the program does not use, sorted by name.
-pub(crate) type Rest<'a> = Vec<(Cow<'a, str>, Unused<'a>)>;
+use crate::decode::{self, Rest, Text, in_field};
+use crate::input::{Cut, Form};
+use crate::uses::{Field, Named};
 
+/// One serves all records of a batch.
 #[derive(Debug)]
-pub(crate) enum Unused<'a> {
-    /// `"name":` and the value, as the output spells them.
-    Spelt { label: &'a [u8], value: &'a str },
-    /// As written.
-    Json(&'a str),
-    /// As written.
-    Csv(&'a [u8]),
-    /// The program uses some other fields of this object.
-    Inside(Rest<'a>),
+pub(crate) struct Record<'a> {
+    /// All of the record, if the program uses that or has replaced it. The slots then do not count.
+    pub(crate) whole: Option<Value>,
+    /// For each field that the program names.
+    pub(crate) slots: Vec<Slot<'a>>,
+    program: &'a Named,
+    text: &'a Text,
+    metadata: Value,
+    /// VRL ignores the errors of a target, so the first one waits here.
+    pub(crate) failure: OnceCell<String>,
+    placeholder: Value,
 }
 
 #[derive(Debug)]
-pub(crate) struct Record<'a> {
-    pub(crate) value: Value,
-    pub(crate) rest: Rest<'a>,
-    metadata: Value,
+pub(crate) struct Slot<'a> {
+    pub(crate) field: &'a Field,
+    pub(crate) state: State<'a>,
+    /// While it is [`State::Written`]: the values at the field's `reads`. `None` is a missing one.
+    reads: Vec<OnceCell<Option<Value>>>,
+}
+
+#[derive(Debug, Default)]
+pub(crate) enum State<'a> {
+    #[default]
+    Missing,
+    /// An object or a list that VRL can hold.
+    Written(&'a str),
+    Decoded(Value, Rest<'a>),
 }
 
 impl<'a> Record<'a> {
-    pub(crate) fn new(fields: ObjectMap, rest: Rest<'a>) -> Self {
-        Self { value: Value::Object(fields), rest, metadata: Value::Object(ObjectMap::new()) }
+    pub(crate) fn new(program: &'a Named, text: &'a Text) -> Self {
+        let slot = |field: &'a Field| Slot { field, state: State::Missing, reads: vec![OnceCell::new(); field.reads.len()] };
+        let (slots, metadata) = (program.fields.iter().map(slot).collect(), Value::Object(ObjectMap::new()));
+        Self { whole: None, slots, program, text, metadata, failure: OnceCell::new(), placeholder: Value::Null }
     }
 
-    fn root(&mut self, prefix: PathPrefix) -> &mut Value {
-        if prefix == PathPrefix::Event { &mut self.value } else { &mut self.metadata }
+    /// Fails if a path in the program leads to a value that VRL cannot hold.
+    pub(crate) fn load(&mut self, cut: &Cut<'_, 'a>) -> Result<(), String> {
+        (self.whole, self.metadata, self.failure) = (None, Value::Object(ObjectMap::new()), OnceCell::new());
+        if self.program.uses_all {
+            let mut fields = ObjectMap::new();
+            for (name, place) in cut.order.kept().filter_map(|kept| Some((cut.order.name(kept), cut.values.get(kept.index)?))) {
+                fields.insert(name.into(), self.text.value(cut.value(place)).map_err(in_field(name))?);
+            }
+            self.whole = Some(Value::Object(fields));
+        }
+        for (slot, index) in self.slots.iter_mut().zip(&cut.order.named) {
+            let Some(place) = index.and_then(|index| cut.values.get(index)) else {
+                slot.state = State::Missing;
+                continue;
+            };
+            let written = cut.written(place);
+            let is_nested = matches!(place.form, Form::Other) && written.starts_with(['{', '[']);
+            if matches!(place.form, Form::Nested) || is_nested && decode::is_readable(written) {
+                slot.state = State::Written(written);
+                slot.reads.iter_mut().for_each(|read| drop(read.take()));
+            } else if is_nested {
+                slot.decode(written, self.text)?;
+            } else {
+                slot.state = State::Decoded(self.text.value(cut.value(place)).map_err(in_field(&slot.field.name))?, Rest::new());
+            }
+        }
+        Ok(())
+    }
+
+    /// The value that holds all of a path, if no slot does.
+    fn root(&mut self, prefix: PathPrefix) -> Option<&mut Value> {
+        if prefix == PathPrefix::Event { self.whole.as_mut() } else { Some(&mut self.metadata) }
+    }
+
+    /// The slot of a path's first field, and the rest of the path.
+    fn slot<'p>(&mut self, at: &'p OwnedTargetPath) -> Result<(&mut Slot<'a>, &'p [OwnedSegment]), String> {
+        let found = self.program.find(&at.path.segments).and_then(|(place, inside)| Some((self.slots.get_mut(place)?, inside)));
+        found.ok_or_else(|| fail(&self.failure, not_announced(at)))
+    }
+
+    /// Decodes the first field of a path, unless that is done.
+    fn open(&mut self, at: &OwnedTargetPath) -> Result<(), String> {
+        let (text, (slot, _)) = (self.text, self.slot(at)?);
+        let State::Written(written) = slot.state else { return Ok(()) };
+        slot.decode(written, text).map_err(|reason| fail(&self.failure, reason))
+    }
+}
+
+impl<'a> Slot<'a> {
+    fn decode(&mut self, written: &'a str, text: &Text) -> Result<(), String> {
+        let (value, rest) = text.used(written, &self.field.uses).map_err(in_field(&self.field.name))?;
+        self.state = State::Decoded(value, rest);
+        Ok(())
     }
 }
 
 impl Target for Record<'_> {
-    fn target_insert(&mut self, at: &OwnedTargetPath, value: Value) -> Result<(), String> {
-        if at.prefix == PathPrefix::Event && at.path.is_root() {
-            self.rest.clear();
+    fn target_get(&self, at: &OwnedTargetPath) -> Result<Option<&Value>, String> {
+        if let Some(root) = if at.prefix == PathPrefix::Event { self.whole.as_ref() } else { Some(&self.metadata) } {
+            return Ok(root.get(&at.path));
         }
-        self.root(at.prefix).insert(&at.path, value);
+        let unknown = || fail(&self.failure, not_announced(at));
+        let found = self.program.find(&at.path.segments).and_then(|(place, inside)| Some((self.slots.get(place)?, inside)));
+        let (slot, inside) = found.ok_or_else(unknown)?;
+        Ok(match &slot.state {
+            State::Missing => None,
+            State::Decoded(value, _) if inside.is_empty() => Some(value),
+            State::Decoded(value, _) => value.get(inside),
+            State::Written(written) => {
+                let (_, read) = slot.field.reads.iter().zip(&slot.reads).find(|(path, _)| *path == inside).ok_or_else(unknown)?;
+                let value = |found| self.text.value(json::value(found)).map_err(|reason| fail(&self.failure, reason)).ok();
+                read.get_or_init(|| decode::find(written, inside).and_then(value)).as_ref()
+            }
+        })
+    }
+
+    /// Only [`crate::exists`] and [`crate::drops`] call this, and they ignore the value.
+    fn target_get_mut(&mut self, at: &OwnedTargetPath) -> Result<Option<&mut Value>, String> {
+        let exists = match self.root(at.prefix) {
+            Some(root) => root.contains(&at.path),
+            None => match self.slot(at)? {
+                (Slot { state: State::Missing, .. }, _) => false,
+                (_, []) => true,
+                (Slot { state: State::Written(written), .. }, inside) => decode::find(written, inside).is_some(),
+                (Slot { state: State::Decoded(value, _), .. }, inside) => value.contains(inside),
+            },
+        };
+        Ok(exists.then_some(&mut self.placeholder))
+    }
+
+    fn target_insert(&mut self, at: &OwnedTargetPath, value: Value) -> Result<(), String> {
+        match (self.root(at.prefix), at.path.segments.len()) {
+            (Some(root), _) => drop(root.insert(&at.path, value)),
+            (None, 0) => self.whole = Some(value),
+            (None, 1) => self.slot(at)?.0.state = State::Decoded(value, Rest::new()),
+            (None, _) => {
+                self.open(at)?;
+                match self.slot(at)? {
+                    (Slot { state: State::Decoded(outer, _), .. }, inside) => drop(outer.insert(inside, value)),
+                    (slot, inside) => slot.state = State::Decoded(value.at_path(inside), Rest::new()),
+                }
+            }
+        }
         Ok(())
     }
 
-    fn target_get(&self, at: &OwnedTargetPath) -> Result<Option<&Value>, String> {
-        Ok(if at.prefix == PathPrefix::Event { &self.value } else { &self.metadata }.get(&at.path))
-    }
-
-    fn target_get_mut(&mut self, at: &OwnedTargetPath) -> Result<Option<&mut Value>, String> {
-        Ok(self.root(at.prefix).get_mut(&at.path))
-    }
-
     fn target_remove(&mut self, at: &OwnedTargetPath, compact: bool) -> Result<Option<Value>, String> {
-        Ok(self.root(at.prefix).remove(&at.path, compact))
+        if let Some(root) = self.root(at.prefix) {
+            return Ok(root.remove(&at.path, compact));
+        }
+        self.open(at)?;
+        let (slot, inside) = self.slot(at)?;
+        let State::Decoded(mut outer, rest) = take(&mut slot.state) else { return Ok(None) };
+        if inside.is_empty() {
+            return Ok(Some(outer));
+        }
+        let removed = outer.remove(inside, compact);
+        let is_empty = outer.as_object().is_some_and(ObjectMap::is_empty) || outer.as_array().is_some_and(<[Value]>::is_empty);
+        if !(compact && removed.is_some() && is_empty) {
+            slot.state = State::Decoded(outer, rest);
+        }
+        Ok(removed)
     }
+}
+
+fn fail(first: &OnceCell<String>, reason: String) -> String {
+    first.get_or_init(|| reason).clone()
+}
+
+pub(crate) fn not_announced(at: &OwnedTargetPath) -> String {
+    format!("VRL did not announce that the program uses `{at}`")
 }
 
 /// No function of the plugin uses secrets.

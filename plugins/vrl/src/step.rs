@@ -2,16 +2,21 @@
 
 use std::sync::LazyLock;
 
+use bytestring::ByteString;
 use serde::Deserialize;
 use vrl::compiler::state::RuntimeState;
 use vrl::compiler::{Context, ExpressionError, Program, Resolved, Target, TimeZone};
+use vrl::prelude::Bytes;
 use vrl::value::Value;
 
+use crate::decode::Text;
 use crate::each::{Column, Error, Format, Passed, Rejection, Setup, Shape};
 use crate::input::Reader;
 use crate::lookup::Lookup;
-use crate::uses::Uses;
-use crate::{columns, compile, error, output, splice};
+use crate::record::Record;
+use crate::splice::Template;
+use crate::uses::Named;
+use crate::{columns, compile, error, output};
 
 /// Errors of `parse_timestamp` that hide their cause, and the missing explanations.
 const TIME_HINTS: [(&str, &str); 2] = [
@@ -35,53 +40,56 @@ enum Config {
 
 pub(crate) struct Step {
     program: Program,
+    named: Named,
     task: Task,
-    only_moves: bool,
 }
 
 enum Task {
     FilterJson(Lookup),
     Filter(Reader),
-    Map(Reader),
+    Map { reader: Reader, only_moves: bool },
 }
 
 impl Step {
     /// Also returns the shape of the output.
     pub(crate) fn open(Setup { input, config }: Setup) -> Result<(Self, Shape), Error> {
         let config = serde_json::from_str(&config).map_err(|_| error("set either `filter` or `map` to a VRL program"))?;
-        let (program, output) = match &config {
-            Config::Filter(source) => (compile::filter(source)?, input.clone()),
+        let ((program, only_moves), output) = match &config {
+            Config::Filter(source) => ((compile::filter(source)?, false), input.clone()),
             Config::Map(source) => (compile::map(source)?, Shape { format: Format::Json, columns: Vec::new() }),
         };
         columns::check(&input.columns, program.info()).map_err(error)?;
         if let Config::Map(source) = &config {
             crate::touched::tell_host(source, program.info());
         }
-        let reader = || Reader::new(&input, Uses::of(program.info()));
-        let only_moves = matches!(&config, Config::Map(source) if splice::only_moves(source));
+        let named = Named::of(program.info());
         let task = match config {
             Config::Filter(_) if input.format == Format::Json => Task::FilterJson(Lookup::new(program.info()).map_err(error)?),
-            Config::Filter(_) => Task::Filter(reader()),
-            Config::Map(_) => Task::Map(reader()),
+            Config::Filter(_) => Task::Filter(Reader::new(&input, &named)),
+            Config::Map(_) => Task::Map { reader: Reader::new(&input, &named), only_moves },
         };
-        Ok((Self { program, task, only_moves }, output))
+        Ok((Self { program, named, task }, output))
     }
 
-    pub(crate) fn apply(&mut self, records: &Column) -> Result<Passed, Error> {
-        let mut values = Column { bytes: Vec::with_capacity(records.bytes.len()), ends: Vec::new(), absent: Vec::new() };
-        let (mut origins, mut rejected) = (Vec::new(), Vec::new());
-        let (mut start, text) = (0, self.only_moves.then(|| str::from_utf8(&records.bytes).ok()).flatten());
-        for (index, &end) in (0..).zip(&records.ends) {
-            let record = records.bytes.get(start..end as usize).ok_or_else(|| error("a record ends outside its batch"))?;
-            let line = text.and_then(|all| all.get(start..end as usize));
+    pub(crate) fn apply(&mut self, Column { bytes, ends, absent }: Column) -> Result<Passed, Error> {
+        let mut values = Column { bytes: Vec::with_capacity(bytes.len()), ends: Vec::new(), absent: Vec::new() };
+        let (mut origins, mut rejected, bytes) = (Vec::new(), Vec::new(), Bytes::from(bytes));
+        // That filter checks each record itself.
+        let text = if matches!(self.task, Task::FilterJson(_)) {
+            Text::default()
+        } else {
+            Text(ByteString::from_utf8(bytes.clone()).unwrap_or_default())
+        };
+        let (mut start, mut record) = (0, Record::new(&self.named, &text));
+        for (index, end) in (0..).zip(ends) {
+            let place = start..end as usize;
+            let given = (bytes.get(place.clone()).ok_or_else(|| error("a record ends outside its batch"))?, text.0.get(place));
             start = end as usize;
             let written = values.bytes.len();
-            if records.absent.binary_search(&index).is_ok() {
+            if absent.binary_search(&index).is_ok() {
                 values.absent.push(values.ends.len() as u32);
                 output::end_record(&mut values);
-            } else if line.is_some_and(|line| self.splice(line, &mut values.bytes)) {
-                output::end_record(&mut values);
-            } else if let Err(reason) = self.process(record, &mut values) {
+            } else if let Err(reason) = self.task.process(&self.program, &self.named, given, &mut record, &mut values) {
                 values.bytes.truncate(written);
                 values.ends.truncate(origins.len());
                 rejected.push(Rejection { index, reason });
@@ -90,20 +98,43 @@ impl Step {
         }
         Ok(Passed { values, origins, rejected })
     }
+}
 
-    /// False appends nothing.
-    fn splice(&mut self, record: &str, out: &mut Vec<u8>) -> bool {
-        let (Task::Map(Reader::Json(_, layouts)), start) = (&mut self.task, out.len()) else { return false };
-        layouts.splice(&self.program, record, out).ok_or_else(|| out.truncate(start)).is_ok()
-    }
-
-    fn process(&mut self, bytes: &[u8], values: &mut Column) -> Result<(), String> {
-        let passes = match &mut self.task {
-            Task::FilterJson(lookup) => lookup.passes(bytes, |view| filter(&self.program, view))?,
-            Task::Filter(reader) => filter(&self.program, &mut reader.read(bytes)?)?,
-            Task::Map(reader) => {
-                let mut record = reader.read(bytes)?;
-                return run(&self.program, &mut record).map_or_else(drop_or_reject, |_| output::write(record, values));
+impl Task {
+    /// `text` is the same as `bytes`, if that is known to be UTF-8.
+    #[inline]
+    fn process<'a>(
+        &mut self,
+        program: &Program,
+        named: &Named,
+        (bytes, text): (&'a [u8], Option<&'a str>),
+        record: &mut Record<'a>,
+        values: &mut Column,
+    ) -> Result<(), String> {
+        let passes = match self {
+            Self::FilterJson(lookup) => lookup.passes(bytes, |view| filter(program, view))?,
+            Self::Filter(reader) => {
+                record.load(&reader.cut(bytes, text, named)?)?;
+                let result = filter(program, record);
+                record.failure.take().map_or(result, Err)?
+            }
+            Self::Map { reader, only_moves } => {
+                let (cut, start) = (reader.cut(bytes, text, named)?, values.bytes.len());
+                let template = cut.layout.filter(|layout| *only_moves && layout.has_repeated()).map(|layout| &layout.template);
+                if template
+                    .and_then(|template| {
+                        template.get_or_init(|| Template::learn(program, named, &cut)).as_ref()?.fill(&cut, &mut values.bytes)
+                    })
+                    .is_some()
+                {
+                    output::end_record(values);
+                    return Ok(());
+                }
+                values.bytes.truncate(start);
+                record.load(&cut)?;
+                let result = run(program, record);
+                record.failure.take().map_or(Ok(()), Err)?;
+                return result.map_or_else(drop_or_reject, |_| output::write(record, &cut, values));
             }
         };
         if passes {

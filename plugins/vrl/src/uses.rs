@@ -1,7 +1,10 @@
 //! The parts of a record that a program can read or change.
 
 use vrl::compiler::ProgramInfo;
-use vrl::path::{OwnedSegment, PathPrefix};
+use vrl::path::{OwnedSegment, OwnedTargetPath, PathPrefix};
+use weir_formats::short::Interner;
+
+use crate::output;
 
 #[derive(Debug)]
 pub(crate) enum Uses {
@@ -10,17 +13,64 @@ pub(crate) enum Uses {
     Fields(Vec<(String, Uses)>),
 }
 
-impl Uses {
+/// The top-level fields that a program names.
+#[derive(Debug, Default)]
+pub(crate) struct Named {
+    /// Sorted by name. It is empty if the program uses the whole record.
+    pub(crate) fields: Vec<Field>,
+    pub(crate) uses_all: bool,
+    names: Interner,
+}
+
+#[derive(Debug)]
+pub(crate) struct Field {
+    pub(crate) name: String,
+    /// See [`output::write_label`].
+    pub(crate) label: Vec<u8>,
+    pub(crate) uses: Uses,
+    /// The paths that the program reads inside it. An empty one is the field itself.
+    pub(crate) reads: Vec<Vec<OwnedSegment>>,
+}
+
+impl Named {
     /// An assignment to `.` needs nothing of the old record.
     pub(crate) fn of(program: &ProgramInfo) -> Self {
+        let of_event = |each: &&OwnedTargetPath| each.prefix == PathPrefix::Event;
         let assignments = program.target_assignments.iter().filter(|each| !each.path.is_root());
-        let mut uses = Self::Fields(Vec::new());
-        for each in program.target_queries.iter().chain(assignments).filter(|each| each.prefix == PathPrefix::Event) {
-            uses.add(&each.path.segments);
+        let mut uses = Uses::Fields(Vec::new());
+        program.target_queries.iter().chain(assignments).filter(of_event).for_each(|each| uses.add(&each.path.segments));
+        let Uses::Fields(mut used) = uses else { return Self::all() };
+        used.sort_by(|(one, _), (other, _)| one.cmp(other));
+        let mut named = Self::default();
+        for (name, uses) in used {
+            let mut label = Vec::new();
+            output::write_label(&name, &mut label);
+            named.names.add(name.as_bytes());
+            named.fields.push(Field { name, label, uses, reads: Vec::new() });
         }
-        uses
+        for query in program.target_queries.iter().filter(of_event) {
+            let Some((place, inside)) = named.find(&query.path.segments) else { continue };
+            named.fields.get_mut(place).into_iter().for_each(|field| field.reads.push(inside.to_vec()));
+        }
+        named.fields.iter_mut().for_each(|field| field.reads.sort());
+        named.fields.iter_mut().for_each(|field| field.reads.dedup());
+        named
     }
 
+    pub(crate) fn all() -> Self {
+        Self { uses_all: true, ..Self::default() }
+    }
+
+    /// The place of a path's first field, and the rest of the path.
+    #[inline]
+    pub(crate) fn find<'a>(&self, path: &'a [OwnedSegment]) -> Option<(usize, &'a [OwnedSegment])> {
+        let [OwnedSegment::Field(name), inside @ ..] = path else { return None };
+        // An interner may miss a name.
+        Some((self.names.get(name.as_bytes()).or_else(|| self.fields.iter().position(|field| field.name == name.as_str()))?, inside))
+    }
+}
+
+impl Uses {
     pub(crate) fn field(&self, name: &str) -> Option<&Self> {
         match self {
             Self::All => Some(self),

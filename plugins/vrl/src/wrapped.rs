@@ -1,9 +1,9 @@
 //! Changes what a function of VRL does, and keeps its name and parameters.
 
-use vrl::compiler::Program;
+use vrl::compiler::{Program, TargetValue};
 use vrl::prelude::*;
+use vrl::value::Secrets;
 
-use crate::record::{Record, Rest};
 use crate::step;
 
 pub(crate) trait Wrapper: fmt::Debug + Send + Sync {
@@ -29,6 +29,10 @@ impl<F: Function + Copy + 'static, W: Wrapper> Function for Wrapped<F, W> {
 
     fn return_kind(&self) -> u16 {
         self.0.return_kind()
+    }
+
+    fn pure(&self) -> bool {
+        self.0.pure()
     }
 
     fn examples(&self) -> &'static [Example] {
@@ -79,7 +83,8 @@ impl Call {
     }
 
     pub(crate) fn run(&self, arguments: ObjectMap) -> Resolved {
-        step::run(&self.program, &mut Record::new(arguments, Rest::new())).map_err(|failure| {
+        let mut target = TargetValue { value: arguments.into(), metadata: Value::Null, secrets: Secrets::new() };
+        step::run(&self.program, &mut target).map_err(|failure| {
             // Removes the place in the inner program. VRL adds the place in the user's program.
             let message = failure.to_string();
             message.split_once("): ").map_or(message.as_str(), |(_, reason)| reason).into()

@@ -1,0 +1,46 @@
+//! Makes `del` drop a field without reading it, if the program does not use the result.
+
+use vrl::compiler::TypeInfo;
+use vrl::path::OwnedTargetPath;
+use vrl::prelude::*;
+
+use crate::wrapped::Wrapper;
+
+/// The places of those calls. It goes into the compiler's config.
+pub(crate) struct Drops(pub(crate) Vec<Span>);
+
+#[derive(Debug)]
+pub(crate) struct WithoutReading;
+
+impl Wrapper for WithoutReading {
+    fn compile(&self, inner: Box<dyn Function>, state: &TypeState, context: &mut FunctionCompileContext, list: ArgumentList) -> Compiled {
+        let is_drop = context.get_external_context().is_some_and(|Drops(places)| places.contains(&context.span()));
+        let (query, del) = (list.required_query("target")?, inner.compile(state, context, list)?);
+        Ok(match query.external_path().filter(|_| is_drop) {
+            Some(path) => Box::new(Drop { path: path.clone(), del }),
+            None => del,
+        })
+    }
+}
+
+#[derive(Clone, Debug)]
+struct Drop {
+    path: OwnedTargetPath,
+    del: Box<dyn Expression>,
+}
+
+impl Expression for Drop {
+    /// A target reads a value to remove it, but not to overwrite it.
+    fn resolve(&self, context: &mut Context) -> Resolved {
+        let target = context.target_mut();
+        if matches!(target.target_get_mut(&self.path), Ok(Some(_))) {
+            target.target_insert(&self.path, Value::Null)?;
+            target.target_remove(&self.path, false)?;
+        }
+        Ok(Value::Null)
+    }
+
+    fn type_info(&self, state: &TypeState) -> TypeInfo {
+        self.del.type_info(state)
+    }
+}
