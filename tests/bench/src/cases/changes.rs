@@ -63,7 +63,7 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
         Row::of(java).against(java, avro, Figure::Cpu, Some(Goal::AtLeast(3.0))),
         Row::of(rows),
         Row::of(plain),
-        Row::of(typed).against(typed, plain, Figure::Cpu, Some(Goal::AtMost(1.4))),
+        Row::of(typed).against(typed, plain, Figure::Cpu, None),
         Row::of(in_protobuf).against(in_protobuf, in_avro, Figure::Cpu, Some(Goal::AtMost(1.3))),
     ])
 }

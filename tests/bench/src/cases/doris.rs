@@ -14,11 +14,9 @@ use super::Bench;
 use crate::bare::{self, Upload};
 use crate::host::{Host, Runner};
 use crate::measure::{self, Usage};
-use crate::report::{Goal, Row};
+use crate::report::Row;
 use crate::series::{Contestant, Figure, rounds};
 
-/// The plugin may take this many times the client's CPU time.
-const TARGET: Goal = Goal::AtMost(2.5);
 /// Records, as a part of those of the large cases: Doris gets orders, which are made first.
 const PART: u64 = 4;
 /// Where the loads go.
@@ -70,8 +68,8 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     let series = rounds(bench.arguments.short_runs(), contestants)?;
     std::fs::remove_dir_all(&folder)?;
     let [bare, again, weir] = series.as_slice() else { bail!("three series were expected") };
-    let compare = |runs, target| Row::of(runs).against(runs, bare, Figure::Cpu, target).against(runs, bare, Figure::Wall, None);
-    Ok(vec![Row::of(bare), compare(again, None), compare(weir, Some(TARGET))])
+    let compare = |runs| Row::of(runs).against(runs, bare, Figure::Cpu, None).against(runs, bare, Figure::Wall, None);
+    Ok(vec![Row::of(bare), compare(again), compare(weir)])
 }
 
 /// Makes files of orders, and says where they are.

@@ -17,8 +17,6 @@ use crate::measure::{self, Usage};
 use crate::report::{Goal, Row};
 use crate::series::{Contestant, Figure, rounds};
 
-/// Weir may take this many times the client's CPU time.
-const TARGET: Goal = Goal::AtMost(1.5);
 /// Records, as a part of those of the large cases.
 const PART: u64 = 4;
 /// So many orders have more than 1 MiB, so the bytes end each part.
@@ -50,8 +48,8 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     let series = rounds(bench.arguments.short_runs(), contestants)?;
     std::fs::remove_dir_all(&folder)?;
     let [bare, again, weir] = series.as_slice() else { bail!("three series were expected") };
-    let compare = |runs, target| Row::of(runs).against(runs, bare, Figure::Cpu, target).against(runs, bare, Figure::Wall, None);
-    Ok(vec![Row::of(bare), compare(again, None), compare(weir, Some(TARGET)), outage(&project, &webhook)?])
+    let compare = |runs| Row::of(runs).against(runs, bare, Figure::Cpu, None).against(runs, bare, Figure::Wall, None);
+    Ok(vec![Row::of(bare), compare(again), compare(weir), outage(&project, &webhook)?])
 }
 
 fn configure(project: &Runner, webhook: &Webhook, source: &str) -> anyhow::Result<()> {

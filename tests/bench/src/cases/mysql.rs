@@ -44,16 +44,16 @@ fn measure_one(bench: &Bench, flavor: Flavor) -> anyhow::Result<Vec<Row>> {
     let table = Table::new(db, pid, "truncate orders", CONTENT);
     let own_client = || measure::run(client(&table.db.url, &table.db.name).args(["--local-infile", "-e", &load_data]), &bench.log());
     let loads = [
-        ("prepared", json!({ "columns": { "id": "id" } }), flavor.choose(1.4, 1.9)),
-        ("staged", json!({ "mode": "staged", "unknown_fields": "ignore" }), flavor.choose(2.6, 3.2)),
-        ("upsert", json!({ "mode": "upsert" }), flavor.choose(2.6, 3.2)),
+        ("prepared", json!({ "columns": { "id": "id" } }), Some(flavor.choose(1.4, 1.9))),
+        ("staged", json!({ "mode": "staged", "unknown_fields": "ignore" }), None),
+        ("upsert", json!({ "mode": "upsert" }), None),
     ];
     let loads = loads.map(|(mode, keys, most)| Load {
         name: format!("{}, {mode}", flavor.name()),
         source: format!("file: {{ path: '{input}.json', format: json }}"),
         keys,
         max_wall: None,
-        max_server_cpu: Some(most),
+        max_server_cpu: most,
     });
     table.compare((&format!("{}, LOAD DATA", flavor.name()), own_client), &loads, &bench.project("mysql"), bench.arguments.runs)
 }

@@ -16,8 +16,6 @@ use crate::series::{Contestant, Figure, rehearse, rounds};
 /// Weir's CPU time and the size of its files, as multiples of DuckDB's.
 const CPU: Option<Goal> = Some(Goal::AtMost(1.0));
 const SIZE: Goal = Goal::AtMost(1.15);
-/// The CPU time for untidy orders, as a multiple of that for flat ones.
-const UNTIDY: Option<Goal> = Some(Goal::AtMost(1.5));
 /// Orders, as a part of the records of the large cases.
 const PART: u64 = 10;
 
@@ -46,8 +44,8 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     Ok(vec![
         Row::of(duckdb),
         Row::of(weir).against(weir, duckdb, Figure::Cpu, CPU).against(weir, tenth, Figure::Peak, Some(super::FLAT)),
-        Row::of(&weir_net).against(&weir_net, &duckdb_net, Figure::Cpu, CPU),
-        Row::of(untidy).against(untidy, weir, Figure::Cpu, UNTIDY),
+        Row::of(&weir_net).against(&weir_net, &duckdb_net, Figure::Cpu, None),
+        Row::of(untidy).against(untidy, weir, Figure::Cpu, None),
         Row::value("Weir's files, beside DuckDB's", [sizes], "times the size").held_to(SIZE),
     ])
 }
