@@ -75,7 +75,18 @@ async fn reading_only_the_used_fields_changes_no_result() {
         texts.sort();
         texts
     };
-    for program in [".b = del(.a)", ".a.b = .c[-1]", "del(.a.b.c, compact: true); .a.c.a = del(.b.a)", "if exists(.a.a) { . = {} }"] {
+    for program in [
+        ".b = del(.a)",
+        ".a.b = .c[-1]",
+        "del(.a.b.c, compact: true); .a.c.a = del(.b.a)",
+        "if exists(.a.a) { . = {} }",
+        ".x = .a.b; .y = .c[0].a; .z = .a; del(.a); del(.c)",
+        ".x = .a.a; del(.a); .a.b = .a.a; .c[1] = .x",
+        "if .a.a == null { del(.a) } else { .b = del(.c); del(.c) }; .d = exists(.a.b) || exists(.c[0])",
+        ".x = del(.c[0], compact: true); del(.a.a, compact: true); del(.b.a); .y = .b",
+        ". = { \"a\": .a.b, \"b\": .b }; del(.a); .c = .b.c",
+        "%a = .a; del(%a.b); .b = %a; del(.ab)",
+    ] {
         let whole = decoded(output(JSON, "map", &format!("{program}; . = encode_json(.)"), &input).await);
         assert_eq!(output(JSON, "map", program, &input).await, whole, "{program}");
     }
@@ -84,6 +95,43 @@ async fn reading_only_the_used_fields_changes_no_result() {
         assert!((1..500).contains(&whole.len()), "{condition}");
         assert_eq!(output(JSON, "filter", &condition.replace('$', ""), &input).await, whole, "{condition}");
     }
+}
+
+/// More sets of names than the plugin remembers, and two spacings of each.
+#[tokio::test(flavor = "multi_thread")]
+async fn records_with_changing_names_keep_their_fields() {
+    let mut draw = Rng::with_seed(66);
+    let (mut input, mut expected) = (String::new(), Vec::new());
+    for _ in 0..6000 {
+        let (name, space, number) = (draw.u16(..1500), draw.choice(["", " "]).unwrap(), draw.u8(..));
+        input += &format!("{{\"n{name}\":{space}{number},\"a\":{{\"b\":{name}}}}}\n");
+        expected.push(format!(r#"{{"m":{name},"n{name}":{number}}}"#));
+    }
+    expected.sort();
+    assert_eq!(output(JSON, "map", ".m = .a.b; del(.a)", input).await, expected);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_map_writes_each_csv_field_as_vrl_would() {
+    let mut draw = Rng::with_seed(66);
+    let fields = [
+        "",
+        "plain text of some length",
+        "é",
+        r"\N",
+        r"a\b",
+        "a\tb",
+        r#"5" disk"#,
+        r#""""#,
+        r#""a,b""#,
+        r#""a""b""#,
+        r#""\N""#,
+        "\"a\nb\"",
+    ];
+    let mut row = |_| [(); 4].map(|()| draw.choice(fields).unwrap()).join(",") + "\n";
+    let input = "d,b,c,a\n".to_owned() + &String::from_iter((0..2000).map(&mut row));
+    let whole = output(CSV, "map", ".e = .b; del(.c); . |= {}", &input).await;
+    assert_eq!((whole.len(), output(CSV, "map", ".e = .b; del(.c)", &input).await), (2000, whole));
 }
 
 /// A variable keeps a program from the path that only copies bytes.
