@@ -119,6 +119,13 @@ def pair_over_loopback() -> tuple[Socket, Socket]:
         return client, listener.accept()[0]
 
 
+def test_a_client_may_bind_to_any_address() -> None:
+    with Socket() as connection:
+        connection.bind(("", 0))
+        connection.connect(("server", 9))
+        assert connection.getpeername()[1] == 9
+
+
 @pytest.mark.parametrize("make", [socketpair, pair_over_loopback])
 def test_a_pair_wakes_a_select(make: Any) -> None:
     sender, receiver = make()

@@ -3,6 +3,7 @@
 import { platform } from '#platform';
 import { globals } from './loop.ts';
 import { AbortController, AbortSignal } from './web/abort.ts';
+import { FormData } from './web/body.ts';
 import { fetch } from './web/fetch.ts';
 import { Headers } from './web/headers.ts';
 import { Request, Response } from './web/messages.ts';
@@ -15,6 +16,7 @@ Object.assign(globals, {
   AbortController,
   AbortSignal,
   fetch,
+  FormData,
   Headers,
   Request,
   Response,

@@ -168,6 +168,9 @@ class Socket(socket.socket):
             self._connected().shutdown(how)
 
     def bind(self, address: Any, /) -> None:
+        # Clients such as paho-mqtt ask for any address and any port, which they get in any case.
+        if tuple(address[:2]) in (("", 0), ("0.0.0.0", 0), ("::", 0)):
+            return
         if tuple(address[:2]) not in pairs.ADDRESSES:
             raise _unsupported("bind")
         self._bound = tuple(address[:2])

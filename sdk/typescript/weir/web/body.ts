@@ -4,6 +4,13 @@ import type { Headers } from './headers.ts';
 export type BodyInit = string | ArrayBuffer | ArrayBufferView | URLSearchParams | ReadableStream<Uint8Array>;
 type Content = Uint8Array | ReadableStream<Uint8Array> | null;
 
+/** Libraries ask whether a body is one, so the class must exist. */
+export class FormData {
+  constructor() {
+    throw new TypeError('a plugin cannot send FormData; use text, bytes or URLSearchParams');
+  }
+}
+
 /** What requests and responses share. */
 export class Body {
   readonly headers: Headers;
