@@ -16,6 +16,8 @@ pymongo=$cache/pymongo-4.15.3
 install() {
   conda_server "$dir" "mongodb=$version"
   pip_packages "$pymongo" "pymongo==${pymongo##*-}"
+  # Tests start the client hundreds of times, and Python may not keep what it compiles.
+  python3 -m compileall -q "$pymongo" >&2
 }
 
 # MongoDB's own shell is not in that package.

@@ -11,13 +11,14 @@ export default changes({
     url: field.string('The server.'),
     api_key: field.string('A key that may write the index, and read tasks.').optional(),
     index: field.string('The index. The first upsert creates it.'),
+    batch: field.integer('The most changes in one task.').default(10000),
   },
-  async open({ url, api_key: apiKey, index: name }, { role }) {
+  async open({ url, api_key: apiKey, index: name, batch }, { role }) {
     const client = new Meilisearch({ host: url, apiKey, defaultWaitOptions: { timeout: 0, interval: 10 } });
     const index = client.index(name);
     if (role === 'probe') await client.tasks.getTasks({ limit: 1 }).catch(withKind);
     return {
-      profile: { target: `${new URL(url).origin}/${name}` },
+      profile: { target: `${new URL(url).origin}/${name}`, maxBatchRecords: batch },
       upsert(rows) {
         // The client's own JSON could not hold a 64-bit number.
         const lines = rows.map(({ json, keyHash }) => `${json.slice(0, -1)},"_key":"${keyHash}"}`).join('\n');

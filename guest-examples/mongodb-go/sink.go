@@ -18,6 +18,7 @@ func main() {}
 
 type Copy struct {
 	URI, Database, Collection string
+	Batch                     int `default:"10000" min:"1" doc:"The most changes in one request."`
 	rows                      *mongo.Collection
 }
 
@@ -28,7 +29,8 @@ func (c *Copy) Open(setup weir.Setup) (weir.Profile, error) {
 		return weir.Profile{}, weir.Errorf(weir.Refused, "`uri` is not valid; write it as mongodb://HOST:PORT")
 	}
 	c.rows = client.Database(c.Database).Collection(c.Collection)
-	return weir.Profile{Target: "mongodb://" + wishes.Hosts[0] + "/" + c.Database + "." + c.Collection}, nil
+	target := "mongodb://" + wishes.Hosts[0] + "/" + c.Database + "." + c.Collection
+	return weir.Profile{Target: target, MaxBatchRecords: c.Batch}, nil
 }
 
 func (c *Copy) Upsert(changes []weir.Change) ([]weir.Rejection, error) { return c.bulk(changes, false) }

@@ -70,7 +70,9 @@ impl Example {
 
     async fn passes_verify(&self) {
         assert!(std::fs::read_to_string(paths::root().join("guest-examples").join(self.source)).unwrap().lines().count() < 60);
-        let (project, [config, grant]) = (Project::default(), self.keys("verified"));
+        let (project, [mut config, grant]) = (Project::default(), self.keys("verified"));
+        // The cases about memory write a hundred full batches, and each later `read` prints them all.
+        config["batch"] = 100.into();
         let read = json!([paths::root().join("scripts").join(self.script), "rows", self.server.address, "verified"]);
         let file = json!({ "config": config, "grant": grant, "types": { "id": "long key" }, "refused": self.refused, "read": read });
         let (file, plugin) = (project.write("verify.yaml", file.to_string()), paths::guests().join(format!("{}.wasm", self.plugin())));
