@@ -17,14 +17,14 @@ install() {
   conda_server "$dir" "mongodb=$version"
   pip_packages "$pymongo" "pymongo==${pymongo##*-}"
   # Tests start the client hundreds of times, and Python may not keep what it compiles.
-  python3 -m compileall -q "$pymongo" >&2
+  python3 -m compileall -q "$pymongo/bson" >&2
 }
 
-# MongoDB's own shell is not in that package.
+# MongoDB's own shell is not in that package. Of pymongo, this takes only BSON, because the rest is slow to load.
 client() { # rows|run HOST:PORT ARGUMENT
   PYTHONPATH=$pymongo python3 - "$@" <<'PY'
-import json, math, sys
-import pymongo
+import json, math, socket, struct, sys
+import bson
 
 def plain(value):
     if isinstance(value, dict):
@@ -34,11 +34,25 @@ def plain(value):
     return json.dumps(value) if isinstance(value, float) and not math.isfinite(value) else value
 
 order, address, argument = sys.argv[1:]
-database = pymongo.MongoClient(address, directConnection=True).weir
+server = socket.create_connection(tuple(address.split(":")), timeout=60)
+answers = server.makefile("rb")
+
+def ask(command):
+    header = struct.Struct("<4iIB")  # of an OP_MSG: size, two ids, opcode, flags, kind of section
+    body = bson.encode(command | {"$db": "weir"})
+    server.sendall(header.pack(header.size + len(body), 0, 0, 2013, 0, 0) + body)
+    answer = bson.decode(answers.read(header.unpack(answers.read(header.size))[0] - header.size))
+    return answer if answer["ok"] else sys.exit(str(answer))
+
 if order == "run":
-    database.command(json.loads(argument))
-else:
-    sys.stdout.writelines(json.dumps(plain(row)) + "\n" for row in database[argument].find())
+    ask(json.loads(argument))
+    sys.exit()
+command = {"find": argument}
+while command:
+    cursor = ask(command)["cursor"]
+    rows = cursor.get("firstBatch") or cursor.get("nextBatch", [])
+    sys.stdout.writelines(json.dumps(plain(row)) + "\n" for row in rows)
+    command = cursor["id"] and {"getMore": cursor["id"], "collection": argument}
 PY
 }
 

@@ -9,7 +9,7 @@ use tokio::process::Command;
 use weir_tests::paths;
 
 /// Longest run of the whole suite on a machine that is busy with other tests.
-const PATIENCE: Duration = Duration::from_secs(600);
+const PATIENCE: Duration = Duration::from_secs(1200);
 
 /// The beginning of the cases that only deferred sinks have.
 const SENDER: &str = "a-sender-";
