@@ -69,7 +69,7 @@ impl Text {
             };
             let (value, inside) = self.used(written, uses).map_err(in_field(&name))?;
             fields.insert(name.as_ref().into(), value);
-            rest.extend((!inside.is_empty()).then(|| (name, Unused::Inside(inside))));
+            rest.extend((!inside.is_empty()).then_some((name, Unused::Inside(inside))));
         }
         // Without a placeholder, `del` with `compact` could take the object for empty.
         if let Some((first, _)) = rest.iter().find(|(_, each)| matches!(each, Unused::Json(_))) {
