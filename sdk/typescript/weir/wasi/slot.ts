@@ -2,7 +2,6 @@
 
 import './encoding.ts';
 import { show } from '../log.ts';
-import { platform } from './platform.ts';
 
 type Exports = Record<string, Record<string, (...given: unknown[]) => unknown>>;
 type Script = (require: (name: string) => unknown, module: { exports: Exports }) => void;
@@ -34,8 +33,8 @@ function run(slot: string, imports: Record<string, unknown>): Exports {
     // biome-ignore lint/security/noGlobalEval: the slot holds the plugin's own code.
     (globalThis.eval(slot) as Script)(require, module);
   } catch (error) {
-    platform.log(`the sink's top-level code failed: ${show(error)}`);
-    throw error;
+    // The host shows only the first line of a crash.
+    throw new Error(`the sink's top-level code failed: ${show(error).replace(/\s*\n\s*/g, ' ')}`);
   }
   return module.exports;
 }

@@ -49,6 +49,8 @@ impl Scratch {
             fs::remove_dir_all(&run).map_err(unusable)?;
         }
         fs::create_dir_all(&plugins).map_err(unusable)?;
+        // A new project lacks it until its first `make`. The check of the config reports a failure.
+        let _ = installed.as_ref().map(fs::create_dir);
         let folders = [self.join("plugins")].into_iter().chain(installed);
         for entry in folders.flat_map(fs::read_dir).flatten().flatten() {
             let link = plugins.join(entry.file_name());
