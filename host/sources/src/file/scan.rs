@@ -3,8 +3,8 @@
 //! `discover` runs one scan. It lists the files on disk (`pattern`, `found`), and `matching` pairs
 //! them with the known files, by their `contents`, their `names` and the table in `rank`.
 //! `recheck` postpones the files that were rotated meanwhile. `corrections` and `relocate` find the
-//! delivered parts in edited files. `known_files`, `new_files` and `copies` act on the pairs,
-//! and `ranges` divides large files. `history` outlives a generation,
+//! delivered parts in edited files. `known_files`, `new_files`, `copies` and `restores` act on the
+//! pairs, and `ranges` divides large files. `history` outlives a generation,
 //! `sighting` stores it in the ledger, and `forget` bounds it. A reader reports its progress through
 //! a [`Tracker`].
 
@@ -24,6 +24,7 @@ mod ranges;
 mod rank;
 mod recheck;
 mod relocate;
+mod restores;
 mod selection;
 mod sighting;
 mod timeouts;

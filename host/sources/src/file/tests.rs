@@ -17,6 +17,7 @@ pub(super) mod races;
 mod ranges;
 mod reading;
 mod real_folders;
+mod restores;
 mod undecodable;
 
 use std::collections::BTreeMap;

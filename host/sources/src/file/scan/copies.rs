@@ -15,6 +15,7 @@ use super::names::{family, is_derived};
 use super::new_files::Treatment;
 use crate::file::config::Identity;
 use crate::file::errors::{broken, unreadable};
+use crate::file::identity::Stamp;
 use crate::file::read::is_broken;
 
 /// The number of identical bytes that proves a copy.
@@ -58,10 +59,13 @@ impl Reconciler<'_> {
                 return Ok(Treatment::Old);
             }
             let start = contents.packed_nuls();
+            if self.awaits_restore(at)? {
+                return Ok(Treatment::Later);
+            }
             self.warn_doubt(at);
             return Ok(Treatment::Read { after: 0, start });
         }
-        if self.still_waits(at, scanner.state.timeouts.packed) {
+        if self.still_waits(at, scanner.state.timeouts.packed, Stamp::ne) {
             return Ok(Treatment::Later);
         }
         let Some(found) = self.scan.found.get(at) else { return read };
@@ -81,12 +85,12 @@ impl Reconciler<'_> {
         Ok(Treatment::Later)
     }
 
-    /// Whether the file has been unchanged for less than `patience`.
-    fn still_waits(&mut self, at: usize, patience: Duration) -> bool {
+    /// Whether the file has been unchanged for less than `patience`. `has_changed` compares an earlier stamp with the present one.
+    pub(super) fn still_waits(&mut self, at: usize, patience: Duration, has_changed: impl Fn(&Stamp, &Stamp) -> bool) -> bool {
         let now = self.scan.now;
         let Some(found) = self.scan.found.get(at) else { return false };
         let entry = self.catalog.waiting.entry(found.path.clone()).or_insert((found.stamp, now));
-        if entry.0 != found.stamp {
+        if has_changed(&entry.0, &found.stamp) {
             *entry = (found.stamp, now);
         }
         let left = patience.saturating_sub(now.duration_since(entry.1));
@@ -131,7 +135,7 @@ impl Reconciler<'_> {
         let is_copy = match scanner.config.identity {
             Identity::File => return Ok(None),
             Identity::Content => true,
-            Identity::Auto if self.still_waits(at, scanner.state.timeouts.copied) => return Ok(Some(Treatment::Later)),
+            Identity::Auto if self.still_waits(at, scanner.state.timeouts.copied, Stamp::ne) => return Ok(Some(Treatment::Later)),
             Identity::Auto => size >= COPY_BYTES && has_birth,
         };
         let done = if is_copy { "it is not read" } else { "it is read as a new file" };

@@ -19,6 +19,7 @@ use super::matching::{KnownFile, Part, Scan};
 use super::names::{family, is_derived};
 use super::ranges;
 use super::rank::{Doubt, Location, Rank};
+use super::restores::Absent;
 use super::sighting::Partial;
 use crate::codes;
 use crate::file::config::{FileFormat, Identity};
@@ -40,13 +41,14 @@ pub(super) struct Tables {
     pub(super) names: HashMap<OsString, Vec<usize>>,
     /// The compressed files, by the path that they had before.
     pub(super) packed: HashMap<PathBuf, usize>,
+    pub(super) absent: Absent,
     /// The total size of the files that match the patterns.
     bytes: u64,
 }
 
 impl Tables {
     pub(super) fn of(scan: &Scan<'_>) -> Self {
-        let mut tables = Self::default();
+        let mut tables = Self { absent: Absent::of(&scan.known), ..Self::default() };
         for (number, group) in scan.known.iter().enumerate() {
             tables.inodes.entry(group.id.inode).or_default().push(number);
         }
@@ -161,7 +163,7 @@ impl Reconciler<'_> {
         if !self.open(at)? {
             return Ok(Treatment::Later);
         }
-        if self.has_packed_split(at) {
+        if self.has_packed_split(at) || self.awaits_restore(at)? {
             return Ok(Treatment::Later);
         }
         if let Some(known) = self.classify_copy(at)? {

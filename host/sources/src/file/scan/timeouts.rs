@@ -14,6 +14,8 @@ pub(crate) struct Timeouts {
     pub(super) missing: Duration,
     /// A copy of a log counts as a backup if the original is not emptied within this time.
     pub(super) copied: Duration,
+    /// A file that may be a restored one counts as new if its copying makes no progress for this long.
+    pub(super) restored: Duration,
     /// For this long, an incomplete compressed file is assumed to be still growing.
     pub(super) packed: Duration,
     /// An unlinked file stays open until it has been idle for this long.
@@ -34,6 +36,7 @@ impl Default for Timeouts {
         Self {
             missing: Duration::from_secs(5),
             copied: Duration::from_secs(10),
+            restored: Duration::from_secs(5),
             packed: Duration::from_secs(60),
             quiet: Duration::from_secs(60),
             unfinished: Duration::from_secs(2),
@@ -57,7 +60,17 @@ impl Timeouts {
     pub(crate) fn none() -> Self {
         let none = Duration::ZERO;
         let never = Duration::from_secs(1 << 30);
-        Self { missing: none, copied: none, packed: none, quiet: none, unfinished: never, closed: never, held: 0, moved: Arc::default() }
+        Self {
+            missing: none,
+            copied: none,
+            restored: none,
+            packed: none,
+            quiet: none,
+            unfinished: never,
+            closed: never,
+            held: 0,
+            moved: Arc::default(),
+        }
     }
 
     /// Moves the clock forward.

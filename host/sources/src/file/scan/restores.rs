@@ -1,0 +1,92 @@
+//! Keeps a file that is being restored from being read again.
+//!
+//! `cp -a` and `tar` write a file under its own name, and set its times last. Until then, a scan sees
+//! a new file with delivered lines. So a new file waits while it may still become a known one.
+
+use std::collections::HashMap;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use weir_records::source::SourceError;
+
+use super::contents::Contents;
+use super::found::FoundFile;
+use super::known_files::Reconciler;
+use super::matching::KnownFile;
+use super::names::{is_derived, live_log};
+use crate::file::errors::unreadable;
+use crate::file::identity::Stamp;
+
+/// Each growth by this much begins the wait anew. A slower file is more likely a log than a copy.
+const COPIED_BYTES: u64 = 1024 * 1024;
+/// Nobody is copying a file that was last created or written this long ago.
+const AT_REST: Duration = Duration::from_secs(60);
+
+/// The known files that a scan has not found, by the path that they had before any rotation.
+#[derive(Debug, Default)]
+pub(super) struct Absent(HashMap<PathBuf, Vec<usize>>);
+
+impl Absent {
+    pub(super) fn of(known: &[KnownFile]) -> Self {
+        let mut absent = Self::default();
+        for (number, group) in known.iter().enumerate().filter(|(_, group)| group.matched.is_none()) {
+            if let Some(part) = group.last() {
+                absent.0.entry(before_rotation(part.place.path())).or_default().push(number);
+            }
+        }
+        absent
+    }
+}
+
+impl Reconciler<'_> {
+    /// Whether a new file, which must be open, is left to a later scan.
+    pub(super) fn awaits_restore(&mut self, at: usize) -> Result<bool, SourceError> {
+        let scanner = self.scan.scanner;
+        let Some(found) = self.scan.found.get(at).filter(|found| scanner.config.follow && !is_at_rest(found.stamp)) else {
+            return Ok(false);
+        };
+        let Some(contents) = &found.contents else { return Ok(false) };
+        let absent = self.tables.absent.0.get(&before_rotation(&found.path)).into_iter().flatten();
+        for group in absent.filter_map(|number| self.scan.known.get(*number)) {
+            if may_become(found, contents, group).map_err(|error| unreadable(&found.path, &error))? {
+                let has_moved_on = |then: &Stamp, now: &Stamp| !now.is_same_file(then) || now.size >= then.size + COPIED_BYTES;
+                return Ok(self.still_waits(at, scanner.state.timeouts.restored, has_moved_on));
+            }
+        }
+        Ok(false)
+    }
+}
+
+/// Whether the found file can be a copy of the known one, or the first part of such a copy.
+fn may_become(found: &FoundFile, contents: &Contents, group: &KnownFile) -> io::Result<bool> {
+    let Some(place) = group.last().map(|part| &part.place) else { return Ok(false) };
+    let length = if place.compressed { place.offset } else { place.offset.max(place.seen) };
+    if contents.length > length {
+        return Ok(false);
+    }
+    let proof = contents.proof(&group.id, place)?;
+    if found.is_compressed() {
+        // It is complete, or it would not be open.
+        return Ok(proof.begins && contents.length == length);
+    }
+    if contents.length >= place.offset && !place.is_unread() {
+        return Ok(proof.tail);
+    }
+    if place.mark.is_some() && place.mark_end().is_some_and(|end| contents.length >= end) {
+        return Ok(proof.mark);
+    }
+    // The first line may be a banner or a header, so the name must not be that of a live log.
+    let is_rotated = live_log(&found.path).is_some();
+    let was_live = place.grew && !is_derived(&found.path);
+    Ok(proof.begins && (is_rotated || found.path == place.path() && !was_live))
+}
+
+fn before_rotation(path: &Path) -> PathBuf {
+    live_log(path).unwrap_or_else(|| path.to_owned())
+}
+
+fn is_at_rest(stamp: Stamp) -> bool {
+    let written = UNIX_EPOCH + Duration::from_nanos(stamp.changed.max(stamp.born.unwrap_or_default()));
+    SystemTime::now().duration_since(written).is_ok_and(|age| age >= AT_REST)
+}
