@@ -13,9 +13,9 @@ pub mod ddl;
 #[cfg(feature = "parquet")]
 mod declared;
 pub mod effects;
-mod flat;
 mod gaps;
 pub mod geometry;
+mod in_order;
 mod keys;
 pub mod labels;
 mod mapping;

@@ -10,7 +10,7 @@ use weir_formats::short::Interner;
 use super::changes::{Deletes, Part, no_mark};
 use super::names::{Matcher, bare, has_indent};
 use super::rules::Rules;
-use super::{Column, Fill, Keys, Missing, Unknown, Value, flat};
+use super::{Column, Fill, Keys, Missing, Unknown, Value, in_order};
 use crate::error::refused;
 use crate::schema::Schema;
 use crate::{Error, Format, Input};
@@ -44,7 +44,7 @@ pub struct Mapping<T> {
     /// Each field's index in `written`.
     pub(super) places: BTreeMap<String, usize>,
     /// For the fast path of JSON.
-    pub(super) flat: [Layout; 2],
+    pub(super) layouts: [Layout; 2],
     /// The same as `places`, for the written fields.
     pub(super) names: Interner,
     /// For CSV only.
@@ -224,7 +224,7 @@ impl<T> Mapping<T> {
             Mark { index: header.and_then(|all| all.iter().position(|one| *one == field)).unwrap_or(place), field }
         });
         let (key, deletes, takes_changes) = (config.key.clone(), config.deletes.clone(), mark.is_some() || version.is_some());
-        let (missing, unknown, flat) = (*missing, *unknown, flat::layouts(&written));
+        let (missing, unknown, layouts) = (*missing, *unknown, in_order::layouts(&written));
         let mut names = Interner::default();
         written.iter().for_each(|one| _ = names.add(one.field.as_bytes()));
         let mut mapping = Self {
@@ -236,7 +236,7 @@ impl<T> Mapping<T> {
             mark,
             takes_changes,
             places,
-            flat,
+            layouts,
             unwritten,
             header: None,
             missing,

@@ -5,7 +5,7 @@ use weir_formats::{csv, json};
 use super::changes::{Part, check_version_of_delete, is_delete};
 use super::mapping::{Mark, Use};
 use super::shuffled::Shuffled;
-use super::{Dialect, Mapping, Value, Written, flat};
+use super::{Dialect, Mapping, Value, Written, in_order};
 use crate::schema::{self, Schema};
 use crate::{Batch, Error, Rejection};
 
@@ -63,7 +63,7 @@ impl<'a, D: Dialect> Converter<'a, D> {
         match &self.mapping.header {
             Some(header) if self.own_header.is_empty() => self.csv(header, record, out),
             Some(_) => self.csv_in_any_order(record, out),
-            None if !self.mapping.takes_changes && flat::append(&self.dialect, self.mapping, record, &mut self.shuffled.text, out) => {
+            None if !self.mapping.takes_changes && in_order::append(&self.dialect, self.mapping, record, &mut self.shuffled.text, out) => {
                 Ok(())
             }
             None if !self.mapping.takes_changes && self.shuffled.append(&self.dialect, self.mapping, self.schema, record, out) => Ok(()),

@@ -27,7 +27,7 @@ pub(super) fn layouts<T>(columns: &[Written<T>]) -> [Layout; 2] {
 /// that has only simple values. `text` is a buffer.
 pub(super) fn append<D: Dialect>(dialect: &D, mapping: &Mapping<D::Type>, record: &[u8], text: &mut Vec<u8>, out: &mut Vec<u8>) -> bool {
     let (start, mut checked) = (out.len(), None);
-    for layout in &mapping.flat {
+    for layout in &mapping.layouts {
         let mut columns = mapping.written.iter();
         let end = layout.walk(record, 0, |at, ()| {
             let column = columns.next()?;
