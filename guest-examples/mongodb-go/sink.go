@@ -48,7 +48,7 @@ func (c *Copy) bulk(changes []weir.Change, deletes bool) (rejected []weir.Reject
 	_, err = c.rows.BulkWrite(context.Background(), writes, options.BulkWrite().SetOrdered(false))
 	failed, _ := errors.AsType[mongo.BulkWriteException](err)
 	for _, item := range failed.WriteErrors {
-		if item.Code == 2 || item.Code == 66 || item.Code == 121 { // A bad value, another `_id`, or a validator.
+		if item.Code == 2 || item.Code == 66 || item.Code == 121 || item.Code == 11000 { // A bad value, another `_id`, a validator, or a unique index.
 			rejected = append(rejected, weir.Rejection{Index: item.Index, Reason: item.Message})
 		}
 	}
