@@ -18,6 +18,7 @@ const std::string hidden_prefix = "/.";
 int open_sink(weir_sink *sink, const weir_setup *, weir_profile *profile) {
     WEIR_TRY(access(sink->directory, F_OK));
     weir_printf(&profile->target, "%s", sink->directory);
+    profile->max_batch_records = 1000; // Each record costs a sync, and a batch must end within the call limit.
     return 0;
 }
 
