@@ -18,9 +18,9 @@ use super::names::{is_derived, live_log};
 use crate::file::errors::unreadable;
 use crate::file::identity::Stamp;
 
-/// Each growth by this much begins the wait anew. A slower file is more likely a log than a copy.
+/// The wait restarts when the file has grown by this many bytes. A live log usually grows more slowly than a copy.
 const COPIED_BYTES: u64 = 1024 * 1024;
-/// Nobody is copying a file that was last created or written this long ago.
+/// A file that has been unchanged for this long does not wait.
 const AT_REST: Duration = Duration::from_secs(60);
 
 /// The known files that a scan has not found, by the path that they had before any rotation.
@@ -67,7 +67,7 @@ fn may_become(found: &FoundFile, contents: &Contents, group: &KnownFile) -> io::
     }
     let proof = contents.proof(&group.id, place)?;
     if found.is_compressed() {
-        // It is complete, or it would not be open.
+        // A scan opens a compressed file only when it is complete.
         return Ok(proof.begins && contents.length == length);
     }
     if contents.length >= place.offset && !place.is_unread() {
