@@ -4,6 +4,7 @@
 #[cfg(test)]
 mod tests;
 
+use weir_sdk::formats::json::plain_text;
 use weir_sdk::table::{Dialect, Value};
 
 use crate::value::Type;
@@ -58,6 +59,7 @@ impl Dialect for CopyText {
 /// Escapes the value that begins at `start`.
 #[inline]
 pub(crate) fn escape(out: &mut Vec<u8>, start: usize) -> Result<(), &'static str> {
+    let start = plain_text(out, start);
     let Some(plain) = out.split_at(start).1.iter().position(|byte| *byte <= b'\r' || *byte == b'\\') else { return Ok(()) };
     for byte in out.split_off(start + plain) {
         match byte {

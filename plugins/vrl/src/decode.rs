@@ -6,9 +6,9 @@ use bytestring::ByteString;
 use vrl::path::OwnedSegment;
 use vrl::prelude::NotNan;
 use vrl::value::{ObjectMap, Value};
-use weir_formats::Value as Written;
 use weir_formats::json::{self, Cursor, quick};
 use weir_formats::short::is_same;
+use weir_formats::{Value as Written, plain};
 
 use crate::uses::Uses;
 use crate::{nesting, numbers};
@@ -39,7 +39,11 @@ impl Text {
             Written::Text(Cow::Borrowed(text)) => self.string(text),
             Written::Text(Cow::Owned(text)) => text.into(),
             // VRL reads `-0` as a float.
-            Written::Number(number) if let Some(integer) = number.parse().ok().filter(|_| number != "-0") => Value::Integer(integer),
+            Written::Number(number) if let Some(integer) = plain::units(number.as_bytes(), 0).filter(|_| number != "-0") => {
+                Value::Integer(integer)
+            }
+            Written::Number(number) if let Some(Ok(float)) = plain::double(number.as_bytes()).map(NotNan::new) => Value::Float(float),
+            Written::Number(number) if let Ok(integer) = number.parse() => Value::Integer(integer),
             Written::Number(number) => {
                 numbers::check(number)?;
                 Value::Float(number.parse().ok().and_then(|float| NotNan::new(float).ok()).ok_or("cannot read the number")?)
@@ -83,7 +87,7 @@ impl Text {
 pub(crate) fn members(object: &str) -> Result<Vec<(Cow<'_, str>, &str)>, String> {
     let (mut members, mut cursor) = (Vec::with_capacity(8), Cursor::new(object));
     cursor.enter();
-    while cursor.has_more()
+    while cursor.has_more(b'}') == Some(true)
         && let Some((name, (written, _))) = cursor.name().zip(cursor.value())
     {
         members.push((unicode(name)?, written));
@@ -121,7 +125,7 @@ pub(crate) fn find<'a>(outer: &'a str, path: &[OwnedSegment]) -> Option<&'a str>
         match (bracket, segment) {
             (b'{', OwnedSegment::Field(wanted)) => {
                 let mut last = None;
-                while cursor.has_more() {
+                while cursor.has_more(b'}')? {
                     let (name, (written, _)) = (cursor.name()?, cursor.value()?);
                     last = if is_same(name.as_bytes(), wanted.as_bytes()) { Some(written) } else { last };
                 }
@@ -139,7 +143,7 @@ pub(crate) fn find<'a>(outer: &'a str, path: &[OwnedSegment]) -> Option<&'a str>
 pub(crate) fn items(list: &str) -> impl Iterator<Item = &str> {
     let mut cursor = Cursor::new(list);
     cursor.enter();
-    std::iter::from_fn(move || Some(cursor.has_more().then(|| cursor.value())??.0))
+    std::iter::from_fn(move || Some(cursor.has_more(b']')?.then(|| cursor.value())??.0))
 }
 
 /// Whether each part of a value can be decoded, so that none needs to be before the program asks for it.
@@ -154,7 +158,7 @@ pub(crate) fn is_readable(written: &str) -> bool {
             };
         };
         cursor.enter();
-        while cursor.has_more() {
+        while cursor.has_more(if bracket == b'{' { b'}' } else { b']' })? {
             if bracket == b'{' {
                 unicode(cursor.name()?).ok()?;
             }

@@ -1,10 +1,21 @@
 //! Makes `del` drop a field without reading it, if the program does not use the result.
 
+use std::cell::Cell;
+
 use vrl::compiler::TypeInfo;
 use vrl::path::OwnedTargetPath;
 use vrl::prelude::*;
 
 use crate::wrapped::Wrapper;
+
+thread_local! {
+    static IS_DROPPING: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Whether a target need not return the value that it is removing. VRL's trait has no way to say that.
+pub(crate) fn is_dropping() -> bool {
+    IS_DROPPING.get()
+}
 
 /// The places of those calls. It goes into the compiler's config.
 pub(crate) struct Drops(pub(crate) Vec<Span>);
@@ -30,13 +41,11 @@ struct Drop {
 }
 
 impl Expression for Drop {
-    /// A target reads a value to remove it, but not to overwrite it.
     fn resolve(&self, context: &mut Context) -> Resolved {
-        let target = context.target_mut();
-        if matches!(target.target_get_mut(&self.path), Ok(Some(_))) {
-            target.target_insert(&self.path, Value::Null)?;
-            target.target_remove(&self.path, false)?;
-        }
+        IS_DROPPING.set(true);
+        let result = context.target_mut().target_remove(&self.path, false);
+        IS_DROPPING.set(false);
+        result?;
         Ok(Value::Null)
     }
 

@@ -16,6 +16,7 @@ pub(crate) struct Reader {
     format: Reading,
     /// Of the current record, in its order.
     values: Vec<Place>,
+    spans: Vec<Range<usize>>,
 }
 
 enum Reading {
@@ -54,6 +55,8 @@ pub(crate) struct Cut<'r, 'a> {
     /// The same. It is empty for a row of CSV that is not UTF-8.
     pub(crate) text: &'a str,
     pub(crate) values: &'r [Place],
+    /// Where the [paths](crate::paths) lie in the record, for its objects and lists.
+    pub(crate) spans: &'r [Range<usize>],
     pub(crate) order: &'r Order,
     /// For JSON.
     pub(crate) layout: Option<&'r Layout>,
@@ -69,7 +72,7 @@ impl Reader {
             }
             Format::Lines | Format::Opaque => Reading::Text(Order::new(vec![(0, MESSAGE)], program)),
         };
-        Self { format, values: Vec::new() }
+        Self { format, values: Vec::new(), spans: vec![0..0; program.spans] }
     }
 
     /// `checked` is the same as `bytes`, if that is known to be UTF-8.
@@ -77,7 +80,7 @@ impl Reader {
     pub(crate) fn cut<'a>(&mut self, bytes: &'a [u8], checked: Option<&'a str>, program: &Named) -> Result<Cut<'_, 'a>, String> {
         let (text, values) = (checked.map_or_else(|| json::utf8(bytes), Ok), &mut self.values);
         let (order, layout) = match &mut self.format {
-            Reading::Json(layouts) => layouts.cut(text?, program, values).map(|layout| (&layout.order, Some(layout)))?,
+            Reading::Json(layouts) => layouts.cut(text?, program, values, &mut self.spans).map(|layout| (&layout.order, Some(layout)))?,
             Reading::Csv(order, count) => cut_row(bytes, text.is_ok(), *count, values).map(|()| (&*order, None))?,
             Reading::Text(order) => {
                 checked.map_or_else(|| str::from_utf8(bytes), Ok).map_err(|error| format!("the record is not UTF-8: {error}"))?;
@@ -86,7 +89,7 @@ impl Reader {
                 (&*order, None)
             }
         };
-        Ok(Cut { bytes, text: text.unwrap_or_default(), values, order, layout })
+        Ok(Cut { bytes, text: text.unwrap_or_default(), values, spans: &self.spans, order, layout })
     }
 }
 

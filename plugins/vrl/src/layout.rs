@@ -2,6 +2,7 @@
 //! its [`Order`].
 
 use std::cell::OnceCell;
+use std::ops::Range;
 
 use weir_formats::json::{self, quick};
 use weir_formats::short::{Interner, append};
@@ -31,20 +32,32 @@ pub(crate) struct Layouts {
 }
 
 pub(crate) struct Layout {
-    /// It is learnt from the second record, because some names never come again.
-    text: OnceCell<json::Layout>,
+    /// It is learnt from the second record, because some names never come again. A value that the program names has the
+    /// place of its field.
+    text: OnceCell<json::Layout<Option<usize>>>,
     pub(crate) order: Order,
     pub(crate) template: OnceCell<Option<Template>>,
 }
 
 impl Layouts {
-    /// Checks that the record is an object, and replaces `values`.
+    /// Checks that the record is an object, replaces `values`, and sets the `spans` of the program's paths.
     #[inline]
-    pub(crate) fn cut(&mut self, record: &str, program: &Named, values: &mut Vec<Place>) -> Result<&Layout, String> {
-        if self.known.get(self.last).and_then(|last| last.cut(record.as_bytes(), values)).is_none() {
+    pub(crate) fn cut(
+        &mut self,
+        record: &str,
+        program: &Named,
+        values: &mut Vec<Place>,
+        spans: &mut [Range<usize>],
+    ) -> Result<&Layout, String> {
+        let fits = self.known.get(self.last).and_then(|last| last.cut(record, program, values, spans)).is_some();
+        if !fits {
             self.last = self.find(record, program, values)?;
         }
-        self.known.get(self.last).ok_or_else(|| "the layout is missing".to_owned())
+        let layout = self.known.get(self.last).ok_or("the layout is missing")?;
+        if !fits {
+            layout.find_paths(record, program, values, spans).ok_or("a value is not valid JSON")?;
+        }
+        Ok(layout)
     }
 
     #[inline(never)]
@@ -56,7 +69,11 @@ impl Layouts {
             layout.text.get_or_init(|| {
                 let mut text = json::Layout::default();
                 if record.len() <= self.key.len() + values.iter().map(|value| value.written.len() + MAX_GAP_BYTES).sum::<usize>() {
-                    text.learn(record.as_bytes(), values.iter().map(|value| (value.written.clone(), ())));
+                    let mut notes = Vec::from_iter(values.iter().map(|value| (value.written.clone(), None)));
+                    for (place, index) in layout.order.named.iter().enumerate() {
+                        index.and_then(|index| notes.get_mut(index)).into_iter().for_each(|(_, note)| *note = Some(place));
+                    }
+                    text.learn(record.as_bytes(), notes);
                 }
                 text
             });
@@ -104,20 +121,35 @@ impl Layout {
 
     /// Fails unless the record has this layout, and valid values.
     #[inline(always)]
-    fn cut(&self, record: &[u8], values: &mut Vec<Place>) -> Option<()> {
+    fn cut(&self, text: &str, program: &Named, values: &mut Vec<Place>, spans: &mut [Range<usize>]) -> Option<()> {
+        let record = text.as_bytes();
         values.clear();
-        let end = self.text.get()?.walk(record, 0, |start, ()| {
+        let end = self.text.get()?.walk(record, 0, |start, place| {
             let rest = record.get(start..)?;
             let (length, form) = match rest.first()? {
-                b'-' | b'0'..=b'9' if let Some((length, spelt)) = numbers::plain_decimal(rest) => {
+                b'-' | b'0'..=b'9' if let Some((length, spelt)) = numbers::plain_decimal(record, start) => {
                     (length, spelt.map_or(Form::Other, Form::Spelt))
                 }
-                first => quick::value(rest, 0).map(|(length, is_plain)| (length, form(*first, length, is_plain)))?,
+                first @ (b'{' | b'[') if let Some(field) = place.and_then(|place| program.fields.get(place)) => {
+                    field.paths.find(text, start, spans).map(|(end, is_plain)| (end - start, form(*first, end - start, is_plain)))?
+                }
+                first => quick::value(record, start).map(|(end, is_plain)| (end - start, form(*first, end - start, is_plain)))?,
             };
             values.push(Place { written: start..start + length, form });
             Some(start + length)
         })?;
         (end == record.len()).then_some(())
+    }
+
+    /// For a record that was cut before its layout was known.
+    #[inline(never)]
+    fn find_paths(&self, record: &str, program: &Named, values: &[Place], spans: &mut [Range<usize>]) -> Option<()> {
+        for (field, index) in program.fields.iter().zip(&self.order.named).filter(|(field, _)| !field.reads.is_empty()) {
+            if let Some(Place { written, form: Form::Nested | Form::Other }) = index.and_then(|index| values.get(index)) {
+                field.paths.find(record, written.start, spans)?;
+            }
+        }
+        Some(())
     }
 }
 
@@ -126,7 +158,9 @@ impl Layout {
 fn place(record: &str, written: &str, is_plain: bool) -> Place {
     let (start, bytes) = (written.as_ptr().addr() - record.as_ptr().addr(), written.as_bytes());
     let form = match bytes.first() {
-        Some(b'-' | b'0'..=b'9') => numbers::plain_decimal(bytes).and_then(|(_, spelt)| spelt).map_or(Form::Other, Form::Spelt),
+        Some(b'-' | b'0'..=b'9') => {
+            numbers::plain_decimal(record.as_bytes(), start).and_then(|(_, spelt)| spelt).map_or(Form::Other, Form::Spelt)
+        }
         first => form(first.copied().unwrap_or_default(), bytes.len(), is_plain),
     };
     Place { written: start..start + bytes.len(), form }

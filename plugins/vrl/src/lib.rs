@@ -16,6 +16,7 @@ mod nginx;
 mod numbers;
 mod order;
 mod output;
+mod paths;
 mod record;
 mod splice;
 mod step;

@@ -7,9 +7,11 @@ use std::cell::OnceCell;
 use vrl::compiler::{ProgramInfo, SecretTarget, Target};
 use vrl::path::{OwnedSegment, OwnedTargetPath, OwnedValuePath, PathPrefix};
 use vrl::value::{ObjectMap, Value};
+use weir_formats::short::Interner;
 use weir_formats::{Field, Picked, Picker, Slot, Value as Written, json};
 
 use crate::decode::{self, Text, in_field};
+use crate::paths::is_same_path;
 use crate::record::{not_announced, without_secrets};
 use crate::verdicts::{self, Verdicts};
 
@@ -17,9 +19,20 @@ const READ_ONLY: &str = "a filter cannot change the record";
 
 pub(crate) struct Lookup {
     picker: Picker,
-    /// Sorted by path.
-    queries: Vec<Query>,
+    queries: Queries,
     verdicts: Verdicts,
+    /// It stays empty.
+    metadata: Value,
+    placeholder: Value,
+}
+
+#[derive(Debug, Default)]
+struct Queries {
+    /// Sorted by path.
+    all: Vec<Query>,
+    /// The names that the paths begin with, and the first query with each.
+    names: Interner,
+    firsts: Vec<usize>,
 }
 
 /// A path in the program.
@@ -39,21 +52,29 @@ impl Lookup {
             program.target_queries.iter().filter(|each| each.prefix == PathPrefix::Event).map(|each| &each.path).collect();
         paths.sort();
         paths.dedup();
-        let mut picker = Picker::json();
-        let queries = paths.into_iter().map(|path| Query::new(path, &mut picker)).collect::<Result<_, _>>()?;
-        Ok(Self { picker, queries, verdicts: Verdicts::new() })
+        let (mut picker, mut queries) = (Picker::json(), Queries::default());
+        for path in paths {
+            if queries.names.get(first_name(path)).is_none() {
+                queries.names.add(first_name(path));
+                queries.firsts.push(queries.all.len());
+            }
+            queries.all.push(Query::new(path, &mut picker)?);
+        }
+        Ok(Self { picker, queries, verdicts: Verdicts::new(), metadata: Value::Object(ObjectMap::new()), placeholder: Value::Null })
     }
 
     /// Checks the record's syntax, and runs the filter unless its result is known.
     pub(crate) fn passes(&mut self, record: &[u8], filter: impl FnOnce(&mut View) -> Result<bool, String>) -> Result<bool, String> {
         let picked = self.picker.pick(record)?;
-        let key = verdicts::key(self.queries.iter().map(|query| picked.get(query.slot.as_ref()?).ok()));
+        let values = self.queries.all.iter().map(|query| picked.get(query.slot.as_ref()?).ok());
+        let key = if self.verdicts.is_resting() { None } else { verdicts::key(values) };
         if let Some(passes) = key.and_then(|key| self.verdicts.get(&key)) {
             return Ok(passes);
         }
-        self.queries.iter_mut().for_each(|query| drop(query.value.take()));
-        let metadata = Value::Object(ObjectMap::new());
-        let mut view = View { record, picked, queries: &self.queries, metadata, failure: OnceCell::new(), placeholder: Value::Null };
+        self.verdicts.count_miss();
+        self.queries.all.iter_mut().for_each(|query| drop(query.value.take()));
+        let Self { queries, metadata, placeholder, .. } = self;
+        let mut view = View { record, picked, queries, metadata, failure: OnceCell::new(), placeholder };
         let result = filter(&mut view);
         let passes = view.failure.into_inner().map_or(result, Err)?;
         if let Some(key) = key {
@@ -72,20 +93,28 @@ impl Query {
     }
 }
 
+#[inline(always)]
+fn first_name(path: &OwnedValuePath) -> &[u8] {
+    if let Some(OwnedSegment::Field(name)) = path.segments.first() { name.as_bytes() } else { &[] }
+}
+
 #[derive(Debug)]
 pub(crate) struct View<'a> {
     record: &'a [u8],
     picked: Picked<'a>,
-    queries: &'a [Query],
-    metadata: Value,
+    queries: &'a Queries,
+    metadata: &'a mut Value,
     /// VRL ignores the errors of a target, so the first one waits here.
     failure: OnceCell<String>,
-    placeholder: Value,
+    placeholder: &'a mut Value,
 }
 
 impl<'a> View<'a> {
     fn query(&self, path: &OwnedValuePath) -> Option<&'a Query> {
-        self.queries.get(self.queries.binary_search_by(|each| each.path.cmp(path)).ok()?)
+        let Queries { all, names, firsts } = self.queries;
+        let find = |first: usize| all.get(first..)?.iter().find(|query| is_same_path(&query.path.segments, &path.segments));
+        // An interner may miss a name, or give it two numbers.
+        names.get(first_name(path)).and_then(|number| find(*firsts.get(number)?)).or_else(|| find(0))
     }
 
     fn read(&self, query: &Query) -> Result<Option<Value>, String> {
@@ -137,7 +166,7 @@ impl Target for View<'_> {
             return Ok(self.metadata.get_mut(&at.path));
         }
         let exists = self.query(&at.path).is_some_and(|query| self.find(query) != Some(Written::Missing));
-        Ok(exists.then_some(&mut self.placeholder))
+        Ok(exists.then_some(self.placeholder))
     }
 
     fn target_insert(&mut self, _: &OwnedTargetPath, _: Value) -> Result<(), String> {

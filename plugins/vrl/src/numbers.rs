@@ -1,9 +1,9 @@
 //! Finds JSON numbers that VRL would round. It has only 64-bit integers and floats.
 
-use crate::nesting::skip_string;
+use weir_formats::plain::{self, DOUBLE_DIGITS};
+use weir_formats::search;
 
-/// A float keeps any decimal with this many digits.
-const SAFE_DIGITS: usize = 15;
+use crate::nesting::skip_string;
 
 /// Leaves mistakes in the syntax to the parser.
 pub(crate) fn check(json: &str) -> Result<(), String> {
@@ -27,38 +27,31 @@ pub(crate) fn check(json: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// The length of the JSON number that a text begins with, if it has no exponent. The second length is
+/// The length of the JSON number at `start`, if it has no exponent. The second length is
 /// of its part that VRL would write, if that is clear without a conversion.
 #[inline(always)]
-pub(crate) fn plain_decimal(text: &[u8]) -> Option<(usize, Option<usize>)> {
-    let digits = |start: usize| {
-        let mut end = start;
-        while text.get(end).is_some_and(u8::is_ascii_digit) {
-            end += 1;
-        }
-        (end > start).then_some(end)
-    };
-    let sign = usize::from(text.first() == Some(&b'-'));
-    let point = if text.get(sign) == Some(&b'0') { sign + 1 } else { digits(sign)? };
+pub(crate) fn plain_decimal(text: &[u8], start: usize) -> Option<(usize, Option<usize>)> {
+    let digits = |first: usize| Some(search::digits(text, first)).filter(|end| *end > first);
+    let whole = start + usize::from(text.get(start) == Some(&b'-'));
+    let point = if text.get(whole) == Some(&b'0') { whole + 1 } else { digits(whole)? };
     let end = if text.get(point) == Some(&b'.') { digits(point + 1)? } else { point };
     if matches!(text.get(end), Some(b'e' | b'E')) {
         return None;
     }
     // VRL writes `-0` as `-0.0`, and tiny numbers with an exponent.
-    let is_changed = matches!((sign, text.get(sign..end)?), (1, [b'0']) | (_, [b'0', b'.', b'0', b'0', b'0', ..]));
+    let is_changed = matches!((whole > start, text.get(whole..end)?), (true, [b'0']) | (_, [b'0', b'.', b'0', b'0', b'0', ..]));
     let zeros = text.get(point + 2..end).map_or(0, |fraction| fraction.iter().rev().take_while(|byte| **byte == b'0').count());
-    Some((end, (end <= SAFE_DIGITS && !is_changed).then_some(end - zeros)))
+    let length = end - start;
+    Some((length, (length <= DOUBLE_DIGITS && !is_changed).then_some(length - zeros)))
 }
 
 /// Whether it is a float in the spelling that VRL gives it, as most long ones are.
 pub(crate) fn is_as_printed(number: &str) -> bool {
-    let mut printed = [0; 32];
-    number.parse().is_ok_and(|float: f64| serde_json::to_writer(printed.as_mut_slice(), &float).is_ok())
-        && printed.strip_prefix(number.as_bytes()).is_some_and(|rest| rest.first() == Some(&0))
+    number.parse().is_ok_and(|float| plain::printed(float, &mut Default::default()) == number.as_bytes())
 }
 
 fn is_short(number: &str) -> bool {
-    number.len() <= SAFE_DIGITS && !number.bytes().any(|byte| matches!(byte, b'e' | b'E'))
+    number.len() <= DOUBLE_DIGITS && !number.bytes().any(|byte| matches!(byte, b'e' | b'E'))
 }
 
 fn is_rounded(number: &str) -> bool {

@@ -3,6 +3,8 @@
 
 use std::ops::Range;
 
+use weir_formats::short::{SPARE_BYTES, append_first};
+
 use crate::uses::Named;
 use crate::{decode, output};
 
@@ -44,6 +46,7 @@ impl Order {
             order.named.push(members.next_if(|(_, name)| *name == field.name).map(|(index, _)| index));
         }
         members.for_each(|member| order.keep(member));
+        order.labels.extend([0; SPARE_BYTES]);
         order
     }
 
@@ -64,7 +67,7 @@ impl Order {
 
     /// See [`output::write_label`].
     #[inline(always)]
-    pub(crate) fn label(&self, kept: &Kept) -> &[u8] {
-        self.labels.get(kept.label.clone()).unwrap_or_default()
+    pub(crate) fn write_label(&self, kept: &Kept, out: &mut Vec<u8>) {
+        append_first(out, self.labels.get(kept.label.start..).unwrap_or_default(), kept.label.len());
     }
 }

@@ -2,7 +2,7 @@
 
 use vrl::value::{ObjectMap, Value};
 use weir_formats::json::{self, quick};
-use weir_formats::short::append;
+use weir_formats::short::{append, append_first};
 
 use crate::decode::{self, NOT_UNICODE, Rest, Text, Unused, in_field};
 use crate::each::Column;
@@ -44,7 +44,7 @@ fn write_fields(slots: &[Slot], cut: &Cut, out: &mut Vec<u8>) -> Result<(), Stri
     for entry in &cut.order.entries {
         match entry {
             Entry::Kept(kept) => {
-                append(out, cut.order.label(kept));
+                cut.order.write_label(kept, out);
                 let place = cut.values.get(kept.index).ok_or("a value is missing")?;
                 write_place(cut, place, out).map_err(|reason| in_field(cut.order.name(kept))(reason))?;
             }
@@ -76,12 +76,12 @@ fn write_slot(Slot { field, state, .. }: &Slot, out: &mut Vec<u8>) -> Result<(),
 /// Writes the value of a top-level field that the program does not use.
 #[inline(always)]
 pub(crate) fn write_place(cut: &Cut, place: &Place, out: &mut Vec<u8>) -> Result<(), String> {
-    let start = place.written.start;
+    let rest = cut.bytes.get(place.written.start..).unwrap_or_default();
     match place.form {
-        Form::Spelt(length) => append(out, cut.bytes.get(start..start + length).unwrap_or_default()),
+        Form::Spelt(length) => append_first(out, rest, length),
         Form::Bare => {
             out.push(b'"');
-            append(out, cut.bytes.get(place.written.clone()).unwrap_or_default());
+            append_first(out, rest, place.written.len());
             out.push(b'"');
         }
         Form::Nested => return respell(cut.written(place), 1, out),
@@ -202,7 +202,7 @@ fn respell(written: &str, level: usize, out: &mut Vec<u8>) -> Result<(), String>
             quick::unescape(inside, &mut text).ok_or(NOT_UNICODE)?;
             json::write_text(json::utf8(&text)?, out);
         }
-        number if let Some((_, Some(length))) = numbers::plain_decimal(number) => append(out, number.get(..length).unwrap_or(number)),
+        number if let Some((_, Some(length))) = numbers::plain_decimal(number, 0) => append(out, number.get(..length).unwrap_or(number)),
         _ => write_value(&Text::default().value(json::value(written))?, level, out)?,
     }
     Ok(())

@@ -10,7 +10,9 @@ use vrl::value::{ObjectMap, Value};
 use weir_formats::json;
 
 use crate::decode::{self, Rest, Text, in_field};
+use crate::drops;
 use crate::input::{Cut, Form};
+use crate::paths::is_same_path;
 use crate::uses::{Field, Named};
 
 /// One serves all records of a batch.
@@ -32,8 +34,8 @@ pub(crate) struct Record<'a> {
 pub(crate) struct Slot<'a> {
     pub(crate) field: &'a Field,
     pub(crate) state: State<'a>,
-    /// While it is [`State::Written`]: the values at the field's `reads`. `None` is a missing one.
-    reads: Vec<OnceCell<Option<Value>>>,
+    /// While it is [`State::Written`]: for each of the field's `reads`, the text of its span, and its value. `None` is a missing one.
+    reads: Vec<(&'a str, OnceCell<Option<Value>>)>,
 }
 
 #[derive(Debug, Default)]
@@ -47,14 +49,17 @@ pub(crate) enum State<'a> {
 
 impl<'a> Record<'a> {
     pub(crate) fn new(program: &'a Named, text: &'a Text) -> Self {
-        let slot = |field: &'a Field| Slot { field, state: State::Missing, reads: vec![OnceCell::new(); field.reads.len()] };
+        let slot = |field: &'a Field| Slot { field, state: State::Missing, reads: vec![Default::default(); field.reads.len()] };
         let (slots, metadata) = (program.fields.iter().map(slot).collect(), Value::Object(ObjectMap::new()));
         Self { whole: None, slots, program, text, metadata, failure: OnceCell::new(), placeholder: Value::Null }
     }
 
     /// Fails if a path in the program leads to a value that VRL cannot hold.
     pub(crate) fn load(&mut self, cut: &Cut<'_, 'a>) -> Result<(), String> {
-        (self.whole, self.metadata, self.failure) = (None, Value::Object(ObjectMap::new()), OnceCell::new());
+        (self.whole, self.failure) = (None, OnceCell::new());
+        if !self.metadata.as_object().is_some_and(ObjectMap::is_empty) {
+            self.metadata = Value::Object(ObjectMap::new());
+        }
         if self.program.uses_all {
             let mut fields = ObjectMap::new();
             for (name, place) in cut.order.kept().filter_map(|kept| Some((cut.order.name(kept), cut.values.get(kept.index)?))) {
@@ -71,7 +76,9 @@ impl<'a> Record<'a> {
             let is_nested = matches!(place.form, Form::Other) && written.starts_with(['{', '[']);
             if matches!(place.form, Form::Nested) || is_nested && decode::is_readable(written) {
                 slot.state = State::Written(written);
-                slot.reads.iter_mut().for_each(|read| drop(read.take()));
+                for (read, found) in slot.field.reads.iter().zip(&mut slot.reads) {
+                    *found = (cut.spans.get(read.span).and_then(|span| cut.text.get(span.clone())).unwrap_or_default(), OnceCell::new());
+                }
             } else if is_nested {
                 slot.decode(written, self.text)?;
             } else {
@@ -82,21 +89,26 @@ impl<'a> Record<'a> {
     }
 
     /// The value that holds all of a path, if no slot does.
+    #[inline(always)]
     fn root(&mut self, prefix: PathPrefix) -> Option<&mut Value> {
         if prefix == PathPrefix::Event { self.whole.as_mut() } else { Some(&mut self.metadata) }
     }
 
     /// The slot of a path's first field, and the rest of the path.
+    #[inline(always)]
     fn slot<'p>(&mut self, at: &'p OwnedTargetPath) -> Result<(&mut Slot<'a>, &'p [OwnedSegment]), String> {
         let found = self.program.find(&at.path.segments).and_then(|(place, inside)| Some((self.slots.get_mut(place)?, inside)));
         found.ok_or_else(|| fail(&self.failure, not_announced(at)))
     }
 
-    /// Decodes the first field of a path, unless that is done.
-    fn open(&mut self, at: &OwnedTargetPath) -> Result<(), String> {
-        let (text, (slot, _)) = (self.text, self.slot(at)?);
-        let State::Written(written) = slot.state else { return Ok(()) };
-        slot.decode(written, text).map_err(|reason| fail(&self.failure, reason))
+    /// The same, with the field decoded.
+    fn open<'p>(&mut self, at: &'p OwnedTargetPath) -> Result<(&mut Slot<'a>, &'p [OwnedSegment]), String> {
+        let found = self.program.find(&at.path.segments).and_then(|(place, inside)| Some((self.slots.get_mut(place)?, inside)));
+        let (slot, inside) = found.ok_or_else(|| fail(&self.failure, not_announced(at)))?;
+        if let State::Written(written) = slot.state {
+            slot.decode(written, self.text).map_err(|reason| fail(&self.failure, reason))?;
+        }
+        Ok((slot, inside))
     }
 }
 
@@ -120,15 +132,20 @@ impl Target for Record<'_> {
             State::Missing => None,
             State::Decoded(value, _) if inside.is_empty() => Some(value),
             State::Decoded(value, _) => value.get(inside),
-            State::Written(written) => {
-                let (_, read) = slot.field.reads.iter().zip(&slot.reads).find(|(path, _)| *path == inside).ok_or_else(unknown)?;
+            State::Written(_) => {
+                let mut reads = slot.field.reads.iter().zip(&slot.reads);
+                let (read, (span, known)) = reads.find(|(read, _)| is_same_path(&read.path, inside)).ok_or_else(unknown)?;
+                let find = || match inside.get(read.segments..)? {
+                    [] => Some(*span).filter(|span| !span.is_empty()),
+                    rest => decode::find(span, rest),
+                };
                 let value = |found| self.text.value(json::value(found)).map_err(|reason| fail(&self.failure, reason)).ok();
-                read.get_or_init(|| decode::find(written, inside).and_then(value)).as_ref()
+                known.get_or_init(|| find().and_then(value)).as_ref()
             }
         })
     }
 
-    /// Only [`crate::exists`] and [`crate::drops`] call this, and they ignore the value.
+    /// Only [`crate::exists`] calls this, and it ignores the value.
     fn target_get_mut(&mut self, at: &OwnedTargetPath) -> Result<Option<&mut Value>, String> {
         let exists = match self.root(at.prefix) {
             Some(root) => root.contains(&at.path),
@@ -147,13 +164,10 @@ impl Target for Record<'_> {
             (Some(root), _) => drop(root.insert(&at.path, value)),
             (None, 0) => self.whole = Some(value),
             (None, 1) => self.slot(at)?.0.state = State::Decoded(value, Rest::new()),
-            (None, _) => {
-                self.open(at)?;
-                match self.slot(at)? {
-                    (Slot { state: State::Decoded(outer, _), .. }, inside) => drop(outer.insert(inside, value)),
-                    (slot, inside) => slot.state = State::Decoded(value.at_path(inside), Rest::new()),
-                }
-            }
+            (None, _) => match self.open(at)? {
+                (Slot { state: State::Decoded(outer, _), .. }, inside) => drop(outer.insert(inside, value)),
+                (slot, inside) => slot.state = State::Decoded(value.at_path(inside), Rest::new()),
+            },
         }
         Ok(())
     }
@@ -162,8 +176,11 @@ impl Target for Record<'_> {
         if let Some(root) = self.root(at.prefix) {
             return Ok(root.remove(&at.path, compact));
         }
-        self.open(at)?;
-        let (slot, inside) = self.slot(at)?;
+        if at.path.segments.len() == 1 && drops::is_dropping() {
+            self.slot(at)?.0.state = State::Missing;
+            return Ok(None);
+        }
+        let (slot, inside) = self.open(at)?;
         let State::Decoded(mut outer, rest) = take(&mut slot.state) else { return Ok(None) };
         if inside.is_empty() {
             return Ok(Some(outer));

@@ -5,6 +5,7 @@ use vrl::path::{OwnedSegment, OwnedTargetPath, PathPrefix};
 use weir_formats::short::Interner;
 
 use crate::output;
+use crate::paths::Paths;
 
 #[derive(Debug)]
 pub(crate) enum Uses {
@@ -19,6 +20,8 @@ pub(crate) struct Named {
     /// Sorted by name. It is empty if the program uses the whole record.
     pub(crate) fields: Vec<Field>,
     pub(crate) uses_all: bool,
+    /// How many the [`Paths`] of all fields set.
+    pub(crate) spans: usize,
     names: Interner,
 }
 
@@ -29,7 +32,16 @@ pub(crate) struct Field {
     pub(crate) label: Vec<u8>,
     pub(crate) uses: Uses,
     /// The paths that the program reads inside it. An empty one is the field itself.
-    pub(crate) reads: Vec<Vec<OwnedSegment>>,
+    pub(crate) reads: Vec<Read>,
+    pub(crate) paths: Paths,
+}
+
+#[derive(Debug)]
+pub(crate) struct Read {
+    pub(crate) path: Vec<OwnedSegment>,
+    /// The index of the span that the first `segments` lead to.
+    pub(crate) span: usize,
+    pub(crate) segments: usize,
 }
 
 impl Named {
@@ -46,14 +58,16 @@ impl Named {
             let mut label = Vec::new();
             output::write_label(&name, &mut label);
             named.names.add(name.as_bytes());
-            named.fields.push(Field { name, label, uses, reads: Vec::new() });
+            named.fields.push(Field { name, label, uses, reads: Vec::new(), paths: Paths::default() });
         }
         for query in program.target_queries.iter().filter(of_event) {
             let Some((place, inside)) = named.find(&query.path.segments) else { continue };
-            named.fields.get_mut(place).into_iter().for_each(|field| field.reads.push(inside.to_vec()));
+            let Some(field) = named.fields.get_mut(place).filter(|field| field.reads.iter().all(|read| read.path != inside)) else {
+                continue;
+            };
+            let (span, segments) = field.paths.add(inside, &mut named.spans);
+            field.reads.push(Read { path: inside.to_vec(), span, segments });
         }
-        named.fields.iter_mut().for_each(|field| field.reads.sort());
-        named.fields.iter_mut().for_each(|field| field.reads.dedup());
         named
     }
 
@@ -62,11 +76,19 @@ impl Named {
     }
 
     /// The place of a path's first field, and the rest of the path.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn find<'a>(&self, path: &'a [OwnedSegment]) -> Option<(usize, &'a [OwnedSegment])> {
         let [OwnedSegment::Field(name), inside @ ..] = path else { return None };
-        // An interner may miss a name.
-        Some((self.names.get(name.as_bytes()).or_else(|| self.fields.iter().position(|field| field.name == name.as_str()))?, inside))
+        match self.names.get(name.as_bytes()) {
+            Some(place) => Some((place, inside)),
+            None => Some((self.search(name)?, inside)),
+        }
+    }
+
+    /// An interner may miss a name.
+    #[cold]
+    fn search(&self, name: &str) -> Option<usize> {
+        self.fields.iter().position(|field| field.name == name)
     }
 }
 

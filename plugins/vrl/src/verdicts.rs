@@ -5,6 +5,10 @@ use weir_formats::Value;
 
 const ENTRY_BITS: u32 = 10;
 const KEY_WORDS: usize = 4;
+const TRIED_RECORDS: u32 = 4 << ENTRY_BITS;
+const RESTING_RECORDS: u32 = 30 * TRIED_RECORDS;
+/// A hit saves about the time of so many keys.
+const MISSES_FOR_A_HIT: u32 = 3;
 
 /// The kind, length and text of each value.
 pub(crate) type Key = [u64; KEY_WORDS];
@@ -32,20 +36,35 @@ pub(crate) fn key<'a>(values: impl Iterator<Item = Option<Value<'a>>>) -> Option
 }
 
 /// Each key has one place, and replaces the key that was there.
-pub(crate) struct Verdicts(Vec<Option<(Key, bool)>>);
+pub(crate) struct Verdicts {
+    entries: Vec<Option<(Key, bool)>>,
+    /// It grows with each miss, and falls with each hit.
+    doubt: u32,
+}
 
 impl Verdicts {
     pub(crate) fn new() -> Self {
-        Self(vec![None; 1 << ENTRY_BITS])
+        Self { entries: vec![None; 1 << ENTRY_BITS], doubt: 0 }
     }
 
-    pub(crate) fn get(&self, key: &Key) -> Option<bool> {
-        let (known, passes) = self.0.get(place(key))?.as_ref()?;
-        known.iter().eq(key).then_some(*passes)
+    /// With values that seldom repeat, such as prices, a key only costs time.
+    pub(crate) fn is_resting(&self) -> bool {
+        self.doubt > TRIED_RECORDS
+    }
+
+    /// Call it for each record that needs the filter, also during a rest.
+    pub(crate) fn count_miss(&mut self) {
+        self.doubt = (self.doubt + 1) % (TRIED_RECORDS + RESTING_RECORDS);
+    }
+
+    pub(crate) fn get(&mut self, key: &Key) -> Option<bool> {
+        let (_, passes) = self.entries.get(place(key))?.filter(|(known, _)| known.iter().eq(key))?;
+        self.doubt = self.doubt.saturating_sub(MISSES_FOR_A_HIT);
+        Some(passes)
     }
 
     pub(crate) fn set(&mut self, key: Key, passes: bool) {
-        if let Some(entry) = self.0.get_mut(place(&key)) {
+        if let Some(entry) = self.entries.get_mut(place(&key)) {
             *entry = Some((key, passes));
         }
     }

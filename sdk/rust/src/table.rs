@@ -35,6 +35,7 @@ use weir_formats::names;
 #[cfg(feature = "tls")]
 pub use connect::cut_off;
 pub use gaps::Gaps;
+pub(crate) use in_order::check_nested;
 pub use keys::{DateOrder, DecimalMark, Keys, Missing, Mode, TimeUnit, Unknown};
 pub use mapping::warn_of_dropped;
 pub use mapping::{Mapping, NO_COLUMN, Written};
@@ -57,6 +58,12 @@ pub trait Dialect {
 
     /// Appends a value and a separator. An error is the reason for rejecting the record.
     fn value(&self, to: &Self::Type, value: Value<'_>, out: &mut Vec<u8>) -> Result<(), String>;
+
+    /// Like [`Dialect::value`], for the object or list that `json` begins with. That is not checked yet, so a dialect that
+    /// takes it apart needs only one pass. It gives the bytes that it has read, or `None` for a mistake.
+    fn nested(&self, to: &Self::Type, json: &str, out: &mut Vec<u8>) -> Option<usize> {
+        check_nested(self, to, json, out)
+    }
 
     /// With `deleted`, this is called after a row's last value, for hard and soft deletes alike.
     fn mark(&self, is_delete: bool, out: &mut Vec<u8>);

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use std::ops::Range;
 
 use crate::short::{append, find};
-use crate::{Rows, Value, json};
+use crate::{Rows, Value, json, search};
 
 const NULL: &[u8] = b"\\N";
 
@@ -21,7 +21,7 @@ pub type Field<'r> = Option<Cow<'r, [u8]>>;
 /// and is the last item. Only a field with a quote inside is copied.
 #[inline]
 pub fn fields(row: &[u8]) -> impl Iterator<Item = Result<Field<'_>, &'static str>> {
-    split(without_line_end(row)).map(|written| written.map(decode))
+    Fields(Split { row: without_line_end(row), start: 0 })
 }
 
 /// Removes `\n`, `\r\n` or `\r`. A producer may have sent a row to Kafka with its line end.
@@ -35,23 +35,49 @@ pub fn without_line_end(row: &[u8]) -> &[u8] {
 /// is special only at the beginning of a field. An error is the last item.
 #[inline]
 pub fn split(row: &[u8]) -> impl Iterator<Item = Result<&[u8], &'static str>> {
-    let mut next = Some(row);
-    std::iter::from_fn(move || {
-        let row = next.take()?;
-        Some(first_length(row).map(|length| {
-            next = row.get(length + 1..);
-            row.get(..length).unwrap_or_default()
-        }))
-    })
+    Split { row, start: 0 }
 }
 
-#[inline(always)]
-fn first_length(row: &[u8]) -> Result<usize, &'static str> {
-    if row.first() != Some(&b'"') {
-        return Ok(find(row, b',').unwrap_or(row.len()));
+/// With closures, the compiler would leave a call for each field.
+struct Split<'a> {
+    row: &'a [u8],
+    /// Of the next field. It lies behind the row after the last.
+    start: usize,
+}
+
+impl<'a> Iterator for Split<'a> {
+    type Item = Result<&'a [u8], &'static str>;
+
+    #[inline(always)]
+    fn next(&mut self) -> Option<Self::Item> {
+        let (row, start) = (self.row, self.start);
+        let end = match row.get(start..)? {
+            quoted @ [b'"', ..] => match skip_quoted(quoted) {
+                Ok(rest @ ([] | [b',', ..])) => row.len() - rest.len(),
+                other => {
+                    self.start = usize::MAX;
+                    return Some(other.and(Err(AFTER_QUOTE)));
+                }
+            },
+            _ => search::byte(row, start, b','),
+        };
+        self.start = end + 1;
+        row.get(start..end).map(Ok)
     }
-    let rest = skip_quoted(row)?;
-    if matches!(rest, [] | [b',', ..]) { Ok(row.len() - rest.len()) } else { Err(AFTER_QUOTE) }
+}
+
+struct Fields<'a>(Split<'a>);
+
+impl<'a> Iterator for Fields<'a> {
+    type Item = Result<Field<'a>, &'static str>;
+
+    #[inline(always)]
+    fn next(&mut self) -> Option<Self::Item> {
+        Some(match self.0.next()? {
+            Ok(written) => Ok(decode(written)),
+            Err(reason) => Err(reason),
+        })
+    }
 }
 
 /// Skips the quoted text that a field begins with, if any.
@@ -98,7 +124,7 @@ pub fn value(written: &[u8]) -> Option<Value<'_>> {
 /// the record with those that follow it.
 #[inline]
 pub fn check_quotes(record: &[u8]) -> Result<(), &'static str> {
-    let mut rest = if record.contains(&b'"') { record } else { &[] };
+    let mut rest = if find(record, b'"').is_some() { record } else { &[] };
     while !rest.is_empty() {
         rest = match skip_quoted(rest)? {
             [b',' | b'\n', next @ ..] | [b'\r', b'\n', next @ ..] => next,

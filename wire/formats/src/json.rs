@@ -10,16 +10,16 @@ use std::ops::Range;
 
 use serde::de::IgnoredAny;
 
-use crate::Value;
-use crate::short::{append, is_same};
+pub use crate::search::plain_text;
+use crate::short::{append, find, is_same};
+use crate::{Value, plain, search};
 pub use cursor::Cursor;
 pub use layout::Layout;
 
 /// How many levels of objects and lists a field can reach into.
 pub const MAX_DEPTH: usize = 128;
-/// The limits of a [plain](quick::value) value. A float keeps each number of this length.
+/// The most levels of a [plain](quick::value) value.
 const PLAIN_DEPTH: usize = 100;
-const PLAIN_NUMBER_BYTES: usize = 15;
 const NO_OBJECT: &str = "the record is not a JSON object";
 
 /// How deep a record may be nested.
@@ -282,9 +282,18 @@ impl Scanner<'_> {
 }
 
 #[inline(always)]
-pub(crate) fn space(bytes: &[u8], mut at: usize) -> usize {
-    // The first comparison settles nearly all bytes.
-    while bytes.get(at).is_some_and(|byte| *byte <= b' ' && matches!(byte, b' ' | b'\t' | b'\r' | b'\n')) {
+pub(crate) fn space(bytes: &[u8], at: usize) -> usize {
+    // Nearly all JSON has no space, or one.
+    match bytes.get(at..) {
+        Some([b'!'..=u8::MAX, ..] | []) => at,
+        Some([b' ', b'!'..=u8::MAX, ..]) => at + 1,
+        _ => more_space(bytes, at),
+    }
+}
+
+#[inline(never)]
+fn more_space(bytes: &[u8], mut at: usize) -> usize {
+    while matches!(bytes.get(at), Some(b' ' | b'\t' | b'\r' | b'\n')) {
         at += 1;
     }
     at
@@ -298,10 +307,7 @@ fn word(bytes: &[u8], at: usize, expected: &[u8]) -> Scanned {
 
 #[inline(always)]
 fn digits(bytes: &[u8], start: usize) -> Scanned {
-    let mut at = start;
-    while bytes.get(at).is_some_and(u8::is_ascii_digit) {
-        at += 1;
-    }
+    let at = search::digits(bytes, start);
     if at > start { Ok(at) } else { Err(at) }
 }
 
@@ -316,42 +322,28 @@ fn number(bytes: &[u8], start: usize) -> Result<(usize, bool), usize> {
     if matches!(bytes.get(at), Some(b'e' | b'E')) {
         return Ok((digits(bytes, at + 1 + usize::from(matches!(bytes.get(at + 1), Some(b'+' | b'-'))))?, true));
     }
-    Ok((at, at - start > PLAIN_NUMBER_BYTES))
+    Ok((at, at - start > plain::DOUBLE_DIGITS))
 }
 
 /// The rest of a string, and whether it has escapes.
 #[inline(always)]
-fn string(bytes: &[u8], mut at: usize) -> Result<(usize, bool), usize> {
-    let mut has_escapes = false;
+fn string(bytes: &[u8], at: usize) -> Result<(usize, bool), usize> {
+    let at = plain_text(bytes, at);
+    if bytes.get(at) == Some(&b'"') { Ok((at + 1, false)) } else { escapes(bytes, at).map(|end| (end, true)) }
+}
+
+/// The rest of a string, from its first escape on.
+#[inline(never)]
+fn escapes(bytes: &[u8], mut at: usize) -> Scanned {
     loop {
-        at = plain_text(bytes, at);
-        at += match bytes.get(at..) {
-            Some([b'"', ..]) => return Ok((at + 1, has_escapes)),
+        let length = match bytes.get(at..) {
+            Some([b'"', ..]) => return Ok(at + 1),
             Some([b'\\', b'"' | b'\\' | b'/' | b'b' | b'f' | b'n' | b'r' | b't', ..]) => 2,
             Some([b'\\', b'u', code @ ..]) if code.get(..4).is_some_and(|code| code.iter().all(u8::is_ascii_hexdigit)) => 6,
             _ => return Err(at),
         };
-        has_escapes = true;
+        at = plain_text(bytes, at + length);
     }
-}
-
-/// Skips to the next quote, backslash or control character, eight bytes at a time.
-#[inline(always)]
-pub fn plain_text(bytes: &[u8], mut at: usize) -> usize {
-    let each = |byte: u8| u64::from_le_bytes([byte; 8]);
-    // The subtraction sets the top bit of a smaller byte. Its borrow can only mark later bytes.
-    let below = |eight: u64, limit: u8| eight.wrapping_sub(each(limit)) & !eight & each(0x80);
-    while let Some(eight) = bytes.get(at..).and_then(<[u8]>::first_chunk).copied().map(u64::from_le_bytes) {
-        let found = below(eight ^ each(b'"'), 1) | below(eight ^ each(b'\\'), 1) | below(eight, b' ');
-        if found != 0 {
-            return at + found.trailing_zeros() as usize / 8;
-        }
-        at += 8;
-    }
-    while bytes.get(at).is_some_and(|byte| !matches!(byte, b'"' | b'\\' | ..b' ')) {
-        at += 1;
-    }
-    at
 }
 
 /// The text of a JSON string; `None` for other JSON, and for half a surrogate pair.
@@ -388,7 +380,7 @@ pub fn write(value: &Value<'_>, out: &mut Vec<u8>) {
 /// Appends a record without line feeds, and without a line end. A record that has none is copied
 /// unchecked. Any other must be one JSON value, because only then are its line feeds white space.
 pub fn write_line(record: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
-    if record.contains(&b'\n') {
+    if find(record, b'\n').is_some() {
         check(record, Depth::Any).map_err(|reason| format!("a line feed cannot be removed, because {reason}"))?;
         write_compact(record, out);
     } else {
@@ -400,11 +392,14 @@ pub fn write_line(record: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
 /// Appends a JSON string with the fewest escapes.
 #[inline]
 pub fn write_text(text: &str, out: &mut Vec<u8>) {
-    if plain_text(text.as_bytes(), 0) == text.len() {
-        out.push(b'"');
-        append(out, text.as_bytes());
+    let start = out.len();
+    out.push(b'"');
+    append(out, text.as_bytes());
+    // In its new place, a short text has enough bytes before it for a search in one step.
+    if plain_text(out, start + 1) == out.len() {
         return out.push(b'"');
     }
+    out.truncate(start);
     // Writing text to memory cannot fail.
     let _ = serde_json::to_writer(out, text);
 }

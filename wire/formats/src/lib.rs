@@ -33,6 +33,8 @@ mod mark;
 pub mod names;
 mod number;
 mod picker;
+pub mod plain;
+pub mod search;
 pub mod short;
 pub mod time;
 pub mod types;

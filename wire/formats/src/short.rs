@@ -5,6 +5,8 @@
 const LONG_BYTES: usize = 128;
 /// What [`ends`] covers.
 const SHORT_BYTES: usize = 16;
+/// What [`append_first`] copies at once.
+pub const SPARE_BYTES: usize = 32;
 /// Bounds the time of a look-up, whatever the keys are.
 const MAX_PROBES: usize = 64;
 
@@ -17,6 +19,24 @@ pub fn append(out: &mut Vec<u8>, bytes: &[u8]) {
         [only] => out.push(only),
         _ => {}
     }
+}
+
+/// Appends the first `length` bytes. It is faster than [`append`] if the source has [`SPARE_BYTES`] or more.
+#[inline(always)]
+pub fn append_first(out: &mut Vec<u8>, source: &[u8], length: usize) {
+    match source.first_chunk::<SPARE_BYTES>() {
+        Some(first) if length <= SPARE_BYTES => {
+            let end = out.len() + length;
+            out.extend(*first);
+            out.truncate(end);
+        }
+        _ => append_any(out, source.get(..length).unwrap_or(source)),
+    }
+}
+
+#[inline(never)]
+fn append_any(out: &mut Vec<u8>, bytes: &[u8]) {
+    append(out, bytes);
 }
 
 /// Copies `N` to `2 * N` bytes. False if there are fewer.
@@ -44,22 +64,26 @@ fn append_long(out: &mut Vec<u8>, mut bytes: &[u8]) {
 /// Like `==`.
 #[inline(always)]
 pub fn is_same(one: &[u8], other: &[u8]) -> bool {
-    one.len() == other.len() && ends(one) == ends(other) && (one.len() <= SHORT_BYTES || words(one).eq(words(other)))
+    one.len() == other.len() && ends(one) == ends(other) && (one.len() <= SHORT_BYTES || has_same_words(one, other))
+}
+
+#[inline(never)]
+fn has_same_words(one: &[u8], other: &[u8]) -> bool {
+    words(one).zip(words(other)).fold(0, |differences, (one, other)| differences | one ^ other) == 0
 }
 
 /// The place of the first `wanted`.
 #[inline(always)]
 pub fn find(bytes: &[u8], wanted: u8) -> Option<usize> {
-    let (each, mut at) = (|byte: u8| u64::from_le_bytes([byte; 8]), 0);
-    while let Some(word) = bytes.get(at..).and_then(<[u8]>::first_chunk).map(|word| u64::from_le_bytes(*word) ^ each(wanted)) {
-        // The subtraction sets the top bit of a zero byte. Its borrow can only mark later bytes.
-        let found = word.wrapping_sub(each(1)) & !word & each(0x80);
-        if found != 0 {
-            return Some(at + found.trailing_zeros() as usize / 8);
-        }
-        at += 8;
-    }
-    Some(at + bytes.get(at..)?.iter().position(|byte| *byte == wanted)?)
+    Some(crate::search::byte(bytes, 0, wanted)).filter(|at| *at < bytes.len())
+}
+
+/// Like `[u8]::is_ascii`.
+#[inline(always)]
+pub fn is_ascii(bytes: &[u8]) -> bool {
+    let (first, last) = ends(bytes);
+    let all = if bytes.len() <= SHORT_BYTES { first } else { words(bytes).fold(0, |all, word| all | word) };
+    (all | last) & u64::from_le_bytes([0x80; 8]) == 0
 }
 
 /// The first and the last bytes. With the length, they tell all short strings apart.
@@ -70,7 +94,10 @@ fn ends(bytes: &[u8]) -> (u64, u64) {
     }
     match bytes.first_chunk().zip(bytes.last_chunk()) {
         Some((first, last)) => (u32::from_le_bytes(*first).into(), u32::from_le_bytes(*last).into()),
-        None => (bytes.iter().fold(0, |word, byte| word << 8 | u64::from(*byte)), 0),
+        None => match (bytes.first(), bytes.get(bytes.len() / 2), bytes.last()) {
+            (Some(first), Some(middle), Some(last)) => (u64::from(*first) | u64::from(*middle) << 8, (*last).into()),
+            _ => (0, 0),
+        },
     }
 }
 
@@ -95,7 +122,14 @@ impl Interner {
     /// A key's number.
     #[inline(always)]
     pub fn get(&self, key: &[u8]) -> Option<usize> {
-        self.find(key).ok()
+        // Most keys are short, and in their first slot.
+        let ends = ends(key);
+        let slot = self.slots.get(hash(key.len() as u64, ends) & self.slots.len().wrapping_sub(1));
+        let number = (*slot? as usize).wrapping_sub(1);
+        match self.entries.get(number) {
+            Some(entry) if key.len() <= SHORT_BYTES && entry.length == key.len() && entry.ends == ends => Some(number),
+            _ => self.find(key).ok(),
+        }
     }
 
     /// Gives a key the next number.
@@ -131,22 +165,31 @@ impl Interner {
     }
 
     /// The key's number, or else a free slot.
-    #[inline(always)]
+    #[inline(never)]
     fn find(&self, key: &[u8]) -> Result<usize, Option<usize>> {
-        let mix = |hash: u64, word: u64| (hash ^ word ^ word >> 32).wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(24);
         let (ends, is_short) = (ends(key), key.len() <= SHORT_BYTES);
         let seed = if is_short { key.len() as u64 } else { words(key).fold(key.len() as u64, mix) };
-        let hash = mix(mix(seed, ends.0), ends.1) as usize;
+        let hash = hash(seed, ends);
         for probe in 0..MAX_PROBES {
             let slot = hash.wrapping_add(probe) & self.slots.len().wrapping_sub(1);
             let number = (*self.slots.get(slot).ok_or(None)? as usize).wrapping_sub(1);
             let entry = self.entries.get(number).ok_or(Some(slot))?;
-            if entry.ends == ends && entry.length == key.len() && (is_short || words(key).eq(words(self.key(number)))) {
+            if entry.ends == ends && entry.length == key.len() && (is_short || has_same_words(key, self.key(number))) {
                 return Ok(number);
             }
         }
         Err(None)
     }
+}
+
+#[inline(always)]
+fn hash(seed: u64, (first, last): (u64, u64)) -> usize {
+    mix(mix(seed, first), last) as usize
+}
+
+#[inline(always)]
+fn mix(hash: u64, word: u64) -> u64 {
+    (hash ^ word ^ word >> 32).wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(24)
 }
 
 #[inline(always)]
@@ -164,6 +207,11 @@ mod tests {
             let mut out = vec![0];
             append(&mut out, &Vec::from_iter(1..=length));
             assert!(out.into_iter().eq(0..=length));
+            for last in [length, u8::MAX] {
+                let mut out = vec![0];
+                append_first(&mut out, &Vec::from_iter(1..=last), length.into());
+                assert!(out.into_iter().eq(0..=length));
+            }
         }
     }
 
@@ -173,8 +221,8 @@ mod tests {
             let plain = vec![b'-'; length];
             assert!(find(&plain, b',').is_none() && is_same(&plain, &plain) && !is_same(&plain, &vec![b'-'; length + 1]));
             for at in 0..length {
-                let other = Vec::from_iter((0..length).map(|each| if each == at { b',' } else { b'-' }));
-                assert!(find(&other, b',') == Some(at) && !is_same(&plain, &other));
+                let other = Vec::from_iter((0..length).map(|each| if each == at { 0xad } else { b'-' }));
+                assert!(find(&other, 0xad) == Some(at) && !is_same(&plain, &other) && is_ascii(&plain) && !is_ascii(&other));
             }
         }
     }

@@ -92,7 +92,9 @@ fn push_row(bytes: &mut Vec<u8>, format: RowFormat, fields: &Fields, record: &[u
     match format {
         RowFormat::Csv => return csv::push_row(bytes, record, fields),
         // Valid JSON has line feeds only as white space, so a space is equivalent.
-        RowFormat::Json if record.contains(&b'\n') => bytes.extend(record.iter().map(|byte| if *byte == b'\n' { b' ' } else { *byte })),
+        RowFormat::Json if weir_formats::short::find(record, b'\n').is_some() => {
+            bytes.extend(record.iter().map(|byte| if *byte == b'\n' { b' ' } else { *byte }))
+        }
         // In CSV, a line feed is inside quotes, where Doris treats it as part of the value.
         RowFormat::Json | RowFormat::CsvAsGiven => bytes.extend_from_slice(record),
     }

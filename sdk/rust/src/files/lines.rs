@@ -2,7 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use weir_formats::short::append;
+use weir_formats::short::{append, find};
 use weir_formats::{Value, csv, json};
 
 use crate::error::{bad_data, broken};
@@ -66,7 +66,7 @@ pub fn write<E: From<Error>>(
 
 /// The fast path, for several bare records without a null or a line feed.
 fn plain_lines(batch: Batch<'_>) -> Option<Vec<u8>> {
-    if batch.count == 1 || !batch.absent.is_empty() || batch.bytes.contains(&b'\n') || batch.check_ends().is_err() {
+    if batch.count == 1 || !batch.absent.is_empty() || find(batch.bytes, b'\n').is_some() || batch.check_ends().is_err() {
         return None;
     }
     let (mut lines, mut start) = (Vec::with_capacity(batch.bytes.len() + batch.ends.len()), 0);
@@ -98,7 +98,7 @@ pub fn each_record<E: From<Error>>(
             Some(NULL_VALUE.into())
         } else if checks_quotes && let Err(reason) = csv::check_quotes(record) {
             Some(reason.into())
-        } else if ending.is_empty() || format == Format::Csv || !record.contains(&b'\n') {
+        } else if ending.is_empty() || format == Format::Csv || find(record, b'\n').is_none() {
             // A CSV row may have line feeds, inside quotes.
             take(index, record, ending)?
         } else if format == Format::Json && json::write_line(record, &mut line).is_ok() {

@@ -31,10 +31,18 @@ pub(super) fn append<D: Dialect>(dialect: &D, mapping: &Mapping<D::Type>, record
         let mut columns = mapping.written.iter();
         let end = layout.walk(record, 0, |at, ()| {
             let column = columns.next()?;
-            let takes_json = dialect.takes_json(&column.kind);
-            let (value, end) = match if takes_json { None } else { first_value(record.get(at..)?) } {
-                Some((value, rest)) => (value, record.len() - rest.len()),
-                None => other_value((*checked.get_or_insert_with(|| json::utf8(record))).ok()?, at, takes_json, text)?,
+            let (start, takes_json) = (at + usize::from(record.get(at) == Some(&b' ')), dialect.takes_json(&column.kind));
+            let mut as_text = || (*checked.get_or_insert_with(|| json::utf8(record))).ok();
+            let first = *record.get(start)?;
+            if matches!(first, b'{' | b'[') {
+                return Some(start + dialect.nested(&column.kind, as_text()?.get(start..)?, out)?);
+            }
+            let (end, is_plain) = quick::value(record, start)?;
+            let value = match first {
+                b'n' => Value::Null,
+                b'"' if is_plain && !takes_json => Value::PlainText(record.get(start + 1..end - 1)?),
+                _ if first == b'"' || takes_json => other_value(as_text()?.get(start..end)?, is_plain, takes_json, text)?,
+                _ => Value::Literal(record.get(start..end)?),
             };
             dialect.value(&column.kind, value, out).ok().map(|()| end)
         });
@@ -46,49 +54,14 @@ pub(super) fn append<D: Dialect>(dialect: &D, mapping: &Mapping<D::Type>, record
     false
 }
 
-/// Skips one optional space.
-#[inline(always)]
-fn first_value(text: &[u8]) -> Option<(Value<'_>, &[u8])> {
-    let ([b' ', text @ ..] | text) = text;
-    match text {
-        [b'n', b'u', b'l', b'l', rest @ ..] => Some((Value::Null, rest)),
-        [b'"', ..] => string(text).map(|(text, rest)| (Value::PlainText(text), rest)),
-        _ => literal(text).map(|(text, rest)| (Value::Literal(text), rest)),
-    }
-}
-
-/// Any value, and its end.
 #[inline(never)]
-fn other_value<'a>(record: &'a str, at: usize, takes_json: bool, text: &'a mut Vec<u8>) -> Option<(Value<'a>, usize)> {
-    let start = at + usize::from(record.as_bytes().get(at) == Some(&b' '));
-    let (end, is_plain) = quick::value(record.as_bytes(), start)?;
-    Some((value_of(record.get(start..end)?, is_plain, takes_json, text)?, end))
+fn other_value<'a>(written: &'a str, is_plain: bool, takes_json: bool, text: &'a mut Vec<u8>) -> Option<Value<'a>> {
+    value_of(written, is_plain, takes_json, text)
 }
 
-/// Only a string without escapes.
-#[inline(always)]
-fn string(text: &[u8]) -> Option<(&[u8], &[u8])> {
-    let [b'"', text @ ..] = text else { return None };
-    match text.split_at_checked(json::plain_text(text, 0))? {
-        (inside, [b'"', rest @ ..]) => Some((inside, rest)),
-        _ => None,
-    }
-}
-
-#[inline(always)]
-fn literal(text: &[u8]) -> Option<(&[u8], &[u8])> {
-    let rest = match text {
-        [b't', b'r', b'u', b'e', ..] => return text.split_at_checked(4),
-        [b'f', b'a', b'l', b's', b'e', ..] => return text.split_at_checked(5),
-        [b'-', b'0', rest @ ..] | [b'0', rest @ ..] => rest,
-        [b'-', whole @ ..] | whole => digits(whole)?,
-    };
-    let rest = if let [b'.', fraction @ ..] = rest { digits(fraction)? } else { rest };
-    (!matches!(rest, [b'e' | b'E', ..])).then(|| text.split_at(text.len() - rest.len()))
-}
-
-/// Skips one or more digits.
-#[inline(always)]
-fn digits(text: &[u8]) -> Option<&[u8]> {
-    text.get(text.iter().position(|byte| !byte.is_ascii_digit()).filter(|count| *count > 0)?..)
+/// The usual [`Dialect::nested`].
+#[inline(never)]
+pub(crate) fn check_nested<D: Dialect + ?Sized>(dialect: &D, to: &D::Type, json: &str, out: &mut Vec<u8>) -> Option<usize> {
+    let (end, _) = quick::value(json.as_bytes(), 0)?;
+    dialect.value(to, Value::Json(json.get(..end)?), out).ok().map(|()| end)
 }

@@ -4,7 +4,7 @@
 use std::fmt::LowerExp;
 use std::str::FromStr;
 
-use weir_formats::{Mark, Number};
+use weir_formats::{Mark, Number, plain};
 
 use super::DecimalMark;
 
@@ -17,19 +17,8 @@ pub const NO_NUMBER: &str =
 /// The reason for text with too many characters.
 pub const TOO_LONG: &str = "the value is too long for the column";
 pub(super) const TOO_LARGE: &str = "the number is too large for its column; give the column a wider type";
-/// Any number of this many digits fits a `u64`.
-const U64_DIGITS: usize = 19;
 /// Without an exponent, a number of this length is neither near zero nor too large for a float.
 const MODERATE_BYTES: usize = 30;
-#[allow(clippy::indexing_slicing, reason = "the compiler checks it")]
-static POWERS_OF_TEN: [u64; U64_DIGITS] = {
-    let (mut powers, mut at) = ([1; U64_DIGITS], 1);
-    while at < U64_DIGITS {
-        powers[at] = 10 * powers[at - 1];
-        at += 1;
-    }
-    powers
-};
 
 /// Rewrites a number such as `1.234,5` as `1234.5`. Thousands must be in groups of three, so `1.5` is
 /// never taken for 15. Other text is left to later checks.
@@ -111,55 +100,7 @@ pub fn integer(number: &[u8], may_round: bool) -> Option<String> {
 /// The number in units of its last decimal, if it has `scale` of them: `1.5` is 150 with a scale of 2.
 #[inline]
 pub fn units(number: &[u8], scale: usize, may_round: bool) -> Result<i128, &'static str> {
-    plain_units(number, scale).map_or_else(|| other_units(number.trim_ascii(), scale, may_round), |units| Ok(units.into()))
-}
-
-/// The fast path, for a short number such as `-12` or `1.50` that needs no rounding.
-#[inline(always)]
-pub(crate) fn plain_units(number: &[u8], scale: usize) -> Option<i64> {
-    let Plain { is_negative, digits, whole, decimals } = Plain::parse(number)?;
-    if decimals > scale || whole + scale > U64_DIGITS {
-        return None;
-    }
-    let units = i64::try_from(digits * POWERS_OF_TEN.get(scale - decimals)?).ok()?;
-    Some(if is_negative { -units } else { units })
-}
-
-/// The same for a double. Both parts of the division are exact, so it gives the nearest one.
-#[cfg(feature = "parquet")]
-#[inline(always)]
-pub(crate) fn plain_double(number: &[u8]) -> Option<f64> {
-    let Plain { is_negative, digits, decimals, .. } =
-        Plain::parse(number).filter(|plain| plain.whole + plain.decimals <= f64::DIGITS as usize)?;
-    let size = digits as i64 as f64 / *POWERS_OF_TEN.get(decimals)? as i64 as f64;
-    Some(if is_negative { -size } else { size })
-}
-
-/// A number without an exponent.
-struct Plain {
-    is_negative: bool,
-    /// Without the point. It is wrong if there are more than [`U64_DIGITS`].
-    digits: u64,
-    /// How many are before the point, and behind it.
-    whole: usize,
-    decimals: usize,
-}
-
-impl Plain {
-    #[inline(always)]
-    fn parse(number: &[u8]) -> Option<Self> {
-        let ([b'-', size @ ..] | size) = number;
-        let (mut digits, mut point) = (0_u64, None);
-        for (at, byte) in size.iter().enumerate() {
-            match byte {
-                b'0'..=b'9' => digits = digits.wrapping_mul(10).wrapping_add((byte - b'0').into()),
-                b'.' if point.is_none() => point = Some(at),
-                _ => return None,
-            }
-        }
-        let (whole, decimals) = point.map_or((size.len(), 0), |at| (at, size.len() - at - 1));
-        (whole > 0).then_some(Self { is_negative: size.len() < number.len(), digits, whole, decimals })
-    }
+    plain::units(number, scale).map_or_else(|| other_units(number.trim_ascii(), scale, may_round), |units| Ok(units.into()))
 }
 
 #[inline(never)]
@@ -184,12 +125,9 @@ pub fn float<F: FromStr + LowerExp + Into<f64> + Copy>(number: &[u8], safe_digit
     }
 }
 
-/// Most long numbers are doubles that another program has printed, and serde_json prints one several times as fast as `format!`.
+/// Most long numbers are doubles that another program has printed.
 fn is_printed_double(double: f64, number: &[u8]) -> bool {
-    let mut printed = [b'e'; 32];
-    number.len() > f64::DIGITS as usize
-        && serde_json::to_writer(printed.as_mut_slice(), &double).is_ok()
-        && significant(&printed).eq(significant(number))
+    number.len() > plain::DOUBLE_DIGITS && significant(plain::printed(double, &mut Default::default())).eq(significant(number))
 }
 
 fn significant(number: &[u8]) -> impl Iterator<Item = &u8> {

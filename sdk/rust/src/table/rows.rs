@@ -87,10 +87,7 @@ impl<'a, D: Dialect> Converter<'a, D> {
             let value = fields.next().ok_or(TOO_FEW)??;
             match usage {
                 Use::Write => self.put(columns.next().ok_or(TOO_MANY)?, value.as_deref().map_or(Value::Null, Value::Cell), out)?,
-                Use::ExpectEmpty if value.is_some_and(|value| !value.is_empty()) => {
-                    return Err(UNNAMED.into());
-                }
-                Use::ExpectEmpty | Use::Ignore => {}
+                other => check_unwritten(other, value)?,
             }
         }
         columns.try_for_each(|to| self.put_missing(to, out))?;
@@ -106,8 +103,8 @@ impl<'a, D: Dialect> Converter<'a, D> {
             let value = fields.next().ok_or(TOO_FEW)??;
             if let Some(cell) = place.and_then(|place| cells.get_mut(place)) {
                 *cell = Some(value);
-            } else if matches!(usage, Use::ExpectEmpty) && value.is_some_and(|value| !value.is_empty()) {
-                return Err(UNNAMED.into());
+            } else {
+                check_unwritten(usage, value)?;
             }
         }
         if let Some(Mark { field, .. }) = &mapping.mark {
@@ -200,6 +197,11 @@ pub fn decode<E: From<&'static str>>(written: &str, then: impl FnOnce(Value<'_>)
         Read::Number(text) | Read::Boolean(text) => Value::Literal(text.as_bytes()),
         Read::Nested(text) => Value::Json(text),
     })
+}
+
+#[inline(never)]
+fn check_unwritten(usage: &Use, value: csv::Field<'_>) -> Result<(), &'static str> {
+    if matches!(usage, Use::ExpectEmpty) && value.is_some_and(|value| !value.is_empty()) { Err(UNNAMED) } else { Ok(()) }
 }
 
 #[cold]

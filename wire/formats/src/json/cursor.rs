@@ -1,22 +1,37 @@
-//! Walks into the objects and lists of a value that was checked, in one pass and without allocations.
+//! Walks into objects and lists, in one pass and without allocations. It checks what it passes.
 
 use std::borrow::Cow;
 
 use super::{quick, space, string, unescape};
+use crate::short::is_same;
 
-/// A place in valid JSON. In other text, it gives `None` or nonsense.
+/// A place in JSON. After a method has found a mistake, and given `None`, it is of no use.
 #[derive(Debug)]
 pub struct Cursor<'a> {
     text: &'a str,
     /// Never at white space.
     at: usize,
+    /// Whether it has just passed an opening bracket.
+    has_entered: bool,
 }
 
 impl<'a> Cursor<'a> {
-    /// Before the outermost value.
+    /// Before the value that the text begins with.
     #[inline(always)]
     pub fn new(text: &'a str) -> Self {
-        Self { text, at: space(text.as_bytes(), 0) }
+        Self::at(text, 0)
+    }
+
+    /// As if it had passed so many bytes.
+    #[inline(always)]
+    pub fn at(text: &'a str, passed: usize) -> Self {
+        Self { text, at: space(text.as_bytes(), passed), has_entered: false }
+    }
+
+    /// How many bytes it has passed, with the white space behind them.
+    #[inline(always)]
+    pub fn passed(&self) -> usize {
+        self.at
     }
 
     /// The first byte of the next value.
@@ -38,26 +53,45 @@ impl<'a> Cursor<'a> {
     #[inline(always)]
     pub fn enter(&mut self) {
         self.go_to(self.at + 1);
+        self.has_entered = true;
     }
 
-    /// Call it before each member or item. False passes the closing bracket.
+    /// Call it before each member or item. False passes the `closing` bracket.
     #[inline(always)]
-    pub fn has_more(&mut self) -> bool {
-        let mark = self.peek();
-        if matches!(mark, Some(b',' | b'}' | b']')) {
-            self.go_to(self.at + 1);
+    pub fn has_more(&mut self, closing: u8) -> Option<bool> {
+        let (mark, is_first) = (self.peek()?, std::mem::take(&mut self.has_entered));
+        if mark == closing || !is_first {
+            (mark == closing || mark == b',').then(|| self.go_to(self.at + 1))?;
         }
-        !matches!(mark, None | Some(b'}' | b']'))
+        Some(mark != closing)
     }
 
     /// Passes a member's name and its colon. A name that is not Unicode keeps its quotes and escapes.
     #[inline(always)]
     pub fn name(&mut self) -> Option<Cow<'a, str>> {
-        let (start, bytes) = (self.at, self.text.as_bytes());
-        let (end, has_escapes) = string(bytes, start + 1).ok()?;
-        self.go_to(end);
-        self.go_to(self.at + 1);
+        let (start, (inside, has_escapes)) = (self.at, self.written_name()?);
+        let end = start + inside.len() + 2;
         if has_escapes { self.text.get(start..end).map(unescaped) } else { self.text.get(start + 1..end - 1).map(Cow::Borrowed) }
+    }
+
+    /// The same, but it gives the bytes between the quotes, and whether they have escapes.
+    #[inline(always)]
+    pub fn written_name(&mut self) -> Option<(&'a [u8], bool)> {
+        let (start, bytes) = (self.at + 1, self.text.as_bytes());
+        let (end, has_escapes) = string(bytes, (self.peek()? == b'"').then_some(start)?).ok()?;
+        self.go_to(quick::behind(bytes, end, b':')?);
+        Some((bytes.get(start..end - 1)?, has_escapes))
+    }
+
+    /// Passes them if they are spelt as `label`, such as `"id":`. Otherwise it stays, and gives false.
+    #[inline(always)]
+    pub fn pass_label(&mut self, label: &[u8]) -> bool {
+        let end = self.at + label.len();
+        let is_there = self.text.as_bytes().get(self.at..end).is_some_and(|found| is_same(found, label));
+        if is_there {
+            self.go_to(end);
+        }
+        is_there
     }
 
     #[inline(always)]
@@ -78,21 +112,32 @@ mod tests {
 
     use super::*;
 
-    fn read(cursor: &mut Cursor<'_>) -> Value {
-        let Some(bracket @ (b'{' | b'[')) = cursor.peek() else { return cursor.value().unwrap().0.parse().unwrap() };
+    fn read(cursor: &mut Cursor<'_>) -> Option<Value> {
+        let Some(bracket @ (b'{' | b'[')) = cursor.peek() else { return Some(cursor.value()?.0.parse().unwrap()) };
+        let (mut items, mut members) = (Vec::new(), serde_json::Map::new());
         cursor.enter();
-        match bracket {
-            b'[' => std::iter::from_fn(|| cursor.has_more().then(|| read(cursor))).collect(),
-            _ => std::iter::from_fn(|| cursor.has_more().then(|| (cursor.name().unwrap().into_owned(), read(cursor)))).collect(),
+        while bracket == b'[' && cursor.has_more(b']')? {
+            items.push(read(cursor)?);
         }
+        while bracket == b'{' && cursor.has_more(b'}')? {
+            members.insert(if cursor.pass_label(br#""b":"#) { "b".into() } else { cursor.name()?.into_owned() }, read(cursor)?);
+        }
+        Some(if bracket == b'[' { items.into() } else { members.into() })
     }
 
     #[test]
-    fn it_finds_what_serde_finds_with_any_spacing() {
-        let text = r#"_{_"a"_:_[_1_,_[_]_,_{_}_,_{_"\u00e9\""_:_"],}"_}_]_,_""_:_null_,_"b"_:_{_"c"_:_-1.5e3_}_}_"#;
-        for space in ["", " ", "\r\n\t"] {
-            let text = text.replace('_', space);
-            assert_eq!(read(&mut Cursor::new(&text)), text.parse::<Value>().unwrap());
+    fn it_takes_and_finds_what_serde_does_with_any_spacing_and_any_changed_byte() {
+        let text = r#"_{_"a"_:_[_1_,_[_]_,_{_}_,_true_,_{_"\u00e9\""_:_"],}"_}_]_,_""_:_null_,_"b"_:_{_"c"_:_-1.5e3_,_"d":false}_}_"#;
+        for text in ["", " ", "\r\n\t"].map(|space| text.replace('_', space)) {
+            for (at, removed) in (0..text.len()).flat_map(|at| [(at, 0), (at, 1)]) {
+                for added in ["", "{", "}", "[", "]", ",", ":", "\"", "\\", "0", "-", ".", "n", " "] {
+                    let mut text = text.clone();
+                    text.replace_range(at..at + removed, added);
+                    let (mut walker, mut skipper, expected) = (Cursor::new(&text), Cursor::new(&text), text.parse::<Value>().ok());
+                    assert_eq!(skipper.value().is_some() && skipper.passed() == text.len(), expected.is_some(), "{text}");
+                    assert_eq!(read(&mut walker).filter(|_| walker.passed() == text.len()), expected, "{text}");
+                }
+            }
         }
     }
 
@@ -106,6 +151,7 @@ mod tests {
             ("-1234567.123456", true),
             ("1234567890123456", false),
             ("1E2", false),
+            (&nested(62), true),
             (&nested(90), true),
             (&nested(101), false),
             (&nested(500), false),

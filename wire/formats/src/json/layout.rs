@@ -3,6 +3,8 @@
 
 use std::ops::Range;
 
+use crate::short;
+
 /// One comparison covers this many bytes. In WebAssembly, `memcmp` would go byte by byte.
 const PIECE_BYTES: usize = size_of::<u128>();
 
@@ -63,7 +65,7 @@ impl<T> Layout<T> {
             let rest = bytes.get(at..)?;
             let is_same = match rest.first_chunk() {
                 Some(found) => (u128::from_le_bytes(*found) ^ u128::from_le_bytes(piece.text)) & piece.mask == 0,
-                None => rest.get(..piece.length)?.iter().zip(&piece.text).all(|(found, expected)| found == expected),
+                None => short::is_same(rest.get(..piece.length)?, piece.text.get(..piece.length)?),
             };
             if !is_same {
                 return None;

@@ -16,8 +16,59 @@ pub fn value(bytes: &[u8], at: usize) -> Option<(usize, bool)> {
     Some((end, !is_unusual))
 }
 
+/// A boolean, an object or a list.
 #[inline(never)]
-fn other_value(bytes: &[u8], at: usize) -> Option<(usize, bool)> {
+fn other_value(bytes: &[u8], start: usize) -> Option<(usize, bool)> {
+    // `open` has a bit for each level, which is set for an object. One more bit lies above them.
+    let (mut at, mut open, mut is_plain) = (start, 1_u64, true);
+    loop {
+        let (mut end, is_unusual) = match *bytes.get(at)? {
+            b'"' => string(bytes, at + 1).ok()?,
+            b'-' | b'0'..=b'9' => number(bytes, at).ok()?,
+            b'{' | b'[' if open.leading_zeros() == 0 => return deep_value(bytes, start),
+            bracket @ (b'{' | b'[') => match behind(bytes, at + 1, closing(bracket == b'{')) {
+                Some(end) => (end, false),
+                None => {
+                    open = open << 1 | u64::from(bracket == b'{');
+                    at = item(bytes, at + 1, bracket == b'{', &mut is_plain)?;
+                    continue;
+                }
+            },
+            b't' => (word(bytes, at, b"true").ok()?, false),
+            b'f' => (word(bytes, at, b"false").ok()?, false),
+            _ => (word(bytes, at, b"null").ok()?, false),
+        };
+        is_plain &= !is_unusual;
+        at = loop {
+            if open == 1 {
+                return Some((end, is_plain));
+            }
+            match behind(bytes, end, b',') {
+                Some(next) => break item(bytes, next, open & 1 == 1, &mut is_plain)?,
+                None => (end, open) = (behind(bytes, end, closing(open & 1 == 1))?, open >> 1),
+            }
+        };
+    }
+}
+
+#[inline(always)]
+fn closing(is_object: bool) -> u8 {
+    if is_object { b'}' } else { b']' }
+}
+
+/// The start of the next value in an object or a list.
+#[inline(always)]
+fn item(bytes: &[u8], at: usize, has_name: bool, is_plain: &mut bool) -> Option<usize> {
+    if !has_name {
+        return Some(space(bytes, at));
+    }
+    let (end, has_escapes) = string(bytes, behind(bytes, at, b'"')?).ok()?;
+    *is_plain &= !has_escapes;
+    Some(space(bytes, behind(bytes, end, b':')?))
+}
+
+#[cold]
+fn deep_value(bytes: &[u8], at: usize) -> Option<(usize, bool)> {
     let mut scanner = Scanner { spans: &mut [], depth: 1, allowed: Depth::Any, top: &mut Vec::new(), is_plain: true };
     Some((scanner.value(bytes, at, &[]).ok()?, scanner.is_plain))
 }
@@ -42,7 +93,7 @@ pub fn members<'a>(object: &'a str, mut take: impl FnMut(&'a [u8], &'a str, bool
 
 /// Skips white space and one mark.
 #[inline(always)]
-fn behind(bytes: &[u8], at: usize, mark: u8) -> Option<usize> {
+pub(super) fn behind(bytes: &[u8], at: usize, mark: u8) -> Option<usize> {
     if bytes.get(at) == Some(&mark) { Some(at + 1) } else { Some(space(bytes, at) + 1).filter(|next| bytes.get(next - 1) == Some(&mark)) }
 }
 

@@ -8,7 +8,8 @@ use std::cell::RefCell;
 
 use parquet::basic::Type as Physical;
 use weir_formats::json::{self, Depth};
-use weir_formats::short::append;
+use weir_formats::plain;
+use weir_formats::short::{append, is_ascii};
 use weir_formats::time::{iso_days, iso_micros};
 
 use super::kind::{Kind, WIDE_BYTES};
@@ -16,7 +17,7 @@ use super::table::{Column, ColumnUnit, Table};
 use crate::files::router::Inputs;
 use crate::table::model::{boolean, uuid};
 use crate::table::time::Shape;
-use crate::table::{Dialect, Value, bytes, decode, number};
+use crate::table::{Dialect, Value, bytes, check_nested, decode, number};
 
 pub(super) const NULL: u8 = 0;
 const PRESENT: u8 = 1;
@@ -82,6 +83,16 @@ impl Dialect for Cells<'_> {
         }
     }
 
+    #[inline]
+    fn nested(&self, to: &Target, json: &str, out: &mut Vec<u8>) -> Option<usize> {
+        match to {
+            Target { column: Some(Column { kind: Kind::Nested(tree), .. }), input: None } => {
+                self.0.trees.get(*tree)?.read(self, json, out).ok()
+            }
+            _ => check_nested(self, to, json, out),
+        }
+    }
+
     fn mark(&self, _: bool, _: &mut Vec<u8>) {}
 
     fn end_row(&self, _: &mut Vec<u8>) {}
@@ -91,7 +102,7 @@ impl Cells<'_> {
     fn keep_for_router(&self, index: usize, value: Value<'_>) {
         let text = match value {
             Value::Text(text) | Value::Literal(text) => Some(text),
-            Value::PlainText(text) if text.is_ascii() || json::utf8(text).is_ok() => Some(text),
+            Value::PlainText(text) if is_ascii(text) || json::utf8(text).is_ok() => Some(text),
             Value::Null | Value::Default => Some(&[][..]),
             _ => None,
         };
@@ -110,9 +121,9 @@ impl Cells<'_> {
             _ => return None,
         };
         let number = match column.kind {
-            Kind::String if text.is_ascii() || json::utf8(text).is_ok() => {
-                out.push(PRESENT);
-                out.extend((text.len() as u32).to_le_bytes());
+            Kind::String if is_ascii(text) || json::utf8(text).is_ok() => {
+                let [a, b, c, d] = (text.len() as u32).to_le_bytes();
+                out.extend([PRESENT, a, b, c, d]);
                 append(out, text);
                 return Some(());
             }
@@ -123,17 +134,18 @@ impl Cells<'_> {
             Kind::LocalTimestamp => iso_micros(text).filter(|(_, zone)| zone.is_none())?.0,
             Kind::Date => iso_days(text)?.into(),
             _ if self.0.decimal_mark.is_some() => return None,
-            Kind::Double => number::plain_double(text)?.to_bits() as i64,
-            Kind::Int | Kind::Long => number::plain_units(text, 0)?,
+            Kind::Double => plain::double(text)?.to_bits() as i64,
+            Kind::Int | Kind::Long => plain::units(text, 0)?,
             Kind::Decimal { scale, limit, .. } => {
-                number::plain_units(text, scale.into()).filter(|units| u128::from(units.unsigned_abs()) < limit)?
+                plain::units(text, scale.into()).filter(|units| u128::from(units.unsigned_abs()) < limit)?
             }
             _ => return None,
         };
-        let width = column.width.filter(|width| *width == 8 || *width == 4 && i32::try_from(number).is_ok())?;
-        out.push(PRESENT);
-        out.extend(number.to_le_bytes());
-        out.truncate(out.len() + width - 8);
+        let width = column.width.filter(|width| *width <= 8 && (i32::try_from(number).is_ok() || *width > 4))?;
+        let (end, mut cell) = (out.len() + 1 + width, [PRESENT; 9]);
+        cell[1..].copy_from_slice(&number.to_le_bytes());
+        out.extend(cell);
+        out.truncate(end);
         Some(())
     }
 
@@ -215,7 +227,7 @@ impl Cells<'_> {
                 out.extend(bytes);
             }
             Kind::String | Kind::Json | Kind::Nested(_) | Kind::Unsupported => {
-                if !text.is_ascii() && json::utf8(text).is_err() {
+                if !is_ascii(text) && json::utf8(text).is_err() {
                     return Err(NO_UTF8);
                 }
                 out.extend((text.len() as u32).to_le_bytes());

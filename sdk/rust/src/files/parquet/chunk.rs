@@ -12,21 +12,23 @@ use parquet::errors::{ParquetError, Result};
 use parquet::file::metadata::{ColumnChunkMetaData, PageEncodingStats};
 use parquet::file::writer::{SerializedPageWriter, TrackedWrite};
 use parquet::schema::types::ColumnDescPtr;
-use weir_formats::short::{Interner, append};
+use weir_formats::short::Interner;
 
+use super::blocks::{BLOCK_ROWS, Blocks};
+use super::dictionary::Dictionary;
 use super::kind::Kind;
 use super::statistics::{Statistics, integer};
 use super::table::{Column, Table};
 use super::{row, runs};
 
-/// The rows that are read at once. The first of them decide about the dictionary.
-const STEP_ROWS: usize = 1024;
-/// A column gets a dictionary if one in this many values of a step is a repeat. That is so with up to
+/// A column gets a dictionary if one in this many values of its first block is a repeat. That is so with up to
 /// about 30,000 different values, or a quarter of a row group.
 const REPEAT_SHARE: usize = 64;
-/// A page ends after the step that reaches one of these. The later pages of a larger dictionary's column are plain.
+/// After this many blocks, the same values have eight times the share of repeats. Times that only repeat among neighbours do not.
+const TRIAL_BLOCKS: usize = 8;
+/// A page ends after the block that reaches one of these. The later pages of a larger dictionary's column are plain.
 const PAGE_BYTES: usize = 1 << 20;
-const PAGE_ENTRIES: usize = 32 * STEP_ROWS;
+const PAGE_ENTRIES: usize = 32 * BLOCK_ROWS;
 
 /// The pages of one column in one row group, and their description.
 pub(super) struct Chunk {
@@ -35,37 +37,41 @@ pub(super) struct Chunk {
     pub(super) statistics: Statistics,
 }
 
-/// Takes the next cell from each row.
-pub(super) fn encode(table: &Table, column: &Column, rows: &mut [&[u8]]) -> Result<Chunk> {
-    let (about, mut statistics) = (table.schema.column(column.place), Statistics::new(*column));
-    let (mut page, mut pages, mut dictionary, mut values) = (OpenPage::default(), Vec::new(), Interner::default(), Vec::new());
-    let (steps, mut is_numbered) = (rows.len().div_ceil(STEP_ROWS), false);
-    for (number, step) in rows.chunks_mut(STEP_ROWS).enumerate() {
-        statistics.nulls +=
-            page.read(column, about.max_def_level() as u8, step, &mut values).ok_or_else(|| general("a row is cut short"))?;
-        statistics.count_nans(&values);
-        is_numbered |= number == 0 && column.kind != Kind::Boolean && has_repeats(column, &values);
+/// `index` is the column's place in a row.
+pub(super) fn encode(table: &Table, column: &Column, blocks: &Blocks, index: usize) -> Result<Chunk> {
+    let (about, mut statistics, parts) = (table.schema.column(column.place), Statistics::new(*column), blocks.column(index));
+    let (mut page, mut pages, mut dictionary) = (OpenPage::default(), Vec::new(), Dictionary::new(column.width));
+    let (count, whole, mut is_numbered, mut numbered) = (parts.len(), about.max_def_level() as u8, false, 0);
+    for (number, part) in (1..).zip(parts) {
+        let nulls = part.definitions.iter().filter(|level| **level < whole).count();
+        statistics.nulls += nulls as u64;
+        statistics.count_nans(part.values);
+        page.repetitions.extend_from_slice(part.repetitions);
+        page.definitions.extend_from_slice(part.definitions);
+        is_numbered |= number == 1 && column.kind != Kind::Boolean && has_repeats(column, part.values);
         if is_numbered {
-            page.indexes.extend(values.iter().map(|value| dictionary.get(value).unwrap_or_else(|| dictionary.add(value)) as u32));
+            dictionary.number(part.values, &mut page.indexes);
+            numbered += part.definitions.len() - nulls;
         } else {
-            statistics.cover(values.iter().copied());
-            write_plain(column, values.iter().copied(), &mut page.plain);
+            statistics.cover_plain(part.values);
+            page.plain.extend_from_slice(part.values);
         }
-        let is_full = is_numbered && dictionary.bytes() >= PAGE_BYTES;
-        if is_full || number + 1 == steps || page.plain.len() >= PAGE_BYTES || page.definitions.len() >= PAGE_ENTRIES {
-            pages.push(page.end(column, &about, is_numbered.then(|| dictionary.keys().len()), table.codec)?);
+        let has_failed = number == TRIAL_BLOCKS && (numbered - dictionary.len()) * REPEAT_SHARE < numbered * TRIAL_BLOCKS;
+        let is_full = is_numbered && (dictionary.bytes() >= PAGE_BYTES || has_failed);
+        if is_full || number == count || page.plain.len() >= PAGE_BYTES || page.definitions.len() >= PAGE_ENTRIES {
+            pages.push(page.end(column, &about, is_numbered.then(|| dictionary.len()), table.codec)?);
         }
         is_numbered &= !is_full;
     }
-    if let num_values @ 1.. = dictionary.keys().len() as u32 {
-        statistics.cover(dictionary.keys());
-        write_plain(column, dictionary.keys(), &mut page.plain);
+    if let num_values @ 1.. = dictionary.len() as u32 {
+        let plain = dictionary.into_plain();
+        statistics.cover_plain(&plain);
         pages.insert(
             0,
-            compress(page.plain, table.codec, |buf| Page::DictionaryPage { buf, num_values, encoding: Encoding::PLAIN, is_sorted: false })?,
+            compress(plain, table.codec, |buf| Page::DictionaryPage { buf, num_values, encoding: Encoding::PLAIN, is_sorted: false })?,
         );
     }
-    join(pages, about, table.codec, statistics, rows.len())
+    join(pages, about, table.codec, statistics, blocks.rows)
 }
 
 #[derive(Default)]
@@ -78,25 +84,6 @@ struct OpenPage {
 }
 
 impl OpenPage {
-    /// Adds the levels of some rows, replaces `values`, and returns the number of nulls. `whole` is the level of a value.
-    #[inline(never)]
-    fn read<'a>(&mut self, column: &Column, whole: u8, rows: &mut [&'a [u8]], values: &mut Vec<&'a [u8]>) -> Option<u64> {
-        let before = self.definitions.len();
-        values.clear();
-        for row in rows {
-            row::entries(row, column, |[repetition, around], value| {
-                if column.is_nested {
-                    self.repetitions.push(repetition);
-                }
-                self.definitions.push(if value.is_some() { whole } else { around });
-                if let Some(value) = value {
-                    values.push(value);
-                }
-            })?;
-        }
-        Some((self.definitions.len() - before - values.len()) as u64)
-    }
-
     /// `keys` is the size of the dictionary, if the page uses one.
     fn end(&mut self, column: &Column, about: &ColumnDescPtr, keys: Option<usize>, codec: Compression) -> Result<CompressedPage> {
         let (mut bytes, num_values) = (Vec::new(), self.definitions.len() as u32);
@@ -119,29 +106,21 @@ impl OpenPage {
 }
 
 /// A dictionary of ids or times would only cost time and space.
-fn has_repeats(column: &Column, values: &[&[u8]]) -> bool {
-    if matches!(column.width, Some(4 | 8)) && values.iter().map(|value| integer(value)).is_sorted_by(|one, next| one < next) {
+fn has_repeats(column: &Column, plain: &[u8]) -> bool {
+    let values = || row::values(plain, column.width);
+    if matches!(column.width, Some(4 | 8)) && values().map(integer).is_sorted_by(|one, next| one < next) {
         return false;
     }
-    let (mut seen, mut repeats) = (Interner::default(), 0);
-    for value in values {
+    let (mut seen, mut repeats, count) = (Interner::default(), 0, values().count());
+    for value in values() {
         match seen.get(value) {
-            Some(_) if (repeats + 1) * REPEAT_SHARE >= values.len() => return true,
+            Some(_) if (repeats + 1) * REPEAT_SHARE >= count => return true,
             Some(_) => repeats += 1,
             None if seen.bytes() + value.len() > PAGE_BYTES => break,
             None => _ = seen.add(value),
         }
     }
     false
-}
-
-fn write_plain<'a>(column: &Column, values: impl Iterator<Item = &'a [u8]>, out: &mut Vec<u8>) {
-    for value in values {
-        if column.width.is_none() {
-            out.extend((value.len() as u32).to_le_bytes());
-        }
-        append(out, value);
-    }
 }
 
 fn compress(bytes: Vec<u8>, codec: Compression, page: impl FnOnce(Bytes) -> Page) -> Result<CompressedPage> {

@@ -7,9 +7,10 @@ use parquet::errors::{ParquetError, Result};
 use parquet::file::properties::{EnabledStatistics, WriterProperties};
 use parquet::file::writer::SerializedFileWriter;
 
+use super::blocks::Blocks;
 use super::statistics::{Statistics, Summary};
 use super::table::{Column, Table};
-use super::{chunk, floats, row};
+use super::{chunk, floats};
 use crate::Error;
 use crate::error::broken;
 use crate::files::encoding::File;
@@ -39,14 +40,11 @@ impl ParquetFile {
     }
 
     fn write_group(&mut self, buffer: Vec<u8>) -> Result<()> {
-        let mut rows: Vec<_> = row::split(&buffer).collect();
-        self.rows += rows.len() as u64;
-        let mut chunks = self
-            .order
-            .iter()
-            .map(|column| Ok((column.place, chunk::encode(&self.table, column, &mut rows)?)))
-            .collect::<Result<Vec<_>>>()?;
-        drop(buffer);
+        let blocks = Blocks::sort(buffer, &self.table, &self.order).ok_or_else(|| ParquetError::General("a row is cut short".into()))?;
+        self.rows += blocks.rows as u64;
+        let encode = |(index, column): (usize, &Column)| Ok((column.place, chunk::encode(&self.table, column, &blocks, index)?));
+        let mut chunks = self.order.iter().enumerate().map(encode).collect::<Result<Vec<_>>>()?;
+        drop(blocks);
         self.statistics.iter_mut().zip(&chunks).for_each(|(all, (_, chunk))| all.merge(&chunk.statistics));
         chunks.sort_by_key(|(place, _)| *place);
         self.writer.inner_mut().reserve_exact(chunks.iter().map(|(_, chunk)| chunk.pages.len()).sum::<usize>() + b"PAR1".len());

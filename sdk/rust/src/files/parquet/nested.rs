@@ -34,6 +34,8 @@ struct Node {
     /// Those inside it.
     leaves: Range<usize>,
     name: String,
+    /// The name as JSON, and a colon.
+    label: Vec<u8>,
     /// It counts the nodes of its tree, whose root comes last.
     number: usize,
     /// Whether it takes no null.
@@ -70,7 +72,12 @@ impl Tree {
             }
             _ => "null",
         };
-        shredder::shred(self, cells, written, out)
+        self.read(cells, written, out).map(drop)
+    }
+
+    /// The same for the value that `json` begins with. It checks that value, and gives the bytes that it has read.
+    pub(super) fn read(&self, cells: &Cells<'_>, json: &str, out: &mut Vec<u8>) -> Result<usize, String> {
+        shredder::shred(self, cells, json, out)
     }
 }
 
@@ -103,11 +110,15 @@ impl Node {
             }
         };
         *nodes += 1;
+        let mut label = Vec::new();
+        json::write_text(&field.name, &mut label);
+        label.push(b':');
         Self {
             shape,
             path,
             leaves: first..leaves.len(),
             name: field.name.clone(),
+            label,
             number: *nodes - 1,
             required: field.required,
             default: field.default.clone(),

@@ -15,9 +15,9 @@ impl<'a> Row<'a> {
     /// The value of a field outside of lists and maps, in Parquet's plain encoding without a length. `None` is null.
     #[inline]
     pub fn value(&self, id: i32) -> Option<&'a [u8]> {
-        let (mut rest, mut last) = (self.bytes.get(LENGTH_BYTES..)?, None);
+        let mut rest = self.bytes.get(LENGTH_BYTES..)?;
         for column in self.order {
-            entries(&mut rest, column, |_, value| last = value)?;
+            let last = last_value(&mut rest, column)?;
             if column.id == Some(id) {
                 return last;
             }
@@ -26,25 +26,26 @@ impl<'a> Row<'a> {
     }
 }
 
-/// The cells of each row in a buffer.
-pub(super) fn split(mut buffer: &[u8]) -> impl Iterator<Item = &[u8]> {
-    std::iter::from_fn(move || value(&mut buffer, None))
+/// Cuts values in the plain encoding apart, and leaves out their lengths.
+#[inline(always)]
+pub(super) fn values(mut plain: &[u8], width: Option<usize>) -> impl Iterator<Item = &[u8]> {
+    std::iter::from_fn(move || if plain.is_empty() { None } else { value(&mut plain, width) })
 }
 
-/// Takes the next cell from a row. Each entry has its repetition level, the definition level of a null, and its value.
+/// Takes the next cell from a row, and gives its last value.
 #[inline(always)]
-pub(super) fn entries<'a>(row: &mut &'a [u8], column: &Column, mut take: impl FnMut([u8; 2], Option<&'a [u8]>)) -> Option<()> {
+fn last_value<'a>(row: &mut &'a [u8], column: &Column) -> Option<Option<&'a [u8]>> {
+    let mut last = None;
     loop {
-        let levels = match column.is_nested {
-            false => [0, 0],
-            true => match *row.split_off_first()? {
-                END => return Some(()),
-                repetition => [repetition, *row.split_off_first()?],
-            },
-        };
-        take(levels, if *row.split_off_first()? == NULL { None } else { Some(value(row, column.width)?) });
+        if column.is_nested {
+            match *row.split_off_first()? {
+                END => return Some(last),
+                _ => row.split_off_first()?,
+            };
+        }
+        last = if *row.split_off_first()? == NULL { None } else { Some(value(row, column.width)?) };
         if !column.is_nested {
-            return Some(());
+            return Some(last);
         }
     }
 }

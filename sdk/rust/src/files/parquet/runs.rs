@@ -20,11 +20,14 @@ pub(super) fn write_levels(levels: &[u8], most: i16, out: &mut Vec<u8>) {
 }
 
 pub(super) fn write<N: Copy + PartialEq + Into<u32>>(mut numbers: &[N], bits: u32, out: &mut Vec<u8>) {
-    let is_run = |group: &[N]| group.iter().all(|number| Some(number) == group.first());
+    // A last group that is not whole is always packed.
+    let is_run_of = |group: &[N; GROUP], first: &N| group.iter().fold(true, |is_run, number| is_run & (number == first));
     while let Some(first) = numbers.first() {
-        let count = match numbers.chunks(GROUP).take(MAX_GROUPS).take_while(|group| !is_run(group)).count() {
+        let whole = numbers.as_chunks::<GROUP>().0.iter();
+        let run = whole.clone().take(MAX_GROUPS).position(|group @ [first, ..]| is_run_of(group, first));
+        let count = match run.unwrap_or(numbers.len().div_ceil(GROUP).min(MAX_GROUPS)) {
             0 => {
-                let count = numbers.iter().position(|number| number != first).unwrap_or(numbers.len());
+                let count = whole.take_while(|group| is_run_of(group, first)).count() * GROUP;
                 write_header(count << 1, out);
                 out.extend((*first).into().to_le_bytes().into_iter().take(bits.div_ceil(8) as usize));
                 count
@@ -42,7 +45,14 @@ pub(super) fn write<N: Copy + PartialEq + Into<u32>>(mut numbers: &[N], bits: u3
 /// The lowest bits come first, and zeros fill the last group.
 pub(super) fn pack<N: Copy + Into<u32>>(numbers: &[N], bits: u32, out: &mut Vec<u8>) {
     let (end, mut word, mut used) = (out.len() + numbers.len().div_ceil(GROUP) * bits as usize, 0_u64, 0);
-    for number in numbers {
+    // A group of small numbers fits one word.
+    let (groups, rest) = if bits <= u8::BITS { numbers.as_chunks::<GROUP>() } else { (&[][..], numbers) };
+    for group in groups {
+        let end = out.len() + bits as usize;
+        out.extend(group.iter().rev().fold(0, |word, number| word << bits | u64::from((*number).into())).to_le_bytes());
+        out.truncate(end);
+    }
+    for number in rest {
         (word, used) = (word | u64::from((*number).into()) << used, used + bits);
         if used >= u32::BITS {
             out.extend((word as u32).to_le_bytes());

@@ -5,6 +5,7 @@ use parquet::data_type::ByteArray;
 use parquet::file::statistics::{Statistics as Stored, ValueStatistics};
 
 use super::kind::Kind;
+use super::row;
 use super::table::Column;
 
 /// A longer bound is cut.
@@ -41,11 +42,25 @@ impl Statistics {
         self.column.id
     }
 
-    pub(super) fn count_nans(&mut self, values: &[&[u8]]) {
-        self.nans = self.nans.map(|nans| nans + values.iter().filter(|value| float(value).is_nan()).count() as u64);
+    /// Takes values in the plain encoding, as does [`Statistics::cover_plain`].
+    pub(super) fn count_nans(&mut self, plain: &[u8]) {
+        let Some(nans) = &mut self.nans else { return };
+        *nans += match self.column.kind {
+            Kind::Float => plain.as_chunks().0.iter().filter(|value| f32::from_le_bytes(**value).is_nan()).count(),
+            _ => plain.as_chunks().0.iter().filter(|value| f64::from_le_bytes(**value).is_nan()).count(),
+        } as u64;
     }
 
-    pub(super) fn cover<'a>(&mut self, values: impl Iterator<Item = &'a [u8]>) {
+    pub(super) fn cover_plain(&mut self, plain: &[u8]) {
+        // With a constant width, the compiler leaves out the checks of each value.
+        match self.column.width {
+            Some(4) => self.cover(plain.as_chunks::<4>().0.iter().map(|value| value.as_slice())),
+            Some(8) => self.cover(plain.as_chunks::<8>().0.iter().map(|value| value.as_slice())),
+            width => self.cover(row::values(plain, width)),
+        }
+    }
+
+    fn cover<'a>(&mut self, values: impl Iterator<Item = &'a [u8]>) {
         let (kind, own) = (self.column.kind, self.extremes.iter().flatten().map(Vec::as_slice));
         let found = extremes(kind, values);
         let both = extremes(kind, own.chain(found.into_iter().flatten()));

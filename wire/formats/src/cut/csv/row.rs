@@ -1,8 +1,10 @@
 //! Normalizes a row for the sinks: RFC 4180 with commas, and an unquoted `\N` for NULL.
 
-use memchr::{memchr, memchr3};
+use memchr::memchr3;
 
 use super::super::{Dialect, ProblemKind};
+use crate::search;
+use crate::short::{append_first, is_same};
 
 /// NULL, as databases write it.
 pub(super) const NULL: &[u8] = b"\\N";
@@ -17,42 +19,36 @@ pub(super) fn push_row(out: &mut Vec<u8>, row: &[u8], dialect: &Dialect) -> Resu
         out.extend(row.iter().map(|byte| if *byte == separator { b',' } else { *byte }));
         return Ok(());
     }
-    let mut rest = row;
-    loop {
-        let (quoted, behind) = split_quoted(rest);
-        let end = memchr(dialect.separator, behind).unwrap_or(behind.len());
-        let (plain, next) = behind.split_at_checked(end).unwrap_or((behind, &[]));
+    // Few rows have a byte that needs quotes in a field without them.
+    let may_need_quotes = memchr3(if dialect.separator == b',' { b'\n' } else { b',' }, b'\n', b'\r', row).is_some();
+    let mut start = 0;
+    while let Some(rest) = row.get(start..) {
+        let quoted = quoted_length(rest);
+        let end = search::byte(row, start + quoted, dialect.separator);
+        let field = row.get(start..end).unwrap_or_default();
         match quoted {
-            Some(quoted) if plain.is_empty() => out.extend_from_slice(quoted),
+            0 if dialect.null.as_deref().is_some_and(|null| is_same(null, field)) => out.extend_from_slice(NULL),
+            0 if may_need_quotes && memchr3(b',', b'\n', b'\r', field).is_some() => push_quoted(out, field),
             // Usually a stray quote, which has joined this row with the ones up to the next quote.
-            Some(_) => return Err(ProblemKind::MisplacedQuote),
-            None if dialect.null.as_deref() == Some(plain) => out.extend_from_slice(NULL),
-            None if memchr3(b',', b'\n', b'\r', plain).is_some() => push_quoted(out, plain),
-            None => out.extend_from_slice(plain),
-        }
-        match next.split_first() {
-            Some((_, next)) => rest = next,
-            None => return Ok(()),
+            1.. if quoted < field.len() => return Err(ProblemKind::MisplacedQuote),
+            _ => append_first(out, rest, field.len()),
         }
         out.push(b',');
+        start = end + 1;
     }
+    out.pop();
+    Ok(())
 }
 
-/// Splits a field's leading quoted part, including the quotes, from the rest.
-fn split_quoted(rest: &[u8]) -> (Option<&[u8]>, &[u8]) {
-    if rest.first() != Some(&b'"') {
-        return (None, rest);
-    }
-    let mut at = 1;
-    while let Some(quote) = memchr(b'"', rest.get(at..).unwrap_or_default()) {
-        at += quote + 1;
-        if rest.get(at) != Some(&b'"') {
-            return rest.split_at_checked(at).map_or((None, rest), |(quoted, behind)| (Some(quoted), behind));
-        }
-        at += 1;
+/// The length of a field's leading quoted part, including the quotes.
+#[inline]
+fn quoted_length(rest: &[u8]) -> usize {
+    let mut end = 0;
+    while rest.get(end) == Some(&b'"') {
+        end = search::byte(rest, end + 1, b'"') + 1;
     }
     // The cutter never returns a row with an open quote.
-    (None, rest)
+    if end > rest.len() { 0 } else { end }
 }
 
 pub(super) fn push_quoted(out: &mut Vec<u8>, text: &[u8]) {

@@ -1,11 +1,12 @@
 //! Takes a nested value apart, in one pass over its JSON. Each leaf has its own buffer, so the order of a struct's fields does not matter.
 
+use std::borrow::Cow;
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 
 use weir_formats::json::Cursor;
 use weir_formats::names::Matcher;
-use weir_formats::short::{append, is_same};
+use weir_formats::short::append;
 
 use super::{END, Node, Shape, Tree};
 use crate::files::parquet::cells::{Cells, NULL};
@@ -31,6 +32,9 @@ struct Buffers {
     text: Vec<u8>,
 }
 
+/// Names, and their values as written.
+type Others<'a> = Vec<(Cow<'a, str>, &'a str)>;
+
 #[derive(Clone, Copy, Default)]
 struct Levels {
     repetition: u8,
@@ -55,19 +59,24 @@ impl Levels {
     }
 }
 
-/// Appends a cell for each leaf. `written` is valid JSON.
-pub(super) fn shred(tree: &Tree, cells: &Cells<'_>, written: &str, out: &mut Vec<u8>) -> Result<(), String> {
+/// See [`Tree::read`].
+#[inline(never)]
+pub(super) fn shred(tree: &Tree, cells: &Cells<'_>, json: &str, out: &mut Vec<u8>) -> Result<usize, String> {
     BUFFERS.with_borrow_mut(|buffers| {
-        buffers.entries.resize_with(buffers.entries.len().max(tree.leaves.len()), Vec::new);
-        buffers.seen_in.resize(buffers.seen_in.len().max(tree.root.number + 1), 0);
-        let result = Shredder { cells, buffers }.add(&tree.root, &mut Cursor::new(written), Levels::default());
+        // A tree has no more leaves than nodes.
+        if buffers.seen_in.len() <= tree.root.number {
+            buffers.entries.resize_with(tree.root.number + 1, Vec::new);
+            buffers.seen_in.resize(tree.root.number + 1, 0);
+        }
+        let mut cursor = Cursor::new(json);
+        let result = Shredder { cells, buffers }.add_nested(&tree.root, &mut cursor, Levels::default());
         for entries in buffers.entries.iter_mut().take(tree.leaves.len()) {
             append(out, entries);
             out.push(END);
             entries.clear();
             entries.shrink_to(KEPT_BYTES);
         }
-        result
+        result.map(|()| cursor.passed())
     })
 }
 
@@ -93,15 +102,13 @@ impl Shredder<'_> {
         let (inside, mut count) = (levels.present(node), 0);
         match (&node.shape, cursor.peek()) {
             (_, Some(b'n')) => {
-                cursor.value();
+                cursor.value().ok_or_else(|| node.misfit())?;
                 return self.add_null(node, levels);
             }
-            (Shape::Struct(fields, names, may_differ), Some(b'{')) => {
-                return self.add_struct(node, fields, names, *may_differ, cursor, inside);
-            }
+            (Shape::Struct(fields, names, _), Some(b'{')) => return self.add_struct(node, fields, names, cursor, inside),
             (Shape::List(item), Some(b'[')) => {
                 cursor.enter();
-                while cursor.has_more() {
+                while cursor.has_more(b']').ok_or_else(|| node.misfit())? {
                     self.add(item, cursor, inside.item(count))?;
                     count += 1;
                 }
@@ -123,35 +130,35 @@ impl Shredder<'_> {
         Ok(())
     }
 
-    fn add_struct(
-        &mut self,
-        node: &Node,
-        fields: &[Node],
-        names: &Matcher,
-        may_differ: bool,
-        cursor: &mut Cursor<'_>,
-        inside: Levels,
-    ) -> Result<(), String> {
+    fn add_struct(&mut self, node: &Node, fields: &[Node], names: &Matcher, cursor: &mut Cursor<'_>, inside: Levels) -> Result<(), String> {
         self.buffers.structs += 1;
-        let (this, mut next, mut others) = (self.buffers.structs, 0, Vec::new());
+        let (this, mut next, mut found, mut others) = (self.buffers.structs, 0, 0, Vec::new());
         cursor.enter();
-        while cursor.has_more() {
-            let name = cursor.name().ok_or_else(|| node.misfit())?;
+        while cursor.has_more(b'}').ok_or_else(|| node.misfit())? {
             // Fields usually come in their order.
-            let is_next = fields.get(next).is_some_and(|field| is_same(field.name.as_bytes(), name.as_bytes()));
-            let place = if is_next { Some(next) } else { names.exact(&name) };
-            match place.and_then(|place| Some((place, fields.get(place)?))) {
-                Some((place, field)) if self.see(field, this) => {
-                    self.add(field, cursor, inside)?;
-                    next = place + 1;
+            if !fields.get(next).is_some_and(|field| cursor.pass_label(&field.label)) {
+                match find_field(names, cursor, &mut others).ok_or_else(|| node.misfit())? {
+                    Some(place) => next = place,
+                    None => continue,
                 }
-                Some(_) => return Err(twice(&name)),
-                None => others.push((name, cursor.value().ok_or_else(|| node.misfit())?.0)),
             }
+            let field = fields.get(next).ok_or_else(|| node.misfit())?;
+            if !self.see(field, this) {
+                return Err(twice(&field.name));
+            }
+            self.add(field, cursor, inside)?;
+            (next, found) = (next + 1, found + 1);
         }
+        if found < fields.len() || !others.is_empty() { self.end_struct(node, others, this, inside) } else { Ok(()) }
+    }
+
+    /// Takes the members without a field of their name, and fills the missing fields.
+    #[inline(never)]
+    fn end_struct(&mut self, node: &Node, others: Others<'_>, this: u64, inside: Levels) -> Result<(), String> {
+        let Shape::Struct(fields, names, may_differ) = &node.shape else { return Err(node.misfit()) };
         for (name, written) in others {
             let is_free =
-                |place| may_differ && fields.get(place).is_some_and(|field: &Node| self.buffers.seen_in.get(field.number) != Some(&this));
+                |place| *may_differ && fields.get(place).is_some_and(|field: &Node| self.buffers.seen_in.get(field.number) != Some(&this));
             match names.other(&name, is_free).and_then(|place| fields.get(place)) {
                 Some(field) => {
                     self.see(field, this);
@@ -197,6 +204,17 @@ impl Shredder<'_> {
         let leaves = self.buffers.entries.get_mut(node.leaves.clone()).into_iter().flatten();
         leaves.for_each(|out| out.extend([levels.repetition, levels.definition, NULL]));
     }
+}
+
+/// Passes a name, and gives the place of its field. A member without one goes into `others`. `None` is a mistake in the JSON.
+#[inline(never)]
+fn find_field<'a>(names: &Matcher, cursor: &mut Cursor<'a>, others: &mut Others<'a>) -> Option<Option<usize>> {
+    let name = cursor.name()?;
+    let place = names.exact(&name);
+    if place.is_none() {
+        others.push((name, cursor.value()?.0));
+    }
+    Some(place)
 }
 
 #[inline(never)]

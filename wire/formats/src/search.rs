@@ -1,0 +1,140 @@
+//! Finds the first byte of a class, many bytes at a time.
+//!
+//! In WebAssembly, a loop costs a look at the clock even if it ends at once. So the first step stands alone.
+
+/// The place of the first `wanted` from `at` on, or else the end.
+#[inline(always)]
+pub fn byte(bytes: &[u8], at: usize, wanted: u8) -> usize {
+    first(bytes, at, Class::Byte(wanted))
+}
+
+/// Skips to the next quote, backslash or control character.
+#[inline(always)]
+pub fn plain_text(bytes: &[u8], at: usize) -> usize {
+    first(bytes, at, Class::Escaped)
+}
+
+/// Skips digits.
+#[inline(always)]
+pub fn digits(bytes: &[u8], at: usize) -> usize {
+    first(bytes, at, Class::NoDigit)
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Class {
+    Byte(u8),
+    /// Those that JSON escapes.
+    Escaped,
+    NoDigit,
+}
+
+impl Class {
+    #[inline(always)]
+    fn has(self, byte: u8) -> bool {
+        match self {
+            Self::Byte(wanted) => byte == wanted,
+            Self::Escaped => matches!(byte, b'"' | b'\\' | ..b' '),
+            Self::NoDigit => !byte.is_ascii_digit(),
+        }
+    }
+
+    /// Sets the top bit of its first byte in a word. A borrow or a carry may also mark later bytes.
+    #[inline(always)]
+    fn in_word(self, word: u64) -> u64 {
+        let each = |byte: u8| u64::from_le_bytes([byte; 8]);
+        let below = |word: u64, limit: u8| word.wrapping_sub(each(limit)) & !word;
+        each(0x80)
+            & match self {
+                Self::Byte(wanted) => below(word ^ each(wanted), 1),
+                Self::Escaped => below(word ^ each(b'"'), 1) | below(word ^ each(b'\\'), 1) | below(word, b' '),
+                Self::NoDigit => word | (word ^ each(b'0')).wrapping_add(each(0x80 - 10)),
+            }
+    }
+
+    /// A bit for each of its bytes in a vector.
+    #[cfg(target_feature = "simd128")]
+    #[inline(always)]
+    fn in_vector(self, bytes: &[u8; 16]) -> u32 {
+        use std::arch::wasm32::{u8x16_add_sat, u8x16_bitmask, u8x16_eq, u8x16_splat as each, u64x2, v128_andnot, v128_or, v128_xor};
+        let both = u128::from_le_bytes(*bytes);
+        let vector = u64x2(both as u64, (both >> u64::BITS) as u64);
+        // Only the top bit of each byte counts.
+        let (is, reaches) = (|byte| u8x16_eq(vector, each(byte)), |vector, limit: u8| u8x16_add_sat(vector, each(0x80 - limit)));
+        u32::from(match self {
+            Self::Byte(wanted) => u8x16_bitmask(is(wanted)),
+            Self::Escaped => !u8x16_bitmask(v128_andnot(reaches(vector, b' '), v128_or(is(b'"'), is(b'\\')))),
+            Self::NoDigit => u8x16_bitmask(reaches(v128_xor(vector, each(b'0')), 10)),
+        })
+    }
+}
+
+#[cfg(target_feature = "simd128")]
+#[inline(always)]
+fn first(bytes: &[u8], at: usize, class: Class) -> usize {
+    match step(bytes, at, class) {
+        Some(found @ 1..) => at + found.trailing_zeros() as usize,
+        _ => match class {
+            Class::Byte(wanted) => in_steps(bytes, at, || Class::Byte(wanted)),
+            Class::Escaped => in_steps(bytes, at, || Class::Escaped),
+            Class::NoDigit => in_steps(bytes, at, || Class::NoDigit),
+        },
+    }
+}
+
+/// The bits of the next sixteen bytes. Near the end, it reads some earlier bytes too. `None` if there are too few.
+#[cfg(target_feature = "simd128")]
+#[inline(always)]
+fn step(bytes: &[u8], at: usize, class: Class) -> Option<u32> {
+    let start = at.min(bytes.len().checked_sub(16)?);
+    class.in_vector(bytes.get(start..)?.first_chunk()?).checked_shr((at - start) as u32)
+}
+
+/// The closure gives each class its own code.
+#[cfg(target_feature = "simd128")]
+#[inline(never)]
+fn in_steps(bytes: &[u8], mut at: usize, class: impl Fn() -> Class) -> usize {
+    loop {
+        match step(bytes, at, class()) {
+            None => return first_in_words(bytes, at, class()),
+            Some(0) if at + 16 >= bytes.len() => return bytes.len().max(at),
+            Some(0) => at += 16,
+            Some(found) => return at + found.trailing_zeros() as usize,
+        }
+    }
+}
+
+#[cfg(not(target_feature = "simd128"))]
+use first_in_words as first;
+
+#[inline(always)]
+fn first_in_words(bytes: &[u8], mut at: usize, class: Class) -> usize {
+    while let Some(word) = bytes.get(at..).and_then(<[u8]>::first_chunk) {
+        match class.in_word(u64::from_le_bytes(*word)) {
+            0 => at += word.len(),
+            found => return at + found.trailing_zeros() as usize / 8,
+        }
+    }
+    while bytes.get(at).is_some_and(|byte| !class.has(*byte)) {
+        at += 1;
+    }
+    at
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_byte_is_found_at_each_place_if_it_is_of_the_class() {
+        for (class, other) in [(Class::Byte(b','), b'-'), (Class::Escaped, b'#'), (Class::NoDigit, b'9')] {
+            for (length, byte) in (0..20).flat_map(|length| (0..=u8::MAX).map(move |byte| (length, byte))) {
+                for place in 0..length {
+                    let bytes = Vec::from_iter((0..length).map(|at| if at == place { byte } else { other }));
+                    let found = [0, place, place + 1].map(|at| first(&bytes, at, class));
+                    let expected = if class.has(byte) { place } else { length };
+                    assert_eq!(found, [expected, expected, length], "{class:?} in {bytes:?}");
+                }
+            }
+        }
+    }
+}
