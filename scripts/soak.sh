@@ -38,9 +38,9 @@ for suite; do
       "$release/flink" soak
       ;;
     install)
-      [ "$EUID" = 0 ] || { say "only root can test the installation from Git"; continue; }
+      [ "$EUID" = 0 ] || { say "only root can test an installation"; continue; }
       make package
-      tests/install/run.sh cargo_git
+      tests/install/run.sh cargo_path
       ;;
     *) die "SUITE is one of: ${all[*]}" ;;
   esac

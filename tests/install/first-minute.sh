@@ -82,11 +82,14 @@ cargo_installs() { # NAME COMMANDS
 
 test_cargo_path() { cargo_installs path "$(commands docs/installing.md '--path')"; }
 
-# Installs the checkout's last commit. Cargo would take the objects of this checkout for that commit's, and compile nothing.
-# So the test removes the build script's output, and the mark of scripts/claim-objects.sh.
+# Installs a commit of the checkout's files as they are now. Cargo would take the objects of this checkout for that commit's, and compile nothing.
+# So the test removes the build script's output, and the mark of scripts/claim-objects.py.
 test_cargo_git() {
   rm -rf "$cache/weir.git" "$CARGO_TARGET_DIR"/{checkout,release/build/weir-????????????????}
-  git clone --quiet --bare . "$cache/weir.git"
+  git init --quiet --bare "$cache/weir.git"
+  git ls-files -z --cached --others --exclude-standard |
+    git --git-dir "$cache/weir.git" --work-tree . update-index -z --add --remove --stdin
+  git --git-dir "$cache/weir.git" --work-tree . -c user.name=test -c user.email= -c commit.gpgsign=false commit --quiet --message "Test"
   cargo_installs git "cd $work; $(commands README.md '--git' | grep '^cargo' | sed "s|URL|file://$cache/weir.git|")"
   compgen -G "$CARGO_TARGET_DIR/release/build/weir-*/out/target/wasm32-wasip2/release/file.wasm"
 }

@@ -4,7 +4,7 @@
 #
 #   run.sh [TEST...]
 #
-# `make soak` runs the test cargo_git, which compiles all our crates and plugins again.
+# `make soak` runs the test cargo_path. Like cargo_git, it compiles all plugins again.
 set -Eeuo pipefail
 . "$(dirname "$0")/../../scripts/common.sh"
 trap 'say "${BASH_SOURCE[0]}:$LINENO failed: $BASH_COMMAND"' ERR
@@ -15,7 +15,7 @@ cd "$root"
 . tests/install/container.sh
 
 [ "$(id -u)" = 0 ] || die "only root can start the test system"
-[ $# -gt 0 ] || set -- contents oldest_system container tarball package service missing_target cargo_path
+[ $# -gt 0 ] || set -- contents oldest_system container tarball package service missing_target cargo_git
 boot
 for name; do
   "test_$name"
