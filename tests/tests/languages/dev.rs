@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::Path;
 use std::process::Stdio;
+use std::time::{Duration, Instant};
 
 use tokio::io::{AsyncBufReadExt as _, BufReader, Lines};
 use tokio::process::{Child, ChildStderr};
@@ -42,8 +43,12 @@ impl Loop {
 
 impl Drop for Loop {
     fn drop(&mut self) {
-        // Make passes this signal on.
+        // Make passes this signal on, unless it is killed first.
         self.make.id().into_iter().for_each(|id| signal(id, "TERM"));
+        let deadline = Instant::now() + PATIENCE;
+        while matches!(self.make.try_wait(), Ok(None)) && Instant::now() < deadline {
+            std::thread::sleep(Duration::from_millis(20));
+        }
     }
 }
 
