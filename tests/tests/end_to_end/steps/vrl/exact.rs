@@ -3,6 +3,7 @@
 
 use fastrand::Rng;
 use serde_json::{Value, json};
+use sha2::{Digest as _, Sha256};
 
 use crate::end_to_end::steps::fixture::{CSV, JSON, LINES, Pipeline};
 
@@ -86,6 +87,7 @@ async fn reading_only_the_used_fields_changes_no_result() {
         ".x = del(.c[0], compact: true); del(.a.a, compact: true); del(.b.a); .y = .b",
         ". = { \"a\": .a.b, \"b\": .b }; del(.a); .c = .b.c",
         "%a = .a; del(%a.b); .b = %a; del(.ab)",
+        ".x = [.a.a.b, .a.a, .a.b[1], .a[0].a, .a[1][-1], .c[-1].b, .c[-2], .c.c.c]; del(.a); del(.c[0]); del(.b.b[-1])",
     ] {
         let whole = decoded(output(JSON, "map", &format!("{program}; . = encode_json(.)"), &input).await);
         assert_eq!(output(JSON, "map", program, &input).await, whole, "{program}");
@@ -95,6 +97,62 @@ async fn reading_only_the_used_fields_changes_no_result() {
         assert!((1..500).contains(&whole.len()), "{condition}");
         assert_eq!(output(JSON, "filter", &condition.replace('$', ""), &input).await, whole, "{condition}");
     }
+}
+
+/// The digests are those of the output of 0.4.0's plugin.
+#[tokio::test(flavor = "multi_thread")]
+async fn seeded_records_give_the_bytes_of_0_4_0() {
+    let mut draw = Rng::with_seed(66);
+    let mut record = |index: usize| match index % 1000 < 500 {
+        true => format!("{{\"c\":{},\"b\":{},\"a\":{}}}\n", value(&mut draw, 2), value(&mut draw, 0), object(&mut draw, 2)),
+        false => object(&mut draw, 3) + "\n",
+    };
+    let records: String = (0..4000).map(&mut record).collect();
+    let rows = csv_rows(&mut draw);
+    let (mut found, mut expected) = (Vec::new(), Vec::new());
+    for (source, step, program, digest) in [
+        (JSON, "map", ".z = del(.a); del(.c)", "d76d06427cdae6fa"),
+        (JSON, "map", ".x = .a.a.b; .y = .c[0].a; .z = [.a.b[-1], .c.c]; del(.a); del(.c)", "ba3f47494bad1138"),
+        (JSON, "map", ".x = (to_float(.b) ?? 1.0) * 3; .a.b = to_string(.a.c) ?? null; del(.c[1]); del(.c.a)", "5ecdd93aaf2833a5"),
+        (JSON, "map", "del(.a.a, compact: true); .n = length(.); .e = exists(.c[1])", "9f9af3a0983f184b"),
+        (JSON, "filter", "(to_float(.b) ?? 0.0) > 0.05 || is_object(.a.a) || .c[0] != null", "5e4601d671d2b660"),
+        (CSV, "map", ".e = upcase(.b) ?? 0; del(.c)", "0dc4f767757a6c79"),
+        (CSV, "filter", ".a == .b || .c == null", "76b3103245258941"),
+    ] {
+        let lines = output(source, step, program, if source == CSV { &rows } else { &records }).await;
+        assert!(lines.len() > 100, "{program}");
+        found.push(String::from_iter(Sha256::digest(lines.join("\n")).iter().take(8).map(|byte| format!("{byte:02x}"))));
+        expected.push(digest);
+    }
+    assert_eq!(found, expected);
+}
+
+/// Only plugins search sixteen bytes at a time, so the tests of `wire/formats` do not reach that code.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_escape_and_the_end_of_a_value_are_found_at_each_place() {
+    let (mut records, mut rows, mut expected) = (String::new(), "a,b\n".to_owned(), Vec::new());
+    for (length, place) in (0..50).flat_map(|length| (0..=length).map(move |place| (length, place))) {
+        for mark in ["", "\"", "\\", "\u{1f}", ",", "é"] {
+            let (text, number) = ("#".repeat(place) + mark + &" ".repeat(length - place), 10_i64.pow(place as u32 % 19) - 1);
+            records += &format!("{{\"a\":{},\"b\":{number}}}\n", json!(text));
+            rows += &format!("\"{}\",{number}\n", text.replace('"', "\"\""));
+            expected.push(format!(r#"{{"a":{0},"b":{number},"c":{0}}}"#, json!(text)));
+        }
+    }
+    expected.sort();
+    for (source, input) in [(JSON, records), (CSV, rows)] {
+        assert!(output(source, "map", ".c = .a; .b = to_int!(.b)", input).await == expected, "{source}");
+    }
+}
+
+/// A filter remembers its results, rests while the values do not repeat, and then tries again.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_filter_gives_the_same_results_while_values_repeat_and_while_they_do_not() {
+    let number = |index: u32| if (1000..10_000).contains(&index) { index } else { index % 7 };
+    let record = |index| format!(r#"{{"i":{index},"n":{}}}"#, number(index));
+    let mut expected = Vec::from_iter((0..140_000).filter(|index| number(*index) % 3 == 0).map(record));
+    expected.sort();
+    assert!(output(JSON, "filter", "mod(to_int!(.n), 3) == 0", Vec::from_iter((0..140_000).map(record)).join("\n")).await == expected);
 }
 
 /// More sets of names than the plugin remembers, and two spacings of each.
@@ -113,23 +171,7 @@ async fn records_with_changing_names_keep_their_fields() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_map_writes_each_csv_field_as_vrl_would() {
-    let mut draw = Rng::with_seed(66);
-    let fields = [
-        "",
-        "plain text of some length",
-        "é",
-        r"\N",
-        r"a\b",
-        "a\tb",
-        r#"5" disk"#,
-        r#""""#,
-        r#""a,b""#,
-        r#""a""b""#,
-        r#""\N""#,
-        "\"a\nb\"",
-    ];
-    let mut row = |_| [(); 4].map(|()| draw.choice(fields).unwrap()).join(",") + "\n";
-    let input = "d,b,c,a\n".to_owned() + &String::from_iter((0..2000).map(&mut row));
+    let input = csv_rows(&mut Rng::with_seed(66));
     let whole = output(CSV, "map", ".e = .b; del(.c); . |= {}", &input).await;
     assert_eq!((whole.len(), output(CSV, "map", ".e = .b; del(.c)", &input).await), (2000, whole));
 }
@@ -178,6 +220,25 @@ async fn the_shortcut_for_nginx_changes_no_result() {
     let general = output(LINES, "map", &program("string!(.message)"), &input).await;
     assert!(general.iter().filter(|line| line.contains("status")).count() > 200);
     assert_eq!(output(LINES, "map", &program(".message"), &input).await, general);
+}
+
+fn csv_rows(draw: &mut Rng) -> String {
+    let fields = [
+        "",
+        "plain text of some length",
+        "é",
+        r"\N",
+        r"a\b",
+        "a\tb",
+        r#"5" disk"#,
+        r#""""#,
+        r#""a,b""#,
+        r#""a""b""#,
+        r#""\N""#,
+        "\"a\nb\"",
+    ];
+    let mut row = |_| [(); 4].map(|()| draw.choice(fields).unwrap()).join(",") + "\n";
+    "d,b,c,a\n".to_owned() + &String::from_iter((0..2000).map(&mut row))
 }
 
 fn object(draw: &mut Rng, levels: u8) -> String {
