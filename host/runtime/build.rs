@@ -33,7 +33,8 @@ fn build() -> Result<()> {
     let names = env::var(SINKS_VARIABLE).unwrap_or_else(|_| SINKS.to_owned());
     let names: Vec<_> = names.split_whitespace().collect();
     names.iter().for_each(|name| watch(&root.join("plugins").join(name)));
-    let others = ["plugins/Cargo.toml", "plugins/Cargo.lock", "plugins/.cargo", "plugins/features", "sdk/rust", "wire", "wit", "docs/errors"];
+    let others =
+        ["plugins/Cargo.toml", "plugins/Cargo.lock", "plugins/.cargo", "plugins/features", "sdk/rust", "wire", "wit", "docs/errors"];
     others.iter().for_each(|input| watch(&root.join(input)));
     let out = PathBuf::from(env::var_os("OUT_DIR").ok_or("cargo did not set OUT_DIR")?);
     // The outer cargo holds the lock of its own target folder. `.cargo/config.toml` and the Makefile
