@@ -36,10 +36,7 @@ fn measure_job(bench: &Bench, job: &Job, records: u64) -> anyhow::Result<Row> {
     rehearse(contestants.get_mut(..1).unwrap_or_default())?;
     let series = rounds(bench.arguments.runs, contestants)?;
     let [tenth, _, weir, duckdb] = series.as_slice() else { bail!("four series were expected") };
-    let row = Row::of(weir).against(weir, duckdb, Figure::Cpu, Some(Goal::AtMost(job.goal)));
-    // A tenth fills no row group, and never needs a lane's second writer. The case `parquet` has enough records for that.
-    let goal = matches!(job.work, Work::Step { .. }).then_some(super::FLAT);
-    Ok(row.against(weir, tenth, Figure::Peak, goal))
+    Ok(Row::of(weir).against(weir, duckdb, Figure::Cpu, Some(Goal::AtMost(job.goal))).against(weir, tenth, Figure::Peak, Some(super::FLAT)))
 }
 
 struct Input {
