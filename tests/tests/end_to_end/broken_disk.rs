@@ -6,7 +6,7 @@ use weir_tests::host::{Host, eventually};
 use weir_tests::project::Project;
 use weir_tests::{paths, pipeline};
 
-use crate::end_to_end::fixture::{Orders, assert_shown_once, generated_orders, orders_config};
+use crate::end_to_end::fixture::{Orders, assert_files_show_once, assert_shown_once, files_config, generated_orders, orders_config};
 
 /// Room for a ledger, and not for much more.
 const LEDGER_DISK: u64 = 16 << 20;
@@ -53,13 +53,33 @@ async fn a_full_disk_of_an_output_stalls_the_pipeline_and_when_there_is_room_it_
     let host = Host::start(&config, &[]);
     eventually("some epochs are visible", async || emulator.visible_rows("shop", "orders").await > 5_000).await;
     disk.fill();
-    host.says("reading again from the last decision").await;
+    // A write or a commit meets the full disk first. The next test has each of them.
+    host.says("there is no space left").await;
     let seen = emulator.visible_rows("shop", "orders").await;
     assert!(seen < RECORDS, "it was full too late");
     disk.make_room();
     let end = host.wait().await;
     assert_eq!(end.code, Some(0), "{}", end.log);
     assert_shown_once(&generated_orders(RECORDS).await, &emulator, &project.join("out")).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_full_disk_of_an_output_restarts_a_write_and_repeats_a_commit() {
+    for (point, reaction) in
+        [("sink.commit.after", "reading again from the last decision"), ("ledger.decide.after", "the commit is retried")]
+    {
+        let project = Project::default();
+        let disk = SmallDisk::mount(&project.folder("out"), OUT_DISK);
+        let config = files_config(&project, "generate: { records: 20_000, rate: 20_000 }");
+        project.crash_at(point).await;
+        disk.fill();
+        let host = Host::start(&config, &[]);
+        host.says(reaction).await;
+        disk.make_room();
+        let end = host.wait().await;
+        assert_eq!(end.code, Some(0), "{}", end.log);
+        assert_files_show_once(&generated_orders(20_000).await, &project.join("out"));
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

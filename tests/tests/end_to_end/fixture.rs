@@ -189,7 +189,12 @@ async fn assert_contents(read: &Records, emulator: &Emulator, out: &Path) {
     let mut doris = read.same_hashes();
     emulator.add_visible("shop", "orders", &mut doris).await;
     assert_eq!(read.compare(&doris), exact, "in doris");
+    assert_files_show_once(read, out);
+}
+
+/// Compares the files of a folder with the input.
+pub(crate) fn assert_files_show_once(read: &Records, out: &Path) {
     let mut files = read.same_hashes();
     files.add_folder(out, None);
-    assert_eq!(read.compare(&files), exact, "in files");
+    assert_eq!(read.compare(&files), Comparison { found: read.len(), missing: 0, duplicated: 0 }, "in files");
 }

@@ -126,8 +126,7 @@ async fn a_sink_whose_target_is_gone_for_good_is_abandoned_by_name_and_the_other
     let orders = Orders::new(60_000, ", rate: 20_000", "interval: 100ms").await;
     let mut host = Host::start(&orders.config, &[]);
     eventually("some epochs are visible", async || orders.visible().await > 2_000).await;
-    // From here on the target never answers.
-    orders.emulator.arm(Fault::new(FaultName::Outage).times(1_000_000)).await;
+    orders.emulator.fail_commits(true).await;
     eventually("an epoch is decided that Doris does not show", async || {
         weir(&orders.config, &["transactions", "orders", "--json"]).await.json()["transactions"]
             .as_array()
@@ -135,6 +134,8 @@ async fn a_sink_whose_target_is_gone_for_good_is_abandoned_by_name_and_the_other
     })
     .await;
     assert!(host.kill().await);
+    // From here on the target never answers.
+    orders.emulator.arm(Fault::new(FaultName::Outage).times(1_000_000)).await;
 
     let text = std::fs::read_to_string(&orders.config).unwrap();
     let (before, sink) = text.split_once("      doris:\n").unwrap();
