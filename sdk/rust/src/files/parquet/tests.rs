@@ -3,11 +3,13 @@
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test may stop at the first surprise")]
 
 use bytes::Bytes;
-use parquet::basic::{ColumnOrder, Compression};
+use parquet::basic::{ColumnOrder, Compression, Encoding};
+use parquet::column::page::Page;
 use parquet::file::metadata::ParquetMetaData;
 use parquet::file::reader::{FileReader, SerializedFileReader};
 use parquet::record::Field;
 
+use super::blocks::BLOCK_ROWS;
 use super::{GROUP_BYTES, GROUP_ROWS};
 use crate::files::tests::{JSON, csv, files, settings, write};
 use crate::files::{Settings, Writer};
@@ -289,6 +291,21 @@ fn a_row_group_ends_at_its_rows_or_bytes_and_only_repeated_values_get_a_dictiona
     let large = vec![format!(r#"{{"a":"{}"}}"#, "x".repeat(GROUP_BYTES / 16)); 17];
     let (metadata, _) = read(convert(r#""columns":{"a":"string"},"compression":"none""#, &JSON, &large).1.unwrap());
     assert_eq!(metadata.row_groups().iter().map(|group| group.num_rows()).collect::<Vec<_>>(), [16, 1]);
+}
+
+#[test]
+fn a_dictionary_is_given_up_if_values_repeat_only_among_neighbours() {
+    let row = |id: usize| (id - usize::from(id % 32 == 1), id % 1000);
+    let records: Vec<_> = (0..16 * BLOCK_ROWS).map(row).map(|(time, kind)| format!(r#"{{"kind":{kind},"time":{time}}}"#)).collect();
+    let file = convert(r#""columns":{"kind":"long","time":"long"}"#, &JSON, &records).1.unwrap();
+    let reader = SerializedFileReader::new(Bytes::from(file.clone())).unwrap();
+    let data_pages = |column| {
+        let pages = reader.get_row_group(0).unwrap().get_column_page_reader(column).unwrap().map(Result::unwrap);
+        pages.filter(Page::is_data_page).map(|page| (page.encoding(), page.num_values() as usize / BLOCK_ROWS)).collect::<Vec<_>>()
+    };
+    assert_eq!(data_pages(0), [(Encoding::RLE_DICTIONARY, 16)]);
+    assert_eq!(data_pages(1), [(Encoding::RLE_DICTIONARY, 8), (Encoding::PLAIN, 8)]);
+    assert!(read(file).1.into_iter().eq((0..16 * BLOCK_ROWS).map(row).map(|(time, kind)| format!("{kind}|{time}"))));
 }
 
 #[test]
