@@ -61,7 +61,7 @@ pub(crate) enum Case {
     File,
     /// JSON orders into Parquet files, beside DuckDB with one thread
     Parquet,
-    /// Wide and nested records into Parquet and through steps, beside DuckDB with one thread
+    /// Wide and nested records into Parquet, out of it and through steps, beside DuckDB with one thread
     Shapes,
     /// Records made on the spot into files, beside Apache Flink
     Generated,

@@ -72,9 +72,13 @@ impl Runner {
         Ok(())
     }
 
-    /// Runs a file of CSV or JSON lines into files in `out`. `keys` are indented lines of the pipeline, and `config` goes to the sink.
+    /// Runs a file of CSV, Parquet or JSON lines into `out`. `keys` are indented lines of the pipeline, and `config` goes to the sink.
     pub(crate) fn copy_to_files(&self, input: &Path, keys: &str, config: &str) -> anyhow::Result<Usage> {
-        let format = if input.extension().is_some_and(|ending| ending == "csv") { "csv, null: ''" } else { "json" };
+        let format = match input.extension().and_then(|ending| ending.to_str()) {
+            Some("csv") => "csv, null: ''",
+            Some("parquet") => "parquet",
+            _ => "json",
+        };
         let pipeline = format!(
             "orders:\n  source: {{ file: {{ path: '{}', format: {format} }} }}\n{keys}  sinks:\n    \
              files: {{ plugin: file, config: {{ directory: /out, {config} }}, grant: {{ folders: {{ /out: ./out }} }} }}\n",

@@ -57,19 +57,23 @@ fn run(arguments: Arguments) -> anyhow::Result<()> {
     let mut report = Report::new(&arguments);
     against::set(arguments.against.as_deref().map(std::fs::canonicalize).transpose().context("cannot find the binary of --against")?);
     let json = arguments.json_path();
-    // A case that fails ends the benchmark, and the cases before it are still reported.
-    let measured = {
-        let bench = Bench::new(arguments)?;
-        bench.cases().into_iter().try_for_each(|case| {
-            let (name, about) = case.name();
-            eprintln!("{name}: {about}");
-            let rows = case.measure(&bench).with_context(|| format!("case {name}"))?;
-            report.add(&name, rows.into_iter().chain(against::take_rows()).collect());
-            Ok(())
-        })
-    };
+    let (bench, mut failed) = (Bench::new(arguments)?, Vec::new());
+    // A whole run takes hours, so a case that fails does not end it, and the JSON is written after each.
+    for case in bench.cases() {
+        let (name, about) = case.name();
+        eprintln!("{name}: {about}");
+        let (measured, compared) = (case.measure(&bench), against::take_rows());
+        match measured {
+            Ok(rows) => report.add(&name, rows.into_iter().chain(compared).collect()),
+            Err(error) => {
+                eprintln!("error: case {name}: {error:#}");
+                failed.push(name);
+            }
+        }
+        report.write(&json).with_context(|| format!("cannot write {}", json.display()))?;
+    }
     println!("{report}");
-    report.write(&json).with_context(|| format!("cannot write {}", json.display()))?;
     eprintln!("the same as JSON: {}", json.display());
-    measured
+    anyhow::ensure!(failed.is_empty(), "these cases failed: {}", failed.join(", "));
+    Ok(())
 }

@@ -1,5 +1,5 @@
-//! Wide and nested records, with nulls, quotes and long text: into Parquet and through steps, beside DuckDB with one
-//! thread. DuckDB makes the inputs, from the queries in `tests/bench/shapes`.
+//! Wide and nested records, with nulls, quotes and long text: into Parquet, out of it and through steps, beside DuckDB
+//! with one thread. DuckDB makes the inputs, from the queries in `tests/bench/shapes`.
 
 mod jobs;
 
@@ -20,6 +20,8 @@ use jobs::{JOBS, Job, Work};
 const DICE: &str = include_str!("../../shapes/dice.sql");
 /// The records, as a part of those of the large cases.
 const PART: u64 = 20;
+/// The goals are close to the ratios, so the medians need more rounds than usual.
+const MORE_ROUNDS: usize = 3;
 
 pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     let records = (bench.arguments.records() / PART).max(100);
@@ -34,7 +36,7 @@ fn measure_job(bench: &Bench, job: &Job, records: u64) -> anyhow::Result<Row> {
         Contestant::new("DuckDB, one thread", records, || in_duckdb(bench, job, &all.file)),
     ];
     rehearse(contestants.get_mut(..1).unwrap_or_default())?;
-    let series = rounds(bench.arguments.runs, contestants)?;
+    let series = rounds(MORE_ROUNDS * bench.arguments.runs, contestants)?;
     let [tenth, _, weir, duckdb] = series.as_slice() else { bail!("four series were expected") };
     Ok(Row::of(weir).against(weir, duckdb, Figure::Cpu, Some(Goal::AtMost(job.goal))).against(weir, tenth, Figure::Peak, Some(super::FLAT)))
 }
@@ -57,6 +59,7 @@ impl Input {
     fn in_weir(&self, bench: &Bench, job: &Job) -> anyhow::Result<Usage> {
         let (keys, config) = match job.work {
             Work::Parquet => (String::new(), format!("prefix: shape, format: parquet, columns: {{ {} }}", job.shape.columns)),
+            Work::JsonLines => (String::new(), "prefix: shape".to_owned()),
             Work::Step { step, .. } => (format!("  steps: [{{ {step} }}]\n"), "prefix: shape".to_owned()),
         };
         let project = bench.project("shapes");
@@ -76,10 +79,15 @@ impl Drop for Input {
 fn in_duckdb(bench: &Bench, job: &Job, file: &Path) -> anyhow::Result<Usage> {
     let (query, types, out) = match job.work {
         Work::Parquet => ("from given", job.shape.in_duckdb, "shape.parquet"),
+        Work::JsonLines => ("from given", job.shape.in_duckdb, "shape.json"),
         Work::Step { query, types, .. } => (query, types, "shape.json"),
     };
-    let options = if job.format == "csv" { "header = true, auto_detect = false" } else { "format = 'newline_delimited'" };
-    let given = format!("read_{}({}, {options}, columns = {{ {types} }})", job.format, quoted(file));
+    let options = match job.format {
+        "csv" => format!(", header = true, auto_detect = false, columns = {{ {types} }}"),
+        "json" => format!(", format = 'newline_delimited', columns = {{ {types} }}"),
+        _ => String::new(),
+    };
+    let given = format!("read_{}({}{options})", job.format, quoted(file));
     sql(bench, &format!("copy (with given as (from {given}) {query}) to {}", quoted(&bench.empty("duckdb")?.join(out))))
 }
 
@@ -87,7 +95,7 @@ fn in_duckdb(bench: &Bench, job: &Job, file: &Path) -> anyhow::Result<Usage> {
 fn digest(job: &Job, folder: &Path) -> anyhow::Result<String> {
     Ok(match job.work {
         Work::Parquet => Place::folder(folder).digest(),
-        Work::Step { .. } => format!("{:?}", Content::of_folder(folder)?),
+        Work::JsonLines | Work::Step { .. } => format!("{:?}", Content::of_folder(folder)?),
     })
 }
 

@@ -3,7 +3,7 @@
 pub(super) struct Job {
     pub(super) name: &'static str,
     pub(super) shape: Shape,
-    /// `csv` or `json`.
+    /// `csv`, `json` or `parquet`.
     pub(super) format: &'static str,
     pub(super) work: Work,
     /// Weir's CPU time, as a multiple of DuckDB's.
@@ -21,6 +21,7 @@ pub(super) struct Shape {
 
 pub(super) enum Work {
     Parquet,
+    JsonLines,
     /// `query` reads `given`, whose columns have these `types`.
     Step {
         step: &'static str,
@@ -65,11 +66,12 @@ const VISITS: Shape = Shape {
                 millis: 'int', status: 'int', bytes: 'int', price: 'double', quantity: 'int', is_new: 'boolean', coupon: 'text'",
 };
 
-pub(super) const JOBS: [Job; 8] = [
+pub(super) const JOBS: [Job; 9] = [
     Job { name: "nested JSON into Parquet", shape: BASKETS, format: "json", work: Work::Parquet, goal: 1.2 },
     Job { name: "CSV of 16 columns into Parquet", shape: SHIPMENTS, format: "csv", work: Work::Parquet, goal: 1.0 },
     Job { name: "CSV with nulls into Parquet", shape: TRIPS, format: "csv", work: Work::Parquet, goal: 0.9 },
     Job { name: "JSON with nulls into Parquet", shape: TRIPS, format: "json", work: Work::Parquet, goal: 0.9 },
+    Job { name: "Parquet into JSON lines", shape: VISITS, format: "parquet", work: Work::JsonLines, goal: 1.5 },
     Job {
         name: "a map that lifts nested fields",
         shape: BASKETS,
