@@ -278,6 +278,16 @@ fn line_feeds(bytes: &[u8]) -> u64 {
     bytecount::count(bytes, b'\n') as u64
 }
 
+/// A buffer that begins with `start`, and will grow to a batch.
+///
+/// glibc may answer a request for up to 1 KiB with memory of another thread, and lets it grow there.
+/// From such a start, each thread of a long run would come to keep the memory of a batch.
+pub fn batch_buffer(start: &[u8]) -> Vec<u8> {
+    let mut buffer = Vec::with_capacity(start.len().max(4096));
+    buffer.extend_from_slice(start);
+    buffer
+}
+
 /// Checks the length limit for a window in which no record ends.
 fn too_long(window: &[u8], limits: &CutLimits, last: bool) -> Option<Problem> {
     let limit = limits.record_bytes.min(limits.bytes);

@@ -14,7 +14,7 @@ use std::ops::Range;
 
 pub use header::{Header, HeaderFound, find_header};
 
-use super::{Cut, CutLimits, Dialect, Problem, ProblemKind, Records, Window, line_feeds, too_long};
+use super::{Cut, CutLimits, Dialect, Problem, ProblemKind, Records, Window, batch_buffer, line_feeds, too_long};
 use row::push_row;
 use rows::{Row, Rows};
 
@@ -273,7 +273,7 @@ impl Taken {
     /// Adds a copy of a row.
     fn add_written(&mut self, window: &[u8], row: &[u8]) {
         let stretch = self.stretch.clone();
-        let copy = self.copied.get_or_insert_with(|| window.get(stretch).unwrap_or_default().to_vec());
+        let copy = self.copied.get_or_insert_with(|| batch_buffer(window.get(stretch).unwrap_or_default()));
         copy.extend_from_slice(row);
         copy.push(b'\n');
         self.ends.push(copy.len() as u32);

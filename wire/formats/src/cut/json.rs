@@ -6,7 +6,7 @@ mod block;
 use memchr::{memchr_iter, memrchr};
 use serde::de::IgnoredAny;
 
-use super::{BYTE_ORDER_MARK, Cut, CutLimits, Problem, ProblemKind, Records, Window, too_long, unterminated};
+use super::{BYTE_ORDER_MARK, Cut, CutLimits, Problem, ProblemKind, Records, Window, batch_buffer, too_long, unterminated};
 
 pub(super) fn cut(window: Window<'_>, validate: bool, limits: &CutLimits) -> Result<Cut, Problem> {
     let begin = match mark_length(window) {
@@ -139,7 +139,7 @@ impl Values {
     /// Switches to a copy, because skipped bytes separate the next record from the earlier ones.
     fn leave_out(&mut self, window: &[u8]) {
         if self.count > 0 && self.copied.is_none() {
-            self.copied = Some(window.get(self.stretch.clone()).unwrap_or_default().to_vec());
+            self.copied = Some(batch_buffer(window.get(self.stretch.clone()).unwrap_or_default()));
         }
     }
 

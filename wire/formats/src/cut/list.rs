@@ -6,7 +6,7 @@
 //! document, and its last item is taken together with the rest of that document.
 
 use super::document::{self, Stuck};
-use super::{BYTE_ORDER_MARK, Cut, CutLimits, Problem, ProblemKind, Records, Window, line_feeds};
+use super::{BYTE_ORDER_MARK, Cut, CutLimits, Problem, ProblemKind, Records, Window, batch_buffer, line_feeds};
 use crate::json::{Depth, check, space, write_compact};
 
 /// Whether a file begins with a list of objects, or with an object over several lines. `None`: more
@@ -22,7 +22,7 @@ pub fn begins_list(text: &[u8]) -> Option<bool> {
 pub(super) fn cut(window: Window<'_>, path: &[String], limits: &CutLimits) -> Result<Cut, Problem> {
     let bytes = window.bytes;
     let mut taken = if window.first && bytes.starts_with(BYTE_ORDER_MARK) { BYTE_ORDER_MARK.len() } else { 0 };
-    let (mut records, mut ends) = (Vec::new(), Vec::new());
+    let (mut records, mut ends) = (batch_buffer(&[]), Vec::new());
     while ends.len() < limits.records as usize {
         taken = space(bytes, taken);
         let limit = limits.record_bytes.min(limits.bytes);

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use parquet::errors::ParquetError;
 use parquet::file::metadata::{ParquetMetaData, RowGroupMetaData};
+use weir_formats::cut::batch_buffer;
 use weir_protocol::SplitId;
 use weir_records::schema::Schema;
 use weir_records::source::{BatchLimits, MAX_UNDECODABLE_BYTES, Read, SourceError, Undecodable};
@@ -98,7 +99,7 @@ impl Rows {
 
     pub(super) fn read(&mut self, limits: &BatchLimits) -> Result<Read, SourceError> {
         let longest = limits.record_bytes.max(limits.bytes).min(self.max_record);
-        let (mut out, mut ends) = (Vec::new(), Vec::new());
+        let (mut out, mut ends) = (batch_buffer(&[]), Vec::new());
         while ends.len() < limits.records.max(1) as usize {
             let start = out.len();
             let Some(flaw) = self.write_row(&mut out).map_err(|error| self.explain(error))? else { break };
