@@ -249,7 +249,10 @@ async fn two_thousand_objects_arrive_once_through_kills_broken_downloads_and_a_t
     standby.says("generation raised").await;
     first.wake();
     eventually("the first host ends", async || first.has_ended()).await;
-    eventually("each row is there", async || count().ends_with("|6000|6000")).await;
+    // The kills leave most objects unread, and a busy machine needs minutes for them.
+    while let Some(before) = Some(count()).filter(|counts| !counts.ends_with("|6000|6000")) {
+        eventually(&format!("rows arrive after {before}"), async || count() != before).await;
+    }
     standby.terminate();
     assert_eq!((standby.wait().await.code, count()), (Some(0), "6000|6000|6000".to_owned()));
 }
