@@ -83,9 +83,9 @@ cargo_installs() { # NAME COMMANDS
 test_cargo_path() { cargo_installs path "$(commands docs/installing.md '--path')"; }
 
 # Installs a commit of the checkout's files as they are now. Cargo would take the objects of this checkout for that commit's, and compile nothing.
-# So the test removes the build script's output, and the mark of scripts/claim-objects.py.
+# So the test removes the build script's output.
 test_cargo_git() {
-  rm -rf "$cache/weir.git" "$CARGO_TARGET_DIR"/{checkout,release/build/weir-????????????????}
+  rm -rf "$cache/weir.git" "$CARGO_TARGET_DIR"/release/build/weir-????????????????
   git init --quiet --bare "$cache/weir.git"
   git ls-files -z --cached --others --exclude-standard |
     git --git-dir "$cache/weir.git" --work-tree . update-index -z --add --remove --stdin
