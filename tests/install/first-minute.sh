@@ -99,7 +99,7 @@ test_missing_target() {
   rustc --edition 2024 host/runtime/build.rs -o "$work/build-script"
   printf '#!/bin/sh\nexec rustc --sysroot %s "$@"\n' "$work" > "$work/rustc"
   chmod +x "$work/rustc"
-  env -u WEIR_PLUGIN_RUSTC OUT_DIR="$work" CARGO=cargo RUSTC="$work/rustc" "$work/build-script" | grep error= > "$work/errors"
+  env -u WEIR_PLUGIN_RUSTC OUT_DIR="$work" PROFILE=release CARGO=cargo RUSTC="$work/rustc" "$work/build-script" | grep error= > "$work/errors"
   [ "$(wc -l < "$work/errors")" = 1 ]
   grep -q 'rustup target add wasm32-wasip2' "$work/errors"
 }
