@@ -1,5 +1,6 @@
 //! The host under test as a separate process, so that it can be killed.
 
+use std::fmt::Debug;
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -220,6 +221,15 @@ pub async fn eventually(what: &str, mut holds: impl AsyncFnMut() -> bool) {
         let rest = if since.elapsed() > Duration::from_secs(5) { asked.elapsed() * 10 } else { Duration::ZERO };
         tokio::time::sleep(rest.clamp(Duration::from_millis(5), Duration::from_secs(1))).await;
         asked = Instant::now();
+    }
+}
+
+/// Waits for a backlog, which can take minutes on a busy machine. Panics if the state stands still.
+pub async fn advances_until<T: Debug + PartialEq>(what: &str, mut state: impl FnMut() -> T, is_done: impl Fn(&T) -> bool) {
+    let mut last = state();
+    while !is_done(&last) {
+        eventually(&format!("{what} after {last:?}"), async || state() != last).await;
+        last = state();
     }
 }
 

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use doris_emulator::{Fault, FaultName};
 use serde_json::{Value, json};
 use weir_tests::doris::DECOUPLED;
-use weir_tests::host::{Host, eventually, says};
+use weir_tests::host::{Host, advances_until, eventually, says};
 use weir_tests::moments::Moments;
 use weir_tests::paths;
 
@@ -146,8 +146,10 @@ async fn each_order_arrives_once_through_fifty_kills_and_lost_answers() {
         tokio::time::sleep(moments.within(longest_life)).await;
         assert!(host.kill().await, "{}", host.read_log());
     }
-    configure("");
-    job.project.run(0).await;
+    let host = Host::start(&configure(""), &[]);
+    advances_until("orders arrive", visible, |rows| *rows >= ORDERS as u64).await;
+    let end = host.wait().await;
+    assert_eq!(end.code, Some(0), "{}", end.log);
     let rows = doris.rows("shop", "t").unwrap();
     let ids: BTreeSet<_> = rows.iter().map(|row| row.parse::<Value>().unwrap()["id"].as_u64()).collect();
     let fired = doris.traffic().unwrap().faults_fired;

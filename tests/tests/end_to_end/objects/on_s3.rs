@@ -6,7 +6,7 @@ use std::time::Duration;
 use doris_emulator::ColumnType;
 use serde_json::{Value, json};
 use weir_tests::emulator::Emulator;
-use weir_tests::host::{Host, eventually, says};
+use weir_tests::host::{Host, advances_until, eventually, says};
 use weir_tests::postgres::{Server, Session};
 use weir_tests::project::Project;
 use weir_tests::s3::{ACCESS_KEY, Bucket, Fault, Proxy, SECRET_KEY, STORES, Store, answer, credentials_file, refusal};
@@ -249,10 +249,7 @@ async fn two_thousand_objects_arrive_once_through_kills_broken_downloads_and_a_t
     standby.says("generation raised").await;
     first.wake();
     eventually("the first host ends", async || first.has_ended()).await;
-    // The kills leave most objects unread, and a busy machine needs minutes for them.
-    while let Some(before) = Some(count()).filter(|counts| !counts.ends_with("|6000|6000")) {
-        eventually(&format!("rows arrive after {before}"), async || count() != before).await;
-    }
+    advances_until("rows arrive", &mut count, |counts| counts.ends_with("|6000|6000")).await;
     standby.terminate();
     assert_eq!((standby.wait().await.code, count()), (Some(0), "6000|6000|6000".to_owned()));
 }
