@@ -63,14 +63,6 @@ async fn a_written_grant_or_a_plugin_from_a_file_gets_nothing_by_itself() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_kafka_sink_reaches_its_issuer_as_it_does_a_broker() {
-    let (_project, config) = init("kafka").await;
-    let login = "sasl: { mechanism: OAUTHBEARER, token_url: 'https://localhost/token', client_id: a, client_secret: bcdefgh }";
-    edit(&config, "topic: copy", &format!("topic: copy\n          {login}"));
-    says(&expect(&config, &["check"], 0).await, &[r#"grant: { tcp: ["localhost:9092", "localhost:443"] }"#]);
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_redirect_leads_to_no_second_server() {
     let ((project, config), named, second) = (init("doris").await, Webhook::start(), Webhook::start());
     let place = second.url("/api/shop/orders/_stream_load");
@@ -114,6 +106,14 @@ async fn a_plugin_without_hints_is_owed_nothing_at_a_dead_address() {
 
 mod with_all_plugins {
     use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_kafka_sink_reaches_its_issuer_as_it_does_a_broker() {
+        let (_project, config) = init("kafka").await;
+        let login = "sasl: { mechanism: OAUTHBEARER, token_url: 'https://localhost/token', client_id: a, client_secret: bcdefgh }";
+        edit(&config, "topic: copy", &format!("topic: copy\n          {login}"));
+        says(&expect(&config, &["check"], 0).await, &[r#"grant: { tcp: ["localhost:9092", "localhost:443"] }"#]);
+    }
 
     #[tokio::test(flavor = "multi_thread")]
     async fn each_sink_passes_the_check_and_reaches_what_it_names() {
