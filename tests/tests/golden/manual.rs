@@ -1,5 +1,6 @@
 //! The manual names only files that exist, and leaves out no sink and no key.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -61,7 +62,7 @@ fn read(page: &str) -> String {
     fs::read_to_string(root().join(page)).unwrap()
 }
 
-/// From the build script, because the host of a first `make test` has only some.
+/// Reads the names from the build script, because the host of `make test` has only three sinks.
 fn built_in_sinks() -> Vec<String> {
     let script = read("host/runtime/build.rs");
     let line = script.lines().find(|line| line.starts_with("const SINKS:")).unwrap();
@@ -106,12 +107,12 @@ fn keys(schema: &Value) -> Vec<&str> {
     found
 }
 
-#[test]
-fn the_pages_of_a_sink_have_each_of_its_keys() {
+/// Fails if a page lacks a key of a sink that is built. Returns the names of the sinks that it checked.
+fn check_keys_of_built_sinks() -> BTreeSet<String> {
     let listing = Command::new(paths::binary("weir")).args(["plugins", "--json", "--folder"]).arg(paths::plugins()).output().unwrap();
     let listing: Value = serde_json::from_slice(&listing.stdout).unwrap();
     let sinks = listing["plugins"].as_array().unwrap();
-    assert!(sinks.len() >= 3);
+    let mut checked = BTreeSet::new();
     let mut lacking = Vec::new();
     for sink in sinks {
         let name = sink["name"].as_str().unwrap();
@@ -129,8 +130,24 @@ fn the_pages_of_a_sink_have_each_of_its_keys() {
         let keys = keys(&sink["description"]["config_schema"]);
         assert!(!keys.is_empty(), "{sink}");
         lacking.extend(keys.iter().filter(|key| !words.contains(key)).map(|key| format!("{name}: {key}")));
+        checked.insert(name.to_owned());
     }
     assert!(lacking.is_empty(), "{lacking:#?}");
+    checked
+}
+
+#[test]
+fn the_pages_of_a_sink_have_each_of_its_keys() {
+    assert!(check_keys_of_built_sinks().len() >= 3);
+}
+
+mod with_all_plugins {
+    use super::*;
+
+    #[test]
+    fn the_pages_of_every_shipped_sink_have_each_of_its_keys() {
+        assert_eq!(check_keys_of_built_sinks(), BTreeSet::from_iter(built_in_sinks()));
+    }
 }
 
 #[test]
