@@ -44,15 +44,17 @@ SHIP := --release -p weir -p doris-emulator $(LOCKED)
 WORK_CARGO := cargo $(if $(CI),--config 'build.rustc-workspace-wrapper="clippy-driver"')
 
 ALL_SINKS := $(filter-out features vrl,$(patsubst plugins/%/Cargo.toml,%,$(wildcard plugins/*/Cargo.toml)))
-# A first `make demo` or `make test` builds only the sinks that it runs. Once all are built, both share that host.
-NEEDS_ALL_SINKS := $(CI)$(filter-out demo test,$(MAKECMDGOALS))$(wildcard $(WEIR_PLUGIN_TARGET_DIR)/wasm32-wasip2/quick/kafka.wasm)
-ifeq ($(NEEDS_ALL_SINKS),)
-export WEIR_BUILT_IN_SINKS := doris file http
-endif
+# `make demo` and `make test` are a newcomer's first commands, so they build only the sinks that they run.
+# All other targets build every sink.
+demo test: export WEIR_BUILT_IN_SINKS := doris file http
 SINKS := $(addprefix plugins/,$(or $(WEIR_BUILT_IN_SINKS),$(ALL_SINKS)))
+# The folder that gets the components of sinks and test plugins, and in which the tests look for them.
+# `make test` has a folder of its own, so that its tests cannot use a component that another target has built.
+WEIR_BUILD ?= build
+test: export WEIR_BUILD := build/test
 TEST_GUESTS := $(dir $(wildcard tests/guests/*/Cargo.toml))
 # Selecting this package gives each build the same features, so that the SDK is compiled once.
-BUILD_PLUGINS = scripts/build-rust.sh build/$(1) plugins/features
+BUILD_PLUGINS = scripts/build-rust.sh $(WEIR_BUILD)/$(1) plugins/features
 # The SDKs for other languages. They, their examples and their test plugins each have a Makefile.
 SDKS := c go python typescript
 
@@ -127,7 +129,7 @@ STAMPED = scripts/stamps.py run $(1) scripts/timed.sh 'make $@' $(MAKE)
 CARGO_TEST := $(WORK_CARGO) test $(WORK)
 RUN_TESTS = scripts/suites.py run $(1) $(CARGO_TEST)
 # Fills the host's cache of compiled plugins. Otherwise parallel tests would each compile the same plugin.
-COMPILE = "$(DEBUG)/weir" plugins --folder build/$(1) >/dev/null
+COMPILE = "$(DEBUG)/weir" plugins --folder $(WEIR_BUILD)/$(1) >/dev/null
 COMPILE_TEST_GUESTS = for file in build/test-guests/$(1)-*.wasm; do "$(DEBUG)/weir" plugins inspect $$file >/dev/null || exit; done
 
 .PHONY: for-tests test-programs
@@ -140,7 +142,7 @@ test-programs: dev faults
 # The sinks' own tests use the processors while the host's tests wait.
 .PHONY: test quick-tests host-tests all-tests-run
 test: setup ## Run the tests that need no server; ONLY=text runs those with that text in their names, here and in each suite
-	@$(call STAMPED,test) quick-tests
+	@rm -rf build/test && $(call STAMPED,test) quick-tests
 	@echo "Left out: $(addprefix test-,$(SUITES))"
 quick-tests: for-tests
 	@scripts/side-by-side.sh '$(MAKE) host-tests' '$(if $(ONLY),true,nice -n 19 $(MAKE) -k all-tests-run test-plugins)'

@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test that cannot go on must say so and end")]
 
 pub mod batches;
+mod built;
 pub mod changes;
 pub mod clickhouse;
 pub mod compare;

@@ -2,6 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
+use crate::built::built;
+
 /// The root of the checkout.
 pub fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_owned()
@@ -46,7 +48,6 @@ pub fn plugins() -> PathBuf {
 
 /// The folder of the shipped steps' components.
 pub fn steps() -> PathBuf {
-    assert!(std::env::var_os("WEIR_TEST_WITHOUT_SERVERS").is_none(), "`make test` builds no VRL; move the test into a suite");
     built("steps", "make steps")
 }
 
@@ -72,10 +73,4 @@ pub fn connector() -> PathBuf {
 
 fn chosen(name: &str) -> Option<PathBuf> {
     std::env::var_os("WEIR_TEST_BINARIES").map(|folder| Path::new(&folder).join(name)).filter(|path| path.is_file())
-}
-
-fn built(kind: &str, how: &str) -> PathBuf {
-    let path = root().join("build").join(kind);
-    assert!(path.exists(), "{} is not there; run `{how}` first", path.display());
-    path
 }

@@ -27,7 +27,7 @@ pub const RECORDS: [&str; 2] = [r#"{"id":1,"note":"one"}"#, r#"{"id":2,"note":"t
 /// The place that a sink writes to. For the common tests, it begins empty and takes JSON objects
 /// with an integer `id` and a text `note`.
 pub trait Target {
-    /// The sink's name in `build/plugins`.
+    /// The name of the sink's component in [`crate::paths::plugins`].
     const PLUGIN: &'static str;
 
     /// The sink's config.

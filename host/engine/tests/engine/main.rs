@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test that cannot go on must say so and end")]
 
+#[path = "../../../../tests/src/built.rs"]
+mod built;
 mod support;
 
 mod abuse;

@@ -1,6 +1,6 @@
 //! Shared test helpers: component paths, one engine per test binary, and transactions with their
 //! permits.
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use bytes::Bytes;
 use tempfile::TempDir;
@@ -10,12 +10,9 @@ use weir_ledger::{Claim, Rights};
 use weir_protocol::{AbortPermit, CommitPermit, Lane, LedgerId, SinkId, SplitId, Transaction};
 use weir_records::{Batch, CommitFailure, CommitProblem, Format, Framing, Input, OpenRequest, PluginError};
 
-/// A component that `make guests` builds. `WEIR_BUILD` names another folder than `build`.
+/// The file of a built component, such as `test-guests/unruly.wasm`.
 pub(crate) fn component(path: &str) -> PathBuf {
-    let build = std::env::var_os("WEIR_BUILD").map_or_else(|| Path::new(env!("CARGO_MANIFEST_DIR")).join("../../build"), PathBuf::from);
-    let file = build.join(path);
-    assert!(file.is_file(), "{} is not there: build it with `make plugins guests`", file.display());
-    file
+    crate::built::built(path, "make plugins guests")
 }
 
 /// One engine for all tests. It uses the host's cache of compiled plugins, which `make test` fills.

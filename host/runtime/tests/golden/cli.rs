@@ -6,6 +6,7 @@ use std::path::Path;
 use weir_ledger::{Decided, Holder, Ledger as _, SqliteLedger};
 use weir_protocol::{Generation, Head, PipelineId};
 
+use super::built::built;
 use super::ledger::{confirm, decision, manifest};
 
 fn transcripts() -> trycmd::TestCases {
@@ -31,8 +32,7 @@ async fn commands_on_a_ledger_answer_as_their_transcripts_say() {
     let holder = Holder { lease_ms: 10_000, ..Holder::this_process().unwrap() };
     held.take_lease(&holder, None).await.unwrap();
 
-    let plugins = crate::root().join("build/plugins");
-    assert!(plugins.is_dir(), "{} is not there; run `make plugins` first", plugins.display());
+    let plugins = built("plugins", "make plugins");
     let text = |path: &Path| path.to_str().unwrap().to_owned();
     let cases = transcripts();
     cases
@@ -88,8 +88,8 @@ mod with_vrl {
 
     #[test]
     fn steps_are_checked_tested_and_tried_without_writing_anything() {
-        let (scratch, plugins) = (tempfile::tempdir().unwrap(), crate::root().join("build/steps"));
-        assert!(plugins.is_dir(), "{} is not there; run `make steps` first", plugins.display());
+        let scratch = tempfile::tempdir().unwrap();
+        let plugins = built("steps", "make steps");
         let text = |path: &Path| path.to_str().unwrap().to_owned();
         transcripts()
             .env("PLUGINS", text(&plugins))

@@ -1,6 +1,8 @@
 //! Compares user-facing text with the files under `tests/golden`. `BLESS=1` updates them.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test that cannot go on fails")]
 
+#[path = "../../../../tests/src/built.rs"]
+mod built;
 mod cli;
 mod codes;
 mod config;

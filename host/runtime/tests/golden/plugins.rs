@@ -1,10 +1,11 @@
-//! The commands that load plugins, with the shipped ones. `make plugins` builds them into
-//! `build/plugins`.
+//! Runs the commands that load plugins on the shipped sinks.
 
 use std::path::Path;
 use std::process::Command;
 
 use serde_json::Value;
+
+use super::built::built;
 
 fn weir(folder: &Path, arguments: &[&str]) -> (String, String, i32) {
     let output = Command::new(env!("CARGO_BIN_EXE_weir")).current_dir(folder).args(arguments).env("WEIR_LOG", "").output().unwrap();
@@ -13,8 +14,7 @@ fn weir(folder: &Path, arguments: &[&str]) -> (String, String, i32) {
 
 #[test]
 fn the_shipped_plugins_are_listed_inspected_and_checked_against() {
-    let plugins = super::root().join("build/plugins");
-    assert!(plugins.is_dir(), "{} is not there; run `make plugins` first", plugins.display());
+    let plugins = built("plugins", "make plugins");
     let folder = tempfile::tempdir().unwrap();
     std::fs::create_dir(folder.path().join("out")).unwrap();
     let config = format!(
