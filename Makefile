@@ -3,6 +3,8 @@
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
 MAKEFLAGS += --no-print-directory
+# CI must build and test what a newcomer does, so no script, tool or test gets to know that it runs in CI.
+unexport CI
 
 .PHONY: help
 help: ## List the targets
@@ -36,12 +38,8 @@ RELEASE := $(CARGO_TARGET_DIR)/release
 
 # Each profile has one selection of packages, so that its commands agree on the features of the
 # dependencies, and share their objects. The selection for shipping leaves out the simulation.
-LOCKED := $(if $(CI),--locked)
-WORK := --workspace $(LOCKED)
-SHIP := --release -p weir -p doris-emulator $(LOCKED)
-# In CI, clippy runs inside the builds for work, so that `make lint` compiles nothing again. A variable
-# would also reach the tests that compare the compiler's messages.
-WORK_CARGO := cargo $(if $(CI),--config 'build.rustc-workspace-wrapper="clippy-driver"')
+WORK := --workspace --locked
+SHIP := --release -p weir -p doris-emulator --locked
 
 ALL_SINKS := $(filter-out features vrl,$(patsubst plugins/%/Cargo.toml,%,$(wildcard plugins/*/Cargo.toml)))
 # `make demo` and `make test` are a newcomer's first commands, so they build only the sinks that they run.
@@ -73,7 +71,7 @@ build: objects ## Build the release binaries: build/weir and build/doris-emulato
 
 .PHONY: dev
 dev: objects ## Build the host and the Doris emulator without optimisation, into target/debug
-	@$(WORK_CARGO) build $(WORK) --bin weir --bin doris-emulator
+	@cargo build $(WORK) --bin weir --bin doris-emulator
 
 .PHONY: package
 package: build steps flink ## Make a tarball and a Debian package: build/package
@@ -86,15 +84,15 @@ draft-release:
 
 .PHONY: demo
 demo: setup objects ## Run the main job end to end, kill the host during the run, and verify the output's content
-	@$(WORK_CARGO) build $(WORK) --bin weir --bin doris-emulator --bin demo && "$(DEBUG)/demo"
+	@cargo build $(WORK) --bin weir --bin doris-emulator --bin demo && "$(DEBUG)/demo"
 
 .PHONY: demo-kafka
 demo-kafka: dev plugins ## Copy a million orders from Kafka to Kafka, and kill the host and the broker during the run
-	@$(WORK_CARGO) build $(WORK) --bin kafka && "$(DEBUG)/kafka" demo
+	@cargo build $(WORK) --bin kafka && "$(DEBUG)/kafka" demo
 
 .PHONY: demo-flink
 demo-flink: dev plugins flink-dev ## Move a pipeline from a host to a Flink cluster, kill a TaskManager and a worker, and rescale
-	@$(WORK_CARGO) build $(WORK) --bin flink && "$(DEBUG)/flink" demo
+	@cargo build $(WORK) --bin flink && "$(DEBUG)/flink" demo
 
 .PHONY: all
 all: build ## Build the release binaries of the benchmarks and soak tests, too
@@ -116,7 +114,7 @@ real-doris: for-tests for-doris ## Run the table suite on a real Doris; see test
 # only our own crates and `fail`.
 .PHONY: faults
 faults: objects
-	@$(WORK_CARGO) build $(WORK) --features weir/faults --bin weir-faults
+	@cargo build $(WORK) --features weir/faults --bin weir-faults
 
 # tests/suites.txt says which tests each of these commands runs. A test fails if that leaves one out.
 SECTIONS := $(shell sed -n 's/^\[\(.*\)\]$$/\1/p' tests/suites.txt)
@@ -126,7 +124,7 @@ LONG_SUITES := $(filter %-long,$(SUITES)) release install
 CARGO_SUITES := $(filter-out install,$(SUITES))
 # Makes the target that follows, and notes the result for CI, `make test-all` and `make release-check`.
 STAMPED = scripts/stamps.py run $(1) scripts/timed.sh 'make $@' $(MAKE)
-CARGO_TEST := $(WORK_CARGO) test $(WORK)
+CARGO_TEST := cargo test $(WORK)
 RUN_TESTS = scripts/suites.py run $(1) $(CARGO_TEST)
 # Fills the host's cache of compiled plugins. Otherwise parallel tests would each compile the same plugin.
 COMPILE = "$(DEBUG)/weir" plugins --folder $(WEIR_BUILD)/$(1) >/dev/null
@@ -243,7 +241,7 @@ crash: servers dev faults plugins ## Crash and restart the host at every fault p
 SEEDS ?= 10000
 FROM ?= 0
 sim: objects ## Simulate runs with all kinds of faults: SEEDS=10000 runs, starting at seed FROM=0
-	@cargo build --release -p weir-simulation $(LOCKED) && "$(RELEASE)/sim" --seeds $(SEEDS) --from $(FROM)
+	@cargo build --release -p weir-simulation --locked && "$(RELEASE)/sim" --seeds $(SEEDS) --from $(FROM)
 
 .PHONY: fuzz
 FUZZ_SECONDS ?= 600
@@ -255,9 +253,10 @@ lint: $(LINTS) ## Check formatting and lint all code
 $(LINTS):
 	@$(call STAMPED,$@) run-$@
 run-lint-rust: lint-host lint-plugins lint-steps
+# Clippy only checks the host's code, so its build script need not compile any sink.
 lint-host: objects
 	@cargo fmt --check
-	@scripts/lint-rust.sh $(WORK)
+	@WEIR_BUILT_IN_SINKS= scripts/lint-rust.sh $(WORK)
 
 .PHONY: bless
 bless: dev plugins steps ## Regenerate the expected outputs of the golden tests
@@ -319,7 +318,7 @@ test-plugins: objects ## Run the tests of the SDK, the plugins and the examples,
 	@cd plugins && CARGO_TARGET_DIR=$(WEIR_PLUGIN_TARGET_DIR) $(CARGO_TEST) $(addprefix --exclude ,$(notdir $(TEST_GUESTS:/=)))
 
 .PHONY: lint-plugins
-# A build of the tests hides code that only tests use. The compiler finds that in the build for WebAssembly.
+# Clippy checks the plugins for this machine. Only their build for WebAssembly shows the warnings of that target.
 lint-plugins: setup objects ## Check formatting and lint the SDK and all plugins
 	@cd plugins && cargo fmt --all --check && CARGO_TARGET_DIR=$(WEIR_PLUGIN_TARGET_DIR) ../scripts/lint-rust.sh $(WORK)
 	@messages=$$(CARGO_TERM_COLOR=never $(MAKE) plugins rust-guests 2>&1) && ! grep -q '^warning' <<< "$$messages" || { echo "$$messages"; exit 1; }

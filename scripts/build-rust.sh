@@ -16,7 +16,6 @@ for crate; do packages+=(--package "$(sed -n '/^name = /{s/.*"\(.*\)"/\1/p;q;}' 
 
 toolchain=$("$root/scripts/setup-wasm.sh")
 cd "$root/$1"
-# In CI, an outdated lock file is an error. Elsewhere, a developer may be adding a dependency.
 RUSTUP_TOOLCHAIN=$toolchain CARGO_TARGET_DIR=$plugin_objects \
-  cargo build --profile "${PLUGIN_PROFILE:-release}" --target wasm32-wasip2 "${packages[@]}" ${CI:+--locked} --message-format json-render-diagnostics |
+  cargo build --profile "${PLUGIN_PROFILE:-release}" --target wasm32-wasip2 "${packages[@]}" --locked --message-format json-render-diagnostics |
   python3 "$root/scripts/collect-components.py" "$folder"

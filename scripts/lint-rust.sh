@@ -1,11 +1,10 @@
 #!/usr/bin/env bash
-# Lints the workspace in the current folder, with its tests, and fails on any warning. Clippy runs inside a
-# build of the tests, which reuses the objects of `make test`. `cargo clippy` would check all dependencies again.
+# Lints the workspace in the current folder, with its tests. Fails on any warning of clippy or of cargo itself.
 #
 #   lint-rust.sh CARGO_FLAG...
 set -euo pipefail
 . "$(dirname "$0")/common.sh"
 
 # Cargo repeats the warnings of crates that are up to date.
-messages=$(cargo --config 'build.rustc-workspace-wrapper="clippy-driver"' test --no-run --quiet --color never "$@" 2>&1) || die "$messages"
+messages=$(cargo clippy --all-targets --quiet --color never "$@" 2>&1) || die "$messages"
 ! grep -q '^warning' <<< "$messages" || die "$messages"

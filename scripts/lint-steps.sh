@@ -9,7 +9,7 @@ cargo fmt --check
 export CARGO_TARGET_DIR=$plugin_objects
 if [ "$("$root/scripts/setup-wasm.sh")" = "$cache/wasm-toolchain" ]; then
   # The fallback toolchain has no clippy, so lint for this machine.
-  cargo clippy --release --target "$(rustc --print host-tuple)" ${CI:+--locked} -- -D warnings
+  cargo clippy --release --target "$(rustc --print host-tuple)" --locked -- -D warnings
 else
-  RUSTC_WORKSPACE_WRAPPER=clippy-driver cargo rustc -p weir-step-vrl --release ${CI:+--locked} -- -D warnings
+  RUSTC_WORKSPACE_WRAPPER=clippy-driver cargo rustc -p weir-step-vrl --release --locked -- -D warnings
 fi

@@ -106,7 +106,7 @@ pub fn shell(folder: &Path, commands: &str) -> Command {
     shell.args(["-exc", commands]).current_dir(folder).env("PATH", path).stdin(Stdio::null()).kill_on_drop(true);
     // All projects share their tools and compiled dependencies.
     shell.env("TOOLS", paths::cache().join("tools")).env("CARGO_TARGET_DIR", paths::cache().join("tools/target"));
-    for variable in ["MAKEFLAGS", "MAKELEVEL", "MFLAGS", "CI"] {
+    for variable in ["MAKEFLAGS", "MAKELEVEL", "MFLAGS"] {
         shell.env_remove(variable);
     }
     shell
