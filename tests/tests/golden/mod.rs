@@ -2,6 +2,7 @@
 
 mod edges;
 mod features;
+mod first_commands;
 mod floors;
 mod manual;
 mod objects;
