@@ -43,7 +43,7 @@ SHIP := --release -p weir -p doris-emulator --locked
 
 ALL_SINKS := $(filter-out features vrl,$(patsubst plugins/%/Cargo.toml,%,$(wildcard plugins/*/Cargo.toml)))
 # `make demo` and `make test` are a newcomer's first commands, so they build only the sinks that they run.
-# All other targets build every sink.
+# `make dev`, `make build` and the suites build every sink.
 demo test: export WEIR_BUILT_IN_SINKS := doris file http
 SINKS := $(addprefix plugins/,$(or $(WEIR_BUILT_IN_SINKS),$(ALL_SINKS)))
 # The folder that gets the components of sinks and test plugins, and in which the tests look for them.

@@ -31,7 +31,7 @@ const RECORDED_PROGRAMS: [&str; 7] = [
     "target/debug/weir",
 ];
 
-/// Writes its command line and its environment to a new file in the folder that `CALLS` names.
+/// A shell script that writes its command line and its environment to a new file in the folder `$CALLS`.
 const RECORDER: &str = r#"#!/bin/sh
 { echo "${0##*/} $*"; env | sort; } > "$(mktemp "$CALLS/XXXXXX")"
 "#;

@@ -107,7 +107,7 @@ fn keys(schema: &Value) -> Vec<&str> {
     found
 }
 
-/// Fails if a page lacks a key of a sink that is built. Returns the names of the sinks that it checked.
+/// Checks that the manual names every configuration key of each sink that is built. Returns those sinks' names.
 fn check_keys_of_built_sinks() -> BTreeSet<String> {
     let listing = Command::new(paths::binary("weir")).args(["plugins", "--json", "--folder"]).arg(paths::plugins()).output().unwrap();
     let listing: Value = serde_json::from_slice(&listing.stdout).unwrap();

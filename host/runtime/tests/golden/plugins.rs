@@ -1,4 +1,4 @@
-//! Runs the commands that load plugins on the shipped sinks.
+//! Tests `weir plugins` and `weir check` with the components of the shipped sinks.
 
 use std::path::Path;
 use std::process::Command;
