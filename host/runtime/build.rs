@@ -32,15 +32,30 @@ fn build() -> Result<()> {
     println!("cargo::rerun-if-env-changed={SINKS_VARIABLE}");
     let names = env::var(SINKS_VARIABLE).unwrap_or_else(|_| SINKS.to_owned());
     let names: Vec<_> = names.split_whitespace().collect();
-    names.iter().for_each(|name| watch(&root.join("plugins").join(name)));
-    let others =
-        ["plugins/Cargo.toml", "plugins/Cargo.lock", "plugins/.cargo", "plugins/features", "sdk/rust", "wire", "wit", "docs/errors"];
+    names
+        .iter()
+        .for_each(|name| watch(&root.join("plugins").join(name)));
+    let others = [
+        "plugins/Cargo.toml",
+        "plugins/Cargo.lock",
+        "plugins/.cargo",
+        "plugins/features",
+        "sdk/rust",
+        "wire",
+        "wit",
+        "docs/errors",
+    ];
     others.iter().for_each(|input| watch(&root.join(input)));
     let out = PathBuf::from(env::var_os("OUT_DIR").ok_or("cargo did not set OUT_DIR")?);
-    // The outer cargo holds the lock of its own target folder. `.cargo/config.toml` and the Makefile
-    // name one folder for all builds of plugins.
-    let target_folder = env::var_os("WEIR_PLUGIN_TARGET_DIR").map_or_else(|| out.join("target"), PathBuf::from);
-    let profile = if env::var("PROFILE")? == "release" { "release" } else { "quick" };
+    // The outer cargo holds the lock of its own target folder. `.cargo/config.toml` and the
+    // Makefile name one folder for all builds of plugins.
+    let target_folder =
+        env::var_os("WEIR_PLUGIN_TARGET_DIR").map_or_else(|| out.join("target"), PathBuf::from);
+    let profile = if env::var("PROFILE")? == "release" {
+        "release"
+    } else {
+        "quick"
+    };
     if !names.is_empty() {
         compile(&root.join("plugins"), &names, profile, &target_folder)?;
     }
@@ -48,7 +63,13 @@ fn build() -> Result<()> {
     let mut sinks = String::new();
     for name in names {
         let component = out.join(format!("{name}.wasm"));
-        fs::copy(target_folder.join(format!("{TARGET}/{profile}/{}.wasm", name.replace('-', "_"))), &component)?;
+        fs::copy(
+            target_folder.join(format!(
+                "{TARGET}/{profile}/{}.wasm",
+                name.replace('-', "_")
+            )),
+            &component,
+        )?;
         sinks += &format!("({name:?}, include_bytes!({component:?})),");
     }
     fs::write(out.join("sinks.rs"), format!("&[{sinks}]"))?;
@@ -62,7 +83,10 @@ fn build() -> Result<()> {
         }
     }
     pages.sort();
-    Ok(fs::write(out.join("error_pages.rs"), format!("&{pages:?}"))?)
+    Ok(fs::write(
+        out.join("error_pages.rs"),
+        format!("&{pages:?}"),
+    )?)
 }
 
 fn watch(input: &Path) {
@@ -92,8 +116,14 @@ fn sdk_files(sdk: &Path) -> Result<String> {
 fn add_files(sdk: &Path, path: &str, files: &mut Vec<String>) -> Result<()> {
     let metadata = fs::metadata(sdk.join(path)).map_err(|error| format!("sdk/{path}: {error}"))?;
     if metadata.is_file() {
-        let (is_executable, bytes) = (metadata.permissions().mode() & 0o100 != 0, fs::read(sdk.join(path))?);
-        files.push(format!("({path:?}, {is_executable}, b\"{}\"),", bytes.escape_ascii()));
+        let (is_executable, bytes) = (
+            metadata.permissions().mode() & 0o100 != 0,
+            fs::read(sdk.join(path))?,
+        );
+        files.push(format!(
+            "({path:?}, {is_executable}, b\"{}\"),",
+            bytes.escape_ascii()
+        ));
         return Ok(());
     }
     for entry in fs::read_dir(sdk.join(path))? {
@@ -108,16 +138,40 @@ fn add_files(sdk: &Path, path: &str, files: &mut Vec<String>) -> Result<()> {
 
 fn compile(workspace: &Path, names: &[&str], profile: &str, target_folder: &Path) -> Result<()> {
     let mut cargo = Command::new(env::var_os("CARGO").ok_or("cargo did not set CARGO")?);
-    cargo.current_dir(workspace).args(["build", "--profile", profile, "--locked", "--target", TARGET, "--target-dir"]).arg(target_folder);
-    cargo.arg("--package=weir-features").args(names.iter().map(|name| format!("--package=weir-plugin-{name}")));
-    cargo.env("RUSTC", compiler()?).env("CARGO_BUILD_BUILD_DIR", target_folder);
+    cargo
+        .current_dir(workspace)
+        .args([
+            "build",
+            "--profile",
+            profile,
+            "--locked",
+            "--target",
+            TARGET,
+            "--target-dir",
+        ])
+        .arg(target_folder);
+    cargo.arg("--package=weir-features").args(
+        names
+            .iter()
+            .map(|name| format!("--package=weir-plugin-{name}")),
+    );
+    cargo
+        .env("RUSTC", compiler()?)
+        .env("CARGO_BUILD_BUILD_DIR", target_folder);
     // These are meant for the host.
-    for variable in ["CARGO_ENCODED_RUSTFLAGS", "RUSTFLAGS", "RUSTC_WORKSPACE_WRAPPER", "CLIPPY_ARGS"] {
+    for variable in [
+        "CARGO_ENCODED_RUSTFLAGS",
+        "RUSTFLAGS",
+        "RUSTC_WORKSPACE_WRAPPER",
+        "CLIPPY_ARGS",
+    ] {
         cargo.env_remove(variable);
     }
     let output = cargo.output()?;
     if !output.status.success() {
-        String::from_utf8_lossy(&output.stderr).lines().for_each(|line| println!("cargo::error={line}"));
+        String::from_utf8_lossy(&output.stderr)
+            .lines()
+            .for_each(|line| println!("cargo::error={line}"));
         return Err("the built-in sinks do not compile".into());
     }
     Ok(())
@@ -127,10 +181,19 @@ fn compile(workspace: &Path, names: &[&str], profile: &str, target_folder: &Path
 /// the target.
 fn compiler() -> Result<PathBuf> {
     let has_target = |rustc: &PathBuf| {
-        let output = Command::new(rustc).args(["--print", "target-libdir", "--target", TARGET]).output();
-        let libraries = output.and_then(|output| fs::read_dir(String::from_utf8_lossy(&output.stdout).trim()));
+        let output = Command::new(rustc)
+            .args(["--print", "target-libdir", "--target", TARGET])
+            .output();
+        let libraries =
+            output.and_then(|output| fs::read_dir(String::from_utf8_lossy(&output.stdout).trim()));
         libraries.is_ok_and(|mut libraries| libraries.next().is_some())
     };
-    let found = ["RUSTC", "WEIR_PLUGIN_RUSTC"].into_iter().filter_map(env::var_os).map(PathBuf::from).find(has_target);
-    Ok(found.ok_or(format!("Weir's built-in sinks need the Rust target {TARGET}: run `rustup target add {TARGET}`"))?)
+    let found = ["RUSTC", "WEIR_PLUGIN_RUSTC"]
+        .into_iter()
+        .filter_map(env::var_os)
+        .map(PathBuf::from)
+        .find(has_target);
+    Ok(found.ok_or(format!(
+        "Weir's built-in sinks need the Rust target {TARGET}: run `rustup target add {TARGET}`"
+    ))?)
 }

@@ -1,4 +1,5 @@
-//! Enlarges the stack: VRL's compiler needs several KiB for each level that `src/nesting.rs` allows.
+//! Enlarges the stack: VRL's compiler needs several KiB for each level that `src/nesting.rs`
+//! allows.
 
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");

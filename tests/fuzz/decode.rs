@@ -1,5 +1,5 @@
-//! An input is an Avro schema, a zero byte and a datum, or else a record of JSON. No input may cause a
-//! panic, and each output must be valid JSON.
+//! An input is an Avro schema, a zero byte and a datum, or else a record of JSON. No input may
+//! cause a panic, and each output must be valid JSON.
 
 #![no_main]
 
@@ -24,7 +24,11 @@ fn read(datum: Datum<'_>) {
     }
     for events in [Events::Debezium, Events::Upsert] {
         out.clear();
-        if let Ok(Change::Row { .. }) = Rows::new(events, None).write(Some(datum), |key| Datum::Json(br#"{"id":1}"#).write(key), &mut out) {
+        if let Ok(Change::Row { .. }) = Rows::new(events, None).write(
+            Some(datum),
+            |key| Datum::Json(br#"{"id":1}"#).write(key),
+            &mut out,
+        ) {
             json::check(&out, Depth::Any).unwrap();
         }
     }

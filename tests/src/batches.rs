@@ -5,17 +5,30 @@ use weir_records::{Batch, Format, Framing, Input};
 
 /// What a writer of JSON lines is told.
 pub fn json_lines() -> Input {
-    Input { format: Format::Json, columns: Vec::new() }
+    Input {
+        format: Format::Json,
+        columns: Vec::new(),
+    }
 }
 
 /// What a writer of CSV rows is told.
 pub fn csv(columns: &[&str]) -> Input {
-    Input { format: Format::Csv, columns: columns.iter().map(ToString::to_string).collect() }
+    Input {
+        format: Format::Csv,
+        columns: columns.iter().map(ToString::to_string).collect(),
+    }
 }
 
 /// Lines as a batch.
 pub fn lines(text: &str) -> Batch {
-    Batch::new(split(), 0, text.lines().count() as u32, Framing::LineFeed, text.to_owned().into(), None)
+    Batch::new(
+        split(),
+        0,
+        text.lines().count() as u32,
+        Framing::LineFeed,
+        text.to_owned().into(),
+        None,
+    )
 }
 
 /// CSV rows as a batch that says where each ends, since a value can hold line feeds.
@@ -35,7 +48,14 @@ fn with_ends(records: &[&str], framing: Framing, separator: &str) -> Batch {
         text.len() as u32
     };
     let ends = records.iter().map(end).collect();
-    Batch::new(split(), 0, records.len() as u32, framing, text.into(), Some(ends))
+    Batch::new(
+        split(),
+        0,
+        records.len() as u32,
+        framing,
+        text.into(),
+        Some(ends),
+    )
 }
 
 fn split() -> SplitId {

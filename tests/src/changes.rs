@@ -1,5 +1,5 @@
-//! Change streams for tests: recorded events, a stand-in for a schema registry, and a job with a real
-//! Debezium.
+//! Change streams for tests: recorded events, a stand-in for a schema registry, and a job with a
+//! real Debezium.
 
 pub mod growth;
 pub mod job;
@@ -22,16 +22,29 @@ use crate::paths;
 
 /// The events of one table in a file of `tests/data/changes`, for partition 0.
 pub fn recorded(file: &str, table: &str) -> Vec<Record<Vec<u8>>> {
-    let lines = std::fs::read_to_string(paths::root().join("tests/data/changes").join(file)).unwrap();
-    let events = lines.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
+    let lines =
+        std::fs::read_to_string(paths::root().join("tests/data/changes").join(file)).unwrap();
+    let events = lines
+        .lines()
+        .map(|line| serde_json::from_str::<Value>(line).unwrap());
     let record = |event: Value| {
         let [key, value] = ["key", "value"].map(|part| {
-            let base64 = event[format!("{part}_base64")].as_str().map(|text| BASE64.decode(text.as_bytes()).unwrap());
+            let base64 = event[format!("{part}_base64")]
+                .as_str()
+                .map(|text| BASE64.decode(text.as_bytes()).unwrap());
             base64.or_else(|| event[part].as_str().map(Vec::from))
         });
-        Record { key, value, timestamp: 1_700_000_000_000, ..Record::default() }
+        Record {
+            key,
+            value,
+            timestamp: 1_700_000_000_000,
+            ..Record::default()
+        }
     };
-    events.filter(|event| event["topic"] == format!("demo.public.{table}")).map(record).collect()
+    events
+        .filter(|event| event["topic"] == format!("demo.public.{table}"))
+        .map(record)
+        .collect()
 }
 
 /// Runs `scripts/debezium.sh`. It takes more arguments.
@@ -41,9 +54,19 @@ pub fn script() -> Command {
 
 /// Debezium's settings for a database.
 fn reading_postgres(source: &Database) -> String {
-    let (login, server) = source.url.trim_start_matches("postgres://").split_once('@').unwrap();
-    let ((user, password), port) = (login.split_once(':').unwrap(), server.split([':', '/']).nth(1).unwrap());
-    format!("database.port={port} database.user={user} database.password={password} database.dbname={}", source.name)
+    let (login, server) = source
+        .url
+        .trim_start_matches("postgres://")
+        .split_once('@')
+        .unwrap();
+    let ((user, password), port) = (
+        login.split_once(':').unwrap(),
+        server.split([':', '/']).nth(1).unwrap(),
+    );
+    format!(
+        "database.port={port} database.user={user} database.password={password} database.dbname={}",
+        source.name
+    )
 }
 
 /// `tests/debezium/registry.py`.
@@ -60,32 +83,68 @@ impl Registry {
     /// Without schemas. `secure` has a folder of certificates, and a login as `USER:PASSWORD`.
     pub fn start(secure: Option<(&Path, &str)>) -> Self {
         let (schemas, mut python) = (TempDir::new().unwrap(), Command::new("python3"));
-        python.arg(paths::root().join("tests/debezium/registry.py")).arg(schemas.path());
+        python
+            .arg(paths::root().join("tests/debezium/registry.py"))
+            .arg(schemas.path());
         if let Some((certificates, login)) = secure {
             python.arg(certificates).arg(login);
         }
         let mut program = Program::start(&mut python);
-        let server = if secure.is_some() { "https://localhost" } else { "http://127.0.0.1" };
-        Self { url: format!("{server}:{}", program.line()), schemas, _program: program }
+        let server = if secure.is_some() {
+            "https://localhost"
+        } else {
+            "http://127.0.0.1"
+        };
+        Self {
+            url: format!("{server}:{}", program.line()),
+            schemas,
+            _program: program,
+        }
     }
 
     /// Adds the schemas of the recorded events.
     pub fn with_recorded(self) -> Self {
         let file = std::fs::read(paths::root().join("tests/data/changes/schemas.json")).unwrap();
-        for schema in serde_json::from_slice::<Value>(&file).unwrap()["schemas"].as_array().unwrap() {
-            std::fs::write(self.schemas.path().join(schema["id"].to_string()), schema["schema"].as_str().unwrap()).unwrap();
+        for schema in serde_json::from_slice::<Value>(&file).unwrap()["schemas"]
+            .as_array()
+            .unwrap()
+        {
+            std::fs::write(
+                self.schemas.path().join(schema["id"].to_string()),
+                schema["schema"].as_str().unwrap(),
+            )
+            .unwrap();
         }
         self
     }
 
-    /// The same orders in Avro and in Protobuf, from Confluent's serializers. pyarrow writes them to `parquet`, too.
+    /// The same orders in Avro and in Protobuf, from Confluent's serializers. pyarrow writes them
+    /// to `parquet`, too.
     pub fn serialize_orders(&self, count: usize, parquet: &Path) -> [Vec<Record<Vec<u8>>>; 2] {
-        let done = crate::script::script("confluent.sh").arg(count.to_string()).args([self.schemas.path(), parquet]).output().unwrap();
-        assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
+        let done = crate::script::script("confluent.sh")
+            .arg(count.to_string())
+            .args([self.schemas.path(), parquet])
+            .output()
+            .unwrap();
+        assert!(
+            done.status.success(),
+            "{}",
+            String::from_utf8_lossy(&done.stderr)
+        );
         let lines = String::from_utf8(done.stdout).unwrap();
-        let record =
-            |text: &str| Record { value: Some(BASE64.decode(text.as_bytes()).unwrap()), timestamp: 1_700_000_000_000, ..Record::default() };
-        [0, 1].map(|format| lines.split_whitespace().skip(format).step_by(2).map(record).collect())
+        let record = |text: &str| Record {
+            value: Some(BASE64.decode(text.as_bytes()).unwrap()),
+            timestamp: 1_700_000_000_000,
+            ..Record::default()
+        };
+        [0, 1].map(|format| {
+            lines
+                .split_whitespace()
+                .skip(format)
+                .step_by(2)
+                .map(record)
+                .collect()
+        })
     }
 
     /// The keys of a source that reads with it.
@@ -100,7 +159,11 @@ struct Program(Child, BufReader<ChildStdout>);
 
 impl Program {
     fn start(command: &mut Command) -> Self {
-        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+        let mut child = command
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn()
+            .unwrap();
         let lines = BufReader::new(child.stdout.take().unwrap());
         Self(child, lines)
     }
@@ -108,15 +171,27 @@ impl Program {
     /// Returns once the snapshot has sent the row of `marks`. Spaces separate the settings.
     fn debezium(prefix: &str, registry: &Registry, settings: &str) -> Self {
         let mut command = script();
-        command.args(["run", "Capture", &Kafka::shared().brokers.join(",")]).arg(registry.schemas.path());
-        let mut debezium =
-            Self::start(command.args([&format!("topic.prefix={prefix}"), "database.hostname=127.0.0.1"]).args(settings.split_whitespace()));
+        command
+            .args(["run", "Capture", &Kafka::shared().brokers.join(",")])
+            .arg(registry.schemas.path());
+        let mut debezium = Self::start(
+            command
+                .args([
+                    &format!("topic.prefix={prefix}"),
+                    "database.hostname=127.0.0.1",
+                ])
+                .args(settings.split_whitespace()),
+        );
         debezium.line();
         debezium
     }
 
     fn line(&mut self) -> String {
-        (&mut self.1).lines().next().expect("the program has ended; what it says above tells why").unwrap()
+        (&mut self.1)
+            .lines()
+            .next()
+            .expect("the program has ended; what it says above tells why")
+            .unwrap()
     }
 }
 

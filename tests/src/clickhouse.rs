@@ -20,17 +20,33 @@ impl ClickHouse {
     /// Starts an empty one.
     pub fn start() -> Self {
         let mut command = Command::new(paths::root().join("scripts/clickhouse.sh"));
-        let mut script = command.args(["serve", PASSWORD]).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+        let mut script = command
+            .args(["serve", PASSWORD])
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn()
+            .unwrap();
         let mut address = String::new();
-        BufReader::new(script.stdout.take().unwrap()).read_line(&mut address).unwrap();
-        let server = Self { script, address: address.trim_end().to_owned() };
-        assert!(!server.address.is_empty(), "scripts/clickhouse.sh has failed; its message above says why");
+        BufReader::new(script.stdout.take().unwrap())
+            .read_line(&mut address)
+            .unwrap();
+        let server = Self {
+            script,
+            address: address.trim_end().to_owned(),
+        };
+        assert!(
+            !server.address.is_empty(),
+            "scripts/clickhouse.sh has failed; its message above says why"
+        );
         server
     }
 
     /// Runs a statement, and returns its rows, with tabs between the columns. Panics at an error.
     pub fn sql(&self, statement: &str) -> Vec<String> {
-        self.post("/", statement).lines().map(str::to_owned).collect()
+        self.post("/", statement)
+            .lines()
+            .map(str::to_owned)
+            .collect()
     }
 
     /// From now on, every so many inserts take effect and get no answer. 0 ends that.
@@ -39,8 +55,15 @@ impl ClickHouse {
     }
 
     fn post(&self, path: &str, body: &str) -> String {
-        let request = ureq::post(format!("http://{}{path}", self.address)).config().http_status_as_error(false).build();
-        let mut answer = request.header("X-ClickHouse-User", "weir").header("X-ClickHouse-Key", PASSWORD).send(body).unwrap();
+        let request = ureq::post(format!("http://{}{path}", self.address))
+            .config()
+            .http_status_as_error(false)
+            .build();
+        let mut answer = request
+            .header("X-ClickHouse-User", "weir")
+            .header("X-ClickHouse-Key", PASSWORD)
+            .send(body)
+            .unwrap();
         let text = answer.body_mut().read_to_string().unwrap();
         assert!(answer.status().is_success(), "{body}: {text}");
         text

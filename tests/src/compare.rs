@@ -34,7 +34,11 @@ pub struct Comparison {
 
 impl Default for Records {
     fn default() -> Self {
-        Self { hashers: (RandomState::new(), RandomState::new()), counts: HashMap::new(), total: 0 }
+        Self {
+            hashers: (RandomState::new(), RandomState::new()),
+            counts: HashMap::new(),
+            total: 0,
+        }
     }
 }
 
@@ -42,12 +46,19 @@ impl Records {
     /// An empty set that can be compared with this one.
     #[must_use]
     pub fn same_hashes(&self) -> Self {
-        Self { hashers: self.hashers.clone(), counts: HashMap::new(), total: 0 }
+        Self {
+            hashers: self.hashers.clone(),
+            counts: HashMap::new(),
+            total: 0,
+        }
     }
 
     /// Adds one record, without its line feed.
     pub fn add(&mut self, record: &[u8]) {
-        let key = (self.hashers.0.hash_one(record), self.hashers.1.hash_one(record));
+        let key = (
+            self.hashers.0.hash_one(record),
+            self.hashers.1.hash_one(record),
+        );
         *self.counts.entry(key).or_default() += 1;
         self.total += 1;
     }
@@ -71,7 +82,12 @@ impl Records {
             if let Some(header) = header {
                 let mut first = Vec::new();
                 lines.read_until(b'\n', &mut first).unwrap();
-                assert_eq!(first.strip_suffix(b"\n"), Some(header), "{} does not begin with the header", entry.path().display());
+                assert_eq!(
+                    first.strip_suffix(b"\n"),
+                    Some(header),
+                    "{} does not begin with the header",
+                    entry.path().display()
+                );
             }
             self.add_lines(lines);
         }
@@ -89,12 +105,17 @@ impl Records {
 
     /// Compares a target's records with this set, the input.
     pub fn compare(&self, shown: &Self) -> Comparison {
-        let mut comparison = Comparison { found: shown.total, ..Comparison::default() };
+        let mut comparison = Comparison {
+            found: shown.total,
+            ..Comparison::default()
+        };
         for (key, read) in &self.counts {
-            comparison.missing += read.saturating_sub(shown.counts.get(key).copied().unwrap_or_default());
+            comparison.missing +=
+                read.saturating_sub(shown.counts.get(key).copied().unwrap_or_default());
         }
         for (key, found) in &shown.counts {
-            comparison.duplicated += found.saturating_sub(self.counts.get(key).copied().unwrap_or_default());
+            comparison.duplicated +=
+                found.saturating_sub(self.counts.get(key).copied().unwrap_or_default());
         }
         comparison
     }
@@ -103,8 +124,12 @@ impl Records {
 /// Files whose name begins with a dot and that are not a folder's marker: what an unfinished
 /// transaction leaves.
 pub fn temporary_files(folder: &Path) -> Vec<String> {
-    let names = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
-    names.filter(|name| name.starts_with('.') && name.contains("-g")).collect()
+    let names = std::fs::read_dir(folder)
+        .unwrap()
+        .map(|entry| entry.unwrap().file_name().into_string().unwrap());
+    names
+        .filter(|name| name.starts_with('.') && name.contains("-g"))
+        .collect()
 }
 
 #[cfg(test)]
@@ -117,7 +142,21 @@ mod tests {
         read.add_lines(&b"a\nb\nc\n"[..]);
         let mut shown = read.same_hashes();
         shown.add_lines(&b"a\na\nc\nx\n"[..]);
-        assert_eq!(read.compare(&shown), Comparison { found: 4, missing: 1, duplicated: 2 });
-        assert_eq!(read.compare(&read), Comparison { found: 3, missing: 0, duplicated: 0 });
+        assert_eq!(
+            read.compare(&shown),
+            Comparison {
+                found: 4,
+                missing: 1,
+                duplicated: 2
+            }
+        );
+        assert_eq!(
+            read.compare(&read),
+            Comparison {
+                found: 3,
+                missing: 0,
+                duplicated: 0
+            }
+        );
     }
 }

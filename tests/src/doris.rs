@@ -1,4 +1,5 @@
-//! A table in Doris, with a client for statements. Under `make real-doris`, it is in a real cluster.
+//! A table in Doris, with a client for statements. Under `make real-doris`, it is in a real
+//! cluster.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -35,10 +36,24 @@ impl Table {
         let folder = TempDir::with_prefix("weir-doris-").unwrap();
         let dialect = json!({ "dialect": if plugin == DECOUPLED { "cloud" } else { "4.1" } });
         let settings = serde_json::from_value(with(&dialect, settings)).unwrap();
-        let emulator = Emulator::start(Options { settings, ..Options::new(folder.path()) }).unwrap();
-        let servers = vec![emulator.addresses().fe[0].to_string(), emulator.addresses().be[0].to_string()];
+        let emulator = Emulator::start(Options {
+            settings,
+            ..Options::new(folder.path())
+        })
+        .unwrap();
+        let servers = vec![
+            emulator.addresses().fe[0].to_string(),
+            emulator.addresses().be[0].to_string(),
+        ];
         let config = json!({ "fe": [format!("http://{}", servers[0])], "database": "shop", "user": "root", "password": "" });
-        Self { plugin, name: "t".into(), config, servers, emulator: Some((emulator, folder)) }.with_database()
+        Self {
+            plugin,
+            name: "t".into(),
+            config,
+            servers,
+            emulator: Some((emulator, folder)),
+        }
+        .with_database()
     }
 
     /// In the real cluster if there is one. tests/real-doris/README.md lists the variables.
@@ -47,19 +62,46 @@ impl Table {
             return Self::emulated(plugin, &json!({}));
         }
         let get = |name: &str, default: Option<&str>| {
-            let value = std::env::var(format!("WEIR_DORIS_{name}")).ok().or(default.map(str::to_owned));
-            value.unwrap_or_else(|| panic!("WEIR_DORIS_{name} is not set; see tests/real-doris/README.md"))
+            let value = std::env::var(format!("WEIR_DORIS_{name}"))
+                .ok()
+                .or(default.map(str::to_owned));
+            value.unwrap_or_else(|| {
+                panic!("WEIR_DORIS_{name} is not set; see tests/real-doris/README.md")
+            })
         };
         let fe = get("FE", None);
-        let servers = fe.split('/').nth(2).into_iter().chain(get("BE", None).split(',')).map(str::to_owned).collect();
-        let [database, user, password] =
-            [("DATABASE", "weir_test"), ("USER", "root"), ("PASSWORD", "")].map(|(name, usual)| get(name, Some(usual)));
-        let config = json!({ "fe": [fe], "database": database, "user": user, "password": password });
-        Self { plugin, name: format!("t{:x}", fastrand::u64(..)), config, servers, emulator: None }.with_database()
+        let servers = fe
+            .split('/')
+            .nth(2)
+            .into_iter()
+            .chain(get("BE", None).split(','))
+            .map(str::to_owned)
+            .collect();
+        let [database, user, password] = [
+            ("DATABASE", "weir_test"),
+            ("USER", "root"),
+            ("PASSWORD", ""),
+        ]
+        .map(|(name, usual)| get(name, Some(usual)));
+        let config =
+            json!({ "fe": [fe], "database": database, "user": user, "password": password });
+        Self {
+            plugin,
+            name: format!("t{:x}", fastrand::u64(..)),
+            config,
+            servers,
+            emulator: None,
+        }
+        .with_database()
     }
 
     fn with_database(self) -> Self {
-        self.sql().run("information_schema", &format!("CREATE DATABASE IF NOT EXISTS `{}`", self.key("/database"))).unwrap();
+        self.sql()
+            .run(
+                "information_schema",
+                &format!("CREATE DATABASE IF NOT EXISTS `{}`", self.key("/database")),
+            )
+            .unwrap();
         self
     }
 
@@ -71,13 +113,23 @@ impl Table {
     /// A command that prints the emulator's rows as JSON lines.
     pub fn read_command(&self) -> Vec<String> {
         let control = self.emulator.as_ref().unwrap().0.addresses().control;
-        vec![crate::paths::binary("read_rows").display().to_string(), control.to_string(), "shop".into(), self.name.clone()]
+        vec![
+            crate::paths::binary("read_rows").display().to_string(),
+            control.to_string(),
+            "shop".into(),
+            self.name.clone(),
+        ]
     }
 
     /// As the contents of a YAML flow mapping.
     pub fn sink(&self, keys: &Value) -> String {
         let own = json!({ "table": self.name, "settle": 1, "table_properties": { "replication_num": "1" } });
-        format!("plugin: {}, config: {}, grant: {{ http: {:?} }}", self.plugin, with(&with(&self.config, &own), keys), self.servers)
+        format!(
+            "plugin: {}, config: {}, grant: {{ http: {:?} }}",
+            self.plugin,
+            with(&with(&self.config, &own), keys),
+            self.servers
+        )
     }
 
     /// Runs each statement, and returns the rows of the last. `@` stands for the table.
@@ -86,15 +138,31 @@ impl Table {
             std::thread::sleep(PUBLISHING);
         }
         let script = script.replace('@', &self.name);
-        script.split("; ").fold(Vec::new(), |_, statement| self.sql().run(self.key("/database"), statement).unwrap())
+        script.split("; ").fold(Vec::new(), |_, statement| {
+            self.sql().run(self.key("/database"), statement).unwrap()
+        })
     }
 
     /// The text of each column that is not null.
     pub fn rows(&self) -> Vec<BTreeMap<String, String>> {
-        let names: Vec<_> = self.run("SHOW FULL COLUMNS FROM @").into_iter().filter_map(|mut row| row.swap_remove(0)).collect();
-        let list = Vec::from_iter(names.iter().map(|name| format!("CAST(`{name}` AS STRING)"))).join(", ");
-        let named = |row: Vec<Option<String>>| names.iter().zip(row).filter_map(|(name, cell)| Some((name.clone(), cell?))).collect();
-        self.run(&format!("SELECT {list} FROM @")).into_iter().map(named).collect()
+        let names: Vec<_> = self
+            .run("SHOW FULL COLUMNS FROM @")
+            .into_iter()
+            .filter_map(|mut row| row.swap_remove(0))
+            .collect();
+        let list =
+            Vec::from_iter(names.iter().map(|name| format!("CAST(`{name}` AS STRING)"))).join(", ");
+        let named = |row: Vec<Option<String>>| {
+            names
+                .iter()
+                .zip(row)
+                .filter_map(|(name, cell)| Some((name.clone(), cell?)))
+                .collect()
+        };
+        self.run(&format!("SELECT {list} FROM @"))
+            .into_iter()
+            .map(named)
+            .collect()
     }
 
     fn sql(&self) -> Sql {
@@ -102,6 +170,9 @@ impl Table {
     }
 
     fn key(&self, pointer: &str) -> &str {
-        self.config.pointer(pointer).and_then(Value::as_str).unwrap()
+        self.config
+            .pointer(pointer)
+            .and_then(Value::as_str)
+            .unwrap()
     }
 }

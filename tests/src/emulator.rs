@@ -7,7 +7,8 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use doris_emulator::{
-    Addresses, Client, ColumnType, CountsQuery, Fault, FaultName, TableSpec, Traffic, Transaction, TransactionQuery, TransactionState,
+    Addresses, Client, ColumnType, CountsQuery, Fault, FaultName, TableSpec, Traffic, Transaction,
+    TransactionQuery, TransactionState,
 };
 use tokio::task::block_in_place;
 
@@ -61,15 +62,26 @@ impl Emulator {
             .spawn()
             .unwrap();
         let mut ready = String::new();
-        BufReader::new(child.stdout.take().unwrap()).read_line(&mut ready).unwrap();
-        let addresses: Addresses = serde_json::from_str(&ready).unwrap_or_else(|error| panic!("{error}: {ready:?}"));
+        BufReader::new(child.stdout.take().unwrap())
+            .read_line(&mut ready)
+            .unwrap();
+        let addresses: Addresses =
+            serde_json::from_str(&ready).unwrap_or_else(|error| panic!("{error}: {ready:?}"));
         let client = Client::new(addresses.control);
-        Self { child, addresses, client }
+        Self {
+            child,
+            addresses,
+            client,
+        }
     }
 
     /// From now on it answers as this version of Doris. It begins with the newest.
     pub async fn speak(&self, dialect: &str) {
-        block_in_place(|| self.client.change_settings(&serde_json::json!({ "dialect": dialect }))).unwrap();
+        block_in_place(|| {
+            self.client
+                .change_settings(&serde_json::json!({ "dialect": dialect }))
+        })
+        .unwrap();
     }
 
     /// The FE's base URL.
@@ -89,24 +101,40 @@ impl Emulator {
 
     /// Every address that a sink must be granted, as a YAML list.
     pub fn grants(&self) -> String {
-        let all: Vec<String> = self.addresses.fe.iter().chain(&self.addresses.be).map(|address| format!("\"{address}\"")).collect();
+        let all: Vec<String> = self
+            .addresses
+            .fe
+            .iter()
+            .chain(&self.addresses.be)
+            .map(|address| format!("\"{address}\""))
+            .collect();
         format!("[{}]", all.join(", "))
     }
 
     /// Creates a table whose columns take NULL.
     pub async fn create_table(&self, db: &str, table: &str, columns: &[(&str, ColumnType)]) {
-        block_in_place(|| self.client.create_table(&nullable_table(db, table, columns))).unwrap();
+        block_in_place(|| {
+            self.client
+                .create_table(&nullable_table(db, table, columns))
+        })
+        .unwrap();
     }
 
     /// Creates one that filters rows in which such a column is missing or is something else.
     pub async fn create_strict_table(&self, db: &str, table: &str, columns: &[(&str, ColumnType)]) {
-        let spec = columns.iter().fold(TableSpec::any(db, table), |spec, (name, kind)| spec.column(*name, *kind));
+        let spec = columns
+            .iter()
+            .fold(TableSpec::any(db, table), |spec, (name, kind)| {
+                spec.column(*name, *kind)
+            });
         block_in_place(|| self.client.create_table(&spec)).unwrap();
     }
 
     /// How many rows of a table are visible.
     pub async fn visible_rows(&self, db: &str, table: &str) -> u64 {
-        block_in_place(|| self.client.table_counts(db, table)).unwrap().rows
+        block_in_place(|| self.client.table_counts(db, table))
+            .unwrap()
+            .rows
     }
 
     /// Adds the visible rows of a table, as they were sent.
@@ -136,20 +164,34 @@ impl Emulator {
     }
 
     fn labels(&self, state: TransactionState) -> Vec<String> {
-        self.transactions(state).into_iter().map(|transaction| transaction.label).collect()
+        self.transactions(state)
+            .into_iter()
+            .map(|transaction| transaction.label)
+            .collect()
     }
 
     fn transactions(&self, state: TransactionState) -> Vec<Transaction> {
-        block_in_place(|| self.client.transactions(&TransactionQuery { state: Some(state), ..TransactionQuery::default() })).unwrap()
+        block_in_place(|| {
+            self.client.transactions(&TransactionQuery {
+                state: Some(state),
+                ..TransactionQuery::default()
+            })
+        })
+        .unwrap()
     }
 
     /// Aborts what is prepared in a database under such labels, as an operator would with the
     /// transaction's number.
     pub async fn abort_prepared_by_hand(&self, db: &str, which: impl Fn(&str) -> bool) {
-        for transaction in self.transactions(TransactionState::Precommitted).into_iter().filter(|transaction| which(&transaction.label)) {
+        for transaction in self
+            .transactions(TransactionState::Precommitted)
+            .into_iter()
+            .filter(|transaction| which(&transaction.label))
+        {
             let request = format!(
-                "PUT /api/{db}/_stream_load_2pc HTTP/1.1\r\nHost: doris\r\nAuthorization: Basic cm9vdDo=\r\ntxn_id: {}\r\n\
-                 txn_operation: abort\r\nContent-Length: 0\r\nConnection: close\r\n\r\n",
+                "PUT /api/{db}/_stream_load_2pc HTTP/1.1\r\nHost: doris\r\nAuthorization: Basic \
+                 cm9vdDo=\r\ntxn_id: {}\r\ntxn_operation: abort\r\nContent-Length: \
+                 0\r\nConnection: close\r\n\r\n",
                 transaction.id
             );
             let mut reply = String::new();
@@ -165,7 +207,9 @@ impl Emulator {
 
     /// How many loads have begun since it was started.
     pub async fn loads_begun(&self) -> u64 {
-        block_in_place(|| self.client.traffic()).unwrap().loads_begun
+        block_in_place(|| self.client.traffic())
+            .unwrap()
+            .loads_begun
     }
 
     /// What went over the wire since it was started.
@@ -207,7 +251,11 @@ impl Emulator {
 
 /// A table whose columns take NULL.
 pub fn nullable_table(db: &str, table: &str, columns: &[(&str, ColumnType)]) -> TableSpec {
-    columns.iter().fold(TableSpec::any(db, table), |spec, (name, kind)| spec.nullable(*name, *kind))
+    columns
+        .iter()
+        .fold(TableSpec::any(db, table), |spec, (name, kind)| {
+            spec.nullable(*name, *kind)
+        })
 }
 
 impl Drop for Emulator {

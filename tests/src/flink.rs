@@ -1,4 +1,5 @@
-//! A real Apache Flink on loopback. Its JVMs are started directly, so that their process ids are known.
+//! A real Apache Flink on loopback. Its JVMs are started directly, so that their process ids are
+//! known.
 
 pub mod commands;
 pub mod job;
@@ -21,11 +22,13 @@ const LOOK_EVERY: Duration = Duration::from_millis(200);
 /// The exit code of `scripts/flink.sh` when Java or Flink is unavailable.
 const LACKING: i32 = 3;
 /// The packages that Java 17 hides from Flink otherwise.
-const OPENS: &str = "java.lang java.net java.io java.nio sun.nio.ch java.lang.reflect java.text java.time java.util java.util.concurrent \
-                     java.util.concurrent.atomic java.util.concurrent.locks";
+const OPENS: &str = "java.lang java.net java.io java.nio sun.nio.ch java.lang.reflect java.text \
+                     java.time java.util java.util.concurrent java.util.concurrent.atomic \
+                     java.util.concurrent.locks";
 /// For JVMs that never touch a record.
 const QUICK_START: [&str; 2] = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"];
-/// The TaskManager's memory in MiB, which adds up to its JVM's limits. Flink's scripts would compute it.
+/// The TaskManager's memory in MiB, which adds up to its JVM's limits. Flink's scripts would
+/// compute it.
 const TASK_MEMORY: &[(&str, u64)] = &[
     ("framework.heap.size", 128),
     ("task.heap.size", 640),
@@ -38,18 +41,25 @@ const TASK_MEMORY: &[(&str, u64)] = &[
     ("jvm-overhead.min", 192),
     ("jvm-overhead.max", 192),
 ];
-const LOG: &str = "rootLogger.level = WARN\nrootLogger.appenderRef.out.ref = Out\nlogger.weir.name = weir\nlogger.weir.level = INFO\n\
-                   logger.kafka.name = org.apache.flink.kafka\nlogger.kafka.level = INFO\n\
-                   appender.out.name = Out\nappender.out.type = CONSOLE\nappender.out.layout.type = PatternLayout\n\
-                   appender.out.layout.pattern = %d %p %c - %m%n\n";
+const LOG: &str = "rootLogger.level = WARN\nrootLogger.appenderRef.out.ref = \
+                   Out\nlogger.weir.name = weir\nlogger.weir.level = INFO\nlogger.kafka.name = \
+                   org.apache.flink.kafka\nlogger.kafka.level = INFO\nappender.out.name = \
+                   Out\nappender.out.type = CONSOLE\nappender.out.layout.type = \
+                   PatternLayout\nappender.out.layout.pattern = %d %p %c - %m%n\n";
 
 /// Runs `scripts/flink.sh`, and returns the paths that it prints. The inner error says why Flink is
 /// unavailable.
 pub fn script(arguments: &[&str]) -> anyhow::Result<Result<Vec<PathBuf>, String>> {
-    let output = Command::new(paths::root().join("scripts/flink.sh")).args(arguments).output().context("cannot start scripts/flink.sh")?;
+    let output = Command::new(paths::root().join("scripts/flink.sh"))
+        .args(arguments)
+        .output()
+        .context("cannot start scripts/flink.sh")?;
     let said = String::from_utf8_lossy(&output.stderr).trim().to_owned();
     match output.status.code() {
-        Some(0) => Ok(Ok(String::from_utf8(output.stdout)?.lines().map(PathBuf::from).collect())),
+        Some(0) => Ok(Ok(String::from_utf8(output.stdout)?
+            .lines()
+            .map(PathBuf::from)
+            .collect())),
         Some(LACKING) => Ok(Err(said)),
         _ => bail!("scripts/flink.sh ended with {}: {said}", output.status),
     }
@@ -69,44 +79,78 @@ pub struct Cluster {
 
 impl Cluster {
     /// Installs Flink, and starts a cluster in the project's folder.
-    pub fn of(project: &crate::project::Project, task_managers: usize, slots: usize) -> anyhow::Result<Self> {
-        Self::start(script(&["install"])?.map_err(anyhow::Error::msg)?.remove(0), project.folder("flink"), task_managers, slots)
+    pub fn of(
+        project: &crate::project::Project,
+        task_managers: usize,
+        slots: usize,
+    ) -> anyhow::Result<Self> {
+        Self::start(
+            script(&["install"])?.map_err(anyhow::Error::msg)?.remove(0),
+            project.folder("flink"),
+            task_managers,
+            slots,
+        )
     }
 
     /// Starts it in an empty folder, and waits until it is ready.
-    pub fn start(home: PathBuf, folder: PathBuf, task_managers: usize, slots: usize) -> anyhow::Result<Self> {
+    pub fn start(
+        home: PathBuf,
+        folder: PathBuf,
+        task_managers: usize,
+        slots: usize,
+    ) -> anyhow::Result<Self> {
         let (rest, rpc) = (free_port()?, free_port()?);
         for name in ["conf", "tmp"] {
             std::fs::create_dir_all(folder.join(name))?;
         }
         let config = format!(
-            "rest.port: {rest}\nrest.address: 127.0.0.1\nrest.bind-address: 127.0.0.1\njobmanager.rpc.port: {rpc}\n\
-             jobmanager.rpc.address: 127.0.0.1\njobmanager.bind-host: 127.0.0.1\ntaskmanager.host: 127.0.0.1\n\
-             taskmanager.bind-host: 127.0.0.1\ntaskmanager.numberOfTaskSlots: {slots}\ntaskmanager.load-balance.mode: SLOTS\n\
-             jobmanager.memory.process.size: 1024m\nheartbeat.interval: 1000\nweb.refresh-interval: 100\npekko.ask.timeout: 60s\nio.tmp.dirs: {}\n\
-             env.java.opts.client: {}\n",
+            "rest.port: {rest}\nrest.address: 127.0.0.1\nrest.bind-address: \
+             127.0.0.1\njobmanager.rpc.port: {rpc}\njobmanager.rpc.address: \
+             127.0.0.1\njobmanager.bind-host: 127.0.0.1\ntaskmanager.host: \
+             127.0.0.1\ntaskmanager.bind-host: 127.0.0.1\ntaskmanager.numberOfTaskSlots: \
+             {slots}\ntaskmanager.load-balance.mode: SLOTS\njobmanager.memory.process.size: \
+             1024m\nheartbeat.interval: 1000\nweb.refresh-interval: 100\npekko.ask.timeout: \
+             60s\nio.tmp.dirs: {}\nenv.java.opts.client: {}\n",
             folder.join("tmp").display(),
-            opens().chain(QUICK_START.map(str::to_owned)).collect::<Vec<_>>().join(" ")
+            opens()
+                .chain(QUICK_START.map(str::to_owned))
+                .collect::<Vec<_>>()
+                .join(" ")
         );
         std::fs::write(folder.join("conf/config.yaml"), config)?;
         for name in ["log4j", "log4j-cli"] {
             std::fs::write(folder.join(format!("conf/{name}.properties")), LOG)?;
         }
-        let mut cluster = Self { home, folder, rest, processes: Vec::new() };
+        let mut cluster = Self {
+            home,
+            folder,
+            rest,
+            processes: Vec::new(),
+        };
         let options = [&QUICK_START[..], &["-Xmx448m", "-XX:MaxMetaspaceSize=256m"]].concat();
-        let manager = cluster.java(&options, "org.apache.flink.runtime.entrypoint.StandaloneSessionClusterEntrypoint");
-        cluster.processes.push(cluster.spawn(manager, "jobmanager")?);
+        let manager = cluster.java(
+            &options,
+            "org.apache.flink.runtime.entrypoint.StandaloneSessionClusterEntrypoint",
+        );
+        cluster
+            .processes
+            .push(cluster.spawn(manager, "jobmanager")?);
         for index in 0..task_managers {
             cluster.processes.push(cluster.start_task_manager(index)?);
         }
-        cluster.until("the TaskManagers register", || Ok((cluster.get("overview")["taskmanagers"] == task_managers).then_some(())))?;
+        cluster.until("the TaskManagers register", || {
+            Ok((cluster.get("overview")["taskmanagers"] == task_managers).then_some(()))
+        })?;
         Ok(cluster)
     }
 
     /// A command that finds this cluster, if it is or starts Flink's `bin/flink`.
     pub fn client(&self, program: &Path) -> Command {
         let mut command = Command::new(program);
-        command.env("FLINK_HOME", &self.home).env("FLINK_CONF_DIR", self.folder.join("conf")).env("FLINK_LOG_DIR", &self.folder);
+        command
+            .env("FLINK_HOME", &self.home)
+            .env("FLINK_CONF_DIR", self.folder.join("conf"))
+            .env("FLINK_LOG_DIR", &self.folder);
         // Flink would treat a `plugins` folder in the working directory as its plugin folder.
         command.current_dir(&self.folder).stdin(Stdio::null());
         command
@@ -119,14 +163,21 @@ impl Cluster {
 
     /// What a TaskManager and its predecessors have logged.
     pub fn log(&self, index: usize) -> String {
-        std::fs::read_to_string(self.folder.join(format!("taskmanager-{index}.log"))).unwrap_or_default()
+        std::fs::read_to_string(self.folder.join(format!("taskmanager-{index}.log")))
+            .unwrap_or_default()
     }
 
     /// The process ids of a TaskManager's workers.
     pub fn workers(&self, index: usize) -> Vec<u32> {
         let parent = format!("\nPPid:\t{}\n", self.task_manager(index));
-        let all = std::fs::read_dir("/proc").unwrap().filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok());
-        all.filter(|pid| running(*pid).is_some_and(|status| status.starts_with("Name:\tweir") && status.contains(&parent))).collect()
+        let all = std::fs::read_dir("/proc")
+            .unwrap()
+            .filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok());
+        all.filter(|pid| {
+            running(*pid)
+                .is_some_and(|status| status.starts_with("Name:\tweir") && status.contains(&parent))
+        })
+        .collect()
     }
 
     /// Ends a TaskManager with SIGKILL, and starts another in its place.
@@ -137,18 +188,35 @@ impl Cluster {
         Ok(())
     }
 
-    /// Kills a worker, or for an odd number a TaskManager, whose workers must then end. Returns what it has killed.
+    /// Kills a worker, or for an odd number a TaskManager, whose workers must then end. Returns
+    /// what it has killed.
     pub fn kill(&mut self, number: usize, moments: &mut Moments) -> anyhow::Result<&'static str> {
         let first = usize::from(moments.once_in(2));
-        let mut all = (0..self.processes.len() - 1).cycle().skip(first).map(|index| (index, self.workers(index)));
-        let (index, workers) = self.until("a TaskManager has workers", || Ok(all.next().filter(|(_, workers)| !workers.is_empty())))?;
+        let mut all = (0..self.processes.len() - 1)
+            .cycle()
+            .skip(first)
+            .map(|index| (index, self.workers(index)));
+        let (index, workers) = self.until("a TaskManager has workers", || {
+            Ok(all.next().filter(|(_, workers)| !workers.is_empty()))
+        })?;
         if number.is_multiple_of(2) {
             // It may just have ended by itself.
-            Command::new("sh").arg("-c").arg(format!("kill -KILL {}", workers[number / 2 % workers.len()])).output()?;
+            Command::new("sh")
+                .arg("-c")
+                .arg(format!(
+                    "kill -KILL {}",
+                    workers[number / 2 % workers.len()]
+                ))
+                .output()?;
             return Ok("a worker");
         }
         self.replace_task_manager(index)?;
-        self.until("its workers end", || Ok(workers.iter().all(|pid| running(*pid).is_none()).then_some(())))?;
+        self.until("its workers end", || {
+            Ok(workers
+                .iter()
+                .all(|pid| running(*pid).is_none())
+                .then_some(()))
+        })?;
         Ok("a TaskManager")
     }
 
@@ -158,21 +226,42 @@ impl Cluster {
     }
 
     /// Waits for a result. The error shows the end of the logs.
-    pub fn until<T>(&self, what: &str, mut look: impl FnMut() -> anyhow::Result<Option<T>>) -> anyhow::Result<T> {
+    pub fn until<T>(
+        &self,
+        what: &str,
+        mut look: impl FnMut() -> anyhow::Result<Option<T>>,
+    ) -> anyhow::Result<T> {
         let since = Instant::now();
-        while since.elapsed() < PATIENCE && self.processes.iter().all(|process| running(process.id()).is_some()) {
+        while since.elapsed() < PATIENCE
+            && self
+                .processes
+                .iter()
+                .all(|process| running(process.id()).is_some())
+        {
             if let Some(found) = look()? {
                 return Ok(found);
             }
             std::thread::sleep(LOOK_EVERY);
         }
-        let of_manager = std::fs::read_to_string(self.folder.join("jobmanager.log")).unwrap_or_default();
-        let logs = (0..self.processes.len() - 1).map(|index| self.log(index)).chain([of_manager]).map(|log| {
-            let lines: Vec<_> =
-                log.lines().filter(|line| !line.starts_with('\t') && !line.is_empty() && !line.contains("INFO org.")).collect();
-            lines[lines.len().saturating_sub(20)..].join("\n")
-        });
-        bail!("gave up waiting until {what}, after {:.0?}:\n{}", since.elapsed(), logs.collect::<Vec<_>>().join("\n\n"))
+        let of_manager =
+            std::fs::read_to_string(self.folder.join("jobmanager.log")).unwrap_or_default();
+        let logs = (0..self.processes.len() - 1)
+            .map(|index| self.log(index))
+            .chain([of_manager])
+            .map(|log| {
+                let lines: Vec<_> = log
+                    .lines()
+                    .filter(|line| {
+                        !line.starts_with('\t') && !line.is_empty() && !line.contains("INFO org.")
+                    })
+                    .collect();
+                lines[lines.len().saturating_sub(20)..].join("\n")
+            });
+        bail!(
+            "gave up waiting until {what}, after {:.0?}:\n{}",
+            since.elapsed(),
+            logs.collect::<Vec<_>>().join("\n\n")
+        )
     }
 
     fn url(&self, path: &str) -> String {
@@ -180,28 +269,59 @@ impl Cluster {
     }
 
     fn start_task_manager(&self, index: usize) -> anyhow::Result<Child> {
-        let options = ["-XX:+UseG1GC", "-Xmx768m", "-Xms768m", "-XX:MaxDirectMemorySize=320m", "-XX:MaxMetaspaceSize=256m"];
-        let mut command = self.java(&options, "org.apache.flink.runtime.taskexecutor.TaskManagerRunner");
+        let options = [
+            "-XX:+UseG1GC",
+            "-Xmx768m",
+            "-Xms768m",
+            "-XX:MaxDirectMemorySize=320m",
+            "-XX:MaxMetaspaceSize=256m",
+        ];
+        let mut command = self.java(
+            &options,
+            "org.apache.flink.runtime.taskexecutor.TaskManagerRunner",
+        );
         command.args(["-D", "taskmanager.cpu.cores=1.0"]);
         for (key, mib) in TASK_MEMORY {
-            command.arg("-D").arg(format!("taskmanager.memory.{key}={}b", mib << 20));
+            command
+                .arg("-D")
+                .arg(format!("taskmanager.memory.{key}={}b", mib << 20));
         }
         self.spawn(command, &format!("taskmanager-{index}"))
     }
 
     fn java(&self, options: &[&str], main: &str) -> Command {
         let mut command = self.client(Path::new("java"));
-        command.args(options).args(opens()).arg(format!("-Djava.io.tmpdir={}/tmp", self.folder.display()));
+        command
+            .args(options)
+            .args(opens())
+            .arg(format!("-Djava.io.tmpdir={}/tmp", self.folder.display()));
         // On a busy machine, the default of ten seconds ends the process.
-        command.args(["remote", "remote.classic"].map(|part| format!("-Dpekko.{part}.startup-timeout={}s", PATIENCE.as_secs())));
-        command.arg(format!("-Dlog4j.configurationFile={}/conf/log4j.properties", self.folder.display()));
-        command.arg("-cp").arg(self.home.join("lib/*")).args([main, "--configDir"]).arg(self.folder.join("conf"));
+        command.args(
+            ["remote", "remote.classic"]
+                .map(|part| format!("-Dpekko.{part}.startup-timeout={}s", PATIENCE.as_secs())),
+        );
+        command.arg(format!(
+            "-Dlog4j.configurationFile={}/conf/log4j.properties",
+            self.folder.display()
+        ));
+        command
+            .arg("-cp")
+            .arg(self.home.join("lib/*"))
+            .args([main, "--configDir"])
+            .arg(self.folder.join("conf"));
         command
     }
 
     fn spawn(&self, mut command: Command, name: &str) -> anyhow::Result<Child> {
-        let log = File::options().create(true).append(true).open(self.folder.join(format!("{name}.log")))?;
-        command.stdout(log.try_clone()?).stderr(log).spawn().context("cannot start java")
+        let log = File::options()
+            .create(true)
+            .append(true)
+            .open(self.folder.join(format!("{name}.log")))?;
+        command
+            .stdout(log.try_clone()?)
+            .stderr(log)
+            .spawn()
+            .context("cannot start java")
     }
 }
 
@@ -215,16 +335,22 @@ impl Drop for Cluster {
 
 /// The status of a process in proc(5), unless it has ended.
 pub fn running(pid: u32) -> Option<String> {
-    std::fs::read_to_string(format!("/proc/{pid}/status")).ok().filter(|status| !status.contains("\nState:\tZ"))
+    std::fs::read_to_string(format!("/proc/{pid}/status"))
+        .ok()
+        .filter(|status| !status.contains("\nState:\tZ"))
 }
 
 fn opens() -> impl Iterator<Item = String> {
-    OPENS.split_whitespace().map(|package| format!("--add-opens=java.base/{package}=ALL-UNNAMED"))
+    OPENS
+        .split_whitespace()
+        .map(|package| format!("--add-opens=java.base/{package}=ALL-UNNAMED"))
 }
 
 fn body(answer: Result<ureq::http::Response<ureq::Body>, ureq::Error>) -> Value {
     let text = answer.and_then(|mut answer| answer.body_mut().read_to_string());
-    text.ok().and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
+    text.ok()
+        .and_then(|text| serde_json::from_str(&text).ok())
+        .unwrap_or_default()
 }
 
 fn free_port() -> anyhow::Result<u16> {

@@ -39,16 +39,43 @@ impl Host {
     /// Starts the host with fault points, which ends itself at one: its name, and after a colon at
     /// which pass. A signal ends the process then.
     pub fn start_to_crash(config: &Path, point: &str) -> Self {
-        Self::spawn("weir-faults", config, &[], &[("WEIR_CRASH_AT", point)], config.with_extension("log"))
+        Self::spawn(
+            "weir-faults",
+            config,
+            &[],
+            &[("WEIR_CRASH_AT", point)],
+            config.with_extension("log"),
+        )
     }
 
     /// Starts another host, with a separate log and extra environment variables.
-    pub fn start_as(name: &str, config: &Path, arguments: &[&str], environment: &[(&str, &str)]) -> Self {
-        Self::spawn("weir", config, arguments, environment, config.with_extension(format!("{name}.log")))
+    pub fn start_as(
+        name: &str,
+        config: &Path,
+        arguments: &[&str],
+        environment: &[(&str, &str)],
+    ) -> Self {
+        Self::spawn(
+            "weir",
+            config,
+            arguments,
+            environment,
+            config.with_extension(format!("{name}.log")),
+        )
     }
 
-    fn spawn(binary: &str, config: &Path, arguments: &[&str], environment: &[(&str, &str)], log: PathBuf) -> Self {
-        let stderr = File::options().create(true).append(true).open(&log).unwrap();
+    fn spawn(
+        binary: &str,
+        config: &Path,
+        arguments: &[&str],
+        environment: &[(&str, &str)],
+        log: PathBuf,
+    ) -> Self {
+        let stderr = File::options()
+            .create(true)
+            .append(true)
+            .open(&log)
+            .unwrap();
         let child = Command::new(crate::paths::binary(binary))
             .arg("run")
             .arg("--config")
@@ -74,7 +101,10 @@ impl Host {
     pub async fn kill(&mut self) -> bool {
         if let Some(status) = self.child.try_wait().unwrap() {
             let log = self.read_log();
-            assert!(status.success(), "the host ended by itself with {status}:\n{log}");
+            assert!(
+                status.success(),
+                "the host ended by itself with {status}:\n{log}"
+            );
             return false;
         }
         self.child.kill().await.unwrap();
@@ -90,7 +120,10 @@ impl Host {
     pub async fn freeze(&self) {
         let pid = self.pid();
         signal(pid, "STOP");
-        eventually("the host is frozen", async || threads(pid).iter().all(|state| *state == 'T')).await;
+        eventually("the host is frozen", async || {
+            threads(pid).iter().all(|state| *state == 'T')
+        })
+        .await;
     }
 
     /// SIGCONT.
@@ -100,7 +133,10 @@ impl Host {
 
     /// Waits until it has written a text to stderr.
     pub async fn says(&self, text: &str) {
-        eventually(&format!("the host says {text:?}"), async || self.read_log().contains(text)).await;
+        eventually(&format!("the host says {text:?}"), async || {
+            self.read_log().contains(text)
+        })
+        .await;
     }
 
     /// Waits until something holds. Panics with the log if the host ends first.
@@ -121,8 +157,13 @@ impl Host {
     pub async fn wait(mut self) -> HostEnd {
         let ended = tokio::time::timeout(PATIENCE, self.child.wait()).await;
         let log = self.read_log();
-        let status = ended.unwrap_or_else(|_| panic!("the host did not end within {PATIENCE:?}:\n{log}")).unwrap();
-        HostEnd { code: status.code(), log }
+        let status = ended
+            .unwrap_or_else(|_| panic!("the host did not end within {PATIENCE:?}:\n{log}"))
+            .unwrap();
+        HostEnd {
+            code: status.code(),
+            log,
+        }
     }
 
     /// The address that its admin server listens on, once it does. With several hosts of one
@@ -131,8 +172,19 @@ impl Host {
         let mut found = None;
         eventually("the admin server listens", async || {
             let log = self.read_log();
-            let line = log.lines().rev().find(|line| line.contains("the admin server listens"));
-            found = line.and_then(|line| Some(line.split_once("address=")?.1.split_whitespace().next()?.to_owned()));
+            let line = log
+                .lines()
+                .rev()
+                .find(|line| line.contains("the admin server listens"));
+            found = line.and_then(|line| {
+                Some(
+                    line.split_once("address=")?
+                        .1
+                        .split_whitespace()
+                        .next()?
+                        .to_owned(),
+                )
+            });
             found.is_some()
         })
         .await;
@@ -158,7 +210,11 @@ impl Drop for Host {
         if std::thread::panicking() {
             let log = self.read_log();
             let lines: Vec<&str> = log.lines().collect();
-            eprintln!("{} ends with:\n{}", self.log.display(), lines[lines.len().saturating_sub(LAST_LINES)..].join("\n"));
+            eprintln!(
+                "{} ends with:\n{}",
+                self.log.display(),
+                lines[lines.len().saturating_sub(LAST_LINES)..].join("\n")
+            );
         }
     }
 }
@@ -166,8 +222,11 @@ impl Drop for Host {
 /// The state of each thread of a process, as proc(5) names it.
 fn threads(pid: u32) -> Vec<char> {
     let folders = std::fs::read_dir(format!("/proc/{pid}/task")).unwrap();
-    let stats = folders.filter_map(|folder| std::fs::read_to_string(folder.unwrap().path().join("stat")).ok());
-    stats.filter_map(|stat| stat.rsplit_once(") ")?.1.chars().next()).collect()
+    let stats = folders
+        .filter_map(|folder| std::fs::read_to_string(folder.unwrap().path().join("stat")).ok());
+    stats
+        .filter_map(|stat| stat.rsplit_once(") ")?.1.chars().next())
+        .collect()
 }
 
 /// How a command ended.
@@ -200,14 +259,24 @@ pub async fn weir(config: &Path, arguments: &[&str]) -> CommandEnd {
         .stdin(Stdio::null())
         .kill_on_drop(true);
     let output = tokio::time::timeout(PATIENCE, command.output()).await;
-    let output = output.unwrap_or_else(|_| panic!("{arguments:?} did not end within {PATIENCE:?}")).unwrap();
+    let output = output
+        .unwrap_or_else(|_| panic!("{arguments:?} did not end within {PATIENCE:?}"))
+        .unwrap();
     let text = |bytes| String::from_utf8(bytes).unwrap();
-    CommandEnd { code: output.status.code(), stdout: text(output.stdout), stderr: text(output.stderr) }
+    CommandEnd {
+        code: output.status.code(),
+        stdout: text(output.stdout),
+        stderr: text(output.stderr),
+    }
 }
 
 /// Sends a signal by name.
 pub fn signal(pid: u32, name: &str) {
-    let status = std::process::Command::new("kill").arg(format!("-{name}")).arg(pid.to_string()).status().unwrap();
+    let status = std::process::Command::new("kill")
+        .arg(format!("-{name}"))
+        .arg(pid.to_string())
+        .status()
+        .unwrap();
     assert!(status.success(), "kill -{name} {pid}");
 }
 
@@ -216,16 +285,28 @@ pub async fn eventually(what: &str, mut holds: impl AsyncFnMut() -> bool) {
     let since = Instant::now();
     let mut asked = since;
     while !holds().await {
-        assert!(since.elapsed() < PATIENCE, "{what}: not within {PATIENCE:?}");
-        // Some checks start a process. In a long wait, they would take a processor from the other tests.
-        let rest = if since.elapsed() > Duration::from_secs(5) { asked.elapsed() * 10 } else { Duration::ZERO };
+        assert!(
+            since.elapsed() < PATIENCE,
+            "{what}: not within {PATIENCE:?}"
+        );
+        // Some checks start a process. In a long wait, they would take a processor from the other
+        // tests.
+        let rest = if since.elapsed() > Duration::from_secs(5) {
+            asked.elapsed() * 10
+        } else {
+            Duration::ZERO
+        };
         tokio::time::sleep(rest.clamp(Duration::from_millis(5), Duration::from_secs(1))).await;
         asked = Instant::now();
     }
 }
 
 /// Waits for a backlog, which can take minutes on a busy machine. Panics if the state stands still.
-pub async fn advances_until<T: Debug + PartialEq>(what: &str, mut state: impl FnMut() -> T, is_done: impl Fn(&T) -> bool) {
+pub async fn advances_until<T: Debug + PartialEq>(
+    what: &str,
+    mut state: impl FnMut() -> T,
+    is_done: impl Fn(&T) -> bool,
+) {
     let mut last = state();
     while !is_done(&last) {
         eventually(&format!("{what} after {last:?}"), async || state() != last).await;
@@ -236,5 +317,8 @@ pub async fn advances_until<T: Debug + PartialEq>(what: &str, mut state: impl Fn
 /// Asserts that a log or a message has all these parts.
 #[track_caller]
 pub fn says(text: &str, parts: &[&str]) {
-    assert!(parts.iter().all(|part| text.contains(part)), "expected {parts:?} in:\n{text}");
+    assert!(
+        parts.iter().all(|part| text.contains(part)),
+        "expected {parts:?} in:\n{text}"
+    );
 }

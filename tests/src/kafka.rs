@@ -36,7 +36,10 @@ impl Kafka {
     /// The cluster for tests that neither stop nor configure a broker.
     pub fn shared() -> &'static Self {
         static SHARED: OnceLock<Kafka> = OnceLock::new();
-        SHARED.get_or_init(|| std::env::var("WEIR_TEST_KAFKA").map_or_else(|_| Self::start(&[]), |brokers| Self::at(&brokers)))
+        SHARED.get_or_init(|| {
+            std::env::var("WEIR_TEST_KAFKA")
+                .map_or_else(|_| Self::start(&[]), |brokers| Self::at(&brokers))
+        })
     }
 
     /// A cluster that runs already, by its brokers with commas between them.
@@ -51,7 +54,13 @@ impl Kafka {
 
     /// Starts a private one, with options of `scripts/kafka.sh serve`.
     pub fn start(options: &[&str]) -> Self {
-        let mut child = script().arg("serve").args(options).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+        let mut child = script()
+            .arg("serve")
+            .args(options)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn()
+            .unwrap();
         let line = answer(&mut child);
         let words: Vec<&str> = line.split_whitespace().collect();
         let mut kafka = Self::at(words[1]);
@@ -59,7 +68,10 @@ impl Kafka {
         kafka.secure = words[2..].iter().map(ToString::to_string).collect();
         kafka.script = Mutex::new(Some(child));
         // The first use of a coordinator makes its topic.
-        for kind in [weir_kafka::Coordinator::Transaction, weir_kafka::Coordinator::Group] {
+        for kind in [
+            weir_kafka::Coordinator::Transaction,
+            weir_kafka::Coordinator::Group,
+        ] {
             kafka.ask(|client| client.coordinator(kind, "first"));
         }
         kafka
@@ -77,14 +89,23 @@ impl Kafka {
 
     fn order(&self, order: &str) {
         let mut script = self.script.lock().unwrap();
-        let script = script.as_mut().expect("only a private cluster takes orders");
+        let script = script
+            .as_mut()
+            .expect("only a private cluster takes orders");
         writeln!(script.stdin.as_mut().unwrap(), "{order}").unwrap();
         answer(script);
     }
 
     /// Retries some requests until they succeed.
     pub fn ask<T>(&self, work: impl FnMut(&mut Cluster<Sockets>) -> Result<T, Error>) -> T {
-        let mut client = Cluster::new(Sockets::default(), self.brokers.iter().map(|broker| broker.parse().unwrap()).collect(), None);
+        let mut client = Cluster::new(
+            Sockets::default(),
+            self.brokers
+                .iter()
+                .map(|broker| broker.parse().unwrap())
+                .collect(),
+            None,
+        );
         client.allow(PATIENCE);
         client.retry(work).unwrap()
     }
@@ -94,11 +115,28 @@ impl Kafka {
     pub fn tool(&self, command: &str, input: &str) -> String {
         let mut words = command.split_whitespace();
         let mut tool = script();
-        tool.arg("tool").args(words.next()).args(["--bootstrap-server", &self.brokers.join(",")]).args(words);
-        let mut child = tool.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-        child.stdin.take().unwrap().write_all(input.as_bytes()).unwrap();
+        tool.arg("tool")
+            .args(words.next())
+            .args(["--bootstrap-server", &self.brokers.join(",")])
+            .args(words);
+        let mut child = tool
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+            .unwrap();
+        child
+            .stdin
+            .take()
+            .unwrap()
+            .write_all(input.as_bytes())
+            .unwrap();
         let output = child.wait_with_output().unwrap();
-        assert!(output.status.success(), "{command}: {}", String::from_utf8_lossy(&output.stderr));
+        assert!(
+            output.status.success(),
+            "{command}: {}",
+            String::from_utf8_lossy(&output.stderr)
+        );
         String::from_utf8(output.stdout).unwrap()
     }
 
@@ -109,7 +147,10 @@ impl Kafka {
 
     /// A sink, likewise.
     pub fn sink(&self, keys: &str) -> String {
-        format!("plugin: kafka, config: {{ brokers: {0:?}, {keys} }}, grant: {{ tcp: {0:?} }}", self.brokers)
+        format!(
+            "plugin: kafka, config: {{ brokers: {0:?}, {keys} }}, grant: {{ tcp: {0:?} }}",
+            self.brokers
+        )
     }
 }
 
@@ -124,7 +165,10 @@ impl Drop for Kafka {
 
 /// The class path of Kafka's jars.
 pub fn class_path() -> String {
-    String::from_utf8(script().arg("install").output().unwrap().stdout).unwrap().trim().to_owned()
+    String::from_utf8(script().arg("install").output().unwrap().stdout)
+        .unwrap()
+        .trim()
+        .to_owned()
 }
 
 /// A name that no other test has.
@@ -137,6 +181,9 @@ fn script() -> Command {
 }
 
 fn answer(script: &mut Child) -> String {
-    let line = BufReader::new(script.stdout.as_mut().unwrap()).lines().next();
-    line.expect("scripts/kafka.sh has failed; what it says above tells why").unwrap()
+    let line = BufReader::new(script.stdout.as_mut().unwrap())
+        .lines()
+        .next();
+    line.expect("scripts/kafka.sh has failed; what it says above tells why")
+        .unwrap()
 }

@@ -26,13 +26,19 @@ impl Letter {
     pub fn value(&self) -> Vec<u8> {
         match self.0["value"].as_str() {
             Some(text) => text.as_bytes().to_vec(),
-            None => data_encoding::BASE64.decode(self.0["value_base64"].as_str().unwrap().as_bytes()).unwrap(),
+            None => data_encoding::BASE64
+                .decode(self.0["value_base64"].as_str().unwrap().as_bytes())
+                .unwrap(),
         }
     }
 
     /// Whether the sink lacks this record, because it refused it or the source could not decode it.
     pub fn refused_by(&self, sink: &str) -> bool {
-        self.0["refusals"].as_array().unwrap().iter().any(|refusal| refusal["sink"].is_null() || refusal["sink"] == sink)
+        self.0["refusals"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .any(|refusal| refusal["sink"].is_null() || refusal["sink"] == sink)
     }
 
     /// The words of the first refusal.
@@ -53,7 +59,12 @@ pub fn visible_in_folder(folder: &Path) -> Vec<Letter> {
     for entry in std::fs::read_dir(folder).unwrap() {
         let entry = entry.unwrap();
         if !entry.file_name().as_encoded_bytes().starts_with(b".") {
-            letters.extend(std::fs::read_to_string(entry.path()).unwrap().lines().map(Letter::parse));
+            letters.extend(
+                std::fs::read_to_string(entry.path())
+                    .unwrap()
+                    .lines()
+                    .map(Letter::parse),
+            );
         }
     }
     sorted(letters)
@@ -87,7 +98,9 @@ fn sorted(mut letters: Vec<Letter>) -> Vec<Letter> {
 /// An order that only a table of orders rejects.
 pub fn poisoned(number: u64) -> Vec<u8> {
     format!(
-        "{{\"id\":\"poison {number}\",\"customer\":\"c\",\"product\":\"p\",\"quantity\":1,\"price\":1.0,\"created\":\"2024-01-01 00:00:00\"}}"
+        "{{\"id\":\"poison \
+         {number}\",\"customer\":\"c\",\"product\":\"p\",\"quantity\":1,\"price\":1.0,\"created\":\
+         \"2024-01-01 00:00:00\"}}"
     )
     .into_bytes()
 }

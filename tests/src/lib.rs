@@ -1,7 +1,12 @@
 //! Helpers for the system tests and the demo: real processes, real folders, and comparison by
 //! content.
 
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test that cannot go on must say so and end")]
+#![allow(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::panic,
+    reason = "a test that cannot go on must say so and end"
+)]
 
 pub mod batches;
 mod built;

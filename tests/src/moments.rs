@@ -16,10 +16,17 @@ pub struct Moments {
 impl Moments {
     /// Uses the seed from the environment, or a new one, and prints it.
     pub fn new(who: &str) -> Self {
-        let given = std::env::var(SEED_VARIABLE).ok().map(|seed| seed.parse().expect("a seed is a whole number"));
+        let given = std::env::var(SEED_VARIABLE)
+            .ok()
+            .map(|seed| seed.parse().expect("a seed is a whole number"));
         let seed = given.unwrap_or_else(|| fastrand::u64(..));
-        eprintln!("{who}: the moments are drawn from seed {seed}; {SEED_VARIABLE}={seed} draws the same");
-        Self { draw: fastrand::Rng::with_seed(seed), seed }
+        eprintln!(
+            "{who}: the moments are drawn from seed {seed}; {SEED_VARIABLE}={seed} draws the same"
+        );
+        Self {
+            draw: fastrand::Rng::with_seed(seed),
+            seed,
+        }
     }
 
     /// What it draws from.

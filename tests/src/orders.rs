@@ -9,13 +9,29 @@ use crate::compare::Records;
 
 /// Hands over each of the first `records` orders as a JSON line without its line feed.
 pub async fn each(records: u64, mut take: impl FnMut(&[u8])) {
-    let mut source = GenerateSource::new(GenerateSourceConfig::new(Some(records), GenerateFormat::Json));
+    let mut source = GenerateSource::new(GenerateSourceConfig::new(
+        Some(records),
+        GenerateFormat::Json,
+    ));
     source.prepare().await.unwrap();
-    let limits = BatchLimits { bytes: 1 << 20, record_bytes: 1 << 20, records: 65_536, ends: false };
-    for split in source.discover(&weir_protocol::Positions::new()).await.unwrap() {
+    let limits = BatchLimits {
+        bytes: 1 << 20,
+        record_bytes: 1 << 20,
+        records: 65_536,
+        ends: false,
+    };
+    for split in source
+        .discover(&weir_protocol::Positions::new())
+        .await
+        .unwrap()
+    {
         let mut reader = source.open(&split, None).await.unwrap();
         while let Read::Batch(batch) = reader.read(&limits).await.unwrap() {
-            batch.bytes.split(|byte| *byte == b'\n').filter(|line| !line.is_empty()).for_each(&mut take);
+            batch
+                .bytes
+                .split(|byte| *byte == b'\n')
+                .filter(|line| !line.is_empty())
+                .for_each(&mut take);
         }
     }
 }
@@ -25,7 +41,10 @@ pub async fn each(records: u64, mut take: impl FnMut(&[u8])) {
 pub async fn each_with(records: u64, others: &BTreeMap<u64, Vec<u8>>, mut take: impl FnMut(&[u8])) {
     let mut number = 0;
     each(records, |order| {
-        others.get(&number).into_iter().for_each(|other| take(other));
+        others
+            .get(&number)
+            .into_iter()
+            .for_each(|other| take(other));
         take(order);
         number += 1;
     })

@@ -46,15 +46,22 @@ impl Lock {
         Self::take(python(LOCK, ledger).arg("BEGIN"))
     }
 
-    /// Takes only the checkpoint lock. Others can still read and write, but cannot run a checkpoint.
+    /// Takes only the checkpoint lock. Others can still read and write, but cannot run a
+    /// checkpoint.
     pub fn checkpoint(ledger: &Path) -> Self {
         Self::take(&mut python(CHECKPOINT_LOCK, ledger))
     }
 
     fn take(command: &mut Command) -> Self {
-        let mut program = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+        let mut program = command
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn()
+            .unwrap();
         let mut said = String::new();
-        BufReader::new(program.stdout.take().unwrap()).read_line(&mut said).unwrap();
+        BufReader::new(program.stdout.take().unwrap())
+            .read_line(&mut said)
+            .unwrap();
         assert_eq!(said.trim(), "locked");
         Self { program }
     }
@@ -69,7 +76,11 @@ impl Drop for Lock {
 
 /// Checkpoints an idle ledger's write-ahead log, so that the main file holds all the data.
 pub fn into_one_file(ledger: &Path) {
-    assert!(python(CHECKPOINT, ledger).status().unwrap().success(), "the log of {} cannot be moved", ledger.display());
+    assert!(
+        python(CHECKPOINT, ledger).status().unwrap().success(),
+        "the log of {} cannot be moved",
+        ledger.display()
+    );
 }
 
 fn python(program: &str, ledger: &Path) -> Command {

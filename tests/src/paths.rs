@@ -6,7 +6,10 @@ use crate::built::built;
 
 /// The root of the checkout.
 pub fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_owned()
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+        .parent()
+        .unwrap()
+        .to_owned()
 }
 
 /// The folder of toolchains and servers, as in `scripts/common.sh`.
@@ -21,11 +24,13 @@ pub fn compiled() -> PathBuf {
 
 fn user_cache() -> PathBuf {
     let variable = |name| std::env::var_os(name).map(PathBuf::from);
-    variable("XDG_CACHE_HOME").unwrap_or_else(|| variable("HOME").unwrap().join(".cache")).join("weir")
+    variable("XDG_CACHE_HOME")
+        .unwrap_or_else(|| variable("HOME").unwrap().join(".cache"))
+        .join("weir")
 }
 
-/// A binary of this workspace: from the folder `WEIR_TEST_BINARIES` if that has it, or else as built
-/// beside the running one.
+/// A binary of this workspace: from the folder `WEIR_TEST_BINARIES` if that has it, or else as
+/// built beside the running one.
 pub fn binary(name: &str) -> PathBuf {
     if let Some(chosen) = chosen(name) {
         return chosen;
@@ -37,7 +42,11 @@ pub fn binary(name: &str) -> PathBuf {
             return candidate;
         }
     }
-    let how = if name == "weir-faults" { "make faults" } else { "make dev" };
+    let how = if name == "weir-faults" {
+        "make faults"
+    } else {
+        "make dev"
+    };
     panic!("the binary {name} is not built; run `{how}` first")
 }
 
@@ -72,5 +81,7 @@ pub fn connector() -> PathBuf {
 }
 
 fn chosen(name: &str) -> Option<PathBuf> {
-    std::env::var_os("WEIR_TEST_BINARIES").map(|folder| Path::new(&folder).join(name)).filter(|path| path.is_file())
+    std::env::var_os("WEIR_TEST_BINARIES")
+        .map(|folder| Path::new(&folder).join(name))
+        .filter(|path| path.is_file())
 }

@@ -27,7 +27,13 @@ impl<'a> Orders<'a> {
     /// With the database `shop`, without dead letters, and with restarts that tests need not wait
     /// for.
     pub fn new(source: &'a str, checkpoint: &'a str) -> Self {
-        Self { source, checkpoint, restart: "backoff: 100ms, max_backoff: 1s", database: "shop", dead_letter: None }
+        Self {
+            source,
+            checkpoint,
+            restart: "backoff: 100ms, max_backoff: 1s",
+            database: "shop",
+            dead_letter: None,
+        }
     }
 
     /// What goes under `pipelines:`.
@@ -42,8 +48,15 @@ impl<'a> Orders<'a> {
     }
 
     fn with(&self, doris: &str) -> String {
-        let Self { source, checkpoint, restart, dead_letter, .. } = self;
-        let dead_letter = dead_letter.map_or_else(String::new, |sink| format!("  dead_letter: {{ {sink} }}\n"));
+        let Self {
+            source,
+            checkpoint,
+            restart,
+            dead_letter,
+            ..
+        } = self;
+        let dead_letter =
+            dead_letter.map_or_else(String::new, |sink| format!("  dead_letter: {{ {sink} }}\n"));
         format!(
             r#"{PIPELINE}:
   source: {{ {source} }}
@@ -79,9 +92,14 @@ pub fn edit(config: &Path, old: &str, new: &str) {
 /// Gives a key of the pipeline a value.
 fn set(config: &Path, key: &str, value: &str) {
     let text = std::fs::read_to_string(config).unwrap();
-    let others = text.lines().filter(|line| !line.trim_start().starts_with(&format!("{key}:")));
+    let others = text
+        .lines()
+        .filter(|line| !line.trim_start().starts_with(&format!("{key}:")));
     let with = others.flat_map(|line| {
-        let line_before = line.trim_start().starts_with("restart:").then(|| format!("    {key}: {value}"));
+        let line_before = line
+            .trim_start()
+            .starts_with("restart:")
+            .then(|| format!("    {key}: {value}"));
         line_before.into_iter().chain([line.to_owned()])
     });
     std::fs::write(config, with.collect::<Vec<_>>().join("\n") + "\n").unwrap();
@@ -92,7 +110,11 @@ fn set(config: &Path, key: &str, value: &str) {
 pub fn doris(emulator: &Emulator, database: &str, table: &str) -> [String; 3] {
     [
         "plugin: doris".to_owned(),
-        format!("config: {{ fe: [\"{}\"], database: {database}, table: {table}, user: root, password: \"\", settle: 1 }}", emulator.fe()),
+        format!(
+            "config: {{ fe: [\"{}\"], database: {database}, table: {table}, user: root, password: \
+             \"\", settle: 1 }}",
+            emulator.fe()
+        ),
         format!("grant: {{ http: {} }}", emulator.grants()),
     ]
 }
@@ -104,5 +126,7 @@ pub fn letters_into_doris(emulator: &Emulator, database: &str, table: &str) -> S
 
 /// The same into files, in the folder `dead` of the project.
 pub fn letters_into_files() -> String {
-    "plugin: file, config: { directory: /dead, prefix: rejected }, grant: { folders: { /dead: ./dead } }".to_owned()
+    "plugin: file, config: { directory: /dead, prefix: rejected }, grant: { folders: { /dead: \
+     ./dead } }"
+        .to_owned()
 }

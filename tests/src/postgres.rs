@@ -21,7 +21,9 @@ impl Server {
 
     /// The same with options of `scripts/postgres.sh serve`.
     pub fn start_with(options: &[&str]) -> Self {
-        Self(Served::start(script("postgres.sh").arg("serve").args(options)))
+        Self(Served::start(
+            script("postgres.sh").arg("serve").args(options),
+        ))
     }
 
     /// The URL of an empty database, with a password.
@@ -76,7 +78,11 @@ impl Session {
 
 /// Runs statements in a session of [`psql`].
 pub(crate) fn rows(session: &mut Client, sql: &str) -> Vec<String> {
-    session.run(sql).iter().map(|row| row.trim_end().to_owned()).collect()
+    session
+        .run(sql)
+        .iter()
+        .map(|row| row.trim_end().to_owned())
+        .collect()
 }
 
 /// The command `psql` for a database. It takes more arguments.
@@ -108,5 +114,9 @@ pub fn url_of_new_schema() -> String {
 pub fn with_schema(url: &str) -> String {
     static NUMBER: AtomicU32 = AtomicU32::new(0);
     let separator = if url.contains('?') { '&' } else { '?' };
-    format!("{url}{separator}schema=weir_test_{}_{}", std::process::id(), NUMBER.fetch_add(1, Ordering::Relaxed))
+    format!(
+        "{url}{separator}schema=weir_test_{}_{}",
+        std::process::id(),
+        NUMBER.fetch_add(1, Ordering::Relaxed)
+    )
 }

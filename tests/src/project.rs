@@ -16,20 +16,34 @@ pub struct Project {
 impl Default for Project {
     fn default() -> Self {
         let temporary = TempDir::with_prefix("weir-test-").unwrap();
-        Self { folder: temporary.path().to_owned(), _temporary: Some(temporary) }
+        Self {
+            folder: temporary.path().to_owned(),
+            _temporary: Some(temporary),
+        }
     }
 }
 
 impl Project {
     /// In a folder that the caller makes and removes.
     pub fn at(folder: PathBuf) -> Self {
-        Self { folder, _temporary: None }
+        Self {
+            folder,
+            _temporary: None,
+        }
     }
 
     /// With the files of a `.tar.gz`.
     pub fn unpack(archive: &Path) -> Self {
         let (project, mut tar) = (Self::default(), std::process::Command::new("tar"));
-        assert!(tar.arg("-xzf").arg(archive).arg("--no-same-owner").current_dir(project.path()).status().unwrap().success());
+        assert!(
+            tar.arg("-xzf")
+                .arg(archive)
+                .arg("--no-same-owner")
+                .current_dir(project.path())
+                .status()
+                .unwrap()
+                .success()
+        );
         project
     }
 
@@ -62,7 +76,11 @@ impl Project {
     /// None before there is a ledger.
     pub fn epochs(&self, pipeline: &str) -> Vec<serde_json::Value> {
         let mut command = std::process::Command::new(crate::paths::binary("weir"));
-        command.args(["epochs", pipeline, "--last", "1000000", "--json", "--config"]).arg(self.join("weir.yaml"));
+        command
+            .args([
+                "epochs", pipeline, "--last", "1000000", "--json", "--config",
+            ])
+            .arg(self.join("weir.yaml"));
         let output = command.output().unwrap();
         if !output.status.success() {
             return Vec::new();
@@ -73,8 +91,16 @@ impl Project {
 
     /// The newest decided epoch of a pipeline, or 0.
     pub fn last_epoch(&self, pipeline: &str) -> u64 {
-        let decisions = if self.join("weir.db").exists() { self.epochs(pipeline) } else { Vec::new() };
-        decisions.iter().map(|decision| decision["epoch"].as_u64().unwrap()).max().unwrap_or_default()
+        let decisions = if self.join("weir.db").exists() {
+            self.epochs(pipeline)
+        } else {
+            Vec::new()
+        };
+        decisions
+            .iter()
+            .map(|decision| decision["epoch"].as_u64().unwrap())
+            .max()
+            .unwrap_or_default()
     }
 
     /// Writes `weir.yaml`: a ledger in this folder, the plugins of a folder, and these pipelines,
@@ -85,18 +111,28 @@ impl Project {
 
     /// The same with other lines before the plugins: the ledger, and whatever else is to be set.
     pub fn config_with(&self, head: &str, plugins: &Path, pipelines: &str) -> PathBuf {
-        let indented: String = pipelines.lines().map(|line| format!("  {line}\n")).collect();
-        let text = format!("{head}\nplugins: {}\npipelines:\n{indented}", plugins.display());
+        let indented: String = pipelines
+            .lines()
+            .map(|line| format!("  {line}\n"))
+            .collect();
+        let text = format!(
+            "{head}\nplugins: {}\npipelines:\n{indented}",
+            plugins.display()
+        );
         self.write("weir.yaml", text)
     }
 
-    /// Writes `weir.yaml` with the pipeline `orders`, which has short epochs and quick restarts. Its
-    /// source, its sink and its other keys are the contents of YAML flow mappings.
+    /// Writes `weir.yaml` with the pipeline `orders`, which has short epochs and quick restarts.
+    /// Its source, its sink and its other keys are the contents of YAML flow mappings.
     pub fn quick_config(&self, source: &str, sink: &str, keys: &str) -> PathBuf {
-        let quick = "checkpoint: { interval: 100ms, records: 1000 }, restart: { backoff: 100ms, max_backoff: 1s }";
+        let quick = "checkpoint: { interval: 100ms, records: 1000 }, restart: { backoff: 100ms, \
+                     max_backoff: 1s }";
         self.config(
             &crate::paths::plugins(),
-            &format!("orders: {{ source: {{ {source} }}, sinks: {{ out: {{ {sink} }} }}, {quick}, {keys} }}"),
+            &format!(
+                "orders: {{ source: {{ {source} }}, sinks: {{ out: {{ {sink} }} }}, {quick}, \
+                 {keys} }}"
+            ),
         )
     }
 
@@ -109,7 +145,9 @@ impl Project {
 
     /// Runs it until the host ends itself at a fault point.
     pub async fn crash_at(&self, point: &str) {
-        let end = Host::start_to_crash(&self.join("weir.yaml"), point).wait().await;
+        let end = Host::start_to_crash(&self.join("weir.yaml"), point)
+            .wait()
+            .await;
         assert_eq!(end.code, None, "it did not get to {point}: {}", end.log);
     }
 }

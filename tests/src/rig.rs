@@ -16,7 +16,8 @@ use weir_engine::{Engine, EngineOptions, Grants, Limits, Plugin};
 use weir_ledger::{Claim, Rights};
 use weir_protocol::{CommitPermit, Lane, LedgerId, PipelineId, SinkId, Transaction, Verdict};
 use weir_records::{
-    AbortAnswer, Batch, CommitProblem, Committer, Input, OpenRequest, OpenWriter, PluginError, Prepared, Profile, Rejection, Writer,
+    AbortAnswer, Batch, CommitProblem, Committer, Input, OpenRequest, OpenWriter, PluginError,
+    Prepared, Profile, Rejection, Writer,
 };
 
 use crate::batches::{bare, json_lines};
@@ -86,11 +87,33 @@ impl<T: Target> Rig<T> {
     pub async fn new(target: T) -> Self {
         let plugin = compiled(T::PLUGIN).await;
         let manifest = Rights::manifest(1, &[sink()], plugin.description().written_format());
-        let mut rights = Rights::new(LedgerId::from_random(fastrand::u64(..).to_le_bytes()), pipeline(), manifest).unwrap();
+        let mut rights = Rights::new(
+            LedgerId::from_random(fastrand::u64(..).to_le_bytes()),
+            pipeline(),
+            manifest,
+        )
+        .unwrap();
         let claim = rights.claim(&sink()).unwrap().remove(0);
-        let (label, prepared) = (claim.transaction().label.to_string(), Prepared { handle: Vec::new(), records: None });
+        let (label, prepared) = (
+            claim.transaction().label.to_string(),
+            Prepared {
+                handle: Vec::new(),
+                records: None,
+            },
+        );
         let (config, grants, limits) = (target.config(), target.grants(), target.limits());
-        Self { target, plugin, config, grants, limits, input: json_lines(), label, prepared, rights, claim }
+        Self {
+            target,
+            plugin,
+            config,
+            grants,
+            limits,
+            input: json_lines(),
+            label,
+            prepared,
+            rights,
+            claim,
+        }
     }
 
     /// With [`RECORDS`] prepared.
@@ -113,7 +136,10 @@ impl<T: Target> Rig<T> {
 
     fn request(&self, input: Input, keys: Value) -> OpenRequest {
         let mut config = self.config.clone();
-        config.as_object_mut().unwrap().extend(keys.as_object().unwrap().clone());
+        config
+            .as_object_mut()
+            .unwrap()
+            .extend(keys.as_object().unwrap().clone());
         OpenRequest {
             pipeline: pipeline(),
             sink: sink(),
@@ -127,12 +153,16 @@ impl<T: Target> Rig<T> {
 
     /// What the sink finds of its target, with some keys of the config replaced.
     pub async fn probe(&self, input: Input, keys: Value) -> Result<Profile, PluginError> {
-        self.plugin.probe(&self.request(input, keys), &self.grants, &self.limits).await
+        self.plugin
+            .probe(&self.request(input, keys), &self.grants, &self.limits)
+            .await
     }
 
     /// Opens a writer, with some keys of the config replaced.
     pub async fn try_writer(&self, input: Input, keys: Value) -> Result<Writer, PluginError> {
-        self.plugin.open_writer(&self.request(input, keys), &self.grants, &self.limits).await
+        self.plugin
+            .open_writer(&self.request(input, keys), &self.grants, &self.limits)
+            .await
     }
 
     /// The same with the rig's input. It must succeed.
@@ -147,12 +177,22 @@ impl<T: Target> Rig<T> {
 
     /// Opens a committer.
     pub async fn committer(&self) -> Committer {
-        self.plugin.open_committer(&self.request(json_lines(), json!({})), &self.grants, &self.limits).await.unwrap()
+        self.plugin
+            .open_committer(
+                &self.request(json_lines(), json!({})),
+                &self.grants,
+                &self.limits,
+            )
+            .await
+            .unwrap()
     }
 
     /// Begins the transaction in a new writer.
     pub async fn begin(&self) -> Result<OpenWriter, PluginError> {
-        self.try_writer(self.input.clone(), json!({})).await?.begin(self.transaction()).await
+        self.try_writer(self.input.clone(), json!({}))
+            .await?
+            .begin(self.transaction())
+            .await
     }
 
     /// Begins the transaction, and writes batches of which no record may be rejected.
@@ -171,7 +211,11 @@ impl<T: Target> Rig<T> {
     }
 
     /// Fills and prepares the transaction. Returns the writer, for the next epoch.
-    pub async fn send_by(&mut self, writer: Writer, batches: &[Batch]) -> Result<Writer, PluginError> {
+    pub async fn send_by(
+        &mut self,
+        writer: Writer,
+        batches: &[Batch],
+    ) -> Result<Writer, PluginError> {
         let (writer, prepared) = self.fill(writer, batches).await?.precommit().await?;
         self.prepared = prepared;
         Ok(writer)
@@ -193,23 +237,42 @@ impl<T: Target> Rig<T> {
     /// Prepares one batch of bare records, and returns the rejections.
     pub async fn prepare(&mut self, records: &[impl AsRef<str>]) -> Vec<Rejection> {
         let mut open = self.begin().await.unwrap();
-        let rejections = open.invoke(&bare(&records.iter().map(AsRef::as_ref).collect::<Vec<_>>())).await.unwrap();
+        let rejections = open
+            .invoke(&bare(
+                &records.iter().map(AsRef::as_ref).collect::<Vec<_>>(),
+            ))
+            .await
+            .unwrap();
         self.precommit(open).await;
-        assert_eq!(self.prepared.records, Some((records.len() - rejections.len()) as u64));
+        assert_eq!(
+            self.prepared.records,
+            Some((records.len() - rejections.len()) as u64)
+        );
         rejections
     }
 
     /// Prepares and commits. Expects these rejections, each by its index and a part of its reason.
     pub async fn write(&mut self, records: &[impl AsRef<str>], rejected: &[(u32, &str)]) {
         let found = self.prepare(records).await;
-        let same = found.iter().zip(rejected).all(|(found, (index, why))| found.index == *index && found.reason.contains(why));
-        assert!(same && found.len() == rejected.len(), "expected {rejected:?}, found {found:#?}");
+        let same = found
+            .iter()
+            .zip(rejected)
+            .all(|(found, (index, why))| found.index == *index && found.reason.contains(why));
+        assert!(
+            same && found.len() == rejected.len(),
+            "expected {rejected:?}, found {found:#?}"
+        );
         assert_eq!(self.commit().await, Verdict::Committed);
     }
 
     /// The right to commit the transaction.
     pub fn permit(&self) -> CommitPermit {
-        self.claim.to_commit(self.plugin.description().written_format(), &self.prepared.handle).unwrap()
+        self.claim
+            .to_commit(
+                self.plugin.description().written_format(),
+                &self.prepared.handle,
+            )
+            .unwrap()
     }
 
     /// Commits the transaction of a permit. Unlike in a host, `unknown` is a verdict.
@@ -268,8 +331,15 @@ async fn compiled(name: &'static str) -> Plugin {
     static PLUGINS: Mutex<BTreeMap<&str, Compiled>> = Mutex::new(BTreeMap::new());
     let cell = PLUGINS.lock().unwrap().entry(name).or_default().clone();
     let load = async || {
-        let engine = Engine::new(EngineOptions { cache: Some(crate::paths::compiled()), ..EngineOptions::default() }).unwrap();
-        let plugin = engine.load(&crate::paths::plugins().join(name).with_extension("wasm")).await.unwrap();
+        let engine = Engine::new(EngineOptions {
+            cache: Some(crate::paths::compiled()),
+            ..EngineOptions::default()
+        })
+        .unwrap();
+        let plugin = engine
+            .load(&crate::paths::plugins().join(name).with_extension("wasm"))
+            .await
+            .unwrap();
         (engine, plugin)
     };
     cell.get_or_init(load).await.1.clone()

@@ -33,7 +33,11 @@ pub enum Store {
 impl Store {
     /// As in `scripts/s3.sh`.
     pub fn name(self) -> &'static str {
-        if self == Self::MinIo { "minio" } else { "seaweedfs" }
+        if self == Self::MinIo {
+            "minio"
+        } else {
+            "seaweedfs"
+        }
     }
 
     /// Starts a store, with options of `scripts/s3.sh serve`.
@@ -43,7 +47,10 @@ impl Store {
 
     /// A new bucket on the store for tests that neither stop nor configure it.
     pub fn bucket(self) -> Bucket {
-        static SHARED: [LazyLock<Served>; 2] = [LazyLock::new(|| Store::MinIo.start(&[])), LazyLock::new(|| Store::SeaweedFs.start(&[]))];
+        static SHARED: [LazyLock<Served>; 2] = [
+            LazyLock::new(|| Store::MinIo.start(&[])),
+            LazyLock::new(|| Store::SeaweedFs.start(&[])),
+        ];
         Bucket::on(&SHARED[self as usize])
     }
 }
@@ -64,16 +71,29 @@ pub struct Bucket {
 impl Bucket {
     /// Creates a bucket with a new name.
     pub fn on(store: &Served) -> Self {
-        Self::named(store, &format!("bucket-{:x}", fastrand::u64(..)), "us-east-1")
+        Self::named(
+            store,
+            &format!("bucket-{:x}", fastrand::u64(..)),
+            "us-east-1",
+        )
     }
 
     /// Creates a bucket on a store that has this region, or none.
     pub fn named(store: &Served, name: &str, region: &str) -> Self {
-        let (bucket, (_, folder)) = (Self::existing(store, name, region), store.address.split_once(' ').unwrap());
+        let (bucket, (_, folder)) = (
+            Self::existing(store, name, region),
+            store.address.split_once(' ').unwrap(),
+        );
         bucket.run(Call::other(Method::Put, None, &[], "".into()));
         // Only SeaweedFS has a filer.
         if Path::new(folder).join("filer").exists() {
-            assert!(script("s3.sh").args(["keep-folders", folder, name]).status().unwrap().success());
+            assert!(
+                script("s3.sh")
+                    .args(["keep-folders", folder, name])
+                    .status()
+                    .unwrap()
+                    .success()
+            );
         }
         bucket
     }
@@ -82,11 +102,26 @@ impl Bucket {
     pub fn existing(store: &Served, name: &str, region: &str) -> Self {
         let (port, folder) = store.address.split_once(' ').unwrap();
         let ca_file = Some(format!("{folder}/ca.pem")).filter(|file| Path::new(file).exists());
-        let endpoint = if ca_file.is_some() { format!("https://localhost:{port}") } else { format!("http://127.0.0.1:{port}") };
+        let endpoint = if ca_file.is_some() {
+            format!("https://localhost:{port}")
+        } else {
+            format!("http://127.0.0.1:{port}")
+        };
         let config = json!({ "url": format!("s3://{name}"), "endpoint": endpoint, "region": region, "credentials": fixed_keys() });
-        let client = Client::new(serde_json::from_value::<Config>(config).unwrap().check().unwrap());
+        let client = Client::new(
+            serde_json::from_value::<Config>(config)
+                .unwrap()
+                .check()
+                .unwrap(),
+        );
         let transport = S3Transport::new(ca_file.as_deref().map(Path::new)).unwrap();
-        Self { name: name.to_owned(), endpoint, ca_file, client: Arc::new(client), transport }
+        Self {
+            name: name.to_owned(),
+            endpoint,
+            ca_file,
+            client: Arc::new(client),
+            transport,
+        }
     }
 
     /// The shared keys of a configuration, for a path in this bucket. As text, they are YAML too.
@@ -101,9 +136,11 @@ impl Bucket {
 
     /// Turns on versioning, and a lifecycle rule for all objects.
     pub fn keep_versions_and_expire_objects(&self) {
-        let versioning = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
-        let lifecycle = "<LifecycleConfiguration><Rule><ID>all</ID><Status>Enabled</Status><Filter><Prefix></Prefix></Filter>\
-                         <Expiration><Days>30</Days></Expiration></Rule></LifecycleConfiguration>";
+        let versioning =
+            "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
+        let lifecycle = "<LifecycleConfiguration><Rule><ID>all</ID><Status>Enabled</\
+                         Status><Filter><Prefix></Prefix></Filter><Expiration><Days>30</Days></\
+                         Expiration></Rule></LifecycleConfiguration>";
         for (name, xml) in [("versioning", versioning), ("lifecycle", lifecycle)] {
             self.run(Call::other(Method::Put, None, &[(name, "")], xml.into()));
         }
@@ -152,14 +189,31 @@ impl Bucket {
 
     /// The key and the id of each upload that is neither complete nor aborted, sorted.
     pub fn uploads(&self) -> Vec<(String, String)> {
-        let Response { body, .. } = self.run(Call::other(Method::Get, None, &[("uploads", ""), ("max-uploads", "10000")], "".into()));
+        let Response { body, .. } = self.run(Call::other(
+            Method::Get,
+            None,
+            &[("uploads", ""), ("max-uploads", "10000")],
+            "".into(),
+        ));
         let document = roxmltree::Document::parse(str::from_utf8(&body).unwrap()).unwrap();
         let text = |node: roxmltree::Node<'_, '_>, name: &str| {
-            node.children().find(|child| child.tag_name().name() == name).and_then(|child| child.text()).unwrap_or_default().to_owned()
+            node.children()
+                .find(|child| child.tag_name().name() == name)
+                .and_then(|child| child.text())
+                .unwrap_or_default()
+                .to_owned()
         };
-        assert_ne!(text(document.root_element(), "IsTruncated"), "true", "the uploads do not fit one page");
-        let uploads = document.descendants().filter(|node| node.tag_name().name() == "Upload");
-        let mut uploads: Vec<_> = uploads.map(|upload| (text(upload, "Key"), text(upload, "UploadId"))).collect();
+        assert_ne!(
+            text(document.root_element(), "IsTruncated"),
+            "true",
+            "the uploads do not fit one page"
+        );
+        let uploads = document
+            .descendants()
+            .filter(|node| node.tag_name().name() == "Upload");
+        let mut uploads: Vec<_> = uploads
+            .map(|upload| (text(upload, "Key"), text(upload, "UploadId")))
+            .collect();
         // MinIO also lists the uploads of other buckets.
         uploads.retain(|(name, id)| self.run(Call::list_parts(Upload { name, id })).is_some());
         uploads.sort();
@@ -168,12 +222,16 @@ impl Bucket {
 
     /// Those of [`Bucket::uploads`] that have a part, and so take space.
     pub fn uploads_with_parts(&self) -> Vec<(String, String)> {
-        self.uploads().into_iter().filter(|upload| self.has_parts(upload)).collect()
+        self.uploads()
+            .into_iter()
+            .filter(|upload| self.has_parts(upload))
+            .collect()
     }
 
     /// Whether an upload exists, and has a part.
     pub fn has_parts(&self, (name, id): &(String, String)) -> bool {
-        self.run(Call::list_parts(Upload { name, id })).is_some_and(|parts| !parts.is_empty())
+        self.run(Call::list_parts(Upload { name, id }))
+            .is_some_and(|parts| !parts.is_empty())
     }
 
     /// Aborts an upload, as a lifecycle rule would.

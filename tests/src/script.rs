@@ -1,4 +1,5 @@
-//! Programs that answer lines with lines: the scripts that run servers, and the clients of databases.
+//! Programs that answer lines with lines: the scripts that run servers, and the clients of
+//! databases.
 
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
@@ -7,7 +8,9 @@ use std::process::{Child, ChildStdout, Command, Stdio};
 /// A script in `scripts/`. It takes more arguments.
 pub fn script(name: &str) -> Command {
     // The ledger's tests include this file too, so the crate's depth in the checkout varies.
-    let mut places = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().map(|folder| folder.join("scripts").join(name));
+    let mut places = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .ancestors()
+        .map(|folder| folder.join("scripts").join(name));
     Command::new(places.find(|path| path.is_file()).unwrap())
 }
 
@@ -19,8 +22,15 @@ struct Dialogue {
 
 impl Dialogue {
     fn start(command: &mut Command) -> Self {
-        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
-        Self { answers: BufReader::new(child.stdout.take().unwrap()), child }
+        let mut child = command
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn()
+            .unwrap();
+        Self {
+            answers: BufReader::new(child.stdout.take().unwrap()),
+            child,
+        }
     }
 
     fn say(&mut self, text: &str) {
@@ -30,7 +40,10 @@ impl Dialogue {
     fn hear(&mut self, asked: &str) -> String {
         let mut line = String::new();
         self.answers.read_line(&mut line).unwrap();
-        assert!(!line.is_empty(), "a program has ended at {asked:?}; what it says above tells why");
+        assert!(
+            !line.is_empty(),
+            "a program has ended at {asked:?}; what it says above tells why"
+        );
         line.trim_end_matches('\n').to_owned()
     }
 }
@@ -47,7 +60,10 @@ impl Served {
     /// Returns when the server answers.
     pub fn start(serve: &mut Command) -> Self {
         let mut script = Dialogue::start(serve);
-        Self { address: script.hear(&format!("{serve:?}")), script }
+        Self {
+            address: script.hear(&format!("{serve:?}")),
+            script,
+        }
     }
 
     /// Ends the server as a crash would, and returns when it is gone.
@@ -84,14 +100,20 @@ pub struct Client {
 impl Client {
     /// `echo` is the command that prints the text in place of its `{}`.
     pub fn start(command: &mut Command, echo: &'static str) -> Self {
-        Self { program: Dialogue::start(command), echo }
+        Self {
+            program: Dialogue::start(command),
+            echo,
+        }
     }
 
     /// Runs statements, and returns their rows.
     pub fn run(&mut self, sql: &str) -> Vec<String> {
         const END: &str = "that was all";
-        self.program.say(&format!("{sql};\n{}", self.echo.replace("{}", END)));
-        std::iter::repeat_with(|| self.program.hear(sql)).take_while(|row| row != END).collect()
+        self.program
+            .say(&format!("{sql};\n{}", self.echo.replace("{}", END)));
+        std::iter::repeat_with(|| self.program.hear(sql))
+            .take_while(|row| row != END)
+            .collect()
     }
 }
 

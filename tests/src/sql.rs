@@ -1,5 +1,5 @@
-//! A target for a SQL sink. Each test has its own database, because a database has only one table of
-//! labels. The sink logs in as its owner, who is no superuser.
+//! A target for a SQL sink. Each test has its own database, because a database has only one table
+//! of labels. The sink logs in as its owner, who is no superuser.
 
 pub mod job;
 pub mod target;
@@ -80,15 +80,33 @@ pub(crate) fn new_login() -> [String; 2] {
 /// An object with more or other keys.
 pub fn with(object: &Value, keys: &Value) -> Value {
     let mut object = object.clone();
-    object.as_object_mut().unwrap().extend(keys.as_object().unwrap().clone());
+    object
+        .as_object_mut()
+        .unwrap()
+        .extend(keys.as_object().unwrap().clone());
     object
 }
 
 impl<P: Product> Database<P> {
     /// Connects to one that exists. `keys` go into the sink's config, and have the port.
-    pub(crate) fn open(product: P, [name, password]: [String; 2], url: String, keys: &Value) -> Self {
-        let config = with(&json!({ "host": "127.0.0.1", "database": name, "user": name, "password": password, "table": "orders" }), keys);
-        Self { session: Mutex::new(P::connect(&url, &name)), product, name, password, url, config }
+    pub(crate) fn open(
+        product: P,
+        [name, password]: [String; 2],
+        url: String,
+        keys: &Value,
+    ) -> Self {
+        let config = with(
+            &json!({ "host": "127.0.0.1", "database": name, "user": name, "password": password, "table": "orders" }),
+            keys,
+        );
+        Self {
+            session: Mutex::new(P::connect(&url, &name)),
+            product,
+            name,
+            password,
+            url,
+            config,
+        }
     }
 
     /// Call it after the server has restarted.
@@ -108,12 +126,18 @@ impl<P: Product> Database<P> {
 
     /// Counts the rows of a table, or of anything else that can follow `from`.
     pub fn count(&self, from: &str) -> u64 {
-        self.admin(&format!("select count(*) from {from}"))[0].parse().unwrap()
+        self.admin(&format!("select count(*) from {from}"))[0]
+            .parse()
+            .unwrap()
     }
 
     /// Creates a table, and returns the sink's keys for it. The key of an upsert is `id`.
     pub fn table(&self, table: &str, columns: &str, mode: &str) -> Value {
-        let (unique, key) = if mode == "upsert" { (", unique (id)", json!(["id"])) } else { ("", json!([])) };
+        let (unique, key) = if mode == "upsert" {
+            (", unique (id)", json!(["id"]))
+        } else {
+            ("", json!([]))
+        };
         self.sql(&format!("create table {table} ({columns}{unique})"));
         json!({ "table": table, "mode": mode, "key": key })
     }
@@ -128,7 +152,10 @@ impl<P: Product> Database<P> {
     /// A sink, as the contents of a YAML flow mapping.
     pub fn sink(&self, keys: &Value) -> String {
         let (config, address) = self.config(keys);
-        format!("plugin: {}, config: {config}, grant: {{ tcp: ['{address}'] }}", P::PLUGIN)
+        format!(
+            "plugin: {}, config: {config}, grant: {{ tcp: ['{address}'] }}",
+            P::PLUGIN
+        )
     }
 
     /// The labels of the prepared transactions.
@@ -150,8 +177,20 @@ impl<P: Product> Database<P> {
     pub async fn roll_back_by_hand(&self) {
         eventually("the sink's sessions end", async || !P::has_sessions(self)).await;
         assert_ne!(self.unfinished(), 0);
-        let prepared = self.prepared().into_iter().map(|label| format!("{} '{label}'", P::ROLL_BACK));
-        self.admin(&prepared.chain(self.staged().iter().map(|table| format!("drop table {table}"))).collect::<Vec<_>>().join(";"));
+        let prepared = self
+            .prepared()
+            .into_iter()
+            .map(|label| format!("{} '{label}'", P::ROLL_BACK));
+        self.admin(
+            &prepared
+                .chain(
+                    self.staged()
+                        .iter()
+                        .map(|table| format!("drop table {table}")),
+                )
+                .collect::<Vec<_>>()
+                .join(";"),
+        );
     }
 
     /// Compares a table of orders with the first generated ones.
@@ -159,13 +198,23 @@ impl<P: Product> Database<P> {
         let mut written = Records::default();
         orders::each(orders, |order| written.add(order)).await;
         let mut shown = written.same_hashes();
-        self.admin(&P::orders_as_json(table)).iter().for_each(|row| shown.add(row.as_bytes()));
+        self.admin(&P::orders_as_json(table))
+            .iter()
+            .for_each(|row| shown.add(row.as_bytes()));
         written.compare(&shown)
     }
 
     /// Panics unless the table has each of those orders once, and no transaction is unfinished.
     pub async fn assert_exactly_once(&self, table: &str, orders: u64) {
-        assert_eq!(self.compare(table, orders).await, Comparison { found: orders, missing: 0, duplicated: 0 }, "{table}");
+        assert_eq!(
+            self.compare(table, orders).await,
+            Comparison {
+                found: orders,
+                missing: 0,
+                duplicated: 0
+            },
+            "{table}"
+        );
         assert_eq!([self.prepared(), self.staged()].concat(), [""; 0]);
     }
 }

@@ -1,8 +1,8 @@
 //! A target for deferred sinks: an HTTP server on loopback that ignores the keys that it knows.
 //!
-//! The key is in the header `Idempotency-Key` or in the query parameter `key`. A request without one
-//! is always stored. `GET /records` prints the stored lines, `GET /count` their number, and `HEAD`
-//! gets 405.
+//! The key is in the header `Idempotency-Key` or in the query parameter `key`. A request without
+//! one is always stored. `GET /records` prints the stored lines, `GET /count` their number, and
+//! `HEAD` gets 405.
 
 mod server;
 
@@ -35,12 +35,17 @@ pub struct Request {
 impl Request {
     /// The first value of a header. The name is in lower case.
     pub fn header(&self, name: &str) -> Option<&str> {
-        self.headers.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
+        self.headers
+            .iter()
+            .find(|(known, _)| known == name)
+            .map(|(_, value)| value.as_str())
     }
 
     /// The lines of the body, without line feeds.
     pub fn lines(&self) -> impl Iterator<Item = &[u8]> {
-        self.body.split_inclusive(|byte| *byte == b'\n').map(|line| line.strip_suffix(b"\n").unwrap_or(line))
+        self.body
+            .split_inclusive(|byte| *byte == b'\n')
+            .map(|line| line.strip_suffix(b"\n").unwrap_or(line))
     }
 
     /// The body as text.
@@ -88,7 +93,12 @@ impl State {
         let reply = (self.rule)(self.ruled, &request);
         let request = Arc::new(request);
         let is_taken = matches!(reply, Reply::Accept | Reply::DropAnswer | Reply::Hold);
-        if is_taken && request.key.clone().is_none_or(|key| self.known_keys.insert(key)) {
+        if is_taken
+            && request
+                .key
+                .clone()
+                .is_none_or(|key| self.known_keys.insert(key))
+        {
             self.stored.push(request.clone());
         }
         if !matches!(reply, Reply::Discard) {
@@ -115,10 +125,21 @@ impl Webhook {
     /// Starts one that accepts every request.
     pub fn start() -> Self {
         let rule: Rule = Box::new(|_, _| Reply::Accept);
-        let state = Arc::new(Mutex::new(State { rule, ruled: 0, requests: Vec::new(), stored: Vec::new(), known_keys: BTreeSet::new() }));
+        let state = Arc::new(Mutex::new(State {
+            rule,
+            ruled: 0,
+            requests: Vec::new(),
+            stored: Vec::new(),
+            known_keys: BTreeSet::new(),
+        }));
         let released = watch::Sender::new(());
         let (server, address) = Server::start(state.clone(), released.clone());
-        Self { address: address.to_string(), state, released, _server: server }
+        Self {
+            address: address.to_string(),
+            state,
+            released,
+            _server: server,
+        }
     }
 
     /// The URL of a path, which begins with a slash.
@@ -136,10 +157,14 @@ impl Webhook {
         format!("grant: {{ http: ['{}'] }}", self.address)
     }
 
-    /// The keys of an `http` sink, as the contents of a YAML flow mapping. `config` has more keys of
-    /// its config, and may be empty.
+    /// The keys of an `http` sink, as the contents of a YAML flow mapping. `config` has more keys
+    /// of its config, and may be empty.
     pub fn sink(&self, config: &str) -> String {
-        format!("plugin: http, {}, config: {{ url: '{}', {config} }}", self.grant(), self.url("/orders"))
+        format!(
+            "plugin: http, {}, config: {{ url: '{}', {config} }}",
+            self.grant(),
+            self.url("/orders")
+        )
     }
 
     /// Decides about each request from now on. The rule gets the request's number, from 1.
@@ -189,14 +214,26 @@ impl Webhook {
     /// The keys that came with different bodies. A real target would drop the later ones.
     pub fn keys_with_two_bodies(&self) -> BTreeSet<String> {
         let (requests, mut first) = (self.requests(), BTreeMap::new());
-        let keyed = requests.iter().filter_map(|request| Some((request.key.as_ref()?, &request.body)));
-        keyed.filter(|&(key, body)| *first.entry(key).or_insert(body) != body).map(|(key, _)| key.clone()).collect()
+        let keyed = requests
+            .iter()
+            .filter_map(|request| Some((request.key.as_ref()?, &request.body)));
+        keyed
+            .filter(|&(key, body)| *first.entry(key).or_insert(body) != body)
+            .map(|(key, _)| key.clone())
+            .collect()
     }
 
     /// Asserts that each record of the input is stored once, and that no key has two bodies.
     #[track_caller]
     pub fn assert_exactly_once(&self, read: &Records) {
-        assert_eq!(self.compare(read), Comparison { found: read.len(), missing: 0, duplicated: 0 });
+        assert_eq!(
+            self.compare(read),
+            Comparison {
+                found: read.len(),
+                missing: 0,
+                duplicated: 0
+            }
+        );
         assert_eq!(self.keys_with_two_bodies(), BTreeSet::new());
     }
 
@@ -212,11 +249,38 @@ mod tests {
     #[test]
     fn a_known_key_is_ignored_and_a_second_body_is_noticed() {
         let webhook = Webhook::start();
-        let post = |key: &str, body: &str| ureq::post(webhook.url("/")).header("Idempotency-Key", key).send(body).is_ok();
-        webhook.reply(|number, _| [Reply::DropAnswer, Reply::status(503, "")].get(number as usize - 1).cloned().unwrap_or(Reply::Accept));
-        let answered = [post("a", "1\n2\n"), post("b", "3\n"), post("\"a\"", "1\n2\n"), post("c", "4"), post("c", "5")];
+        let post = |key: &str, body: &str| {
+            ureq::post(webhook.url("/"))
+                .header("Idempotency-Key", key)
+                .send(body)
+                .is_ok()
+        };
+        webhook.reply(|number, _| {
+            [Reply::DropAnswer, Reply::status(503, "")]
+                .get(number as usize - 1)
+                .cloned()
+                .unwrap_or(Reply::Accept)
+        });
+        let answered = [
+            post("a", "1\n2\n"),
+            post("b", "3\n"),
+            post("\"a\"", "1\n2\n"),
+            post("c", "4"),
+            post("c", "5"),
+        ];
         assert_eq!(answered, [false, false, true, true, true]);
-        assert_eq!(ureq::get(webhook.url("/records")).call().unwrap().body_mut().read_to_string().unwrap(), "1\n2\n4\n");
-        assert_eq!((webhook.requests().len(), webhook.keys_with_two_bodies()), (5, ["c".to_owned()].into()));
+        assert_eq!(
+            ureq::get(webhook.url("/records"))
+                .call()
+                .unwrap()
+                .body_mut()
+                .read_to_string()
+                .unwrap(),
+            "1\n2\n4\n"
+        );
+        assert_eq!(
+            (webhook.requests().len(), webhook.keys_with_two_bodies()),
+            (5, ["c".to_owned()].into())
+        );
     }
 }

@@ -35,7 +35,10 @@ pub struct Fields(Vec<u8>);
 impl Fields {
     /// An unsigned number of this many bytes.
     pub fn number(&mut self, bytes: usize) -> u64 {
-        self.0.drain(..bytes).rev().fold(0, |number, byte| number << 8 | u64::from(byte))
+        self.0
+            .drain(..bytes)
+            .rev()
+            .fold(0, |number, byte| number << 8 | u64::from(byte))
     }
 
     fn bytes(&mut self) -> Vec<u8> {
@@ -51,39 +54,96 @@ impl Fields {
 impl Worker {
     /// Starts one in a folder. Its log goes to `worker.log` there.
     pub fn start(folder: &Path) -> Self {
-        let log = std::fs::File::options().create(true).append(true).open(folder.join("worker.log")).unwrap();
+        let log = std::fs::File::options()
+            .create(true)
+            .append(true)
+            .open(folder.join("worker.log"))
+            .unwrap();
         let mut command = Command::new(crate::paths::binary("weir"));
-        command.arg("worker").current_dir(folder).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(log);
-        Self { child: command.spawn().unwrap() }
+        command
+            .arg("worker")
+            .current_dir(folder)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(log);
+        Self {
+            child: command.spawn().unwrap(),
+        }
     }
 
     /// Greets it, and opens lane 0 of the sink `out` in the pipeline `orders`.
     pub fn open(&mut self, is_committer: bool, options: &[(&str, &str)]) -> Answer {
         self.ask(1, &numbers([1]))?;
-        let pairs = options.iter().flat_map(|(key, value)| [text(key), text(value)].concat()).collect();
+        let pairs = options
+            .iter()
+            .flat_map(|(key, value)| [text(key), text(value)].concat())
+            .collect();
         self.ask(
             2,
-            &[vec![is_committer.into()], text("orders"), text("out"), numbers([0, 1]), vec![0], numbers([options.len()]), pairs].concat(),
+            &[
+                vec![is_committer.into()],
+                text("orders"),
+                text("out"),
+                numbers([0, 1]),
+                vec![0],
+                numbers([options.len()]),
+                pairs,
+            ]
+            .concat(),
         )
     }
 
     /// Names the transactions of an epoch.
     pub fn begin(&mut self, epoch: u64) -> Answer {
-        self.ask(3, &[epoch.to_le_bytes().to_vec(), text(label(0, epoch)), text(label(1, epoch))].concat())
+        self.ask(
+            3,
+            &[
+                epoch.to_le_bytes().to_vec(),
+                text(label(0, epoch)),
+                text(label(1, epoch)),
+            ]
+            .concat(),
+        )
     }
 
-    /// Writes values with appended line feeds, and without ids unless `offset` is that of a Kafka record.
-    /// Returns how many records and dead letters were written.
-    pub fn write(&mut self, offset: Option<u64>, values: &[Option<&str>]) -> Result<(u64, u64), String> {
+    /// Writes values with appended line feeds, and without ids unless `offset` is that of a Kafka
+    /// record. Returns how many records and dead letters were written.
+    pub fn write(
+        &mut self,
+        offset: Option<u64>,
+        values: &[Option<&str>],
+    ) -> Result<(u64, u64), String> {
         let (mut lines, mut ends) = (String::new(), vec![values.len()]);
         for value in values {
             lines.extend([value.unwrap_or_default(), "\n"]);
             ends.push(lines.len());
         }
-        let absent: Vec<_> = (0..values.len()).filter(|index| values[*index].is_none()).collect();
-        let names = if offset.is_some() { ["kafka:id:3", "topic shop, partition 3"] } else { [""; 2] };
-        let head = [text(names[0]), text(names[1]), offset.unwrap_or(0).to_le_bytes().to_vec(), vec![8]].concat();
-        let mut answer = self.ask(4, &[head, text(lines), numbers(ends), numbers([absent.len()]), numbers(absent)].concat())?;
+        let absent: Vec<_> = (0..values.len())
+            .filter(|index| values[*index].is_none())
+            .collect();
+        let names = if offset.is_some() {
+            ["kafka:id:3", "topic shop, partition 3"]
+        } else {
+            [""; 2]
+        };
+        let head = [
+            text(names[0]),
+            text(names[1]),
+            offset.unwrap_or(0).to_le_bytes().to_vec(),
+            vec![8],
+        ]
+        .concat();
+        let mut answer = self.ask(
+            4,
+            &[
+                head,
+                text(lines),
+                numbers(ends),
+                numbers([absent.len()]),
+                numbers(absent),
+            ]
+            .concat(),
+        )?;
         let (records, _bytes, letters) = (answer.number(4), answer.number(8), answer.number(4));
         Ok((records, letters))
     }
@@ -93,13 +153,28 @@ impl Worker {
         let mut fields = self.ask(5, &[])?;
         let parts = 0..fields.number(4);
         Ok(parts
-            .map(|_| Prepared { part: fields.number(1) as u8, format: fields.text(), handle: fields.bytes(), records: fields.number(8) })
+            .map(|_| Prepared {
+                part: fields.number(1) as u8,
+                format: fields.text(),
+                handle: fields.bytes(),
+                records: fields.number(8),
+            })
             .collect())
     }
 
     /// Returns the verdict's number.
     pub fn commit(&mut self, epoch: u64, prepared: &Prepared) -> Result<u64, String> {
-        Ok(self.ask(6, &[named(prepared.part, epoch), text(&prepared.format), text(&prepared.handle)].concat())?.number(1))
+        Ok(self
+            .ask(
+                6,
+                &[
+                    named(prepared.part, epoch),
+                    text(&prepared.format),
+                    text(&prepared.handle),
+                ]
+                .concat(),
+            )?
+            .number(1))
     }
 
     /// Aborts the sink's transaction of an epoch.
@@ -110,9 +185,16 @@ impl Worker {
     /// Sends a frame, and waits for its answer.
     pub fn ask(&mut self, kind: u8, fields: &[u8]) -> Answer {
         self.send(kind, fields);
-        let (answered, mut fields) = std::iter::repeat_with(|| self.receive()).find(|(kind, _)| *kind != BUSY).unwrap();
+        let (answered, mut fields) = std::iter::repeat_with(|| self.receive())
+            .find(|(kind, _)| *kind != BUSY)
+            .unwrap();
         if answered == ERROR {
-            let (code, call, _retry, message) = (fields.text(), fields.text(), fields.number(5), fields.text());
+            let (code, call, _retry, message) = (
+                fields.text(),
+                fields.text(),
+                fields.number(5),
+                fields.text(),
+            );
             return Err(format!("{code} ({call}): {message}"));
         }
         assert_eq!(answered, kind + 128);
@@ -121,14 +203,24 @@ impl Worker {
 
     /// Sends a frame.
     pub fn send(&mut self, kind: u8, fields: &[u8]) {
-        self.child.stdin.as_mut().unwrap().write_all(&text([&[kind], fields].concat())).unwrap();
+        self.child
+            .stdin
+            .as_mut()
+            .unwrap()
+            .write_all(&text([&[kind], fields].concat()))
+            .unwrap();
     }
 
     /// The next frame's kind and fields.
     pub fn receive(&mut self) -> (u8, Fields) {
         let mut read = |bytes| {
             let mut fields = Fields(vec![0; bytes]);
-            self.child.stdout.as_mut().unwrap().read_exact(&mut fields.0).expect("the worker has ended");
+            self.child
+                .stdout
+                .as_mut()
+                .unwrap()
+                .read_exact(&mut fields.0)
+                .expect("the worker has ended");
             fields
         };
         let length = read(4).number(4) as usize;
@@ -145,15 +237,25 @@ impl Drop for Worker {
 }
 
 fn label(part: u8, epoch: u64) -> String {
-    format!("orders-writer-e{epoch}-l0{}", if part == 1 { "-d" } else { "" })
+    format!(
+        "orders-writer-e{epoch}-l0{}",
+        if part == 1 { "-d" } else { "" }
+    )
 }
 
 fn named(part: u8, epoch: u64) -> Vec<u8> {
-    [vec![part], epoch.to_le_bytes().to_vec(), text(label(part, epoch))].concat()
+    [
+        vec![part],
+        epoch.to_le_bytes().to_vec(),
+        text(label(part, epoch)),
+    ]
+    .concat()
 }
 
 fn numbers(all: impl IntoIterator<Item = usize>) -> Vec<u8> {
-    all.into_iter().flat_map(|number| (number as u32).to_le_bytes()).collect()
+    all.into_iter()
+        .flat_map(|number| (number as u32).to_le_bytes())
+        .collect()
 }
 
 fn text(bytes: impl AsRef<[u8]>) -> Vec<u8> {

@@ -1,7 +1,12 @@
 //! The suites that need several crates or real processes. They share one program, so that tests
 //! which wait overlap with tests which compute.
 
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test that cannot go on must say so and end")]
+#![allow(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::panic,
+    reason = "a test that cannot go on must say so and end"
+)]
 
 mod changes;
 mod conformance;

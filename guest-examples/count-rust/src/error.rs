@@ -8,7 +8,9 @@ use weir_sdk::{Error, ErrorKind};
 /// temporary.
 pub(crate) fn from_io(action: &str, error: &io::Error) -> Error {
     let kind = match error.kind() {
-        io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem | io::ErrorKind::NotFound => ErrorKind::Refused,
+        io::ErrorKind::PermissionDenied
+        | io::ErrorKind::ReadOnlyFilesystem
+        | io::ErrorKind::NotFound => ErrorKind::Refused,
         io::ErrorKind::AlreadyExists => ErrorKind::Conflict,
         _ => ErrorKind::Unavailable,
     };

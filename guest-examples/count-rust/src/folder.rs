@@ -29,7 +29,8 @@ impl Folder {
             Ok(found) if found.is_dir() => Ok(Self { path: path.into() }),
             Ok(_) => Err(error::refused(format!("{path} is not a folder"))),
             Err(found) if found.kind() == io::ErrorKind::NotFound => Err(error::refused(format!(
-                "no folder {path} was granted; a grant looks like `grant: {{ folders: {{ {path}: ./counts }} }}`"
+                "no folder {path} was granted; a grant looks like `grant: {{ folders: {{ {path}: \
+                 ./counts }} }}`"
             ))),
             Err(found) => Err(from_io(&format!("open {path}"), &found)),
         }
@@ -56,19 +57,38 @@ impl Folder {
     /// two processes at once, because only one rename succeeds.
     pub(crate) fn commit(&self, label: &str, content: &str) -> Result<Verdict, Error> {
         match fs::read(self.prepared(label)) {
-            Ok(found) if found != content.as_bytes() => return Err(error::broken(format!("the handle is not the one of {label}"))),
+            Ok(found) if found != content.as_bytes() => {
+                return Err(error::broken(format!(
+                    "the handle is not the one of {label}"
+                )));
+            }
             Ok(_) => {}
             Err(found) if found.kind() == io::ErrorKind::NotFound => {}
-            Err(found) => return Err(from_io(&format!("read what is prepared of {label}"), &found)),
+            Err(found) => {
+                return Err(from_io(
+                    &format!("read what is prepared of {label}"),
+                    &found,
+                ));
+            }
         }
         let verdict = match fs::rename(self.prepared(label), self.committed(label)) {
             Ok(()) => Verdict::Committed,
-            Err(found) if found.kind() == io::ErrorKind::NotFound => match fs::read(self.committed(label)) {
-                Ok(found) if found == content.as_bytes() => Verdict::AlreadyCommitted,
-                Ok(_) => return Err(error::conflict(format!("{label} was committed with another content"))),
-                Err(found) if found.kind() == io::ErrorKind::NotFound => return Ok(Verdict::Unknown),
-                Err(found) => return Err(from_io(&format!("read the count of {label}"), &found)),
-            },
+            Err(found) if found.kind() == io::ErrorKind::NotFound => {
+                match fs::read(self.committed(label)) {
+                    Ok(found) if found == content.as_bytes() => Verdict::AlreadyCommitted,
+                    Ok(_) => {
+                        return Err(error::conflict(format!(
+                            "{label} was committed with another content"
+                        )));
+                    }
+                    Err(found) if found.kind() == io::ErrorKind::NotFound => {
+                        return Ok(Verdict::Unknown);
+                    }
+                    Err(found) => {
+                        return Err(from_io(&format!("read the count of {label}"), &found));
+                    }
+                }
+            }
             Err(found) => return Err(from_io(&format!("commit {label}"), &found)),
         };
         // Sync even if already committed: the process that renamed it may have died before syncing.
@@ -97,10 +117,13 @@ impl Folder {
     }
 
     fn sync(&self) -> Result<(), Error> {
-        File::open(&self.path).and_then(|folder| folder.sync_all()).map_err(|found| from_io("sync the folder", &found))
+        File::open(&self.path)
+            .and_then(|folder| folder.sync_all())
+            .map_err(|found| from_io("sync the folder", &found))
     }
 }
 
 fn exists(path: PathBuf) -> Result<bool, Error> {
-    path.try_exists().map_err(|found| from_io(&format!("look for {}", path.display()), &found))
+    path.try_exists()
+        .map_err(|found| from_io(&format!("look for {}", path.display()), &found))
 }

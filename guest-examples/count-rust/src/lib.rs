@@ -21,7 +21,10 @@ impl Plugin for sink::Sink {
         documentation: include_str!("../README.md"),
         guarantee: Guarantee::ExactlyOnce,
         handle_formats: &[sink::HANDLE_FORMAT],
-        needs: &[("wasi:filesystem/preopens", "The counts are files in the folder that `directory` names.")],
+        needs: &[(
+            "wasi:filesystem/preopens",
+            "The counts are files in the folder that `directory` names.",
+        )],
     };
     type Config = config::Config;
 
@@ -30,6 +33,9 @@ impl Plugin for sink::Sink {
         let folder = folder::Folder::open(&config.directory)?;
         // The plain profile fits: counting reads no column, files never expire, and no write can
         // arrive after its process has ended.
-        Ok((Self { folder }, Profile::new(format!("folder {}", config.directory))))
+        Ok((
+            Self { folder },
+            Profile::new(format!("folder {}", config.directory)),
+        ))
     }
 }

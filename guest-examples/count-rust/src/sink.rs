@@ -29,10 +29,17 @@ impl weir_sdk::Sink for Sink {
         if self.folder.knows(label)? {
             return Err(error::conflict(format!("{label} is taken")));
         }
-        Ok(OpenTransaction { label: label.clone(), records: 0 })
+        Ok(OpenTransaction {
+            label: label.clone(),
+            records: 0,
+        })
     }
 
-    fn invoke(&mut self, mut open: Self::Open, batch: Batch<'_>) -> Result<(Self::Open, Vec<Rejection>), Error> {
+    fn invoke(
+        &mut self,
+        mut open: Self::Open,
+        batch: Batch<'_>,
+    ) -> Result<(Self::Open, Vec<Rejection>), Error> {
         open.records += u64::from(batch.count);
         Ok((open, Vec::new()))
     }
@@ -46,9 +53,17 @@ impl weir_sdk::Sink for Sink {
         })
     }
 
-    fn commit(&mut self, Transaction { label, .. }: &Transaction, handle: &[u8]) -> Result<Verdict, Error> {
-        let records = std::str::from_utf8(handle).ok().and_then(|digits| digits.parse().ok());
-        let records = records.ok_or_else(|| error::broken(format!("the handle of {label} is not a {HANDLE_FORMAT}")))?;
+    fn commit(
+        &mut self,
+        Transaction { label, .. }: &Transaction,
+        handle: &[u8],
+    ) -> Result<Verdict, Error> {
+        let records = std::str::from_utf8(handle)
+            .ok()
+            .and_then(|digits| digits.parse().ok());
+        let records = records.ok_or_else(|| {
+            error::broken(format!("the handle of {label} is not a {HANDLE_FORMAT}"))
+        })?;
         self.folder.commit(label, &content(records))
     }
 

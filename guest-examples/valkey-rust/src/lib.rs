@@ -35,7 +35,10 @@ impl StagedSink for Valkey {
     type Config = Config;
 
     fn open(config: Config, setup: &Setup) -> Result<Self, Error> {
-        Ok(Self { db: resp::Connection::open(&config.server, setup)?, config })
+        Ok(Self {
+            db: resp::Connection::open(&config.server, setup)?,
+            config,
+        })
     }
 
     fn target(&self) -> String {
@@ -47,7 +50,10 @@ impl StagedSink for Valkey {
     }
 
     fn stage(&mut self, label: &str, batch: Batch<'_>) -> Result<Vec<Rejection>, Error> {
-        self.db.call_with(&["RPUSH", label], batch.values()?.map(|(_, value)| value.unwrap_or_default()))?;
+        self.db.call_with(
+            &["RPUSH", label],
+            batch.values()?.map(|(_, value)| value.unwrap_or_default()),
+        )?;
         Ok(Vec::new())
     }
 
@@ -56,10 +62,23 @@ impl StagedSink for Valkey {
     }
 
     fn settle(&mut self, label: &str, outcome: Outcome) -> Result<(), Error> {
-        self.db.number(&["EVAL", SETTLE, "3", "weir:labels", label, &self.config.list, outcome.as_str()]).map(drop)
+        self.db
+            .number(&[
+                "EVAL",
+                SETTLE,
+                "3",
+                "weir:labels",
+                label,
+                &self.config.list,
+                outcome.as_str(),
+            ])
+            .map(drop)
     }
 
     fn outcome(&mut self, label: &str) -> Result<Option<Outcome>, Error> {
-        self.db.call(&["HGET", "weir:labels", label])?.map(|note| note.parse()).transpose()
+        self.db
+            .call(&["HGET", "weir:labels", label])?
+            .map(|note| note.parse())
+            .transpose()
     }
 }

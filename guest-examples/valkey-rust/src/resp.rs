@@ -8,7 +8,8 @@ use weir_sdk::{Error, Setup};
 
 /// The sink asks only for numbers and words.
 const MAX_LINE_BYTES: u64 = 4096;
-/// The server's errors that only the operator can end. Others, such as `LOADING` and `OOM`, can pass.
+/// The server's errors that only the operator can end. Others, such as `LOADING` and `OOM`, can
+/// pass.
 const REFUSALS: [&str; 4] = ["DENIED", "NOAUTH", "NOPERM", "WRONGTYPE"];
 
 pub(crate) struct Connection {
@@ -19,13 +20,18 @@ pub(crate) struct Connection {
 
 impl Connection {
     pub(crate) fn open(server: &str, setup: &Setup) -> Result<Self, Error> {
-        let mut connection = Self { client: Client::new(server, setup)?, request: Vec::new() };
+        let mut connection = Self {
+            client: Client::new(server, setup)?,
+            request: Vec::new(),
+        };
         connection.call(&["PING"])?;
         Ok(connection)
     }
 
     pub(crate) fn number(&mut self, command: &[&str]) -> Result<u64, Error> {
-        self.call(command)?.and_then(|text| text.parse().ok()).ok_or_else(|| unavailable("the server's answer is not a number"))
+        self.call(command)?
+            .and_then(|text| text.parse().ok())
+            .ok_or_else(|| unavailable("the server's answer is not a number"))
     }
 
     /// Returns the answer as text. `None` is nil.
@@ -41,7 +47,9 @@ impl Connection {
     ) -> Result<Option<String>, Error> {
         self.request.clear();
         write_length(&mut self.request, b'*', command.len() + values.len());
-        command.iter().for_each(|word| write_string(&mut self.request, word.as_bytes()));
+        command
+            .iter()
+            .for_each(|word| write_string(&mut self.request, word.as_bytes()));
         values.for_each(|value| write_string(&mut self.request, value));
         self.client.exchange(&self.request, read_answer)
     }
@@ -69,7 +77,12 @@ fn read_answer(answer: &mut dyn BufRead) -> Result<Option<String>, Error> {
         },
         Some(("-", message)) => {
             let code = message.split(' ').next().unwrap_or_default();
-            Err(if REFUSALS.contains(&code) { refused(message) } else { unavailable(message) }.with_code(code))
+            Err(if REFUSALS.contains(&code) {
+                refused(message)
+            } else {
+                unavailable(message)
+            }
+            .with_code(code))
         }
         _ => Err(refused("the server is not Valkey or Redis; check `server`")),
     }
@@ -78,7 +91,9 @@ fn read_answer(answer: &mut dyn BufRead) -> Result<Option<String>, Error> {
 fn read_line(answer: &mut dyn BufRead) -> Result<String, Error> {
     let mut line = String::new();
     Read::take(answer, MAX_LINE_BYTES).read_line(&mut line)?;
-    line.strip_suffix("\r\n").map(String::from).ok_or_else(|| unavailable("the server's answer is incomplete"))
+    line.strip_suffix("\r\n")
+        .map(String::from)
+        .ok_or_else(|| unavailable("the server's answer is incomplete"))
 }
 
 #[cfg(test)]
@@ -109,7 +124,13 @@ mod tests {
             ("HTTP/1.1 400 Bad Request\r\n", Err(Refused)),
         ] {
             let read = read_answer(&mut answer.as_bytes());
-            assert_eq!(read.as_ref().map(Option::as_deref).map_err(|error| error.kind), expected, "{answer}");
+            assert_eq!(
+                read.as_ref()
+                    .map(Option::as_deref)
+                    .map_err(|error| error.kind),
+                expected,
+                "{answer}"
+            );
         }
     }
 }

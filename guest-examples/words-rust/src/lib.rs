@@ -4,7 +4,9 @@ mod bindings;
 
 use std::cell::Cell;
 
-use bindings::exports::weir::step::each::{Column, Description, Error, Format, Guest, Passed, Rejection, Setup, Shape};
+use bindings::exports::weir::step::each::{
+    Column, Description, Error, Format, Guest, Passed, Rejection, Setup, Shape,
+};
 
 #[derive(serde::Deserialize)]
 struct Config {
@@ -32,29 +34,55 @@ impl Guest for Component {
 
     fn open(setup: Setup) -> Result<Shape, Error> {
         if setup.input.format != Format::Lines {
-            return Err(error("this step reads lines; set `format: lines` in the source"));
+            return Err(error(
+                "this step reads lines; set `format: lines` in the source",
+            ));
         }
         let config: Config = serde_json::from_str(&setup.config).map_err(error)?;
         MIN_LENGTH.set(config.min_length.unwrap_or(1));
-        Ok(Shape { format: Format::Json, columns: Vec::new() })
+        Ok(Shape {
+            format: Format::Json,
+            columns: Vec::new(),
+        })
     }
 
     fn apply(records: Column) -> Result<Passed, Error> {
-        let values = Column { bytes: Vec::new(), ends: Vec::new(), absent: Vec::new() };
-        let mut passed = Passed { values, origins: Vec::new(), rejected: Vec::new() };
+        let values = Column {
+            bytes: Vec::new(),
+            ends: Vec::new(),
+            absent: Vec::new(),
+        };
+        let mut passed = Passed {
+            values,
+            origins: Vec::new(),
+            rejected: Vec::new(),
+        };
         let mut start = 0;
         for (index, &end) in (0..).zip(&records.ends) {
-            let record = records.bytes.get(start..end as usize).ok_or_else(|| error("a record ends outside its batch"))?;
+            let record = records
+                .bytes
+                .get(start..end as usize)
+                .ok_or_else(|| error("a record ends outside its batch"))?;
             start = end as usize;
             if records.absent.binary_search(&index).is_ok() {
                 passed.values.absent.push(passed.origins.len() as u32);
                 push(&mut passed, index, "");
             } else if let Ok(line) = str::from_utf8(record) {
-                for word in line.split_ascii_whitespace().filter(|word| word.chars().count() as u64 >= MIN_LENGTH.get()) {
-                    push(&mut passed, index, &serde_json::json!({ "word": word }).to_string());
+                for word in line
+                    .split_ascii_whitespace()
+                    .filter(|word| word.chars().count() as u64 >= MIN_LENGTH.get())
+                {
+                    push(
+                        &mut passed,
+                        index,
+                        &serde_json::json!({ "word": word }).to_string(),
+                    );
                 }
             } else {
-                passed.rejected.push(Rejection { index, reason: "the line is not UTF-8".to_owned() });
+                passed.rejected.push(Rejection {
+                    index,
+                    reason: "the line is not UTF-8".to_owned(),
+                });
             }
         }
         Ok(passed)
@@ -68,5 +96,8 @@ fn push(passed: &mut Passed, origin: u32, value: &str) {
 }
 
 fn error(message: impl ToString) -> Error {
-    Error { message: message.to_string(), span: None }
+    Error {
+        message: message.to_string(),
+        span: None,
+    }
 }

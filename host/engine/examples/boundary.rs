@@ -17,10 +17,19 @@ const RUN: Duration = Duration::from_secs(2);
 
 #[tokio::main(flavor = "multi_thread", worker_threads = 2)]
 async fn main() {
-    let component = std::env::args().nth(1).map(PathBuf::from).expect("the component to measure, one that counts records");
+    let component = std::env::args()
+        .nth(1)
+        .map(PathBuf::from)
+        .expect("the component to measure, one that counts records");
     let scratch = tempfile::tempdir().unwrap();
     let cache = scratch.path().join("cache");
-    let (engine, took) = timed(|| Engine::new(EngineOptions { cache: Some(cache), ..EngineOptions::default() }).unwrap());
+    let (engine, took) = timed(|| {
+        Engine::new(EngineOptions {
+            cache: Some(cache),
+            ..EngineOptions::default()
+        })
+        .unwrap()
+    });
     line("engine start", took);
     let started = Instant::now();
     let plugin = engine.load(&component).await.unwrap();
@@ -30,8 +39,15 @@ async fn main() {
     line("load, from the cache", started.elapsed());
 
     let out = tempfile::tempdir().unwrap();
-    let folder = Folder { guest: "/out".to_owned(), host: out.path().to_owned(), write: true };
-    let grants = Grants { folders: vec![folder], ..Grants::default() };
+    let folder = Folder {
+        guest: "/out".to_owned(),
+        host: out.path().to_owned(),
+        write: true,
+    };
+    let grants = Grants {
+        folders: vec![folder],
+        ..Grants::default()
+    };
     instances(&plugin, &grants).await;
     for records in [1, 10, 100, 1000, 10_000] {
         batches(&plugin, &grants, records).await;
@@ -44,7 +60,10 @@ async fn instances(plugin: &Plugin, grants: &Grants) {
     let until = Instant::now() + RUN;
     while Instant::now() < until {
         let started = Instant::now();
-        let writer = plugin.open_writer(&request(), grants, &Limits::default()).await.unwrap();
+        let writer = plugin
+            .open_writer(&request(), grants, &Limits::default())
+            .await
+            .unwrap();
         opened += started.elapsed();
         let started = Instant::now();
         writer.close().await.unwrap();
@@ -59,9 +78,22 @@ async fn batches(plugin: &Plugin, grants: &Grants, records: u32) {
     let record = format!("{}\n", "r".repeat(RECORD_BYTES as usize - 1));
     let bytes = Bytes::from(record.repeat(records as usize));
     let ends = (1..=records).map(|record| record * RECORD_BYTES).collect();
-    let batch = Batch::new(SplitId::try_from("s".to_owned()).unwrap(), 0, records, Framing::LineFeed, bytes, Some(ends));
-    let writer = plugin.open_writer(&request(), grants, &Limits::default()).await.unwrap();
-    let mut open = writer.begin(&transaction(u64::from(records))).await.unwrap();
+    let batch = Batch::new(
+        SplitId::try_from("s".to_owned()).unwrap(),
+        0,
+        records,
+        Framing::LineFeed,
+        bytes,
+        Some(ends),
+    );
+    let writer = plugin
+        .open_writer(&request(), grants, &Limits::default())
+        .await
+        .unwrap();
+    let mut open = writer
+        .begin(&transaction(u64::from(records)))
+        .await
+        .unwrap();
     let (started, mut calls) = (Instant::now(), 0_u32);
     while started.elapsed() < RUN {
         for _ in 0..100 {
@@ -91,7 +123,11 @@ fn copies() {
         count += 100;
     }
     let each = (started.elapsed() / count).as_secs_f64() * 1e9;
-    println!("{:<40} {each:>10.0} ns a copy {:>8.2} ns a record", "memcpy, 1000 records of 100 B", each / 1000.0);
+    println!(
+        "{:<40} {each:>10.0} ns a copy {:>8.2} ns a record",
+        "memcpy, 1000 records of 100 B",
+        each / 1000.0
+    );
 }
 
 fn request() -> OpenRequest {
@@ -100,7 +136,10 @@ fn request() -> OpenRequest {
         sink: "out".parse().unwrap(),
         lane: Lane(0),
         lanes: 1,
-        input: Input { format: Format::Lines, columns: Vec::new() },
+        input: Input {
+            format: Format::Lines,
+            columns: Vec::new(),
+        },
         arrival: Default::default(),
         config_json: r#"{"directory":"/out"}"#.to_owned(),
     }
@@ -108,7 +147,15 @@ fn request() -> OpenRequest {
 
 fn transaction(epoch: u64) -> Transaction {
     let labels = Labels::new(LedgerId::from_random([1; 8]), "bench".parse().unwrap());
-    labels.transaction(&"out".parse().unwrap(), Generation(1), Epoch(epoch), Lane(0), Attempt::FIRST).unwrap()
+    labels
+        .transaction(
+            &"out".parse().unwrap(),
+            Generation(1),
+            Epoch(epoch),
+            Lane(0),
+            Attempt::FIRST,
+        )
+        .unwrap()
 }
 
 fn timed<T>(work: impl FnOnce() -> T) -> (T, Duration) {

@@ -16,7 +16,9 @@ use async_trait::async_trait;
 use wasmtime::Store;
 use wasmtime::component::{Func, Instance, InstancePre};
 use weir_protocol::{Label, Transaction, Verdict};
-use weir_records::{Batch, Cause, CommitCall, OpenRequest, Prepared, Profile, Rejection, Role, SendCall};
+use weir_records::{
+    Batch, Cause, CommitCall, OpenRequest, Prepared, Profile, Rejection, Role, SendCall,
+};
 
 use crate::capabilities::Grants;
 use crate::kind::Kind;
@@ -57,7 +59,13 @@ pub struct RawError {
 impl RawError {
     /// One without a code, a pause or a cause.
     pub fn new(kind: ErrorKind, message: String) -> Self {
-        Self { kind, message, code: String::new(), retry_after_ms: 0, cause: None }
+        Self {
+            kind,
+            message,
+            code: String::new(),
+            retry_after_ms: 0,
+            cause: None,
+        }
     }
 }
 
@@ -117,7 +125,11 @@ pub(crate) trait Exports: Sized {
     fn engine(maker: &Self::Maker) -> &wasmtime::Engine;
 
     /// Makes an instance in a store.
-    async fn start(store: &mut Store<State>, maker: &Self::Maker, grants: &Grants) -> Result<(Self, Option<Timer>), StartError>;
+    async fn start(
+        store: &mut Store<State>,
+        maker: &Self::Maker,
+        grants: &Grants,
+    ) -> Result<(Self, Option<Timer>), StartError>;
 }
 
 #[async_trait]
@@ -132,24 +144,49 @@ impl Exports for Guest {
         }
     }
 
-    async fn start(store: &mut Store<State>, maker: &Maker, grants: &Grants) -> Result<(Self, Option<Timer>), StartError> {
+    async fn start(
+        store: &mut Store<State>,
+        maker: &Maker,
+        grants: &Grants,
+    ) -> Result<(Self, Option<Timer>), StartError> {
         let (pre, contract) = match maker {
             Maker::Wasm(pre, contract) => (pre, *contract),
             Maker::Native(_, factory) => return Ok((Self::Native(factory(grants)), None)),
         };
-        let instance = pre.instantiate_async(&mut *store).await.map_err(StartError::Instantiate)?;
+        let instance = pre
+            .instantiate_async(&mut *store)
+            .await
+            .map_err(StartError::Instantiate)?;
         Self::find(store, &instance, contract).map_err(StartError::Shape)
     }
 }
 
 impl Guest {
-    fn find(store: &mut Store<State>, instance: &Instance, contract: &str) -> wasmtime::Result<(Self, Option<Timer>)> {
+    fn find(
+        store: &mut Store<State>,
+        instance: &Instance,
+        contract: &str,
+    ) -> wasmtime::Result<(Self, Option<Timer>)> {
         let guest = match contract {
-            "deferred@0.1.0" => return Ok((Self::Sender0_1_0(since_v0_2_0::Sender::new(store, instance)?), None)),
-            "deferred@0.2.0" => return Ok((Self::Sender0_2_0(since_v0_3_0::Sender::new(store, instance)?), None)),
+            "deferred@0.1.0" => {
+                return Ok((
+                    Self::Sender0_1_0(since_v0_2_0::Sender::new(store, instance)?),
+                    None,
+                ));
+            }
+            "deferred@0.2.0" => {
+                return Ok((
+                    Self::Sender0_2_0(since_v0_3_0::Sender::new(store, instance)?),
+                    None,
+                ));
+            }
             "0.1.0" => Self::V0_1_0(since_v0_1_0::Guest::new(store, instance)?),
             "0.2.0" => Self::V0_2_0(since_v0_2_0::Guest::new(store, instance)?),
-            _ => Self::V0_3_0(since_v0_3_0::Guest::new(store, instance)?, Joint::find(store, instance)?, Look::find(store, instance)?),
+            _ => Self::V0_3_0(
+                since_v0_3_0::Guest::new(store, instance)?,
+                Joint::find(store, instance)?,
+                Look::find(store, instance)?,
+            ),
         };
         Ok((guest, Timer::find(store, instance)?))
     }
@@ -165,7 +202,13 @@ impl Guest {
         }
     }
 
-    pub(crate) async fn open(&mut self, store: &mut Store<State>, request: &OpenRequest, role: Role, limit_ms: u32) -> Answer<Profile> {
+    pub(crate) async fn open(
+        &mut self,
+        store: &mut Store<State>,
+        request: &OpenRequest,
+        role: Role,
+        limit_ms: u32,
+    ) -> Answer<Profile> {
         match self {
             Self::V0_1_0(guest) => guest.open(store, request, role, limit_ms).await,
             Self::V0_2_0(guest) => guest.open(store, request, role, limit_ms).await,
@@ -176,7 +219,12 @@ impl Guest {
         }
     }
 
-    pub(crate) async fn begin(&mut self, store: &mut Store<State>, transaction: &Transaction, repair: bool) -> Answer<()> {
+    pub(crate) async fn begin(
+        &mut self,
+        store: &mut Store<State>,
+        transaction: &Transaction,
+        repair: bool,
+    ) -> Answer<()> {
         match self {
             Self::V0_1_0(guest) => guest.begin(store, transaction, repair).await,
             Self::V0_2_0(guest) => guest.begin(store, transaction, repair).await,
@@ -202,7 +250,11 @@ impl Guest {
         }
     }
 
-    pub(crate) async fn precommit(&mut self, store: &mut Store<State>, label: &Label) -> Answer<Prepared> {
+    pub(crate) async fn precommit(
+        &mut self,
+        store: &mut Store<State>,
+        label: &Label,
+    ) -> Answer<Prepared> {
         match self {
             Self::V0_1_0(guest) => guest.precommit(store, label).await,
             Self::V0_2_0(guest) => guest.precommit(store, label).await,
@@ -212,7 +264,12 @@ impl Guest {
         }
     }
 
-    pub(crate) async fn commit(&mut self, store: &mut Store<State>, transaction: &Transaction, handle: &[u8]) -> Answer<Verdict> {
+    pub(crate) async fn commit(
+        &mut self,
+        store: &mut Store<State>,
+        transaction: &Transaction,
+        handle: &[u8],
+    ) -> Answer<Verdict> {
         match self {
             Self::V0_1_0(guest) => guest.commit(store, transaction, handle).await,
             Self::V0_2_0(guest) => guest.commit(store, transaction, handle).await,
@@ -222,7 +279,11 @@ impl Guest {
         }
     }
 
-    pub(crate) async fn abort(&mut self, store: &mut Store<State>, transaction: &Transaction) -> Answer<()> {
+    pub(crate) async fn abort(
+        &mut self,
+        store: &mut Store<State>,
+        transaction: &Transaction,
+    ) -> Answer<()> {
         match self {
             Self::V0_1_0(guest) => guest.abort(store, transaction).await,
             Self::V0_2_0(guest) => guest.abort(store, transaction).await,
@@ -233,21 +294,34 @@ impl Guest {
     }
 
     pub(crate) fn look(&self) -> Option<Look> {
-        if let Self::V0_3_0(.., look) = self { *look } else { None }
+        if let Self::V0_3_0(.., look) = self {
+            *look
+        } else {
+            None
+        }
     }
 
     pub(crate) fn exports_joint_commit(&self) -> bool {
         matches!(self, Self::V0_3_0(_, Some(_), _))
     }
 
-    pub(crate) async fn commit_all(&mut self, store: &mut Store<State>, rights: &[CommitCall<'_>]) -> Answer<Vec<Verdict>> {
+    pub(crate) async fn commit_all(
+        &mut self,
+        store: &mut Store<State>,
+        rights: &[CommitCall<'_>],
+    ) -> Answer<Vec<Verdict>> {
         match self {
             Self::V0_3_0(_, Some(joint), _) => joint.commit_all(store, rights).await,
             _ => not_exported(),
         }
     }
 
-    pub(crate) async fn send(&mut self, store: &mut Store<State>, call: SendCall<'_>, wanted: &Profile) -> Answer<()> {
+    pub(crate) async fn send(
+        &mut self,
+        store: &mut Store<State>,
+        call: SendCall<'_>,
+        wanted: &Profile,
+    ) -> Answer<()> {
         match self {
             Self::Sender0_1_0(guest) => guest.send(store, call, wanted).await,
             Self::Sender0_2_0(guest) => guest.send(store, call, wanted).await,
@@ -257,7 +331,12 @@ impl Guest {
 }
 
 /// Finds a function of an exported interface.
-fn function(store: &mut Store<State>, instance: &Instance, interface: &str, name: &str) -> wasmtime::Result<Func> {
+fn function(
+    store: &mut Store<State>,
+    instance: &Instance,
+    interface: &str,
+    name: &str,
+) -> wasmtime::Result<Func> {
     let parent = instance.get_export_index(&mut *store, None, interface);
     let index = instance.get_export_index(&mut *store, parent.as_ref(), name);
     let function = index.and_then(|index| instance.get_func(store, index));
@@ -266,5 +345,7 @@ fn function(store: &mut Store<State>, instance: &Instance, interface: &str, name
 
 /// The caller took a deferred sink for another one, or the reverse.
 fn not_exported<T>() -> Answer<T> {
-    Err(wasmtime::Error::msg("the host called a function that this kind of sink does not export"))
+    Err(wasmtime::Error::msg(
+        "the host called a function that this kind of sink does not export",
+    ))
 }

@@ -1,8 +1,8 @@
 //! Compiled plugins, kept in a folder so that a start does not compile them again (a Python plugin
 //! takes five seconds).
 //!
-//! An entry's name has hashes of the plugin, the adapter if it needs one, the host's version and the
-//! engine's settings, so any change recompiles. A checksum in the entry detects damage, but not
+//! An entry's name has hashes of the plugin, the adapter if it needs one, the host's version and
+//! the engine's settings, so any change recompiles. A checksum in the entry detects damage, but not
 //! tampering. Any user who can write to the folder can run machine code in the host, so the folder
 //! must belong to the host's user and have mode 0700.
 
@@ -35,22 +35,38 @@ impl Cache {
     /// Opens or creates the folder. Refuses one that other users can access.
     pub(crate) fn open(folder: &Path, engine: &wasmtime::Engine) -> Result<Self, EngineError> {
         let fail = |what: String| EngineError::load(codes::PLUGIN_CACHE, folder.display(), what);
-        fs::DirBuilder::new().recursive(true).mode(0o700).create(folder).map_err(|error| fail(format!("it cannot be created: {error}")))?;
-        let metadata = fs::metadata(folder).map_err(|error| fail(format!("it cannot be read: {error}")))?;
+        fs::DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(folder)
+            .map_err(|error| fail(format!("it cannot be created: {error}")))?;
+        let metadata =
+            fs::metadata(folder).map_err(|error| fail(format!("it cannot be read: {error}")))?;
         if metadata.mode() & 0o077 != 0 {
             let mode = metadata.mode() & 0o777;
-            return Err(fail(format!("its mode is {mode:04o}, and must be 0700: Weir trusts and runs the compiled plugins in it")));
+            return Err(fail(format!(
+                "its mode is {mode:04o}, and must be 0700: Weir trusts and runs the compiled \
+                 plugins in it"
+            )));
         }
         // A new file belongs to this process's user, so that it can be compared with the folder's
         // owner.
         let probe = folder.join(temporary_name());
-        let owner = create_private(&probe).and_then(|file| file.metadata()).map(|metadata| metadata.uid());
+        let owner = create_private(&probe)
+            .and_then(|file| file.metadata())
+            .map(|metadata| metadata.uid());
         let owner = owner.map_err(|error| fail(format!("it cannot be written: {error}")))?;
         fs::remove_file(&probe).map_err(|error| fail(format!("it cannot be written: {error}")))?;
         if owner != metadata.uid() {
-            return Err(fail("it belongs to another user: Weir trusts and runs the compiled plugins in it".to_owned()));
+            return Err(fail(
+                "it belongs to another user: Weir trusts and runs the compiled plugins in it"
+                    .to_owned(),
+            ));
         }
-        Ok(Self { folder: folder.to_owned(), settings: settings(engine) })
+        Ok(Self {
+            folder: folder.to_owned(),
+            settings: settings(engine),
+        })
     }
 
     /// The compiled form of the component with that digest, if there is an undamaged one.
@@ -74,7 +90,10 @@ impl Cache {
     /// Caches a compiled component. A failure is only logged, and the next start compiles again.
     pub(crate) fn store(&self, digest: &Hash, component: &Component) {
         let path = self.path(digest);
-        let written = component.serialize().map_err(io::Error::other).and_then(|code| self.write(&path, &code));
+        let written = component
+            .serialize()
+            .map_err(io::Error::other)
+            .and_then(|code| self.write(&path, &code));
         if let Err(error) = written {
             tracing::warn!(path = %path.display(), %error, "cannot cache a compiled plugin");
         }
@@ -96,7 +115,8 @@ impl Cache {
     }
 
     fn path(&self, digest: &Hash) -> PathBuf {
-        self.folder.join(format!("{digest}-{}.cwasm", self.settings))
+        self.folder
+            .join(format!("{digest}-{}.cwasm", self.settings))
     }
 }
 
@@ -144,12 +164,22 @@ fn settings(engine: &wasmtime::Engine) -> String {
 }
 
 fn create_private(path: &Path) -> io::Result<File> {
-    OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)
+    OpenOptions::new()
+        .write(true)
+        .create_new(true)
+        .mode(0o600)
+        .open(path)
 }
 
 /// A name that no other thread and no other process uses at this time.
 fn temporary_name() -> String {
     static NEXT: AtomicU64 = AtomicU64::new(0);
-    let started = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).map_or(0, |since| since.as_nanos());
-    format!(".new-{}-{started}-{}", std::process::id(), NEXT.fetch_add(1, Ordering::Relaxed))
+    let started = std::time::SystemTime::now()
+        .duration_since(std::time::UNIX_EPOCH)
+        .map_or(0, |since| since.as_nanos());
+    format!(
+        ".new-{}-{started}-{}",
+        std::process::id(),
+        NEXT.fetch_add(1, Ordering::Relaxed)
+    )
 }

@@ -55,20 +55,32 @@ pub(crate) struct Asked {
 
 /// Says that an address is not granted, and which line grants it. `key` is `http` or `tcp`.
 pub(crate) fn not_granted(key: &str, address: &str) -> String {
-    format!("{key} to {address} is not granted; add `grant: {{ {key}: [\"{address}\"] }}` to the sink")
+    format!(
+        "{key} to {address} is not granted; add `grant: {{ {key}: [\"{address}\"] }}` to the sink"
+    )
 }
 
 impl Grants {
     /// Like [`not_granted`]. The line keeps the implied addresses.
     pub(crate) fn lacking(&self, key: &str, address: &str) -> String {
-        let own: Vec<_> = if key == "http" { self.http.clone() } else { self.tcp.iter().filter_map(TcpGrant::exact).collect() };
-        let kept: String = own.iter().filter(|_| self.are_implied).map(|one| format!("\"{one}\", ")).collect();
+        let own: Vec<_> = if key == "http" {
+            self.http.clone()
+        } else {
+            self.tcp.iter().filter_map(TcpGrant::exact).collect()
+        };
+        let kept: String = own
+            .iter()
+            .filter(|_| self.are_implied)
+            .map(|one| format!("\"{one}\", "))
+            .collect();
         not_granted(key, address).replacen(": [", &format!(": [{kept}"), 1)
     }
 
     /// Whether a request to that host and port may be sent.
     pub(crate) fn allows_http(&self, host: &str, port: u16) -> bool {
-        self.http.iter().any(|granted| granted.port == port && granted.host.eq_ignore_ascii_case(host))
+        self.http
+            .iter()
+            .any(|granted| granted.port == port && granted.host.eq_ignore_ascii_case(host))
     }
 }
 
@@ -97,8 +109,13 @@ impl FromStr for HostPort {
 
     fn from_str(text: &str) -> Result<Self, EngineError> {
         parse_host_port(text).ok_or_else(|| {
-            let message = "an address is `host:port`, such as `127.0.0.1:8030`, `[::1]:8030` or `fe.example.org:8030`";
-            EngineError::load(codes::GRANT_HTTP, format!("`{}`", weir_records::text::clean_line(text, 200)), message)
+            let message = "an address is `host:port`, such as `127.0.0.1:8030`, `[::1]:8030` or \
+                           `fe.example.org:8030`";
+            EngineError::load(
+                codes::GRANT_HTTP,
+                format!("`{}`", weir_records::text::clean_line(text, 200)),
+                message,
+            )
         })
     }
 }
@@ -107,7 +124,11 @@ fn parse_host_port(text: &str) -> Option<HostPort> {
     let (host, port) = text.rsplit_once(':')?;
     let port: u16 = port.parse().ok().filter(|port| *port != 0)?;
     let host = match host.strip_prefix('[') {
-        Some(rest) => rest.strip_suffix(']')?.parse::<Ipv6Addr>().ok()?.to_string(),
+        Some(rest) => rest
+            .strip_suffix(']')?
+            .parse::<Ipv6Addr>()
+            .ok()?
+            .to_string(),
         None => {
             let named = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'-' | b'_');
             if host.is_empty() || host.len() > MAX_HOST_BYTES || !host.bytes().all(named) {
@@ -121,7 +142,11 @@ fn parse_host_port(text: &str) -> Option<HostPort> {
 
 impl fmt::Display for HostPort {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.host.contains(':') { write!(f, "[{}]:{}", self.host, self.port) } else { write!(f, "{}:{}", self.host, self.port) }
+        if self.host.contains(':') {
+            write!(f, "[{}]:{}", self.host, self.port)
+        } else {
+            write!(f, "{}:{}", self.host, self.port)
+        }
     }
 }
 
@@ -150,10 +175,18 @@ pub enum Remedy {
 }
 
 /// The linked WASI 0.2 packages. An interface without a grant refuses every use.
-const WASI_PACKAGES: &[&str] = &["wasi:io", "wasi:cli", "wasi:clocks", "wasi:random", "wasi:filesystem", "wasi:sockets", "wasi:http"];
+const WASI_PACKAGES: &[&str] = &[
+    "wasi:io",
+    "wasi:cli",
+    "wasi:clocks",
+    "wasi:random",
+    "wasi:filesystem",
+    "wasi:sockets",
+    "wasi:http",
+];
 
-/// The need of a sink that sends records in its precommit and must keep their order. It is a promise
-/// of the host and no interface, so a host that does not know it refuses the sink.
+/// The need of a sink that sends records in its precommit and must keep their order. It is a
+/// promise of the host and no interface, so a host that does not know it refuses the sink.
 pub(crate) const ORDERED_EPOCHS: &str = "weir:sink/ordered-epochs";
 
 /// Whether an import can be satisfied at all.
@@ -161,38 +194,64 @@ pub(crate) fn is_served(import: &str, contract: &str) -> bool {
     if import == crate::version::types(contract)
         || crate::imports::schema::INTERFACES.contains(&import)
         || import == crate::imports::table::INTERFACE
-        || [crate::imports::tls::INTERFACE, crate::imports::tls::CERTIFICATES, crate::imports::tls::PRIVATE_AUTHORITY].contains(&import)
+        || [
+            crate::imports::tls::INTERFACE,
+            crate::imports::tls::CERTIFICATES,
+            crate::imports::tls::PRIVATE_AUTHORITY,
+        ]
+        .contains(&import)
     {
         return true;
     }
     let (interface, version) = import.split_once('@').unwrap_or((import, ""));
-    let package = interface.split_once('/').map_or(interface, |(package, _)| package);
+    let package = interface
+        .split_once('/')
+        .map_or(interface, |(package, _)| package);
     let served = WASI_PACKAGES.contains(&package) && interface != "wasi:http/incoming-handler";
     served && version.split('.').take(2).eq(["0", "2"])
 }
 
 /// The interfaces that a plugin needs or imports without a grant.
-pub(crate) fn missing(description: &Description, imports: &[String], grants: &Grants) -> Vec<MissingGrant> {
+pub(crate) fn missing(
+    description: &Description,
+    imports: &[String],
+    grants: &Grants,
+) -> Vec<MissingGrant> {
     let mut missing: Vec<MissingGrant> = Vec::new();
     for need in &description.needs {
         if let Some(remedy) = remedy(&need.name, grants) {
-            missing.push(MissingGrant { interface: need.name.clone(), why: Some(need.why.clone()), declared: true, remedy });
+            missing.push(MissingGrant {
+                interface: need.name.clone(),
+                why: Some(need.why.clone()),
+                declared: true,
+                remedy,
+            });
         }
     }
     for import in imports {
-        let interface = import.split_once('@').map_or(import.as_str(), |(name, _)| name);
+        let interface = import
+            .split_once('@')
+            .map_or(import.as_str(), |(name, _)| name);
         if missing.iter().any(|known| known.interface == interface) {
             continue;
         }
         // Report only the entry point of each package.
         if !matches!(
             interface,
-            "wasi:http/outgoing-handler" | "wasi:filesystem/preopens" | "wasi:sockets/tcp-create-socket" | "wasi:sockets/udp-create-socket"
+            "wasi:http/outgoing-handler"
+                | "wasi:filesystem/preopens"
+                | "wasi:sockets/tcp-create-socket"
+                | "wasi:sockets/udp-create-socket"
         ) {
             continue;
         }
         if let Some(remedy) = remedy(interface, grants) {
-            missing.push(MissingGrant { interface: interface.to_owned(), why: None, declared: false, remedy });
+            missing.push(MissingGrant {
+                interface: interface.to_owned(),
+                why: None,
+                declared: false,
+                remedy,
+            });
         }
     }
     missing
@@ -200,14 +259,21 @@ pub(crate) fn missing(description: &Description, imports: &[String], grants: &Gr
 
 /// How to grant an interface; `None` if it is granted or needs no grant.
 fn remedy(interface: &str, grants: &Grants) -> Option<Remedy> {
-    let package = interface.split_once('/').map_or(interface, |(package, _)| package);
+    let package = interface
+        .split_once('/')
+        .map_or(interface, |(package, _)| package);
     match package {
         _ if interface == ORDERED_EPOCHS => None,
-        "wasi:http" if grants.http.is_empty() => Some(Remedy::Add("grant: { http: [\"HOST:PORT\"] }".to_owned())),
+        "wasi:http" if grants.http.is_empty() => {
+            Some(Remedy::Add("grant: { http: [\"HOST:PORT\"] }".to_owned()))
+        }
         "wasi:filesystem" if grants.folders.is_empty() => Some(Remedy::Add(folder::ANY.to_owned())),
         "wasi:sockets" if interface.contains("udp") => Some(Remedy::NotSupported),
-        "wasi:sockets" | "weir:net" if grants.tcp.is_empty() => Some(Remedy::Add("grant: { tcp: [\"HOST:PORT\"] }".to_owned())),
-        "wasi:sockets" | "weir:net" | "wasi:http" | "wasi:filesystem" | "wasi:io" | "wasi:cli" | "wasi:clocks" | "wasi:random" => None,
+        "wasi:sockets" | "weir:net" if grants.tcp.is_empty() => {
+            Some(Remedy::Add("grant: { tcp: [\"HOST:PORT\"] }".to_owned()))
+        }
+        "wasi:sockets" | "weir:net" | "wasi:http" | "wasi:filesystem" | "wasi:io" | "wasi:cli"
+        | "wasi:clocks" | "wasi:random" => None,
         _ => Some(Remedy::NotSupported),
     }
 }
@@ -218,17 +284,42 @@ mod tests {
 
     #[test]
     fn addresses_are_host_and_port_and_nothing_else() {
-        for (text, shown) in [("127.0.0.1:8030", "127.0.0.1:8030"), ("FE.Example:80", "fe.example:80"), ("[::1]:9", "[::1]:9")] {
-            assert_eq!(text.parse::<HostPort>().map(|address| address.to_string()).ok().as_deref(), Some(shown));
+        for (text, shown) in [
+            ("127.0.0.1:8030", "127.0.0.1:8030"),
+            ("FE.Example:80", "fe.example:80"),
+            ("[::1]:9", "[::1]:9"),
+        ] {
+            assert_eq!(
+                text.parse::<HostPort>()
+                    .map(|address| address.to_string())
+                    .ok()
+                    .as_deref(),
+                Some(shown)
+            );
         }
-        for text in ["http://fe:8030", "fe", "fe:", "fe:0", "fe:70000", ":80", "::1:80", "[::1]", "user@fe:80", "fe/x:80", "*:80"] {
+        for text in [
+            "http://fe:8030",
+            "fe",
+            "fe:",
+            "fe:0",
+            "fe:70000",
+            ":80",
+            "::1:80",
+            "[::1]",
+            "user@fe:80",
+            "fe/x:80",
+            "*:80",
+        ] {
             assert!(text.parse::<HostPort>().is_err(), "{text}");
         }
     }
 
     #[test]
     fn a_grant_is_for_one_port() {
-        let grants = Grants { http: "fe:8030".parse().into_iter().collect(), ..Grants::default() };
+        let grants = Grants {
+            http: "fe:8030".parse().into_iter().collect(),
+            ..Grants::default()
+        };
         assert!(grants.allows_http("FE", 8030));
         assert!(!grants.allows_http("fe", 8031));
         assert!(!grants.allows_http("fe.evil", 8030));
@@ -236,12 +327,20 @@ mod tests {
 
     #[test]
     fn only_wasi_0_2_and_the_types_of_the_contract_are_served() {
-        for good in ["wasi:io/streams@0.2.9", "wasi:http/types@0.2.0", "weir:sink/types@0.1.0"] {
+        for good in [
+            "wasi:io/streams@0.2.9",
+            "wasi:http/types@0.2.0",
+            "weir:sink/types@0.1.0",
+        ] {
             assert!(is_served(good, "0.1.0"), "{good}");
         }
-        for bad in
-            ["wasi:http/types@0.3.0", "wasi:keyvalue/store@0.2.0", "env", "weir:sink/types@0.2.0", "wasi:http/incoming-handler@0.2.0"]
-        {
+        for bad in [
+            "wasi:http/types@0.3.0",
+            "wasi:keyvalue/store@0.2.0",
+            "env",
+            "weir:sink/types@0.2.0",
+            "wasi:http/incoming-handler@0.2.0",
+        ] {
             assert!(!is_served(bad, "0.1.0"), "{bad}");
         }
     }

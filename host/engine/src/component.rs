@@ -53,13 +53,20 @@ pub struct Inspection {
     pub imports: Vec<String>,
 }
 
-/// Reads and checks a file, which must be of the `wanted` kind. Returns the inspection and the bytes.
-pub(crate) fn read(Location { path, bytes }: &Location, wanted: Option<Kind>) -> Result<(Inspection, Cow<'static, [u8]>), EngineError> {
+/// Reads and checks a file, which must be of the `wanted` kind. Returns the inspection and the
+/// bytes.
+pub(crate) fn read(
+    Location { path, bytes }: &Location,
+    wanted: Option<Kind>,
+) -> Result<(Inspection, Cow<'static, [u8]>), EngineError> {
     let subject = path.display();
-    let name = stem_of(path).filter(|_| path.extension().is_some_and(|ext| ext == "wasm")).ok_or_else(|| {
-        let message = "a plugin's file is named `NAME.wasm`, where NAME is lower-case letters, digits, `-` and `_`";
-        EngineError::load(codes::PLUGIN_FILE, subject.to_string(), message)
-    })?;
+    let name = stem_of(path)
+        .filter(|_| path.extension().is_some_and(|ext| ext == "wasm"))
+        .ok_or_else(|| {
+            let message = "a plugin's file is named `NAME.wasm`, where NAME is lower-case \
+                           letters, digits, `-` and `_`";
+            EngineError::load(codes::PLUGIN_FILE, subject.to_string(), message)
+        })?;
     let bytes = match bytes {
         Some(bytes) => bytes.clone(),
         None => Cow::Owned(read_bounded(path)?),
@@ -71,7 +78,8 @@ pub(crate) fn read(Location { path, bytes }: &Location, wanted: Option<Kind>) ->
     if wanted.is_some_and(|wanted| wanted != kind) {
         return Err(kind.misplaced(path));
     }
-    let contract = version::contract(kind, outline.exports.iter().map(String::as_str)).map_err(refuse)?;
+    let contract =
+        version::contract(kind, outline.exports.iter().map(String::as_str)).map_err(refuse)?;
     outline.check(contract).map_err(refuse)?;
     let inspection = Inspection {
         path: path.clone(),
@@ -87,16 +95,35 @@ pub(crate) fn read(Location { path, bytes }: &Location, wanted: Option<Kind>) ->
 }
 
 fn read_bounded(path: &Path) -> Result<Vec<u8>, EngineError> {
-    let fail = |error: std::io::Error| EngineError::load(codes::PLUGIN_FILE, path.display(), format!("it cannot be read: {error}"));
+    let fail = |error: std::io::Error| {
+        EngineError::load(
+            codes::PLUGIN_FILE,
+            path.display(),
+            format!("it cannot be read: {error}"),
+        )
+    };
     let file = fs::File::open(path).map_err(fail)?;
     if !file.metadata().map_err(fail)?.is_file() {
-        return Err(EngineError::load(codes::PLUGIN_FILE, path.display(), "it is not a regular file"));
+        return Err(EngineError::load(
+            codes::PLUGIN_FILE,
+            path.display(),
+            "it is not a regular file",
+        ));
     }
     let mut bytes = Vec::new();
-    file.take(MAX_COMPONENT_BYTES + 1).read_to_end(&mut bytes).map_err(fail)?;
+    file.take(MAX_COMPONENT_BYTES + 1)
+        .read_to_end(&mut bytes)
+        .map_err(fail)?;
     if bytes.len() as u64 > MAX_COMPONENT_BYTES {
-        let message = format!("it is larger than {} MiB, the most that a plugin may have", MAX_COMPONENT_BYTES >> 20);
-        return Err(EngineError::load(codes::PLUGIN_SIZE, path.display(), message));
+        let message = format!(
+            "it is larger than {} MiB, the most that a plugin may have",
+            MAX_COMPONENT_BYTES >> 20
+        );
+        return Err(EngineError::load(
+            codes::PLUGIN_SIZE,
+            path.display(),
+            message,
+        ));
     }
     Ok(bytes)
 }
@@ -115,34 +142,71 @@ impl Outline {
         let is_served = |import: &str| capabilities::is_served(import, contract);
         let unknown = match &self.module {
             Some(module) => module.unknown_imports(is_served),
-            None => self.imports.iter().filter(|import| !is_served(import)).cloned().collect(),
+            None => self
+                .imports
+                .iter()
+                .filter(|import| !is_served(import))
+                .cloned()
+                .collect(),
         };
         if unknown.is_empty() {
             return self.module.as_ref().map_or(Ok(()), Module::check_plumbing);
         }
-        let mut names: Vec<String> = unknown.iter().take(NAMED_IMPORTS).map(|name| format!("`{}`", clean_line(name, 100))).collect();
-        names.extend((unknown.len() > NAMED_IMPORTS).then(|| format!("and {} more", unknown.len() - NAMED_IMPORTS)));
+        let mut names: Vec<String> = unknown
+            .iter()
+            .take(NAMED_IMPORTS)
+            .map(|name| format!("`{}`", clean_line(name, 100)))
+            .collect();
+        names.extend(
+            (unknown.len() > NAMED_IMPORTS)
+                .then(|| format!("and {} more", unknown.len() - NAMED_IMPORTS)),
+        );
         let advice = match self.module {
-            Some(_) => "link the library that defines such a function, or build without the code that calls it",
-            None => "a plugin may import the interfaces of WASI 0.2, `weir:net`, `weir:schema`, `weir:table` and `weir:trust`",
+            Some(_) => {
+                "link the library that defines such a function, or build without the code that \
+                 calls it"
+            }
+            None => {
+                "a plugin may import the interfaces of WASI 0.2, `weir:net`, `weir:schema`, \
+                 `weir:table` and `weir:trust`"
+            }
         };
-        Err((codes::PLUGIN_IMPORT, format!("it imports {}, which this host does not offer; {advice}", names.join(", "))))
+        Err((
+            codes::PLUGIN_IMPORT,
+            format!(
+                "it imports {}, which this host does not offer; {advice}",
+                names.join(", ")
+            ),
+        ))
     }
 }
 
 /// Of a component, only the top level counts. It satisfies nested imports itself.
 fn outline(bytes: &[u8]) -> Result<Outline, (Code, String)> {
     if bytes.get(..4) != Some(b"\0asm") {
-        return Err((codes::PLUGIN_NOT_WASM, "it is not a WebAssembly file".to_owned()));
+        return Err((
+            codes::PLUGIN_NOT_WASM,
+            "it is not a WebAssembly file".to_owned(),
+        ));
     }
-    let damaged = |error: wasmparser::BinaryReaderError| (codes::PLUGIN_NOT_WASM, format!("it is damaged: {error}"));
+    let damaged = |error: wasmparser::BinaryReaderError| {
+        (codes::PLUGIN_NOT_WASM, format!("it is damaged: {error}"))
+    };
     if Parser::is_core_wasm(bytes) {
         let module = Module::read(bytes).map_err(damaged)?;
         module.check_is_library()?;
         wasi_0_3::check_functions(module.functions())?;
-        return Ok(Outline { imports: module.imported_interfaces(), exports: module.exported_interfaces(), module: Some(module) });
+        return Ok(Outline {
+            imports: module.imported_interfaces(),
+            exports: module.exported_interfaces(),
+            module: Some(module),
+        });
     }
-    let mut outline = Outline { imports: Vec::new(), exports: Vec::new(), module: None };
+    let mut outline = Outline {
+        imports: Vec::new(),
+        exports: Vec::new(),
+        module: None,
+    };
     let mut depth = 0_usize;
     for payload in Parser::new(0).parse_all(bytes) {
         match payload.map_err(damaged)? {
@@ -150,7 +214,9 @@ fn outline(bytes: &[u8]) -> Result<Outline, (Code, String)> {
             Payload::End(_) => depth = depth.saturating_sub(1),
             Payload::ComponentImportSection(section) if depth == 0 => {
                 for import in section {
-                    outline.imports.push(import.map_err(damaged)?.name.name.to_owned());
+                    outline
+                        .imports
+                        .push(import.map_err(damaged)?.name.name.to_owned());
                 }
             }
             Payload::ComponentExportSection(section) if depth == 0 => {

@@ -25,7 +25,11 @@ pub enum EngineError {
 
 impl EngineError {
     pub(crate) fn load(code: Code, subject: impl fmt::Display, message: impl Into<String>) -> Self {
-        Self::Load { code, subject: subject.to_string(), message: message.into() }
+        Self::Load {
+            code,
+            subject: subject.to_string(),
+            message: message.into(),
+        }
     }
 
     /// The kind of failure.

@@ -19,8 +19,8 @@ use weir_protocol::Code;
 use weir_records::schema::{Fit, Schema};
 use weir_records::step::Passed;
 use weir_records::{
-    AbortCall, Batch, Call, Cause, Column, CommitCall, Input, OpenRequest, PluginError, Prepared, Profile, Rejection, Role, SendCall,
-    SenderInstance, SinkInstance, codes,
+    AbortCall, Batch, Call, Cause, Column, CommitCall, Input, OpenRequest, PluginError, Prepared,
+    Profile, Rejection, Role, SendCall, SenderInstance, SinkInstance, codes,
 };
 
 use async_trait::async_trait;
@@ -30,7 +30,9 @@ use wasmtime::Store;
 use weir_protocol::{Label, Transaction, Verdict};
 
 use crate::bindings::step::{self, StepGuest};
-use crate::bindings::{Answer, ErrorKind, Exports, Guest, RawDescription, RawError, StartError, Timer, released};
+use crate::bindings::{
+    Answer, ErrorKind, Exports, Guest, RawDescription, RawError, StartError, Timer, released,
+};
 use crate::capabilities::{Grants, missing_folder};
 use crate::imports::faults::Faults;
 use crate::imports::http::{Client, Gate};
@@ -38,7 +40,10 @@ use crate::imports::log::{Log, Origin};
 use crate::imports::schema::Schemas;
 use crate::imports::tcp::Sockets;
 use crate::kind::Kind;
-use crate::limits::{CLOSE_LIMIT, Limits, MAX_BLOCKING_THREADS, MAX_MESSAGE_BYTES, MAX_RETRY_AFTER, MAX_TARGET_CODE_BYTES};
+use crate::limits::{
+    CLOSE_LIMIT, Limits, MAX_BLOCKING_THREADS, MAX_MESSAGE_BYTES, MAX_RETRY_AFTER,
+    MAX_TARGET_CODE_BYTES,
+};
 use crate::store::{Opened, State, new_store};
 use crate::trap;
 use weir_records::secrets::hide;
@@ -77,9 +82,15 @@ impl<G> Drop for Live<G> {
 
 impl<G: Exports> Instance<G> {
     /// Makes an instance. Nothing of the contract is called yet.
-    pub(crate) async fn start(maker: &G::Maker, origin: Origin, grants: &Grants, limits: &Limits) -> Result<Self, PluginError> {
+    pub(crate) async fn start(
+        maker: &G::Maker,
+        origin: Origin,
+        grants: &Grants,
+        limits: &Limits,
+    ) -> Result<Self, PluginError> {
         let plugin = origin.plugin.clone();
-        let refuse = |code: Code, message: String| PluginError::new(&plugin, Call::Start, code, message);
+        let refuse =
+            |code: Code, message: String| PluginError::new(&plugin, Call::Start, code, message);
         let (log, granted) = (Log::new(origin), Arc::new(grants.clone()));
         let kind = G::KIND;
         let open = {
@@ -87,19 +98,34 @@ impl<G: Exports> Instance<G> {
             move || Opened::open(kind, &granted, &log)
         };
         let (runtime, opening) = match kind {
-            Kind::Sink => {
-                InstanceRuntime::new(open).map_err(|error| refuse(codes::PLUGIN_START, format!("cannot start its threads: {error}")))?
-            }
+            Kind::Sink => InstanceRuntime::new(open).map_err(|error| {
+                refuse(
+                    codes::PLUGIN_START,
+                    format!("cannot start its threads: {error}"),
+                )
+            })?,
             // A step has no grants and so no I/O. It needs no threads of its own.
-            Kind::Step => (InstanceRuntime { handle: Handle::current(), runtime: None }, tokio::task::spawn_blocking(open)),
+            Kind::Step => (
+                InstanceRuntime {
+                    handle: Handle::current(),
+                    runtime: None,
+                },
+                tokio::task::spawn_blocking(open),
+            ),
         };
         let opened = match tokio::time::timeout(limits.call, opening).await {
             Ok(Ok(opened)) => opened.map_err(|(code, message)| refuse(code, message))?,
-            Ok(Err(error)) => return Err(refuse(codes::PLUGIN_START, format!("opening the granted files and folders failed: {error}"))),
+            Ok(Err(error)) => {
+                return Err(refuse(
+                    codes::PLUGIN_START,
+                    format!("opening the granted files and folders failed: {error}"),
+                ));
+            }
             Err(_) => {
                 let seconds = limits.call.as_secs_f32();
                 let message = format!(
-                    "a granted folder, or the file of certificate authorities, could not be opened within {seconds} s; check for an unresponsive network mount"
+                    "a granted folder, or the file of certificate authorities, could not be \
+                     opened within {seconds} s; check for an unresponsive network mount"
                 );
                 return Err(refuse(codes::GRANT_FOLDER, message));
             }
@@ -115,16 +141,41 @@ impl<G: Exports> Instance<G> {
         let (guest, timer) = match started {
             Ok(Ok(exports)) => exports,
             Ok(Err(StartError::Shape(error))) => {
-                return Err(refuse(codes::CONTRACT_SHAPE, format!("its functions differ from the contract's: {error:#}")));
+                return Err(refuse(
+                    codes::CONTRACT_SHAPE,
+                    format!("its functions differ from the contract's: {error:#}"),
+                ));
             }
             Ok(Err(StartError::Instantiate(error))) => {
-                let (code, message) = trap::explain(&error, Call::Start, kind, limits.memory_bytes, log.take_crash());
+                let (code, message) = trap::explain(
+                    &error,
+                    Call::Start,
+                    kind,
+                    limits.memory_bytes,
+                    log.take_crash(),
+                );
                 return Err(refuse(code, message).with_log(log.tail()));
             }
-            Err(_) => return Err(refuse(codes::PLUGIN_TIMEOUT, out_of_time(limits.call, kind)).with_log(log.tail())),
+            Err(_) => {
+                return Err(
+                    refuse(codes::PLUGIN_TIMEOUT, out_of_time(limits.call, kind))
+                        .with_log(log.tail()),
+                );
+            }
         };
         let live = Some(Box::new(Live { store, guest, gate }));
-        Ok(Self { live, timer, repairs: false, client, sockets, grants: grants.clone(), log, plugin, limit: limits.call, runtime })
+        Ok(Self {
+            live,
+            timer,
+            repairs: false,
+            client,
+            sockets,
+            grants: grants.clone(),
+            log,
+            plugin,
+            limit: limits.call,
+            runtime,
+        })
     }
 
     /// Ends an instance that broke the contract.
@@ -135,12 +186,17 @@ impl<G: Exports> Instance<G> {
 
     /// How much memory it has, in bytes. 0 once it is dead.
     pub(crate) fn memory_bytes(&self) -> usize {
-        self.live.as_ref().map_or(0, |live| live.store.data().memory_bytes())
+        self.live
+            .as_ref()
+            .map_or(0, |live| live.store.data().memory_bytes())
     }
 
     /// The counters of its writes. Those of a dead instance stay at zero.
     pub(crate) fn faults(&self) -> Faults {
-        self.live.as_ref().map(|live| live.store.data().faults.clone()).unwrap_or_default()
+        self.live
+            .as_ref()
+            .map(|live| live.store.data().faults.clone())
+            .unwrap_or_default()
     }
 
     /// `None` once it is dead.
@@ -158,28 +214,51 @@ impl<G: Exports> Instance<G> {
         self.client.take_asked();
         self.sockets.take_asked();
         self.log.take_crash();
-        self.live.take().ok_or_else(|| PluginError::new(&self.plugin, call, codes::PLUGIN_DEAD, "an earlier call ended the instance"))
+        self.live.take().ok_or_else(|| {
+            PluginError::new(
+                &self.plugin,
+                call,
+                codes::PLUGIN_DEAD,
+                "an earlier call ended the instance",
+            )
+        })
     }
 
     /// Runs a call within its time, in the instance's runtime. `None`: out of time.
-    async fn run<T>(&mut self, gate: &Gate, call: impl Future<Output = Answer<T>>) -> Option<Answer<T>> {
+    async fn run<T>(
+        &mut self,
+        gate: &Gate,
+        call: impl Future<Output = Answer<T>>,
+    ) -> Option<Answer<T>> {
         let mut call = pin!(call);
-        // Also if the call has just returned, so that the outcome does not depend on when it yields.
+        // Also if the call has just returned, so that the outcome does not depend on when it
+        // yields.
         let call = pin!(poll_fn(|context| match call.as_mut().poll(context) {
-            _ if self.grants.is_offline && (self.sockets.has_denied() || self.client.has_denied()) =>
+            _ if self.grants.is_offline
+                && (self.sockets.has_denied() || self.client.has_denied()) =>
                 Poll::Ready(Err(trap::Offline.into())),
             polled => polled,
         }));
         // Declared after the call, so the gate closes before a cancelled call drops its unfinished
         // bodies.
-        let mut watch = CloseUnlessReturned { gate, returned: false };
-        let outcome = tokio::time::timeout(self.limit, self.runtime.run(call)).await.ok();
+        let mut watch = CloseUnlessReturned {
+            gate,
+            returned: false,
+        };
+        let outcome = tokio::time::timeout(self.limit, self.runtime.run(call))
+            .await
+            .ok();
         watch.returned = matches!(outcome, Some(Ok(_)));
         outcome
     }
 
     /// Converts the outcome for the caller, and keeps the instance if it is usable.
-    fn conclude<T>(&mut self, call: Call, mut live: Box<Live<G>>, outcome: Option<Answer<T>>) -> Result<T, PluginError> {
+    fn conclude<T>(
+        &mut self,
+        call: Call,
+        mut live: Box<Live<G>>,
+        outcome: Option<Answer<T>>,
+    ) -> Result<T, PluginError> {
         live.store.data_mut().schemas.hide();
         let (code, message) = match outcome {
             Some(Ok(Ok(value))) => {
@@ -190,7 +269,13 @@ impl<G: Exports> Instance<G> {
                 self.live = Some(live);
                 return Err(self.answered(call, raw));
             }
-            Some(Err(error)) => trap::explain(&error, call, G::KIND, live.store.data().memory_limit(), self.log.take_crash()),
+            Some(Err(error)) => trap::explain(
+                &error,
+                call,
+                G::KIND,
+                live.store.data().memory_limit(),
+                self.log.take_crash(),
+            ),
             None => (codes::PLUGIN_TIMEOUT, out_of_time(self.limit, G::KIND)),
         };
         drop(live);
@@ -226,7 +311,10 @@ impl<G: Exports> Instance<G> {
         PluginError::new(&self.plugin, call, code, message)
             .usable()
             .with_cause(cause)
-            .with_target(clean(&hide(&raw.code), MAX_TARGET_CODE_BYTES), (!retry_after.is_zero()).then_some(retry_after))
+            .with_target(
+                clean(&hide(&raw.code), MAX_TARGET_CODE_BYTES),
+                (!retry_after.is_zero()).then_some(retry_after),
+            )
             .with_log(self.log.tail())
     }
 
@@ -238,15 +326,29 @@ impl<G: Exports> Instance<G> {
             _ => ("http", codes::HTTP_NOT_GRANTED, self.client.take_asked()),
         };
         let Some(address) = asked.denied.as_deref().map(hide) else {
-            let advice = missing_folder(&message, &self.grants.folders).filter(|_| G::KIND == Kind::Sink);
-            return (code, advice.map(|advice| format!("{message}; {advice}")).unwrap_or(message));
+            let advice =
+                missing_folder(&message, &self.grants.folders).filter(|_| G::KIND == Kind::Sink);
+            return (
+                code,
+                advice
+                    .map(|advice| format!("{message}; {advice}"))
+                    .unwrap_or(message),
+            );
         };
         if G::KIND == Kind::Step {
-            return (code, format!("{message}; it tried to reach {address}, but a step cannot use the network"));
+            return (
+                code,
+                format!(
+                    "{message}; it tried to reach {address}, but a step cannot use the network"
+                ),
+            );
         }
         let grant = self.grants.lacking(key, &address);
         if asked.admitted && code != codes::PLUGIN_REFUSED {
-            (code, format!("{message}; besides, {grant} if it should go there"))
+            (
+                code,
+                format!("{message}; besides, {grant} if it should go there"),
+            )
         } else {
             (denial, format!("{grant}. The plugin: {message}"))
         }
@@ -256,20 +358,37 @@ impl<G: Exports> Instance<G> {
 impl Instance<StepGuest> {
     pub(crate) async fn describe(&mut self) -> Result<step::Description, PluginError> {
         let mut live = self.take(Call::Describe)?;
-        let outcome = self.run(&live.gate.clone(), live.guest.describe(&mut live.store)).await;
+        let outcome = self
+            .run(&live.gate.clone(), live.guest.describe(&mut live.store))
+            .await;
         self.conclude(Call::Describe, live, outcome)
     }
 
     /// Sets `span` if the plugin's error has one.
-    pub(crate) async fn open(&mut self, input: &Input, config: &str, span: &mut Option<step::Span>) -> Result<Input, PluginError> {
+    pub(crate) async fn open(
+        &mut self,
+        input: &Input,
+        config: &str,
+        span: &mut Option<step::Span>,
+    ) -> Result<Input, PluginError> {
         let mut live = self.take(Call::Open)?;
-        let outcome = self.run(&live.gate.clone(), live.guest.open(&mut live.store, input, config, span)).await;
+        let outcome = self
+            .run(
+                &live.gate.clone(),
+                live.guest.open(&mut live.store, input, config, span),
+            )
+            .await;
         self.conclude(Call::Open, live, outcome)
     }
 
     pub(crate) async fn apply(&mut self, records: &Column) -> Result<Passed, PluginError> {
         let mut live = self.take(Call::Apply)?;
-        let outcome = self.run(&live.gate.clone(), live.guest.apply(&mut live.store, records)).await;
+        let outcome = self
+            .run(
+                &live.gate.clone(),
+                live.guest.apply(&mut live.store, records),
+            )
+            .await;
         self.conclude(Call::Apply, live, outcome)
     }
 }
@@ -277,14 +396,25 @@ impl Instance<StepGuest> {
 impl Instance {
     pub(crate) async fn describe(&mut self) -> Result<RawDescription, PluginError> {
         let mut live = self.take(Call::Describe)?;
-        let outcome = self.run(&live.gate.clone(), live.guest.describe(&mut live.store)).await;
+        let outcome = self
+            .run(&live.gate.clone(), live.guest.describe(&mut live.store))
+            .await;
         self.conclude(Call::Describe, live, outcome)
     }
 
-    pub(crate) async fn open(&mut self, request: &OpenRequest, role: Role) -> Result<Profile, PluginError> {
+    pub(crate) async fn open(
+        &mut self,
+        request: &OpenRequest,
+        role: Role,
+    ) -> Result<Profile, PluginError> {
         let limit_ms = u32::try_from(self.limit.as_millis()).unwrap_or(u32::MAX);
         let mut live = self.take(Call::Open)?;
-        let outcome = self.run(&live.gate.clone(), live.guest.open(&mut live.store, request, role, limit_ms)).await;
+        let outcome = self
+            .run(
+                &live.gate.clone(),
+                live.guest.open(&mut live.store, request, role, limit_ms),
+            )
+            .await;
         let schemas = live.store.data().schemas.wanted;
         let mut table = live.store.data().schemas.table.wishes;
         let shown_as = live.store.data().schemas.table.shown_as.clone();
@@ -292,10 +422,18 @@ impl Instance {
         let exports_joint_commit = live.guest.exports_joint_commit();
         let profile = self.conclude(Call::Open, live, outcome)?;
         if profile.joint_commit && !exports_joint_commit {
-            let message = format!("its profile offers a joint commit, but it does not export `{}`", crate::version::JOINT);
+            let message = format!(
+                "its profile offers a joint commit, but it does not export `{}`",
+                crate::version::JOINT
+            );
             return Err(self.end(Call::Open, codes::PLUGIN_PROFILE, message));
         }
-        Ok(Profile { schemas, table, shown_as, ..profile })
+        Ok(Profile {
+            schemas,
+            table,
+            shown_as,
+            ..profile
+        })
     }
 }
 
@@ -312,46 +450,90 @@ impl SinkInstance for Instance {
     }
 
     async fn look(&mut self, schema: Arc<Schema>) -> Result<Fit, PluginError> {
-        let Some(look) = self.live.as_ref().and_then(|live| live.guest.look()) else { return Ok(Fit::Fits) };
+        let Some(look) = self.live.as_ref().and_then(|live| live.guest.look()) else {
+            return Ok(Fit::Fits);
+        };
         self.announce(vec![schema]);
         let mut live = self.take(Call::Look)?;
-        let outcome = self.run(&live.gate.clone(), look.call(&mut live.store)).await;
+        let outcome = self
+            .run(&live.gate.clone(), look.call(&mut live.store))
+            .await;
         self.conclude(Call::Look, live, outcome)
     }
 
     async fn begin(&mut self, transaction: &Transaction) -> Result<(), PluginError> {
         let mut live = self.take(Call::Begin)?;
-        let outcome = self.run(&live.gate.clone(), live.guest.begin(&mut live.store, transaction, self.repairs)).await;
+        let outcome = self
+            .run(
+                &live.gate.clone(),
+                live.guest.begin(&mut live.store, transaction, self.repairs),
+            )
+            .await;
         self.conclude(Call::Begin, live, outcome)
     }
 
-    async fn invoke(&mut self, label: &Label, batch: &Batch, profile: &Profile) -> Result<Vec<Rejection>, PluginError> {
+    async fn invoke(
+        &mut self,
+        label: &Label,
+        batch: &Batch,
+        profile: &Profile,
+    ) -> Result<Vec<Rejection>, PluginError> {
         let mut live = self.take(Call::Invoke)?;
-        live.store.data_mut().schemas.show(std::slice::from_ref(batch));
-        let outcome = self.run(&live.gate.clone(), live.guest.invoke(&mut live.store, label, batch, profile)).await;
+        live.store
+            .data_mut()
+            .schemas
+            .show(std::slice::from_ref(batch));
+        let outcome = self
+            .run(
+                &live.gate.clone(),
+                live.guest.invoke(&mut live.store, label, batch, profile),
+            )
+            .await;
         let mut rejections = self.conclude(Call::Invoke, live, outcome)?;
-        rejections.iter_mut().for_each(|rejection| rejection.reason = hide(&rejection.reason).into_owned());
+        rejections
+            .iter_mut()
+            .for_each(|rejection| rejection.reason = hide(&rejection.reason).into_owned());
         Ok(rejections)
     }
 
     async fn precommit(&mut self, label: &Label) -> Result<Prepared, PluginError> {
         let mut live = self.take(Call::Precommit)?;
-        let outcome = self.run(&live.gate.clone(), live.guest.precommit(&mut live.store, label)).await;
+        let outcome = self
+            .run(
+                &live.gate.clone(),
+                live.guest.precommit(&mut live.store, label),
+            )
+            .await;
         self.conclude(Call::Precommit, live, outcome)
     }
 
     async fn commit(&mut self, right: CommitCall<'_>) -> Result<Verdict, PluginError> {
         let mut live = self.take(Call::Commit)?;
-        let outcome = self.run(&live.gate.clone(), live.guest.commit(&mut live.store, right.transaction(), right.handle())).await;
+        let outcome = self
+            .run(
+                &live.gate.clone(),
+                live.guest
+                    .commit(&mut live.store, right.transaction(), right.handle()),
+            )
+            .await;
         self.conclude(Call::Commit, live, outcome)
     }
 
     async fn commit_all(&mut self, rights: &[CommitCall<'_>]) -> Result<Vec<Verdict>, PluginError> {
         let mut live = self.take(Call::Commit)?;
-        let outcome = self.run(&live.gate.clone(), live.guest.commit_all(&mut live.store, rights)).await;
+        let outcome = self
+            .run(
+                &live.gate.clone(),
+                live.guest.commit_all(&mut live.store, rights),
+            )
+            .await;
         let verdicts = self.conclude(Call::Commit, live, outcome)?;
         if verdicts.len() != rights.len() {
-            let message = format!("its joint commit gave {} verdicts for {} transactions", verdicts.len(), rights.len());
+            let message = format!(
+                "its joint commit gave {} verdicts for {} transactions",
+                verdicts.len(),
+                rights.len()
+            );
             return Err(self.end(Call::Commit, codes::PLUGIN_ANSWER, message));
         }
         Ok(verdicts)
@@ -359,7 +541,12 @@ impl SinkInstance for Instance {
 
     async fn abort(&mut self, right: AbortCall<'_>) -> Result<(), PluginError> {
         let mut live = self.take(Call::Abort)?;
-        let outcome = self.run(&live.gate.clone(), live.guest.abort(&mut live.store, right.transaction())).await;
+        let outcome = self
+            .run(
+                &live.gate.clone(),
+                live.guest.abort(&mut live.store, right.transaction()),
+            )
+            .await;
         self.conclude(Call::Abort, live, outcome)
     }
 
@@ -368,9 +555,13 @@ impl SinkInstance for Instance {
     }
 
     async fn tick(&mut self, last: bool) -> Result<Option<Duration>, PluginError> {
-        let Some(timer) = self.timer else { return Ok(None) };
+        let Some(timer) = self.timer else {
+            return Ok(None);
+        };
         let mut live = self.take(Call::Tick)?;
-        let outcome = self.run(&live.gate.clone(), timer.tick(&mut live.store, last)).await;
+        let outcome = self
+            .run(&live.gate.clone(), timer.tick(&mut live.store, last))
+            .await;
         self.conclude(Call::Tick, live, outcome)
     }
 
@@ -384,7 +575,11 @@ impl SinkInstance for Instance {
 
     fn misuse(&self, call: Call, code: Code, message: String) -> PluginError {
         let error = PluginError::new(&self.plugin, call, code, message);
-        if self.is_alive() { error.usable() } else { error }
+        if self.is_alive() {
+            error.usable()
+        } else {
+            error
+        }
     }
 
     async fn close(mut self: Box<Self>) -> Result<(), PluginError> {
@@ -393,9 +588,15 @@ impl SinkInstance for Instance {
         if self.runtime.close(CLOSE_LIMIT).await {
             Ok(())
         } else {
-            let message =
-                format!("file operations or name look-ups of an ended instance are still under way after {} s", CLOSE_LIMIT.as_secs());
-            Err(PluginError::new(&self.plugin, Call::Close, codes::PLUGIN_CLOSE, message).with_log(self.log.tail()))
+            let message = format!(
+                "file operations or name look-ups of an ended instance are still under way after \
+                 {} s",
+                CLOSE_LIMIT.as_secs()
+            );
+            Err(
+                PluginError::new(&self.plugin, Call::Close, codes::PLUGIN_CLOSE, message)
+                    .with_log(self.log.tail()),
+            )
         }
     }
 }
@@ -405,7 +606,12 @@ impl SenderInstance for Instance {
     async fn send(&mut self, call: SendCall<'_>, profile: &Profile) -> Result<(), PluginError> {
         let mut live = self.take(Call::Send)?;
         live.store.data_mut().schemas.show(call.part);
-        let outcome = self.run(&live.gate.clone(), live.guest.send(&mut live.store, call, profile)).await;
+        let outcome = self
+            .run(
+                &live.gate.clone(),
+                live.guest.send(&mut live.store, call, profile),
+            )
+            .await;
         self.conclude(Call::Send, live, outcome)
     }
 
@@ -425,7 +631,10 @@ impl<G> Drop for Instance<G> {
 }
 
 fn out_of_time(limit: Duration, kind: Kind) -> String {
-    format!("the call did not return within {} s (`limits: {{ call: ... }}` of the {kind})", limit.as_secs_f32())
+    format!(
+        "the call did not return within {} s (`limits: {{ call: ... }}` of the {kind})",
+        limit.as_secs_f32()
+    )
 }
 
 /// Closes the gate unless the call returned.
@@ -450,16 +659,30 @@ struct InstanceRuntime {
 
 impl InstanceRuntime {
     /// Starts it with its first file operation.
-    fn new<T: Send + 'static>(first: impl FnOnce() -> T + Send + 'static) -> io::Result<(Self, JoinHandle<T>)> {
+    fn new<T: Send + 'static>(
+        first: impl FnOnce() -> T + Send + 'static,
+    ) -> io::Result<(Self, JoinHandle<T>)> {
         let start = || {
             let mut builder = tokio::runtime::Builder::new_multi_thread();
-            builder.worker_threads(1).max_blocking_threads(MAX_BLOCKING_THREADS).thread_name("weir-plugin").enable_io().enable_time();
+            builder
+                .worker_threads(1)
+                .max_blocking_threads(MAX_BLOCKING_THREADS)
+                .thread_name("weir-plugin")
+                .enable_io()
+                .enable_time();
             let runtime = builder.build()?;
             let first = runtime.spawn_blocking(first);
-            Ok((Self { handle: runtime.handle().clone(), runtime: Some(runtime) }, first))
+            Ok((
+                Self {
+                    handle: runtime.handle().clone(),
+                    runtime: Some(runtime),
+                },
+                first,
+            ))
         };
         // tokio panics if the system has no thread left. That is a transient error, not a bug.
-        std::panic::catch_unwind(AssertUnwindSafe(start)).unwrap_or_else(|_| Err(io::Error::other("the system has none left")))
+        std::panic::catch_unwind(AssertUnwindSafe(start))
+            .unwrap_or_else(|_| Err(io::Error::other("the system has none left")))
     }
 
     /// Polls a future in this runtime's context.
@@ -473,15 +696,19 @@ impl InstanceRuntime {
 
     /// Shuts the runtime down. Returns false if work may still be running after `limit`.
     async fn close(&mut self, limit: Duration) -> bool {
-        let Some(runtime) = self.runtime.take() else { return true };
+        let Some(runtime) = self.runtime.take() else {
+            return true;
+        };
         let (ended, wait) = tokio::sync::oneshot::channel();
         let (give, taken) = std::sync::mpsc::channel::<Runtime>();
         // Dropping a runtime waits for its file operations, which must not hold up a thread of the
         // caller's.
-        let waiter = std::thread::Builder::new().name("weir-plugin-end".to_owned()).spawn(move || {
-            drop(taken.recv());
-            let _ = ended.send(());
-        });
+        let waiter = std::thread::Builder::new()
+            .name("weir-plugin-end".to_owned())
+            .spawn(move || {
+                drop(taken.recv());
+                let _ = ended.send(());
+            });
         if waiter.is_err() {
             runtime.shutdown_background();
             return false;
@@ -524,7 +751,9 @@ mod tests {
                 done.store(true, Ordering::SeqCst);
             }
         };
-        runtime.run(pin!(async { drop(tokio::task::spawn_blocking(job)) })).await;
+        runtime
+            .run(pin!(async { drop(tokio::task::spawn_blocking(job)) }))
+            .await;
         wait.await.unwrap();
         (release, done)
     }
@@ -535,7 +764,10 @@ mod tests {
         let (release, done) = given_up(&runtime).await;
         release.send(()).unwrap();
         assert!(runtime.close(Duration::from_secs(30)).await);
-        assert!(done.load(Ordering::SeqCst), "closed while a file operation was under way");
+        assert!(
+            done.load(Ordering::SeqCst),
+            "closed while a file operation was under way"
+        );
     }
 
     #[tokio::test]
@@ -545,15 +777,26 @@ mod tests {
         if std::env::var(STACK.0).as_deref() != Ok(STACK.1) {
             let name = "instance::tests::a_system_without_threads_is_an_error_and_no_panic";
             let test = std::env::current_exe().unwrap();
-            let child =
-                std::process::Command::new(test).args(["--exact", name, "--test-threads=1"]).env(STACK.0, STACK.1).output().unwrap();
+            let child = std::process::Command::new(test)
+                .args(["--exact", name, "--test-threads=1"])
+                .env(STACK.0, STACK.1)
+                .output()
+                .unwrap();
             let said = String::from_utf8_lossy(&child.stdout);
-            assert!(child.status.success() && said.contains("1 passed"), "{said}");
+            assert!(
+                child.status.success() && said.contains("1 passed"),
+                "{said}"
+            );
             return;
         }
         assert!(InstanceRuntime::new(|| ()).is_err());
-        let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
-        let mut runtime = InstanceRuntime { handle: runtime.handle().clone(), runtime: Some(runtime) };
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .build()
+            .unwrap();
+        let mut runtime = InstanceRuntime {
+            handle: runtime.handle().clone(),
+            runtime: Some(runtime),
+        };
         assert!(!runtime.close(Duration::from_secs(30)).await);
     }
 

@@ -119,7 +119,10 @@ pub struct Limits {
 
 impl Default for Limits {
     fn default() -> Self {
-        Self { memory_bytes: 256 * 1024 * 1024, call: Duration::from_secs(60) }
+        Self {
+            memory_bytes: 256 * 1024 * 1024,
+            call: Duration::from_secs(60),
+        }
     }
 }
 

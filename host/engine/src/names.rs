@@ -11,5 +11,7 @@ pub(crate) fn stem_of(path: &Path) -> Option<String> {
 /// `[a-z0-9][a-z0-9_-]*`, and not too long.
 pub(crate) fn is_name(text: &str, limit: usize) -> bool {
     let plain = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit();
-    text.len() <= limit && text.bytes().next().is_some_and(plain) && text.bytes().all(|b| plain(b) || b == b'-' || b == b'_')
+    text.len() <= limit
+        && text.bytes().next().is_some_and(plain)
+        && text.bytes().all(|b| plain(b) || b == b'-' || b == b'_')
 }

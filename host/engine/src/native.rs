@@ -27,7 +27,12 @@ pub trait NativeSink: Send {
     fn begin(&mut self, transaction: &Transaction) -> Result<(), RawError>;
 
     /// Writes a batch, which has at least the columns that `profile` asks for.
-    fn invoke(&mut self, label: &Label, batch: &Batch, profile: &Profile) -> Result<Vec<Rejection>, RawError>;
+    fn invoke(
+        &mut self,
+        label: &Label,
+        batch: &Batch,
+        profile: &Profile,
+    ) -> Result<Vec<Rejection>, RawError>;
 
     /// Prepares the transaction.
     fn precommit(&mut self, label: &Label) -> Result<Prepared, RawError>;
@@ -69,6 +74,10 @@ pub(crate) fn raw(description: Description) -> RawDescription {
         config_schema: description.config_schema.to_string(),
         guarantee: description.guarantee,
         handle_formats: description.handle_formats,
-        needs: description.needs.into_iter().map(|need| (need.name, need.why)).collect(),
+        needs: description
+            .needs
+            .into_iter()
+            .map(|need| (need.name, need.why))
+            .collect(),
     }
 }

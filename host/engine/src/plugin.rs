@@ -6,7 +6,8 @@ use std::sync::{Arc, OnceLock};
 use weir_records::schema::Schema;
 use weir_records::sink::close_after;
 use weir_records::{
-    Call, Committer, Description, Guarantee, Need, OpenRequest, PluginError, Profile, Role, Sender, SinkInstance, Writer, codes,
+    Call, Committer, Description, Guarantee, Need, OpenRequest, PluginError, Profile, Role, Sender,
+    SinkInstance, Writer, codes,
 };
 
 use weir_protocol::Hash;
@@ -21,8 +22,8 @@ use crate::imports::log::{Echoes, Origin};
 use crate::imports::table::{self, TableFacts};
 use crate::instance::Instance;
 use crate::limits::{
-    DESCRIBE_LIMIT, Limits, MAX_DESCRIPTION_ITEMS, MAX_DOCUMENTATION_BYTES, MAX_FORMAT_BYTES, MAX_NAME_BYTES, MAX_OTHER_NAMES,
-    MAX_SCHEMA_BYTES, MAX_SUMMARY_BYTES, MAX_TARGET_BYTES,
+    DESCRIBE_LIMIT, Limits, MAX_DESCRIPTION_ITEMS, MAX_DOCUMENTATION_BYTES, MAX_FORMAT_BYTES,
+    MAX_NAME_BYTES, MAX_OTHER_NAMES, MAX_SCHEMA_BYTES, MAX_SUMMARY_BYTES, MAX_TARGET_BYTES,
 };
 use crate::names::is_name;
 use crate::unordered::Unordered;
@@ -43,7 +44,8 @@ pub struct Probed {
     pub profile: Profile,
     /// The statements that a writer would run.
     pub statements: Vec<String>,
-    /// The reason for each of the [first records](TableFacts::first_records) that a writer would reject, by its index.
+    /// The reason for each of the [first records](TableFacts::first_records) that a writer would
+    /// reject, by its index.
     pub rejected: BTreeMap<u32, String>,
 }
 
@@ -59,13 +61,18 @@ struct Shared {
 
 impl fmt::Debug for Plugin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Plugin").field("inspection", &self.shared.inspection).finish_non_exhaustive()
+        f.debug_struct("Plugin")
+            .field("inspection", &self.shared.inspection)
+            .finish_non_exhaustive()
     }
 }
 
 impl Plugin {
     /// Calls `describe` in a temporary instance without grants.
-    pub(crate) async fn describe(inspection: Inspection, maker: Maker) -> Result<Self, EngineError> {
+    pub(crate) async fn describe(
+        inspection: Inspection,
+        maker: Maker,
+    ) -> Result<Self, EngineError> {
         let mut instance = start_to_describe(&maker, &inspection.name).await?;
         let description = described(&mut instance).await?;
         let exports_timer = instance.has_timer();
@@ -87,31 +94,46 @@ impl Plugin {
     /// For records that can have types. `open` sees the schemas of the `next` ones.
     #[must_use]
     pub fn with_schemas(&self, next: Vec<Arc<Schema>>) -> Self {
-        Self { schemas: Some(next), ..self.clone() }
+        Self {
+            schemas: Some(next),
+            ..self.clone()
+        }
     }
 
     /// With the answers for `weir:table`.
     #[must_use]
     pub fn with_table(&self, facts: TableFacts) -> Self {
-        Self { table: facts.into(), ..self.clone() }
+        Self {
+            table: facts.into(),
+            ..self.clone()
+        }
     }
 
     /// With records for a probe to try.
     #[must_use]
     pub fn with_first_records(&self, first_records: Vec<Vec<u8>>) -> Self {
-        self.with_table(TableFacts { first_records, ..TableFacts::clone(&self.table) })
+        self.with_table(TableFacts {
+            first_records,
+            ..TableFacts::clone(&self.table)
+        })
     }
 
     /// Whether it imports `weir:table`.
     pub fn knows_tables(&self) -> bool {
-        self.inspection().imports.iter().any(|import| import == table::INTERFACE)
+        self.inspection()
+            .imports
+            .iter()
+            .any(|import| import == table::INTERFACE)
     }
 
     /// Calls `describe` twice in a new instance without grants. The contract requires both results
     /// to equal [`Plugin::description`].
     pub async fn describe_again(&self) -> Result<[Description; 2], PluginError> {
         let mut instance = start_to_describe(&self.shared.maker, self.name()).await?;
-        Ok([described(&mut instance).await?, described(&mut instance).await?])
+        Ok([
+            described(&mut instance).await?,
+            described(&mut instance).await?,
+        ])
     }
 
     /// Its name: the stem of its file.
@@ -147,49 +169,108 @@ impl Plugin {
 
     /// Whether a lane's next epoch must get no batch until the precommit of this one has returned.
     pub fn needs_ordered_epochs(&self) -> bool {
-        self.shared.description.needs.iter().any(|need| need.name == capabilities::ORDERED_EPOCHS)
+        self.shared
+            .description
+            .needs
+            .iter()
+            .any(|need| need.name == capabilities::ORDERED_EPOCHS)
     }
 
     /// The interfaces that it needs or imports without a grant, each with a remedy.
     pub fn missing_grants(&self, grants: &Grants) -> Vec<MissingGrant> {
-        capabilities::missing(&self.shared.description, &self.shared.inspection.imports, grants)
+        capabilities::missing(
+            &self.shared.description,
+            &self.shared.inspection.imports,
+            grants,
+        )
     }
 
     /// Asks a probe whether the target would accept this sink. Writes nothing at the target.
-    pub async fn probe(&self, request: &OpenRequest, grants: &Grants, limits: &Limits) -> Result<Profile, PluginError> {
+    pub async fn probe(
+        &self,
+        request: &OpenRequest,
+        grants: &Grants,
+        limits: &Limits,
+    ) -> Result<Profile, PluginError> {
         Ok(self.plan(request, grants, limits).await?.profile)
     }
 
     /// The same, with what a writer would do.
-    pub async fn plan(&self, request: &OpenRequest, grants: &Grants, limits: &Limits) -> Result<Probed, PluginError> {
-        let (mut instance, profile) = self.open(&self.shared.maker, request, Role::Probe, grants, limits).await?;
-        let said = instance.schemas().map(|own| (std::mem::take(&mut own.statements), std::mem::take(&mut own.table.rejected)));
+    pub async fn plan(
+        &self,
+        request: &OpenRequest,
+        grants: &Grants,
+        limits: &Limits,
+    ) -> Result<Probed, PluginError> {
+        let (mut instance, profile) = self
+            .open(&self.shared.maker, request, Role::Probe, grants, limits)
+            .await?;
+        let said = instance.schemas().map(|own| {
+            (
+                std::mem::take(&mut own.statements),
+                std::mem::take(&mut own.table.rejected),
+            )
+        });
         let (statements, rejected) = said.unwrap_or_default();
         Box::new(instance).close().await?;
-        Ok(Probed { profile, statements, rejected })
+        Ok(Probed {
+            profile,
+            statements,
+            rejected,
+        })
     }
 
     /// Opens a writer for one lane of one sink.
-    pub async fn open_writer(&self, request: &OpenRequest, grants: &Grants, limits: &Limits) -> Result<Writer, PluginError> {
-        let (instance, profile) = self.open(&self.shared.maker, request, Role::Writer, grants, limits).await?;
+    pub async fn open_writer(
+        &self,
+        request: &OpenRequest,
+        grants: &Grants,
+        limits: &Limits,
+    ) -> Result<Writer, PluginError> {
+        let (instance, profile) = self
+            .open(&self.shared.maker, request, Role::Writer, grants, limits)
+            .await?;
         Ok(Writer::new(Box::new(instance), profile, request))
     }
 
     /// Opens a committer for one sink.
-    pub async fn open_committer(&self, request: &OpenRequest, grants: &Grants, limits: &Limits) -> Result<Committer, PluginError> {
-        let (instance, profile) = self.open(&self.shared.maker, request, Role::Committer, grants, limits).await?;
-        Ok(Committer::new(Box::new(instance), profile, request, self.shared.description.handle_formats.clone()))
+    pub async fn open_committer(
+        &self,
+        request: &OpenRequest,
+        grants: &Grants,
+        limits: &Limits,
+    ) -> Result<Committer, PluginError> {
+        let (instance, profile) = self
+            .open(&self.shared.maker, request, Role::Committer, grants, limits)
+            .await?;
+        Ok(Committer::new(
+            Box::new(instance),
+            profile,
+            request,
+            self.shared.description.handle_formats.clone(),
+        ))
     }
 
-    /// A name of its target, as a ledger or a checkpoint may keep it. A built-in sink puts no password
-    /// there, so a table that is called like one keeps its name.
+    /// A name of its target, as a ledger or a checkpoint may keep it. A built-in sink puts no
+    /// password there, so a table that is called like one keeps its name.
     pub fn stored_name(&self, name: &str) -> String {
-        if self.inspection().built_in { name.to_owned() } else { weir_records::secrets::hide_in_name(name) }
+        if self.inspection().built_in {
+            name.to_owned()
+        } else {
+            weir_records::secrets::hide_in_name(name)
+        }
     }
 
     /// Opens the sender of a deferred sink, in the role of a committer.
-    pub async fn open_sender(&self, request: &OpenRequest, grants: &Grants, limits: &Limits) -> Result<Sender, PluginError> {
-        let (instance, profile) = self.open(&self.shared.maker, request, Role::Committer, grants, limits).await?;
+    pub async fn open_sender(
+        &self,
+        request: &OpenRequest,
+        grants: &Grants,
+        limits: &Limits,
+    ) -> Result<Sender, PluginError> {
+        let (instance, profile) = self
+            .open(&self.shared.maker, request, Role::Committer, grants, limits)
+            .await?;
         Ok(Sender::new(Box::new(instance), profile))
     }
 
@@ -202,8 +283,12 @@ impl Plugin {
         grants: &Grants,
         limits: &Limits,
     ) -> Result<Unordered, PluginError> {
-        let maker = self.shared.interruptible.get_or_init(|| interruptible(&self.shared.maker).map_err(|error| format!("{error:#}")));
-        let maker = maker.as_ref().map_err(|error| PluginError::new(self.name(), Call::Start, codes::PLUGIN_START, error.clone()))?;
+        let maker = self.shared.interruptible.get_or_init(|| {
+            interruptible(&self.shared.maker).map_err(|error| format!("{error:#}"))
+        });
+        let maker = maker.as_ref().map_err(|error| {
+            PluginError::new(self.name(), Call::Start, codes::PLUGIN_START, error.clone())
+        })?;
         let (instance, profile) = self.open(maker, request, role, grants, limits).await?;
         Ok(Unordered::new(instance, profile))
     }
@@ -220,11 +305,21 @@ impl Plugin {
             plugin: self.name().to_owned(),
             pipeline: request.pipeline.to_string(),
             sink: request.sink.to_string(),
-            lane: if role == Role::Writer { request.lane.0 } else { 0 },
+            lane: if role == Role::Writer {
+                request.lane.0
+            } else {
+                0
+            },
             role: role.as_str(),
             echoes: self.shared.echoes.clone(),
         };
-        let mut instance: Instance = Instance::start(maker, origin, &released::with_variables(grants, &request.arrival), limits).await?;
+        let mut instance: Instance = Instance::start(
+            maker,
+            origin,
+            &released::with_variables(grants, &request.arrival),
+            limits,
+        )
+        .await?;
         if let Some((own, next)) = instance.schemas().zip(self.schemas.clone()) {
             own.are_offered = true;
             instance.announce(next);
@@ -235,8 +330,12 @@ impl Plugin {
         }
         let opened = instance.open(request, role).await;
         let checked = opened.and_then(|profile| {
-            check_profile(&profile).map_err(|what| instance.broke(Call::Open, codes::PLUGIN_PROFILE, what))?;
-            Ok(Profile { gaps: profile.gaps || released::asks_for_gaps(self.description()), ..profile })
+            check_profile(&profile)
+                .map_err(|what| instance.broke(Call::Open, codes::PLUGIN_PROFILE, what))?;
+            Ok(Profile {
+                gaps: profile.gaps || released::asks_for_gaps(self.description()),
+                ..profile
+            })
         });
         match checked {
             Ok(profile) => Ok((instance, profile)),
@@ -247,42 +346,79 @@ impl Plugin {
 
 /// Links the same component to functions that count its writes.
 fn interruptible(maker: &Maker) -> wasmtime::Result<Maker> {
-    let Maker::Wasm(pre, contract) = maker else { return Ok(maker.clone()) };
+    let Maker::Wasm(pre, contract) = maker else {
+        return Ok(maker.clone());
+    };
     let mut linker = linker(pre.engine())?;
     faults::add_to_linker(&mut linker)?;
-    Ok(Maker::Wasm(linker.instantiate_pre(pre.component())?, contract))
+    Ok(Maker::Wasm(
+        linker.instantiate_pre(pre.component())?,
+        contract,
+    ))
 }
 
 /// Starts an instance without grants.
-pub(crate) async fn start_to_describe<G: Exports>(maker: &G::Maker, plugin: &str) -> Result<Instance<G>, PluginError> {
-    let limits = Limits { call: DESCRIBE_LIMIT, ..Limits::default() };
-    Instance::start(maker, Origin::describing(plugin), &Grants::default(), &limits).await
+pub(crate) async fn start_to_describe<G: Exports>(
+    maker: &G::Maker,
+    plugin: &str,
+) -> Result<Instance<G>, PluginError> {
+    let limits = Limits {
+        call: DESCRIBE_LIMIT,
+        ..Limits::default()
+    };
+    Instance::start(
+        maker,
+        Origin::describing(plugin),
+        &Grants::default(),
+        &limits,
+    )
+    .await
 }
 
 async fn described(instance: &mut Instance) -> Result<Description, PluginError> {
     let raw = instance.describe().await?;
-    check_description(raw).map_err(|what| instance.broke(Call::Describe, codes::PLUGIN_DESCRIPTION, what))
+    check_description(raw)
+        .map_err(|what| instance.broke(Call::Describe, codes::PLUGIN_DESCRIPTION, what))
 }
 
 fn check_description(raw: RawDescription) -> Result<Description, String> {
-    let config_schema = check_texts(&raw.name, &raw.version, &raw.summary, &raw.documentation, &raw.config_schema)?;
+    let config_schema = check_texts(
+        &raw.name,
+        &raw.version,
+        &raw.summary,
+        &raw.documentation,
+        &raw.config_schema,
+    )?;
     if raw.handle_formats.is_empty() {
-        return Err("it lists no handle format, so nothing that it prepares could be committed".to_owned());
+        return Err(
+            "it lists no handle format, so nothing that it prepares could be committed".to_owned(),
+        );
     }
     if raw.handle_formats.len() > MAX_DESCRIPTION_ITEMS || raw.needs.len() > MAX_DESCRIPTION_ITEMS {
-        return Err(format!("it lists more than {MAX_DESCRIPTION_ITEMS} handle formats or needs"));
+        return Err(format!(
+            "it lists more than {MAX_DESCRIPTION_ITEMS} handle formats or needs"
+        ));
     }
     for format in &raw.handle_formats {
         bounded("handle format", format, MAX_FORMAT_BYTES)?;
         if format.is_empty() || !format.bytes().all(|b| b.is_ascii_graphic()) {
-            return Err("a handle format is empty, or has characters other than printable ASCII".to_owned());
+            return Err(
+                "a handle format is empty, or has characters other than printable ASCII".to_owned(),
+            );
         }
     }
     for (name, why) in &raw.needs {
         bounded("need", name, MAX_SUMMARY_BYTES)?;
         bounded("need", why, MAX_SUMMARY_BYTES)?;
-        if name.is_empty() || name.contains('@') || name.chars().any(char::is_control) || why.chars().any(char::is_control) {
-            return Err("a need must have an interface name without a version, and a one-line reason".to_owned());
+        if name.is_empty()
+            || name.contains('@')
+            || name.chars().any(char::is_control)
+            || why.chars().any(char::is_control)
+        {
+            return Err(
+                "a need must have an interface name without a version, and a one-line reason"
+                    .to_owned(),
+            );
         }
     }
     Ok(Description {
@@ -293,7 +429,11 @@ fn check_description(raw: RawDescription) -> Result<Description, String> {
         config_schema,
         guarantee: raw.guarantee,
         handle_formats: raw.handle_formats,
-        needs: raw.needs.into_iter().map(|(name, why)| Need { name, why }).collect(),
+        needs: raw
+            .needs
+            .into_iter()
+            .map(|(name, why)| Need { name, why })
+            .collect(),
     })
 }
 
@@ -318,8 +458,8 @@ pub(crate) fn check_texts(
             return Err(format!("its {what} is not one line of text"));
         }
     }
-    let config_schema: serde_json::Value =
-        serde_json::from_str(config_schema).map_err(|error| format!("its config-schema is not JSON: {error}"))?;
+    let config_schema: serde_json::Value = serde_json::from_str(config_schema)
+        .map_err(|error| format!("its config-schema is not JSON: {error}"))?;
     if !config_schema.is_object() {
         return Err("its config-schema is not a JSON object".to_owned());
     }
@@ -327,24 +467,40 @@ pub(crate) fn check_texts(
 }
 
 fn check_profile(profile: &Profile) -> Result<(), String> {
-    let others = profile.also_known_as.iter().map(|name| ("a name under also-known-as", name));
+    let others = profile
+        .also_known_as
+        .iter()
+        .map(|name| ("a name under also-known-as", name));
     for (what, name) in std::iter::once(("the target", &profile.target)).chain(others) {
         if name.is_empty() || name.chars().any(char::is_control) {
-            return Err(format!("{what} in its profile is empty, or not one line of text"));
+            return Err(format!(
+                "{what} in its profile is empty, or not one line of text"
+            ));
         }
         if name.len() > MAX_TARGET_BYTES {
-            return Err(format!("{what} in its profile is longer than {MAX_TARGET_BYTES} bytes"));
+            return Err(format!(
+                "{what} in its profile is longer than {MAX_TARGET_BYTES} bytes"
+            ));
         }
     }
     if profile.also_known_as.len() > MAX_OTHER_NAMES {
-        return Err(format!("its profile has more than {MAX_OTHER_NAMES} names under also-known-as"));
+        return Err(format!(
+            "its profile has more than {MAX_OTHER_NAMES} names under also-known-as"
+        ));
     }
-    if profile.prepared_lifetime.is_some_and(|lifetime| lifetime.is_zero()) {
+    if profile
+        .prepared_lifetime
+        .is_some_and(|lifetime| lifetime.is_zero())
+    {
         return Err("its profile says that a prepared transaction lives 0 s".to_owned());
     }
     Ok(())
 }
 
 fn bounded(what: &str, text: &str, limit: usize) -> Result<(), String> {
-    if text.len() > limit { Err(format!("its {what} is longer than {limit} bytes")) } else { Ok(()) }
+    if text.len() > limit {
+        Err(format!("its {what} is longer than {limit} bytes"))
+    } else {
+        Ok(())
+    }
 }

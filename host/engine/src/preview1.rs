@@ -7,7 +7,8 @@ use std::collections::BTreeSet;
 use std::error::Error;
 
 use wasi_preview1_component_adapter_provider::{
-    WASI_SNAPSHOT_PREVIEW1_ADAPTER_NAME as ADAPTER_NAME, WASI_SNAPSHOT_PREVIEW1_REACTOR_ADAPTER as ADAPTER,
+    WASI_SNAPSHOT_PREVIEW1_ADAPTER_NAME as ADAPTER_NAME,
+    WASI_SNAPSHOT_PREVIEW1_REACTOR_ADAPTER as ADAPTER,
 };
 use wasmparser::{BinaryReaderError, Parser, Payload};
 use weir_protocol::{Code, Hash};
@@ -22,7 +23,13 @@ use crate::version;
 const START: &str = "_start";
 
 /// The exports through which the host passes values, each with its purpose.
-const PLUMBING: [(&str, &str); 2] = [("memory", "its linear memory"), ("cabi_realloc", "the function that allocates memory for arguments")];
+const PLUMBING: [(&str, &str); 2] = [
+    ("memory", "its linear memory"),
+    (
+        "cabi_realloc",
+        "the function that allocates memory for arguments",
+    ),
+];
 
 /// The names in a module's imports and exports.
 pub(crate) struct Module {
@@ -33,12 +40,19 @@ pub(crate) struct Module {
 
 impl Module {
     pub(crate) fn read(bytes: &[u8]) -> Result<Self, BinaryReaderError> {
-        let mut module = Self { imports: Vec::new(), exports: Vec::new() };
+        let mut module = Self {
+            imports: Vec::new(),
+            exports: Vec::new(),
+        };
         for payload in Parser::new(0).parse_all(bytes) {
             match payload? {
                 Payload::ImportSection(section) => {
                     for import in section.into_imports() {
-                        module.imports.push(import.map(|import| (import.module.to_owned(), import.name.to_owned()))?);
+                        module
+                            .imports
+                            .push(import.map(|import| {
+                                (import.module.to_owned(), import.name.to_owned())
+                            })?);
                     }
                 }
                 Payload::ExportSection(section) => {
@@ -60,32 +74,53 @@ impl Module {
 
     /// The interfaces of its exports, which are named `INTERFACE#FUNCTION`.
     pub(crate) fn exported_interfaces(&self) -> Vec<String> {
-        distinct(self.exports.iter().filter_map(|name| Some(name.split_once('#')?.0)))
+        distinct(
+            self.exports
+                .iter()
+                .filter_map(|name| Some(name.split_once('#')?.0)),
+        )
     }
 
     /// The names of its imports and exports.
     pub(crate) fn functions(&self) -> impl Iterator<Item = &String> {
-        self.imports.iter().map(|(_, name)| name).chain(&self.exports)
+        self.imports
+            .iter()
+            .map(|(_, name)| name)
+            .chain(&self.exports)
     }
 
     /// The functions that it imports from interfaces that the host does not serve.
     pub(crate) fn unknown_imports(&self, is_served: impl Fn(&str) -> bool) -> Vec<String> {
-        let unknown = self.imports.iter().filter(|(interface, _)| interface != ADAPTER_NAME && !is_served(interface));
-        unknown.map(|(interface, name)| format!("{interface}::{name}")).collect()
+        let unknown = self
+            .imports
+            .iter()
+            .filter(|(interface, _)| interface != ADAPTER_NAME && !is_served(interface));
+        unknown
+            .map(|(interface, name)| format!("{interface}::{name}"))
+            .collect()
     }
 
     /// Refuses a program. Its runtime works only while its `main` runs.
     pub(crate) fn check_is_library(&self) -> Result<(), (Code, String)> {
         if self.exports.iter().any(|name| name == START) {
-            return Err((codes::PLUGIN_CORE_MODULE, format!("it is a program (it exports `{START}`), and a plugin is a library")));
+            return Err((
+                codes::PLUGIN_CORE_MODULE,
+                format!("it is a program (it exports `{START}`), and a plugin is a library"),
+            ));
         }
         Ok(())
     }
 
     /// Refuses a module that the host could not pass values to.
     pub(crate) fn check_plumbing(&self) -> Result<(), (Code, String)> {
-        match PLUMBING.iter().find(|(needed, _)| !self.exports.iter().any(|name| name == needed)) {
-            Some((name, purpose)) => Err((codes::CONTRACT_SHAPE, format!("it does not export `{name}`, {purpose}"))),
+        match PLUMBING
+            .iter()
+            .find(|(needed, _)| !self.exports.iter().any(|name| name == needed))
+        {
+            Some((name, purpose)) => Err((
+                codes::CONTRACT_SHAPE,
+                format!("it does not export `{name}`, {purpose}"),
+            )),
             None => Ok(()),
         }
     }
@@ -98,42 +133,87 @@ pub(crate) fn cache_key(digest: &Hash) -> Hash {
 
 /// Makes a component of a module that exports `contract`, an interface with its version.
 pub(crate) fn wrap(mut bytes: Vec<u8>, contract: &str) -> Result<Vec<u8>, (Code, String)> {
-    let invalid = |error: String| (codes::PLUGIN_NOT_WASM, format!("it is damaged: {}", clean_line(&error, MAX_MESSAGE_BYTES)));
-    let (_, own) = wit_component::metadata::decode(&bytes).map_err(|error| invalid(format!("{error:#}")))?;
+    let invalid = |error: String| {
+        (
+            codes::PLUGIN_NOT_WASM,
+            format!("it is damaged: {}", clean_line(&error, MAX_MESSAGE_BYTES)),
+        )
+    };
+    let (_, own) =
+        wit_component::metadata::decode(&bytes).map_err(|error| invalid(format!("{error:#}")))?;
     // A binding generator leaves the module's types in a `component-type` section.
-    if own.resolve.worlds.get(own.world).is_none_or(|world| world.exports.is_empty()) {
-        let exported = Module::read(&bytes).map_err(|error| invalid(error.to_string()))?.exported_interfaces();
+    if own
+        .resolve
+        .worlds
+        .get(own.world)
+        .is_none_or(|world| world.exports.is_empty())
+    {
+        let exported = Module::read(&bytes)
+            .map_err(|error| invalid(error.to_string()))?
+            .exported_interfaces();
         let exports: Vec<&str> = exported
             .iter()
             .map(String::as_str)
             .filter(|name| [contract, version::TIMER, version::JOINT, version::LOOK].contains(name))
             .collect();
-        let internal = |error: String| (codes::ENGINE_START, format!("the host's copy of the contract is unusable: {error}"));
+        let internal = |error: String| {
+            (
+                codes::ENGINE_START,
+                format!("the host's copy of the contract is unusable: {error}"),
+            )
+        };
         let (resolve, world) = world::exporting(&exports).map_err(internal)?;
         wit_component::embed_component_metadata(&mut bytes, &resolve, world, StringEncoding::UTF8)
             .map_err(|error| internal(format!("{error:#}")))?;
     }
-    let encoder = ComponentEncoder::default().module(&bytes).and_then(|encoder| encoder.adapter(ADAPTER_NAME, ADAPTER));
-    encoder.and_then(|mut encoder| encoder.encode()).map_err(|error| refusal(&error.chain().collect::<Vec<_>>()))
+    let encoder = ComponentEncoder::default()
+        .module(&bytes)
+        .and_then(|encoder| encoder.adapter(ADAPTER_NAME, ADAPTER));
+    encoder
+        .and_then(|mut encoder| encoder.encode())
+        .map_err(|error| refusal(&error.chain().collect::<Vec<_>>()))
 }
 
 /// Explains the encoder's error, from its causes. The innermost comes last.
 fn refusal(causes: &[&(dyn Error + 'static)]) -> (Code, String) {
     const GENERAL: [&str; 2] = ["failed to decode world from module", "module was not valid"];
-    let telling: Vec<String> = causes.iter().map(ToString::to_string).filter(|cause| !GENERAL.contains(&cause.as_str())).collect();
+    let telling: Vec<String> = causes
+        .iter()
+        .map(ToString::to_string)
+        .filter(|cause| !GENERAL.contains(&cause.as_str()))
+        .collect();
     let words = clean_line(&telling.join(": "), MAX_MESSAGE_BYTES);
     match causes.last() {
-        Some(cause) if cause.is::<BinaryReaderError>() => (codes::PLUGIN_COMPILE, format!("it cannot be compiled: {words}")),
+        Some(cause) if cause.is::<BinaryReaderError>() => (
+            codes::PLUGIN_COMPILE,
+            format!("it cannot be compiled: {words}"),
+        ),
         Some(cause) if cause.is::<AdapterModuleDidNotExport>() => {
             let function = words.rsplit('`').nth(1).unwrap_or_default();
-            (codes::PLUGIN_IMPORT, format!("it imports `{ADAPTER_NAME}::{function}`, which is not a function of WASI preview 1"))
+            (
+                codes::PLUGIN_IMPORT,
+                format!(
+                    "it imports `{ADAPTER_NAME}::{function}`, which is not a function of WASI \
+                     preview 1"
+                ),
+            )
         }
         // The encoder has no types for its other errors.
-        _ if words.contains(" import") => (codes::PLUGIN_IMPORT, format!("an import cannot be satisfied: {words}")),
-        _ => (codes::CONTRACT_SHAPE, format!("its functions differ from the contract's: {words}")),
+        _ if words.contains(" import") => (
+            codes::PLUGIN_IMPORT,
+            format!("an import cannot be satisfied: {words}"),
+        ),
+        _ => (
+            codes::CONTRACT_SHAPE,
+            format!("its functions differ from the contract's: {words}"),
+        ),
     }
 }
 
 fn distinct<'a>(names: impl Iterator<Item = &'a str>) -> Vec<String> {
-    names.collect::<BTreeSet<_>>().into_iter().map(str::to_owned).collect()
+    names
+        .collect::<BTreeSet<_>>()
+        .into_iter()
+        .map(str::to_owned)
+        .collect()
 }

@@ -85,21 +85,36 @@ pub struct ConfigSpan {
 
 impl fmt::Debug for StepPlugin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("StepPlugin").field("inspection", &self.shared.inspection).finish_non_exhaustive()
+        f.debug_struct("StepPlugin")
+            .field("inspection", &self.shared.inspection)
+            .finish_non_exhaustive()
     }
 }
 
 impl StepPlugin {
     /// Calls `describe` in a temporary instance.
-    pub(crate) async fn describe(inspection: Inspection, maker: InstancePre<State>) -> Result<Self, EngineError> {
-        let description = described(&mut start_to_describe(&maker, &inspection.name).await?).await?;
-        Ok(Self { shared: Arc::new(Shared { inspection, description, maker }) })
+    pub(crate) async fn describe(
+        inspection: Inspection,
+        maker: InstancePre<State>,
+    ) -> Result<Self, EngineError> {
+        let description =
+            described(&mut start_to_describe(&maker, &inspection.name).await?).await?;
+        Ok(Self {
+            shared: Arc::new(Shared {
+                inspection,
+                description,
+                maker,
+            }),
+        })
     }
 
     /// Calls `describe` twice in a new instance.
     pub async fn describe_again(&self) -> Result<[StepDescription; 2], PluginError> {
         let mut instance = start_to_describe(&self.shared.maker, self.name()).await?;
-        Ok([described(&mut instance).await?, described(&mut instance).await?])
+        Ok([
+            described(&mut instance).await?,
+            described(&mut instance).await?,
+        ])
     }
 
     /// Its name: the stem of its file.
@@ -124,7 +139,10 @@ impl StepPlugin {
 
     /// The step for a pipeline. No instance is made yet.
     pub fn step(&self, setup: StepSetup) -> Arc<dyn Step> {
-        Arc::new(Configured { plugin: self.clone(), setup })
+        Arc::new(Configured {
+            plugin: self.clone(),
+            setup,
+        })
     }
 
     /// Checks a config in a temporary instance, and returns the shape of the output.
@@ -137,20 +155,38 @@ impl StepPlugin {
         let mut span = None;
         let opening = async {
             let origin = Origin::step(self.name(), &setup.pipeline, &setup.name);
-            let mut instance = Instance::<StepGuest>::start(&self.shared.maker, origin, &Grants::default(), &setup.limits).await?;
+            let mut instance = Instance::<StepGuest>::start(
+                &self.shared.maker,
+                origin,
+                &Grants::default(),
+                &setup.limits,
+            )
+            .await?;
             let output = instance.open(input, &setup.config_json, &mut span).await?;
-            answers::shape(&output, input).map_err(|what| instance.end(Call::Open, codes::PLUGIN_ANSWER, what))?;
-            let touched = instance.schemas().and_then(|own| own.touched.take()).or(setup.is_filter.then(Touched::default));
-            Ok(OpenStep { instance, output, touched })
+            answers::shape(&output, input)
+                .map_err(|what| instance.end(Call::Open, codes::PLUGIN_ANSWER, what))?;
+            let touched = instance
+                .schemas()
+                .and_then(|own| own.touched.take())
+                .or(setup.is_filter.then(Touched::default));
+            Ok(OpenStep {
+                instance,
+                output,
+                touched,
+            })
         };
         let opened = opening.await;
-        opened.map_err(|error| StepError { error, span: span.and_then(|span| answers::span(span, &setup.config_json)) })
+        opened.map_err(|error| StepError {
+            error,
+            span: span.and_then(|span| answers::span(span, &setup.config_json)),
+        })
     }
 }
 
 async fn described(instance: &mut Instance<StepGuest>) -> Result<StepDescription, PluginError> {
     let raw = instance.describe().await?;
-    answers::description(raw).map_err(|what| instance.end(Call::Describe, codes::PLUGIN_DESCRIPTION, what))
+    answers::description(raw)
+        .map_err(|what| instance.end(Call::Describe, codes::PLUGIN_DESCRIPTION, what))
 }
 
 /// An open instance of a step plugin. It has no I/O under way, so dropping it ends it.
@@ -164,7 +200,8 @@ impl OpenStep {
     /// Like [`StepInstance::apply`], with the details of an error.
     pub async fn call(&mut self, records: &Column) -> Result<Passed, PluginError> {
         let passed = self.instance.apply(records).await?;
-        answers::passed(passed, records, self.output.format).map_err(|(code, what)| self.instance.end(Call::Apply, code, what))
+        answers::passed(passed, records, self.output.format)
+            .map_err(|(code, what)| self.instance.end(Call::Apply, code, what))
     }
 }
 
@@ -204,10 +241,19 @@ impl Step for Configured {
     }
 
     async fn open(&self, input: &Input) -> Result<Box<dyn StepInstance>, SourceError> {
-        Ok(Box::new(self.plugin.open(&self.setup, input).await.map_err(|failed| of_source(&failed.error))?))
+        Ok(Box::new(
+            self.plugin
+                .open(&self.setup, input)
+                .await
+                .map_err(|failed| of_source(&failed.error))?,
+        ))
     }
 }
 
 fn of_source(error: &PluginError) -> SourceError {
-    SourceError { code: error.code(), message: error.to_string(), retry: error.retry() != Retry::Never }
+    SourceError {
+        code: error.code(),
+        message: error.to_string(),
+        retry: error.retry() != Retry::Never,
+    }
 }

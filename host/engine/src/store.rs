@@ -59,7 +59,8 @@ impl Drop for State {
 }
 
 impl State {
-    /// How much memory the instance has, in bytes, all its memories together. The heap of collected objects is one of them.
+    /// How much memory the instance has, in bytes, all its memories together. The heap of collected
+    /// objects is one of them.
     pub(crate) fn memory_bytes(&self) -> usize {
         self.limiter.memory
     }
@@ -85,30 +86,61 @@ pub(crate) struct Opened {
 impl Opened {
     /// Runs on a thread for file operations of the instance, since a network mount may not answer.
     /// The error is a message with its code.
-    pub(crate) fn open(kind: Kind, grants: &Grants, log: &Arc<Log>) -> Result<Self, (Code, String)> {
+    pub(crate) fn open(
+        kind: Kind,
+        grants: &Grants,
+        log: &Arc<Log>,
+    ) -> Result<Self, (Code, String)> {
         let coded = |error| match error {
             TlsError::Authorities(_) => (codes::GRANT_CA, error.to_string()),
             TlsError::Identity(_) => (codes::GRANT_CERTIFICATE, error.to_string()),
         };
-        let tls =
-            weir_tls::client(grants.ca_file.as_deref(), grants.cert_file.as_deref(), grants.key_file.as_deref()).map_err(coded)?.into();
-        let authorities = grants.ca_file.as_deref().map(weir_tls::authorities).transpose().map_err(coded)?.unwrap_or_default();
+        let tls = weir_tls::client(
+            grants.ca_file.as_deref(),
+            grants.cert_file.as_deref(),
+            grants.key_file.as_deref(),
+        )
+        .map_err(coded)?
+        .into();
+        let authorities = grants
+            .ca_file
+            .as_deref()
+            .map(weir_tls::authorities)
+            .transpose()
+            .map_err(coded)?
+            .unwrap_or_default();
         let sockets = Sockets::new(grants.tcp.clone(), log.clone());
         let wasi = wasi(kind, grants, log, &sockets)?;
         let all_local = grants.folders.iter().all(|folder| is_local(&folder.host));
-        Ok(Self { files: grants.files.clone(), tls, authorities, sockets, wasi, mount_threads: (!all_local).then(Handle::current) })
+        Ok(Self {
+            files: grants.files.clone(),
+            tls,
+            authorities,
+            sockets,
+            wasi,
+            mount_threads: (!all_local).then(Handle::current),
+        })
     }
 }
 
 /// Creates an instance's store, with its grants and limits.
-pub(crate) fn new_store(engine: &wasmtime::Engine, kind: Kind, opened: Opened, memory_bytes: usize, client: &Arc<Client>) -> Store<State> {
+pub(crate) fn new_store(
+    engine: &wasmtime::Engine,
+    kind: Kind,
+    opened: Opened,
+    memory_bytes: usize,
+    client: &Arc<Client>,
+) -> Store<State> {
     let mut table = ResourceTable::new();
     table.set_max_capacity(MAX_RESOURCES);
     let state = State {
         wasi: opened.wasi,
         files: opened.files,
         http: WasiHttpCtx::new(),
-        hooks: Hooks { client: client.clone(), failure: None },
+        hooks: Hooks {
+            client: client.clone(),
+            failure: None,
+        },
         tls: opened.tls,
         authorities: opened.authorities,
         sockets: opened.sockets,
@@ -117,9 +149,15 @@ pub(crate) fn new_store(engine: &wasmtime::Engine, kind: Kind, opened: Opened, m
         databases: Databases::new(opened.mount_threads.is_none()),
         faults: Faults::default(),
         table,
-        limiter: Limiter { memory_limit: memory_bytes, memory: 0, table_elements: 0 },
+        limiter: Limiter {
+            memory_limit: memory_bytes,
+            memory: 0,
+            table_elements: 0,
+        },
         spare_threads: match Handle::try_current() {
-            Ok(runtime) if opened.mount_threads.is_none() => runtime.metrics().num_workers().saturating_sub(1),
+            Ok(runtime) if opened.mount_threads.is_none() => {
+                runtime.metrics().num_workers().saturating_sub(1)
+            }
             _ => 0,
         },
         mount_threads: opened.mount_threads,
@@ -135,7 +173,12 @@ pub(crate) fn new_store(engine: &wasmtime::Engine, kind: Kind, opened: Opened, m
     store
 }
 
-fn wasi(kind: Kind, grants: &Grants, log: &Arc<Log>, sockets: &Arc<Sockets>) -> Result<WasiCtx, (Code, String)> {
+fn wasi(
+    kind: Kind,
+    grants: &Grants,
+    log: &Arc<Log>,
+    sockets: &Arc<Sockets>,
+) -> Result<WasiCtx, (Code, String)> {
     let mut wasi = WasiCtx::builder();
     wasi.stdout(log.stdout()).stderr(log.stderr());
     wasi.max_random_size(MAX_RANDOM_BYTES);
@@ -147,24 +190,40 @@ fn wasi(kind: Kind, grants: &Grants, log: &Arc<Log>, sockets: &Arc<Sockets>) -> 
         wasi.env(name, value);
     }
     for folder in &grants.folders {
-        let perms = if folder.write { FsPerms::ReadWrite } else { FsPerms::ReadOnly };
-        wasi.preopened_dir(&folder.host, &folder.guest, perms).map_err(|error| {
-            let message = format!("the folder {} granted as `{}` cannot be opened: {error:#}", folder.host.display(), folder.guest);
-            (codes::GRANT_FOLDER, message)
-        })?;
+        let perms = if folder.write {
+            FsPerms::ReadWrite
+        } else {
+            FsPerms::ReadOnly
+        };
+        wasi.preopened_dir(&folder.host, &folder.guest, perms)
+            .map_err(|error| {
+                let message = format!(
+                    "the folder {} granted as `{}` cannot be opened: {error:#}",
+                    folder.host.display(),
+                    folder.guest
+                );
+                (codes::GRANT_FOLDER, message)
+            })?;
     }
     Ok(wasi.build())
 }
 
 impl WasiView for State {
     fn ctx(&mut self) -> WasiCtxView<'_> {
-        WasiCtxView { ctx: &mut self.wasi, table: &mut self.table }
+        WasiCtxView {
+            ctx: &mut self.wasi,
+            table: &mut self.table,
+        }
     }
 }
 
 impl WasiHttpView for State {
     fn http(&mut self) -> WasiHttpCtxView<'_> {
-        WasiHttpCtxView { hooks: &mut self.hooks, table: &mut self.table, ctx: &mut self.http }
+        WasiHttpCtxView {
+            hooks: &mut self.hooks,
+            table: &mut self.table,
+            ctx: &mut self.http,
+        }
     }
 }
 
@@ -187,18 +246,33 @@ pub(crate) enum GrowthRefused {
 }
 
 impl ResourceLimiter for Limiter {
-    fn memory_growing(&mut self, current: usize, desired: usize, _maximum: Option<usize>) -> wasmtime::Result<bool> {
+    fn memory_growing(
+        &mut self,
+        current: usize,
+        desired: usize,
+        _maximum: Option<usize>,
+    ) -> wasmtime::Result<bool> {
         let wanted = self.memory.saturating_add(desired.saturating_sub(current));
         if wanted > self.memory_limit {
-            let refused = GrowthRefused::Memory { wanted_mib: wanted.div_ceil(1 << 20), limit_mib: self.memory_limit >> 20 };
+            let refused = GrowthRefused::Memory {
+                wanted_mib: wanted.div_ceil(1 << 20),
+                limit_mib: self.memory_limit >> 20,
+            };
             return Err(refused.into());
         }
         self.memory = wanted;
         Ok(true)
     }
 
-    fn table_growing(&mut self, current: usize, desired: usize, _maximum: Option<usize>) -> wasmtime::Result<bool> {
-        let wanted = self.table_elements.saturating_add(desired.saturating_sub(current));
+    fn table_growing(
+        &mut self,
+        current: usize,
+        desired: usize,
+        _maximum: Option<usize>,
+    ) -> wasmtime::Result<bool> {
+        let wanted = self
+            .table_elements
+            .saturating_add(desired.saturating_sub(current));
         if wanted > MAX_TABLE_ELEMENTS {
             return Err(GrowthRefused::Table { wanted }.into());
         }

@@ -27,9 +27,19 @@ pub(crate) struct Offline;
 
 /// The kind of a failure that is not the plugin's own answer, and a message. `crash` is what the
 /// plugin logged about it.
-pub(crate) fn explain(error: &wasmtime::Error, call: Call, kind: Kind, memory_limit: usize, crash: Option<Crash>) -> (Code, String) {
-    let lacks_memory =
-        |what: String| (codes::PLUGIN_MEMORY, format!("{what}; raise `limits: {{ memory: ... }}` of the {kind} if it needs more"));
+pub(crate) fn explain(
+    error: &wasmtime::Error,
+    call: Call,
+    kind: Kind,
+    memory_limit: usize,
+    crash: Option<Crash>,
+) -> (Code, String) {
+    let lacks_memory = |what: String| {
+        (
+            codes::PLUGIN_MEMORY,
+            format!("{what}; raise `limits: {{ memory: ... }}` of the {kind} if it needs more"),
+        )
+    };
     if let Some(refused) = error.downcast_ref::<GrowthRefused>() {
         return match refused {
             GrowthRefused::Memory { .. } => lacks_memory(refused.to_string()),
@@ -38,45 +48,88 @@ pub(crate) fn explain(error: &wasmtime::Error, call: Call, kind: Kind, memory_li
     }
     // The collector drops the limiter's refusal, tries a collection, and then reports this.
     if error.is::<GcHeapOutOfMemory<()>>() {
-        return lacks_memory(format!("its collected objects do not fit into its {} MiB of memory", memory_limit >> 20));
+        return lacks_memory(format!(
+            "its collected objects do not fit into its {} MiB of memory",
+            memory_limit >> 20
+        ));
     }
     if error.is::<Offline>() {
         return (codes::PLUGIN_UNAVAILABLE, Offline.to_string());
     }
     // There are frames if the plugin was running, and none if reading its result failed.
-    let backtrace = error.downcast_ref::<WasmBacktrace>().filter(|backtrace| !backtrace.frames().is_empty());
+    let backtrace = error
+        .downcast_ref::<WasmBacktrace>()
+        .filter(|backtrace| !backtrace.frames().is_empty());
     let cause = clean_line(&error.root_cause().to_string(), MAX_MESSAGE_BYTES / 2);
     if cause.contains(TRANSFER_TEXT) {
         let limit_mib = kind.transfer_bytes() >> 20;
         return match (call, backtrace) {
             (Call::Precommit, None) => {
                 let limit_kib = weir_protocol::MAX_HANDLE_BYTES >> 10;
-                (codes::PLUGIN_HANDLE_SIZE, format!("the handle is larger than {limit_mib} MiB; a handle has at most {limit_kib} KiB"))
+                (
+                    codes::PLUGIN_HANDLE_SIZE,
+                    format!(
+                        "the handle is larger than {limit_mib} MiB; a handle has at most \
+                         {limit_kib} KiB"
+                    ),
+                )
             }
-            _ => (codes::PLUGIN_TRANSFER, format!("it handed over more than {limit_mib} MiB in one call")),
+            _ => (
+                codes::PLUGIN_TRANSFER,
+                format!("it handed over more than {limit_mib} MiB in one call"),
+            ),
         };
     }
     if cause.ends_with(NO_MEMORY_TEXT) {
         let limit = match address_space_limit() {
-            Some(bytes) => format!("raise the limit on address space of {} MiB (`ulimit -v`, or `LimitAS` of systemd)", bytes >> 20),
-            None => "check its free memory, `vm.overcommit_memory` and `vm.max_map_count`".to_owned(),
+            Some(bytes) => format!(
+                "raise the limit on address space of {} MiB (`ulimit -v`, or `LimitAS` of systemd)",
+                bytes >> 20
+            ),
+            None => {
+                "check its free memory, `vm.overcommit_memory` and `vm.max_map_count`".to_owned()
+            }
         };
-        return (codes::PLUGIN_START, format!("the system gives it no more memory; {limit}"));
+        return (
+            codes::PLUGIN_START,
+            format!("the system gives it no more memory; {limit}"),
+        );
     }
     // A language's runtime ends in one of these two ways after it has written its report.
-    let gave_up = error.is::<I32Exit>() || matches!(error.downcast_ref::<Trap>(), Some(Trap::UnreachableCodeReached));
+    let gave_up = error.is::<I32Exit>()
+        || matches!(
+            error.downcast_ref::<Trap>(),
+            Some(Trap::UnreachableCodeReached)
+        );
     if let Some(crash) = crash.filter(|_| gave_up) {
-        let (words, frames) = (clean_line(&crash.words, MAX_MESSAGE_BYTES / 2), at(backtrace));
+        let (words, frames) = (
+            clean_line(&crash.words, MAX_MESSAGE_BYTES / 2),
+            at(backtrace),
+        );
         return match crash.place {
-            Some(place) => (codes::PLUGIN_TRAP, format!("it crashed at {}: {words}", clean_line(&place, MAX_MESSAGE_BYTES / 4))),
+            Some(place) => (
+                codes::PLUGIN_TRAP,
+                format!(
+                    "it crashed at {}: {words}",
+                    clean_line(&place, MAX_MESSAGE_BYTES / 4)
+                ),
+            ),
             None => (codes::PLUGIN_TRAP, format!("it crashed: {words}{frames}")),
         };
     }
     if let Some(exit) = error.downcast_ref::<I32Exit>() {
-        return (codes::PLUGIN_TRAP, format!("it ended with exit code {}{}", exit.0, at(backtrace)));
+        return (
+            codes::PLUGIN_TRAP,
+            format!("it ended with exit code {}{}", exit.0, at(backtrace)),
+        );
     }
-    if error.is::<ThrownException>() || matches!(error.downcast_ref::<Trap>(), Some(Trap::UncaughtException)) {
-        return (codes::PLUGIN_TRAP, format!("it crashed: it did not catch an exception{}", at(backtrace)));
+    if error.is::<ThrownException>()
+        || matches!(error.downcast_ref::<Trap>(), Some(Trap::UncaughtException))
+    {
+        return (
+            codes::PLUGIN_TRAP,
+            format!("it crashed: it did not catch an exception{}", at(backtrace)),
+        );
     }
     let code = match (call, backtrace) {
         (Call::Start, None) => codes::PLUGIN_START,
@@ -84,14 +137,29 @@ pub(crate) fn explain(error: &wasmtime::Error, call: Call, kind: Kind, memory_li
         _ => codes::PLUGIN_TRAP,
     };
     match error.downcast_ref::<Trap>() {
-        Some(Trap::UnreachableCodeReached) => {
-            (code, format!("it crashed: it gave up (a panic or an uncaught exception; see its log){}", at(backtrace)))
-        }
-        Some(Trap::StackOverflow) => (code, format!("it crashed: its stack overflowed{}", at(backtrace))),
-        Some(Trap::MemoryOutOfBounds) => {
-            (code, format!("it crashed: it reached outside its memory (a stack overflow or an invalid pointer){}", at(backtrace)))
-        }
-        _ if code == codes::PLUGIN_ANSWER => (code, format!("its answer is not a value of the contract: {cause}")),
+        Some(Trap::UnreachableCodeReached) => (
+            code,
+            format!(
+                "it crashed: it gave up (a panic or an uncaught exception; see its log){}",
+                at(backtrace)
+            ),
+        ),
+        Some(Trap::StackOverflow) => (
+            code,
+            format!("it crashed: its stack overflowed{}", at(backtrace)),
+        ),
+        Some(Trap::MemoryOutOfBounds) => (
+            code,
+            format!(
+                "it crashed: it reached outside its memory (a stack overflow or an invalid \
+                 pointer){}",
+                at(backtrace)
+            ),
+        ),
+        _ if code == codes::PLUGIN_ANSWER => (
+            code,
+            format!("its answer is not a value of the contract: {cause}"),
+        ),
         _ => (code, format!("it crashed: {cause}{}", at(backtrace))),
     }
 }
@@ -99,6 +167,15 @@ pub(crate) fn explain(error: &wasmtime::Error, call: Call, kind: Kind, memory_li
 /// The innermost functions by name, where the component still has names.
 fn at(backtrace: Option<&WasmBacktrace>) -> String {
     let frames = backtrace.map(WasmBacktrace::frames).unwrap_or_default();
-    let names: Vec<String> = frames.iter().filter_map(|frame| frame.func_name()).take(FRAMES).map(|name| clean_line(name, 120)).collect();
-    if names.is_empty() { String::new() } else { format!(", in {}", names.join(" < ")) }
+    let names: Vec<String> = frames
+        .iter()
+        .filter_map(|frame| frame.func_name())
+        .take(FRAMES)
+        .map(|name| clean_line(name, 120))
+        .collect();
+    if names.is_empty() {
+        String::new()
+    } else {
+        format!(", in {}", names.join(" < "))
+    }
 }

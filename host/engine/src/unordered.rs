@@ -6,7 +6,10 @@ use std::sync::Arc;
 
 use weir_protocol::{AbortPermit, CommitPermit, Transaction, Verdict};
 use weir_records::schema::Schema;
-use weir_records::{AbortCall, Batch, CommitCall, PluginError, Prepared, Profile, Rejection, SendCall, SenderInstance, SinkInstance};
+use weir_records::{
+    AbortCall, Batch, CommitCall, PluginError, Prepared, Profile, Rejection, SendCall,
+    SenderInstance, SinkInstance,
+};
 
 use crate::imports::faults::{Activity, Fault, Faults};
 use crate::instance::Instance;
@@ -21,7 +24,11 @@ pub struct Unordered {
 
 impl Unordered {
     pub(crate) fn new(instance: Instance, profile: Profile) -> Self {
-        Self { faults: instance.faults(), instance: Box::new(instance), profile }
+        Self {
+            faults: instance.faults(),
+            instance: Box::new(instance),
+            profile,
+        }
     }
 
     /// The plugin's requirements and guarantees.
@@ -55,9 +62,16 @@ impl Unordered {
     }
 
     /// `invoke`, whether the transaction is open or not.
-    pub async fn invoke(&mut self, transaction: &Transaction, batch: &Batch) -> Result<Vec<Rejection>, PluginError> {
+    pub async fn invoke(
+        &mut self,
+        transaction: &Transaction,
+        batch: &Batch,
+    ) -> Result<Vec<Rejection>, PluginError> {
         check_batch(self.instance.as_ref(), batch, &self.profile)?;
-        let rejections = self.instance.invoke(&transaction.label, batch, &self.profile).await?;
+        let rejections = self
+            .instance
+            .invoke(&transaction.label, batch, &self.profile)
+            .await?;
         check_rejections(self.instance.as_mut(), rejections, batch)
     }
 
@@ -74,7 +88,10 @@ impl Unordered {
     }
 
     /// The joint commit, in an instance of any role.
-    pub async fn commit_all(&mut self, permits: &[CommitPermit]) -> Result<Vec<Verdict>, PluginError> {
+    pub async fn commit_all(
+        &mut self,
+        permits: &[CommitPermit],
+    ) -> Result<Vec<Verdict>, PluginError> {
         let rights: Vec<_> = permits.iter().map(CommitCall::by).collect();
         self.instance.commit_all(&rights).await
     }
@@ -86,7 +103,15 @@ impl Unordered {
 
     /// `send` of a deferred sink, under any key. The batches have `ends`.
     pub async fn send(&mut self, call: SendCall<'_>) -> Result<(), PluginError> {
-        self.instance.send(SendCall { part: &with_wanted_columns(call.part, &self.profile), ..call }, &self.profile).await
+        self.instance
+            .send(
+                SendCall {
+                    part: &with_wanted_columns(call.part, &self.profile),
+                    ..call
+                },
+                &self.profile,
+            )
+            .await
     }
 
     /// How much memory it has, in bytes, all its memories together. WebAssembly never gives memory

@@ -1,5 +1,5 @@
-//! The host's own HTTP client, on blocking sockets. This crate keeps the rest of the host out, so that
-//! tests can use it without waiting for the binary and its sinks.
+//! The host's own HTTP client, on blocking sockets. This crate keeps the rest of the host out, so
+//! that tests can use it without waiting for the binary and its sinks.
 
 mod get;
 mod s3;
@@ -25,9 +25,13 @@ const CONNECT_LIMIT: Duration = Duration::from_secs(5);
 /// A large file may take any time, as long as bytes move.
 const SILENCE_LIMIT: Duration = Duration::from_secs(20);
 
-/// Trusts the public authorities and those in `ca_file`. It follows no redirect, and no status is an error.
+/// Trusts the public authorities and those in `ca_file`. It follows no redirect, and no status is
+/// an error.
 pub fn agent(ca_file: Option<&Path>, proxy: Option<Proxy>) -> Result<Agent, TlsError> {
-    Ok(agent_with(Some(weir_tls::client(ca_file, None, None)?), proxy))
+    Ok(agent_with(
+        Some(weir_tls::client(ca_file, None, None)?),
+        proxy,
+    ))
 }
 
 /// Without `tls`, the agent refuses `https`.
@@ -42,6 +46,9 @@ fn agent_with(tls: Option<Arc<ClientConfig>>, proxy: Option<Proxy>) -> Agent {
         .timeout_per_read(Some(SILENCE_LIMIT))
         .timeout_per_write(Some(SILENCE_LIMIT))
         .build();
-    let connector = ().chain(ConnectProxyConnector::default()).chain(TcpConnector::default()).chain(TlsConnector(tls));
+    let connector =
+        ().chain(ConnectProxyConnector::default())
+            .chain(TcpConnector::default())
+            .chain(TlsConnector(tls));
     Agent::with_parts(config, connector, DefaultResolver::default())
 }

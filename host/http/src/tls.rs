@@ -1,5 +1,5 @@
-//! Encrypts ureq's connections with the settings of `weir_tls`. Its own TLS would not trust the same
-//! servers as sources and sinks do.
+//! Encrypts ureq's connections with the settings of `weir_tls`. Its own TLS would not trust the
+//! same servers as sources and sinks do.
 
 use std::io::{Read as _, Write as _};
 use std::sync::Arc;
@@ -8,7 +8,10 @@ use std::{fmt, io};
 use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, ClientConnection, StreamOwned};
 use ureq::Error;
-use ureq::unversioned::transport::{Buffers, ConnectionDetails, Connector, Either, LazyBuffers, NextTimeout, Transport, TransportAdapter};
+use ureq::unversioned::transport::{
+    Buffers, ConnectionDetails, Connector, Either, LazyBuffers, NextTimeout, Transport,
+    TransportAdapter,
+};
 
 #[derive(Debug)]
 pub(super) struct TlsConnector(pub(super) Option<Arc<ClientConfig>>);
@@ -21,18 +24,33 @@ pub(super) struct TlsTransport<T: Transport> {
 impl<T: Transport> Connector<T> for TlsConnector {
     type Out = Either<T, Box<TlsTransport<T>>>;
 
-    fn connect(&self, details: &ConnectionDetails<'_>, socket: Option<T>) -> Result<Option<Self::Out>, Error> {
+    fn connect(
+        &self,
+        details: &ConnectionDetails<'_>,
+        socket: Option<T>,
+    ) -> Result<Option<Self::Out>, Error> {
         let socket = socket.ok_or(Error::ConnectionFailed)?;
         if !details.needs_tls() {
             return Ok(Some(Either::A(socket)));
         }
-        let host = details.uri.host().unwrap_or_default().trim_matches(['[', ']']);
+        let host = details
+            .uri
+            .host()
+            .unwrap_or_default()
+            .trim_matches(['[', ']']);
         let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
-        let connection = ClientConnection::new(self.0.clone().ok_or(Error::TlsRequired)?, name).map_err(io::Error::other)?;
-        let mut stream = StreamOwned::new(connection, TransportAdapter::new(socket, details.current_time.clone()));
+        let connection = ClientConnection::new(self.0.clone().ok_or(Error::TlsRequired)?, name)
+            .map_err(io::Error::other)?;
+        let mut stream = StreamOwned::new(
+            connection,
+            TransportAdapter::new(socket, details.current_time.clone()),
+        );
         stream.sock.set_timeout(details.timeout);
         stream.conn.complete_io(&mut stream.sock)?;
-        let buffers = LazyBuffers::new(details.config.input_buffer_size(), details.config.output_buffer_size());
+        let buffers = LazyBuffers::new(
+            details.config.input_buffer_size(),
+            details.config.output_buffer_size(),
+        );
         Ok(Some(Either::B(Box::new(TlsTransport { stream, buffers }))))
     }
 }
@@ -44,7 +62,8 @@ impl<T: Transport> Transport for TlsTransport<T> {
 
     fn transmit_output(&mut self, amount: usize, timeout: NextTimeout) -> Result<(), Error> {
         self.stream.sock.set_timeout(timeout);
-        self.stream.write_all(self.buffers.output().split_at(amount).0)?;
+        self.stream
+            .write_all(self.buffers.output().split_at(amount).0)?;
         Ok(self.stream.flush()?)
     }
 

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use weir_protocol::invariants::Violation;
 use weir_protocol::{
-    Confirmation, Decision, Epoch, Hash, Head, Label, MAX_HANDLE_BYTES, PreparedHandle, ProtocolError, Replacement, Verdict,
+    Confirmation, Decision, Epoch, Hash, Head, Label, MAX_HANDLE_BYTES, PreparedHandle,
+    ProtocolError, Replacement, Verdict,
 };
 
 use crate::LedgerError;
@@ -14,7 +15,10 @@ pub const DECISIONS_KEPT: u64 = 100;
 
 /// A decision in its durable form.
 pub(crate) struct Sealed {
-    #[cfg_attr(not(feature = "sql"), expect(dead_code, reason = "only a database keeps them"))]
+    #[cfg_attr(
+        not(feature = "sql"),
+        expect(dead_code, reason = "only a database keeps them")
+    )]
     pub(crate) bytes: Vec<u8>,
     pub(crate) head: Head,
 }
@@ -23,10 +27,17 @@ pub(crate) struct Sealed {
 /// transaction once.
 pub(crate) fn decision(decision: &Decision) -> Result<Sealed, LedgerError> {
     if decision.epoch != decision.base.next() {
-        return Err(ProtocolError::OutOfTurn { expected: decision.base.next(), found: decision.epoch }.into());
+        return Err(ProtocolError::OutOfTurn {
+            expected: decision.base.next(),
+            found: decision.epoch,
+        }
+        .into());
     }
     if decision.base == Epoch::GENESIS && !decision.snapshot {
-        return Err(ProtocolError::NoSnapshot { epoch: decision.epoch }.into());
+        return Err(ProtocolError::NoSnapshot {
+            epoch: decision.epoch,
+        }
+        .into());
     }
     let mut labels = BTreeSet::new();
     for prepared in &decision.handles {
@@ -36,22 +47,39 @@ pub(crate) fn decision(decision: &Decision) -> Result<Sealed, LedgerError> {
         }
     }
     let bytes = decision.to_bytes()?;
-    let head = Head { epoch: decision.epoch, hash: Hash::of(&bytes) };
+    let head = Head {
+        epoch: decision.epoch,
+        hash: Hash::of(&bytes),
+    };
     Ok(Sealed { bytes, head })
 }
 
 /// Checks the handles of a replacement, and returns their labels.
-pub(crate) fn replacement(replacement: &Replacement, epoch: Epoch) -> Result<Vec<&Label>, LedgerError> {
-    replacement.handles().map(|new| handle(new, epoch).map(|()| &new.transaction.label)).collect()
+pub(crate) fn replacement(
+    replacement: &Replacement,
+    epoch: Epoch,
+) -> Result<Vec<&Label>, LedgerError> {
+    replacement
+        .handles()
+        .map(|new| handle(new, epoch).map(|()| &new.transaction.label))
+        .collect()
 }
 
 /// Checks one handle of a decision or of a replacement.
 pub(crate) fn handle(prepared: &PreparedHandle, epoch: Epoch) -> Result<(), LedgerError> {
     if prepared.transaction.epoch != epoch {
-        return Err(ProtocolError::OutOfTurn { expected: epoch, found: prepared.transaction.epoch }.into());
+        return Err(ProtocolError::OutOfTurn {
+            expected: epoch,
+            found: prepared.transaction.epoch,
+        }
+        .into());
     }
     if prepared.handle.len() > MAX_HANDLE_BYTES {
-        return Err(ProtocolError::HandleTooLarge { sink: prepared.transaction.sink.clone(), bytes: prepared.handle.len() }.into());
+        return Err(ProtocolError::HandleTooLarge {
+            sink: prepared.transaction.sink.clone(),
+            bytes: prepared.handle.len(),
+        }
+        .into());
     }
     Ok(())
 }
@@ -60,18 +88,30 @@ pub(crate) fn handle(prepared: &PreparedHandle, epoch: Epoch) -> Result<(), Ledg
 pub(crate) fn confirmation(confirmation: &Confirmation) -> Result<(), LedgerError> {
     match confirmation.verdict {
         Verdict::Committed | Verdict::AlreadyCommitted => Ok(()),
-        Verdict::Lost | Verdict::Unknown => Err(ProtocolError::NotVisible { label: confirmation.label.clone() }.into()),
+        Verdict::Lost | Verdict::Unknown => Err(ProtocolError::NotVisible {
+            label: confirmation.label.clone(),
+        }
+        .into()),
     }
 }
 
 /// The error for a label that a decision or a replacement already names.
 pub(crate) fn used_twice(label: &Label) -> LedgerError {
     let what = format!("label {label} is named a second time");
-    LedgerError::Protocol(Violation { invariant: "EO-5", what }.into())
+    LedgerError::Protocol(
+        Violation {
+            invariant: "EO-5",
+            what,
+        }
+        .into(),
+    )
 }
 
 /// The error for confirming or replacing a transaction that is undecided, or already confirmed or
 /// replaced.
 pub(crate) fn unnamed(label: &Label) -> LedgerError {
-    ProtocolError::Unnamed { label: label.clone() }.into()
+    ProtocolError::Unnamed {
+        label: label.clone(),
+    }
+    .into()
 }

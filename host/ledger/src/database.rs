@@ -1,11 +1,12 @@
-//! The [`Ledger`] on a SQL database. A [`Database`] decides only about connections, locks and syncs.
+//! The [`Ledger`] on a SQL database. A [`Database`] decides only about connections, locks and
+//! syncs.
 
 use std::collections::BTreeMap;
 
 use async_trait::async_trait;
 use weir_protocol::{
-    AttemptRecord, Confirmation, Decision, Durable, Generation, Label, LedgerId, Manifest, PipelineFacts, PipelineId, Positions,
-    Replacement, Resolution, SplitId,
+    AttemptRecord, Confirmation, Decision, Durable, Generation, Label, LedgerId, Manifest,
+    PipelineFacts, PipelineId, Positions, Replacement, Resolution, SplitId,
 };
 
 use crate::durable::vouch;
@@ -14,7 +15,9 @@ use crate::reached::Mark;
 use crate::rows::{self, Extent};
 use crate::session::{Session, Transactional};
 use crate::step::Step;
-use crate::{Decided, Holder, LeaseAnswer, Ledger, LedgerError, PipelineSummary, Times, check, times, write};
+use crate::{
+    Decided, Holder, LeaseAnswer, Ledger, LedgerError, PipelineSummary, Times, check, times, write,
+};
 
 /// What a transaction is for. A write is synced, unless its variant says otherwise.
 #[derive(Clone, Copy)]
@@ -48,8 +51,12 @@ pub(crate) trait Database: std::fmt::Debug + Send + Sync + 'static {
 
     fn doubts(&self) -> &Doubts;
 
-    /// Begins a transaction. It must refuse to write to a pipeline whose earlier writes it has lost.
-    async fn begin<'a>(&'a self, work: Work<'_>) -> Result<Session<'a, Self::Connection>, LedgerError>;
+    /// Begins a transaction. It must refuse to write to a pipeline whose earlier writes it has
+    /// lost.
+    async fn begin<'a>(
+        &'a self,
+        work: Work<'_>,
+    ) -> Result<Session<'a, Self::Connection>, LedgerError>;
 
     /// Remembers a durable write outside of the database, to detect an older copy later.
     async fn note(&self, pipeline: &PipelineId, mark: Mark);
@@ -73,7 +80,10 @@ pub(crate) trait Database: std::fmt::Debug + Send + Sync + 'static {
     async fn after_last_write(&self) {}
 
     /// Only tests replace this.
-    async fn commit_decision(&self, session: Session<'_, Self::Connection>) -> Result<(), LedgerError> {
+    async fn commit_decision(
+        &self,
+        session: Session<'_, Self::Connection>,
+    ) -> Result<(), LedgerError> {
         session.commit(Step::Decide).await
     }
 }
@@ -88,9 +98,15 @@ impl<D: Database> Ledger for D {
         self.has_witness(pipeline)
     }
 
-    async fn take_lease(&self, holder: &Holder, stale: Option<&LeaseAnswer>) -> Result<LeaseAnswer, LedgerError> {
+    async fn take_lease(
+        &self,
+        holder: &Holder,
+        stale: Option<&LeaseAnswer>,
+    ) -> Result<LeaseAnswer, LedgerError> {
         let answer = ask_for_lease(self, holder, stale).await?;
-        let Some(silence) = self.doubts().about(&answer, holder) else { return Ok(answer) };
+        let Some(silence) = self.doubts().about(&answer, holder) else {
+            return Ok(answer);
+        };
         tokio::time::sleep(silence).await;
         let again = ask_for_lease(self, holder, Some(&answer)).await?;
         self.doubts().dispel(&again);
@@ -104,7 +120,9 @@ impl<D: Database> Ledger for D {
         }
         let other = write::current_lease(session.conn()).await?;
         session
-            .end_with(Err(LedgerError::LeaseLost { holder: other.map_or_else(|| "nobody".to_owned(), |(holder, _)| holder.to_string()) }))
+            .end_with(Err(LedgerError::LeaseLost {
+                holder: other.map_or_else(|| "nobody".to_owned(), |(holder, _)| holder.to_string()),
+            }))
             .await
     }
 
@@ -152,7 +170,10 @@ impl<D: Database> Ledger for D {
         let facts = read_facts(self, Work::ReadBack, pipeline).await?;
         match facts {
             Some(facts) if facts.generation == seen.next() => Ok(vouch(facts)),
-            Some(facts) => Err(LedgerError::Fenced { ours: seen.next(), found: facts.generation }),
+            Some(facts) => Err(LedgerError::Fenced {
+                ours: seen.next(),
+                found: facts.generation,
+            }),
             None => Err(LedgerError::corrupt(format!("pipeline {pipeline} is gone"))),
         }
     }
@@ -169,7 +190,11 @@ impl<D: Database> Ledger for D {
         session.commit(Step::RaiseGeneration).await
     }
 
-    async fn decide(&self, decision: &Decision, confirmations: &[Confirmation]) -> Result<Decided, LedgerError> {
+    async fn decide(
+        &self,
+        decision: &Decision,
+        confirmations: &[Confirmation],
+    ) -> Result<Decided, LedgerError> {
         let sealed = check::decision(decision)?;
         let mut session = self.begin(Work::Write(&decision.pipeline)).await?;
         match write::decide(session.conn(), decision, &sealed, confirmations).await {
@@ -178,12 +203,21 @@ impl<D: Database> Ledger for D {
                 self.note(&decision.pipeline, mark).await;
                 Ok(Decided::Made(vouch(decision.clone())))
             }
-            Ok(write::Outcome::Refused { generation, head }) => session.end_with(Ok(Decided::Refused { generation, head })).await,
+            Ok(write::Outcome::Refused { generation, head }) => {
+                session
+                    .end_with(Ok(Decided::Refused { generation, head }))
+                    .await
+            }
             Err(error) => session.end_with(Err(error)).await,
         }
     }
 
-    async fn confirm(&self, pipeline: &PipelineId, generation: Generation, confirmations: &[Confirmation]) -> Result<(), LedgerError> {
+    async fn confirm(
+        &self,
+        pipeline: &PipelineId,
+        generation: Generation,
+        confirmations: &[Confirmation],
+    ) -> Result<(), LedgerError> {
         let mut session = self.begin(Work::Write(pipeline)).await?;
         let written = write::confirm(session.conn(), pipeline, generation, confirmations).await;
         session.finish(written, Step::Confirm).await
@@ -210,7 +244,15 @@ impl<D: Database> Ledger for D {
         aborted: &[Label],
     ) -> Result<(), LedgerError> {
         let mut session = self.begin(Work::Write(pipeline)).await?;
-        let written = write::attempt(session.conn(), self.id(), pipeline, generation, attempt, aborted).await;
+        let written = write::attempt(
+            session.conn(),
+            self.id(),
+            pipeline,
+            generation,
+            attempt,
+            aborted,
+        )
+        .await;
         session.finish(written, Step::RecordAttempt).await
     }
 
@@ -221,8 +263,15 @@ impl<D: Database> Ledger for D {
         sighting: &[u8],
         durable: bool,
     ) -> Result<(), LedgerError> {
-        let mut session = self.begin(if durable { Work::Write(pipeline) } else { Work::UnsyncedWrite(pipeline) }).await?;
-        let written = write::save_sighting(session.conn(), pipeline, generation, sighting, durable).await;
+        let mut session = self
+            .begin(if durable {
+                Work::Write(pipeline)
+            } else {
+                Work::UnsyncedWrite(pipeline)
+            })
+            .await?;
+        let written =
+            write::save_sighting(session.conn(), pipeline, generation, sighting, durable).await;
         session.finish(written, Step::SaveSighting).await
     }
 
@@ -240,7 +289,8 @@ impl<D: Database> Ledger for D {
         removed: &[String],
     ) -> Result<(), LedgerError> {
         let mut session = self.begin(Work::Write(pipeline)).await?;
-        let written = write::write_notes(session.conn(), pipeline, generation, added, removed).await;
+        let written =
+            write::write_notes(session.conn(), pipeline, generation, added, removed).await;
         session.finish(written, Step::WriteNotes).await
     }
 
@@ -250,7 +300,11 @@ impl<D: Database> Ledger for D {
         session.end_with(Ok(notes)).await
     }
 
-    async fn finished(&self, pipeline: &PipelineId, after: Option<&SplitId>) -> Result<Positions, LedgerError> {
+    async fn finished(
+        &self,
+        pipeline: &PipelineId,
+        after: Option<&SplitId>,
+    ) -> Result<Positions, LedgerError> {
         let mut session = self.begin(Work::Read).await?;
         let page = crate::finished::page(session.conn(), pipeline, after).await;
         session.end_with(page).await
@@ -260,19 +314,32 @@ impl<D: Database> Ledger for D {
         Some(self)
     }
 
-    async fn discharge(&self, pipeline: &PipelineId, generation: Generation, owed_by: Generation) -> Result<(), LedgerError> {
+    async fn discharge(
+        &self,
+        pipeline: &PipelineId,
+        generation: Generation,
+        owed_by: Generation,
+    ) -> Result<(), LedgerError> {
         let mut session = self.begin(Work::Write(pipeline)).await?;
         let written = write::discharge(session.conn(), pipeline, generation, owed_by).await;
         session.finish(written, Step::Discharge).await
     }
 
-    async fn step_down(&self, pipeline: &PipelineId, generation: Generation) -> Result<(), LedgerError> {
+    async fn step_down(
+        &self,
+        pipeline: &PipelineId,
+        generation: Generation,
+    ) -> Result<(), LedgerError> {
         let mut session = self.begin(Work::Write(pipeline)).await?;
         let written = write::step_down(session.conn(), pipeline, generation).await;
         session.finish(written, Step::StepDown).await
     }
 
-    async fn resolve(&self, pipeline: &PipelineId, resolution: &Resolution) -> Result<(), LedgerError> {
+    async fn resolve(
+        &self,
+        pipeline: &PipelineId,
+        resolution: &Resolution,
+    ) -> Result<(), LedgerError> {
         let mut session = self.begin(Work::Resolve(pipeline)).await?;
         let written = write::resolve(session.conn(), pipeline, resolution).await;
         let mark = session.finish(written, Step::Resolve).await?;
@@ -281,21 +348,44 @@ impl<D: Database> Ledger for D {
     }
 }
 
-async fn ask_for_lease(database: &impl Database, holder: &Holder, stale: Option<&LeaseAnswer>) -> Result<LeaseAnswer, LedgerError> {
+async fn ask_for_lease(
+    database: &impl Database,
+    holder: &Holder,
+    stale: Option<&LeaseAnswer>,
+) -> Result<LeaseAnswer, LedgerError> {
     let mut session = database.begin(Work::TakeLease).await?;
     let current = write::current_lease(session.conn()).await?;
-    let answer = lease::answer(current.as_ref().map(|(holder, counter)| (holder, *counter)), holder, stale);
+    let answer = lease::answer(
+        current.as_ref().map(|(holder, counter)| (holder, *counter)),
+        holder,
+        stale,
+    );
     if answer != LeaseAnswer::Taken {
         return session.end_with(Ok(answer)).await;
     }
-    write::lease(session.conn(), holder, current.map_or(0, |(_, counter)| counter + 1)).await?;
+    write::lease(
+        session.conn(),
+        holder,
+        current.map_or(0, |(_, counter)| counter + 1),
+    )
+    .await?;
     database.with_new_lease(session.conn()).await?;
     session.commit(Step::TakeLease).await?;
     Ok(answer)
 }
 
-async fn read_facts(database: &impl Database, work: Work<'_>, pipeline: &PipelineId) -> Result<Option<PipelineFacts>, LedgerError> {
+async fn read_facts(
+    database: &impl Database,
+    work: Work<'_>,
+    pipeline: &PipelineId,
+) -> Result<Option<PipelineFacts>, LedgerError> {
     let mut session = database.begin(work).await?;
-    let facts = rows::facts(session.conn(), database.ledger_id(), pipeline, Extent::Needed).await?;
+    let facts = rows::facts(
+        session.conn(),
+        database.ledger_id(),
+        pipeline,
+        Extent::Needed,
+    )
+    .await?;
     session.end_with(Ok(facts)).await
 }

@@ -10,7 +10,10 @@ use crate::codes;
 pub enum LedgerError {
     /// Another host or a newer generation owns the pipeline now. Stop without deciding or aborting
     /// anything.
-    #[error("fenced: generation {found} was raised, this is generation {ours}; another host runs this pipeline now")]
+    #[error(
+        "fenced: generation {found} was raised, this is generation {ours}; another host runs this \
+         pipeline now"
+    )]
     Fenced {
         /// The caller's generation.
         ours: Generation,
@@ -54,7 +57,10 @@ pub enum LedgerError {
     },
     /// A commit failed with an I/O error, so this process cannot know which writes are durable. End
     /// the process. The next start reads the outcome.
-    #[error("the ledger failed while writing, and this process cannot know whether the write succeeded: {message}")]
+    #[error(
+        "the ledger failed while writing, and this process cannot know whether the write \
+         succeeded: {message}"
+    )]
     MustRestart {
         /// The database's error message.
         message: String,
@@ -81,6 +87,8 @@ impl LedgerError {
 
     #[cfg(feature = "sql")]
     pub(crate) fn corrupt(message: impl Into<String>) -> Self {
-        LedgerError::Corrupt { message: message.into() }
+        LedgerError::Corrupt {
+            message: message.into(),
+        }
     }
 }

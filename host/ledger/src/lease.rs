@@ -79,9 +79,18 @@ pub enum LeaseAnswer {
 /// The lease rule that all implementations share. The candidate gets the lease if the lease is
 /// free, if the candidate already holds it, if the holder is provably dead, or if the holder's
 /// counter has not moved since `stale`. The caller received `stale` one lease period ago.
-pub(crate) fn answer(current: Option<(&Holder, i64)>, candidate: &Holder, stale: Option<&LeaseAnswer>) -> LeaseAnswer {
-    let Some((holder, counter)) = current else { return LeaseAnswer::Taken };
-    let held = LeaseAnswer::Held { holder: holder.clone(), counter };
+pub(crate) fn answer(
+    current: Option<(&Holder, i64)>,
+    candidate: &Holder,
+    stale: Option<&LeaseAnswer>,
+) -> LeaseAnswer {
+    let Some((holder, counter)) = current else {
+        return LeaseAnswer::Taken;
+    };
+    let held = LeaseAnswer::Held {
+        holder: holder.clone(),
+        counter,
+    };
     if holder.id == candidate.id || stale == Some(&held) {
         return LeaseAnswer::Taken;
     }
@@ -110,13 +119,26 @@ impl Doubts {
     /// How long to wait before asking again, with this answer as `stale`. `None` if the answer is
     /// final.
     pub(crate) fn about(&self, answer: &LeaseAnswer, candidate: &Holder) -> Option<Duration> {
-        let LeaseAnswer::Held { holder, .. } = answer else { return None };
-        let lives = self.lives.lock().unwrap_or_else(PoisonError::into_inner).as_ref() == Some(&holder.id);
+        let LeaseAnswer::Held { holder, .. } = answer else {
+            return None;
+        };
+        let lives = self
+            .lives
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .as_ref()
+            == Some(&holder.id);
         if lives || liveness::of(holder, candidate) != Life::BeforeBoot {
             return None;
         }
-        let period = if holder.lease_ms == 0 { USUAL_LEASE_MS } else { holder.lease_ms };
-        Some(Duration::from_millis(period * MISSING_HEARTBEATS / HEARTBEATS_IN_A_PERIOD))
+        let period = if holder.lease_ms == 0 {
+            USUAL_LEASE_MS
+        } else {
+            holder.lease_ms
+        };
+        Some(Duration::from_millis(
+            period * MISSING_HEARTBEATS / HEARTBEATS_IN_A_PERIOD,
+        ))
     }
 
     /// Records the second answer. A holder that still has the lease has sent heartbeats meanwhile,

@@ -1,5 +1,5 @@
-//! What the ledger knows of each dead letter. A decision lists its letters in the same write, so this
-//! list and the letters' sink agree after any crash. Design note 45 has the sequences.
+//! What the ledger knows of each dead letter. A decision lists its letters in the same write, so
+//! this list and the letters' sink agree after any crash. Design note 45 has the sequences.
 
 #[cfg(feature = "sql")]
 pub(crate) mod stored;
@@ -21,7 +21,11 @@ pub fn name(split: &str, record: u64) -> String {
 
 /// A reason as the ledger keeps it. PostgreSQL refuses zero bytes.
 pub fn short_reason(reason: &str) -> String {
-    reason.chars().filter(|letter| *letter != '\0').take(REASON_CHARACTERS).collect()
+    reason
+        .chars()
+        .filter(|letter| *letter != '\0')
+        .take(REASON_CHARACTERS)
+        .collect()
 }
 
 /// One refusal of a record.
@@ -65,10 +69,12 @@ pub enum State {
     MaybeRewound,
 }
 
-/// Whether a pipeline has letters that the ledger does not list. They are from Weir 0.4.0 or from Flink.
+/// Whether a pipeline has letters that the ledger does not list. They are from Weir 0.4.0 or from
+/// Flink.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Unlisted {
-    /// It has none. So such a letter is from another ledger, or from before a rewind to the beginning.
+    /// It has none. So such a letter is from another ledger, or from before a rewind to the
+    /// beginning.
     #[default]
     None,
     /// It may have some.
@@ -118,7 +124,12 @@ pub trait Letters: Send + Sync {
     async fn open_letters(&self) -> Result<BTreeMap<PipelineId, u64>, LedgerError>;
 
     /// Lists the records of a part that is set aside. A repeat changes nothing.
-    async fn list_letters(&self, pipeline: &PipelineId, epoch: Epoch, refused: &[Refused]) -> Result<(), LedgerError>;
+    async fn list_letters(
+        &self,
+        pipeline: &PipelineId,
+        epoch: Epoch,
+        refused: &[Refused],
+    ) -> Result<(), LedgerError>;
 
     /// Closes letters for good, unless they are closed already.
     async fn discard(&self, pipeline: &PipelineId, letters: &[Discard]) -> Result<(), LedgerError>;

@@ -14,7 +14,12 @@
 //! * A write that was reported as done survives a crash of the machine. The exceptions are
 //!   heartbeats, discharged debts and non-durable sightings. Losing those only repeats work.
 
-#![warn(clippy::indexing_slicing, clippy::let_underscore_must_use, clippy::string_slice, clippy::unreachable)]
+#![warn(
+    clippy::indexing_slicing,
+    clippy::let_underscore_must_use,
+    clippy::string_slice,
+    clippy::unreachable
+)]
 
 pub mod memory;
 #[cfg(feature = "sql")]
@@ -59,8 +64,8 @@ use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 use weir_protocol::pieces::Withdrawal;
 use weir_protocol::{
-    AttemptRecord, Confirmation, Decision, Durable, Generation, Head, Label, LedgerId, Manifest, PipelineFacts, PipelineId, Positions,
-    Replacement, Resolution, SplitId,
+    AttemptRecord, Confirmation, Decision, Durable, Generation, Head, Label, LedgerId, Manifest,
+    PipelineFacts, PipelineId, Positions, Replacement, Resolution, SplitId,
 };
 
 pub use check::DECISIONS_KEPT;
@@ -116,7 +121,11 @@ pub trait Ledger: Send + Sync + std::fmt::Debug {
     /// has not moved for a lease period on the caller's monotonic clock. A holder that is provably
     /// dead on this machine is replaced at once. A holder that seems to predate the last boot is
     /// replaced after two missed heartbeats, and this call waits for them.
-    async fn take_lease(&self, holder: &Holder, stale: Option<&LeaseAnswer>) -> Result<LeaseAnswer, LedgerError>;
+    async fn take_lease(
+        &self,
+        holder: &Holder,
+        stale: Option<&LeaseAnswer>,
+    ) -> Result<LeaseAnswer, LedgerError>;
 
     /// Increments the holder's counter to show that it is alive. Fails with
     /// [`LedgerError::LeaseLost`] if it no longer holds the lease. Costs no fsync.
@@ -164,8 +173,8 @@ pub trait Ledger: Send + Sync + std::fmt::Debug {
         manifest: &Manifest,
     ) -> Result<Durable<PipelineFacts>, LedgerError>;
 
-    /// Replaces names of targets in all manifests of a pipeline, to remove their passwords. SQLite also
-    /// erases the old bytes, before it raises the next generation.
+    /// Replaces names of targets in all manifests of a pipeline, to remove their passwords. SQLite
+    /// also erases the old bytes, before it raises the next generation.
     async fn replace_names(
         &self,
         pipeline: &PipelineId,
@@ -184,11 +193,20 @@ pub trait Ledger: Send + Sync + std::fmt::Debug {
     /// generation that has stepped down cannot decide
     /// ([`ProtocolError::SteppedDown`](weir_protocol::ProtocolError::SteppedDown)). A confirmation
     /// of an undecided transaction fails the whole write.
-    async fn decide(&self, decision: &Decision, confirmations: &[Confirmation]) -> Result<Decided, LedgerError>;
+    async fn decide(
+        &self,
+        decision: &Decision,
+        confirmations: &[Confirmation],
+    ) -> Result<Decided, LedgerError>;
 
     /// Writes confirmations that no decision carried. Fenced by the generation. Repeating one
     /// changes nothing.
-    async fn confirm(&self, pipeline: &PipelineId, generation: Generation, confirmations: &[Confirmation]) -> Result<(), LedgerError>;
+    async fn confirm(
+        &self,
+        pipeline: &PipelineId,
+        generation: Generation,
+        confirmations: &[Confirmation],
+    ) -> Result<(), LedgerError>;
 
     /// Writes the handles that replace a lost one. Fenced by the generation, and durable on return.
     async fn replace(
@@ -213,14 +231,19 @@ pub trait Ledger: Send + Sync + std::fmt::Debug {
     /// previous one. Fenced by the generation, and allowed after [`Ledger::step_down`]. If
     /// `durable`, the write is synced on return. Otherwise it costs no fsync, and a crash of the
     /// machine can bring back an older sighting.
-    async fn save_sighting(&self, pipeline: &PipelineId, generation: Generation, sighting: &[u8], durable: bool)
-    -> Result<(), LedgerError>;
+    async fn save_sighting(
+        &self,
+        pipeline: &PipelineId,
+        generation: Generation,
+        sighting: &[u8],
+        durable: bool,
+    ) -> Result<(), LedgerError>;
 
     /// The last sighting that [`Ledger::save_sighting`] wrote.
     async fn sighting(&self, pipeline: &PipelineId) -> Result<Option<Vec<u8>>, LedgerError>;
 
-    /// Adds and removes notes, which are short texts in the pipeline's own format. Fenced by the generation,
-    /// and durable on return.
+    /// Adds and removes notes, which are short texts in the pipeline's own format. Fenced by the
+    /// generation, and durable on return.
     async fn write_notes(
         &self,
         pipeline: &PipelineId,
@@ -244,8 +267,13 @@ pub trait Ledger: Send + Sync + std::fmt::Debug {
     /// All notes, sorted. After a generation is raised, no earlier one can add to them.
     async fn notes(&self, pipeline: &PipelineId) -> Result<Vec<String>, LedgerError>;
 
-    /// The next positions of [finished](Decision::finished) splits, in the order of their ids. It is empty after the last.
-    async fn finished(&self, pipeline: &PipelineId, after: Option<&SplitId>) -> Result<Positions, LedgerError>;
+    /// The next positions of [finished](Decision::finished) splits, in the order of their ids. It
+    /// is empty after the last.
+    async fn finished(
+        &self,
+        pipeline: &PipelineId,
+        after: Option<&SplitId>,
+    ) -> Result<Positions, LedgerError>;
 
     /// The queues of `weir replay`, if another process can write to this ledger.
     fn queues(self: std::sync::Arc<Self>) -> Option<std::sync::Arc<dyn queues::Queues>> {
@@ -254,12 +282,21 @@ pub trait Ledger: Send + Sync + std::fmt::Debug {
 
     /// Removes the debt of a generation that ended. Fenced by the running generation. Does nothing
     /// if the debt is already gone.
-    async fn discharge(&self, pipeline: &PipelineId, generation: Generation, owed_by: Generation) -> Result<(), LedgerError>;
+    async fn discharge(
+        &self,
+        pipeline: &PipelineId,
+        generation: Generation,
+        owed_by: Generation,
+    ) -> Result<(), LedgerError>;
 
     /// Records that the running generation has ended without undecided transactions, so the next
     /// one owes no sweep for it. The generation can still confirm and discharge, but cannot begin
     /// transactions.
-    async fn step_down(&self, pipeline: &PipelineId, generation: Generation) -> Result<(), LedgerError>;
+    async fn step_down(
+        &self,
+        pipeline: &PipelineId,
+        generation: Generation,
+    ) -> Result<(), LedgerError>;
 
     /// Writes an operator's answer about a transaction that its target no longer remembers. Needs
     /// neither a generation nor the lease. A kept decision or a replacement must name the
@@ -267,5 +304,9 @@ pub trait Ledger: Send + Sync + std::fmt::Debug {
     /// ([`ProtocolError::Unnamed`](weir_protocol::ProtocolError::Unnamed)). Repeating an answer
     /// changes nothing. `Lost` can change to `Committed`. The reverse fails with the same error,
     /// because `Committed` counts as a confirmation.
-    async fn resolve(&self, pipeline: &PipelineId, resolution: &Resolution) -> Result<(), LedgerError>;
+    async fn resolve(
+        &self,
+        pipeline: &PipelineId,
+        resolution: &Resolution,
+    ) -> Result<(), LedgerError>;
 }

@@ -7,8 +7,9 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use weir_protocol::{
-    Answer, AttemptRecord, Confirmation, Decision, Durable, Epoch, Generation, Head, Label, Labels, LedgerId, Manifest, PipelineFacts,
-    PipelineId, Positions, ProtocolError, Replacement, Resolution, SplitId, SweepDebt,
+    Answer, AttemptRecord, Confirmation, Decision, Durable, Epoch, Generation, Head, Label, Labels,
+    LedgerId, Manifest, PipelineFacts, PipelineId, Positions, ProtocolError, Replacement,
+    Resolution, SplitId, SweepDebt,
 };
 
 use crate::check::{self, DECISIONS_KEPT, Sealed};
@@ -66,12 +67,20 @@ struct Pipeline {
 impl MemoryLedger {
     /// An empty ledger.
     pub fn new(id: LedgerId) -> Self {
-        Self { id, store: Arc::default(), doubts: Arc::default() }
+        Self {
+            id,
+            store: Arc::default(),
+            doubts: Arc::default(),
+        }
     }
 
     /// An independent copy with the same id and facts, to simulate a restore from a backup.
     pub fn backup(&self) -> Self {
-        Self { id: self.id, store: Arc::new(Mutex::new(self.lock().clone())), doubts: Arc::default() }
+        Self {
+            id: self.id,
+            store: Arc::new(Mutex::new(self.lock().clone())),
+            doubts: Arc::default(),
+        }
     }
 
     /// Loses the answer to the next decision. Each further call loses one more answer.
@@ -82,7 +91,11 @@ impl MemoryLedger {
     /// [`Ledger::take_lease`] for a caller that has its own clock. The answer is final unless it
     /// comes with a duration. In that case, wait that long and call
     /// [`MemoryLedger::ask_again_for_lease`].
-    pub fn ask_for_lease(&self, holder: &Holder, stale: Option<&LeaseAnswer>) -> (LeaseAnswer, Option<Duration>) {
+    pub fn ask_for_lease(
+        &self,
+        holder: &Holder,
+        stale: Option<&LeaseAnswer>,
+    ) -> (LeaseAnswer, Option<Duration>) {
         let answer = self.answer_lease(holder, stale);
         let silence = self.doubts.about(&answer, holder);
         (answer, silence)
@@ -97,7 +110,10 @@ impl MemoryLedger {
 
     fn answer_lease(&self, holder: &Holder, stale: Option<&LeaseAnswer>) -> LeaseAnswer {
         let mut store = self.lock();
-        let current = store.lease.as_ref().map(|(holder, counter)| (holder, *counter));
+        let current = store
+            .lease
+            .as_ref()
+            .map(|(holder, counter)| (holder, *counter));
         let answer = lease::answer(current, holder, stale);
         if answer == LeaseAnswer::Taken {
             let counter = store.lease.as_ref().map_or(0, |(_, counter)| counter + 1);
@@ -113,16 +129,30 @@ impl MemoryLedger {
 
 impl Store {
     /// The pipeline, if that generation is its newest.
-    fn fenced(&mut self, pipeline: &PipelineId, ours: Generation) -> Result<&mut Pipeline, LedgerError> {
+    fn fenced(
+        &mut self,
+        pipeline: &PipelineId,
+        ours: Generation,
+    ) -> Result<&mut Pipeline, LedgerError> {
         match self.pipelines.get_mut(pipeline) {
             Some(known) if known.generation == ours => Ok(known),
-            Some(known) => Err(LedgerError::Fenced { ours, found: known.generation }),
-            None => Err(LedgerError::Fenced { ours, found: Generation(0) }),
+            Some(known) => Err(LedgerError::Fenced {
+                ours,
+                found: known.generation,
+            }),
+            None => Err(LedgerError::Fenced {
+                ours,
+                found: Generation(0),
+            }),
         }
     }
 
     /// Like `fenced`, but also fails if the generation has stepped down.
-    fn running(&mut self, pipeline: &PipelineId, ours: Generation) -> Result<&mut Pipeline, LedgerError> {
+    fn running(
+        &mut self,
+        pipeline: &PipelineId,
+        ours: Generation,
+    ) -> Result<&mut Pipeline, LedgerError> {
         let known = self.fenced(pipeline, ours)?;
         if known.stepped_down {
             return Err(ProtocolError::SteppedDown { generation: ours }.into());
@@ -131,7 +161,9 @@ impl Store {
     }
 
     fn holder(&self) -> String {
-        self.lease.as_ref().map_or_else(|| "nobody".to_owned(), |(holder, _)| holder.to_string())
+        self.lease
+            .as_ref()
+            .map_or_else(|| "nobody".to_owned(), |(holder, _)| holder.to_string())
     }
 }
 
@@ -156,8 +188,17 @@ impl Pipeline {
     }
 
     fn facts(&self, pipeline: &PipelineId, ledger: LedgerId) -> PipelineFacts {
-        let needed: BTreeMap<_, _> = self.decisions.iter().filter(|(epoch, _)| self.is_needed(**epoch)).collect();
-        let mut confirmations: Vec<_> = self.confirmations.values().filter(|c| needed.contains_key(&c.epoch)).cloned().collect();
+        let needed: BTreeMap<_, _> = self
+            .decisions
+            .iter()
+            .filter(|(epoch, _)| self.is_needed(**epoch))
+            .collect();
+        let mut confirmations: Vec<_> = self
+            .confirmations
+            .values()
+            .filter(|c| needed.contains_key(&c.epoch))
+            .cloned()
+            .collect();
         confirmations.sort_by(|a, b| (a.epoch, &a.label).cmp(&(b.epoch, &b.label)));
         PipelineFacts {
             pipeline: pipeline.clone(),
@@ -165,62 +206,124 @@ impl Pipeline {
             generation: self.generation,
             manifest: self.manifest.clone(),
             head: self.head,
-            decisions: needed.values().map(|(_, decision)| decision.clone()).collect(),
+            decisions: needed
+                .values()
+                .map(|(_, decision)| decision.clone())
+                .collect(),
             confirmations,
-            replacements: self.replacements.iter().filter(|r| needed.contains_key(&r.handle.transaction.epoch)).cloned().collect(),
+            replacements: self
+                .replacements
+                .iter()
+                .filter(|r| needed.contains_key(&r.handle.transaction.epoch))
+                .cloned()
+                .collect(),
             resolutions: self.resolutions_of(&needed),
-            debts: self.debts.values().map(|debt| SweepDebt { attempts: self.attempts_of(debt.generation), ..debt.clone() }).collect(),
+            debts: self
+                .debts
+                .values()
+                .map(|debt| SweepDebt {
+                    attempts: self.attempts_of(debt.generation),
+                    ..debt.clone()
+                })
+                .collect(),
             undecided_may_exist: !self.stepped_down,
             attempts: self.attempts_of(self.generation),
         }
     }
 
     fn attempts_of(&self, generation: Generation) -> Vec<AttemptRecord> {
-        let mut attempts: Vec<_> =
-            self.attempts.values().filter(|(owner, _)| *owner == generation).map(|(_, attempt)| attempt.clone()).collect();
+        let mut attempts: Vec<_> = self
+            .attempts
+            .values()
+            .filter(|(owner, _)| *owner == generation)
+            .map(|(_, attempt)| attempt.clone())
+            .collect();
         attempts.sort();
         attempts
     }
 
     fn resolutions_of(&self, decisions: &BTreeMap<&Epoch, &(Head, Decision)>) -> Vec<Resolution> {
-        let epoch_of = |label: &Label| self.handles.get(label).filter(|epoch| decisions.contains_key(*epoch));
-        let mut resolutions: Vec<_> = self.resolutions.iter().filter(|(label, _)| epoch_of(label).is_some()).collect();
+        let epoch_of = |label: &Label| {
+            self.handles
+                .get(label)
+                .filter(|epoch| decisions.contains_key(*epoch))
+        };
+        let mut resolutions: Vec<_> = self
+            .resolutions
+            .iter()
+            .filter(|(label, _)| epoch_of(label).is_some())
+            .collect();
         resolutions.sort_by_key(|(label, _)| (epoch_of(label), *label));
-        resolutions.into_iter().map(|(label, answer)| Resolution { label: label.clone(), answer: *answer }).collect()
+        resolutions
+            .into_iter()
+            .map(|(label, answer)| Resolution {
+                label: label.clone(),
+                answer: *answer,
+            })
+            .collect()
     }
 
     /// A start needs the decisions from the newest snapshot on, and those with unconfirmed handles.
     fn is_needed(&self, epoch: Epoch) -> bool {
-        let snapshot = self.decisions.values().rev().find(|(_, decision)| decision.snapshot).map(|(head, _)| head.epoch);
+        let snapshot = self
+            .decisions
+            .values()
+            .rev()
+            .find(|(_, decision)| decision.snapshot)
+            .map(|(head, _)| head.epoch);
         snapshot.is_none_or(|snapshot| epoch >= snapshot) || self.has_unconfirmed(epoch)
     }
 
     fn has_unconfirmed(&self, epoch: Epoch) -> bool {
-        self.handles.iter().any(|(label, of)| *of == epoch && !self.is_visible(label) && !self.is_replaced(label))
+        self.handles
+            .iter()
+            .any(|(label, of)| *of == epoch && !self.is_visible(label) && !self.is_replaced(label))
     }
 
     fn is_visible(&self, label: &Label) -> bool {
-        self.confirmations.contains_key(label) || self.resolutions.get(label) == Some(&Answer::Committed)
+        self.confirmations.contains_key(label)
+            || self.resolutions.get(label) == Some(&Answer::Committed)
     }
 
     fn is_replaced(&self, label: &Label) -> bool {
-        self.replacements.iter().any(|replacement| replacement.lost == *label)
+        self.replacements
+            .iter()
+            .any(|replacement| replacement.lost == *label)
     }
 
     /// Returns the confirmations that are new. Each must refer to a stored decision or to `making`.
-    fn new_confirmations(&self, confirmations: &[Confirmation], making: Option<&Decision>) -> Result<Vec<Confirmation>, LedgerError> {
-        let made_now: BTreeSet<_> = making.iter().flat_map(|decision| &decision.handles).map(|handle| &handle.transaction.label).collect();
+    fn new_confirmations(
+        &self,
+        confirmations: &[Confirmation],
+        making: Option<&Decision>,
+    ) -> Result<Vec<Confirmation>, LedgerError> {
+        let made_now: BTreeSet<_> = making
+            .iter()
+            .flat_map(|decision| &decision.handles)
+            .map(|handle| &handle.transaction.label)
+            .collect();
         let mut news = Vec::new();
         for confirmation in confirmations {
             check::confirmation(confirmation)?;
             let (label, epoch) = (&confirmation.label, confirmation.epoch);
-            let pruned = Epoch::GENESIS < epoch && epoch <= self.head.epoch && !self.decisions.contains_key(&epoch);
-            if pruned || self.confirmations.get(label).is_some_and(|known| known.epoch == epoch) {
+            let pruned = Epoch::GENESIS < epoch
+                && epoch <= self.head.epoch
+                && !self.decisions.contains_key(&epoch);
+            if pruned
+                || self
+                    .confirmations
+                    .get(label)
+                    .is_some_and(|known| known.epoch == epoch)
+            {
                 continue;
             }
             let named = self.handles.get(label) == Some(&epoch)
                 || (made_now.contains(label) && making.is_some_and(|made| made.epoch == epoch))
-                || self.decisions.get(&epoch).is_some_and(|(_, made)| made.once.iter().any(|once| once.transaction.label == *label));
+                || self.decisions.get(&epoch).is_some_and(|(_, made)| {
+                    made.once
+                        .iter()
+                        .any(|once| once.transaction.label == *label)
+                });
             if !named || self.is_replaced(label) {
                 return Err(check::unnamed(label));
             }
@@ -235,37 +338,56 @@ impl Pipeline {
     fn confirm(&mut self, news: Vec<Confirmation>) {
         for confirmation in news {
             // An at-most-once transaction is listed only when it is confirmed.
-            self.handles.entry(confirmation.label.clone()).or_insert(confirmation.epoch);
-            self.confirmations.entry(confirmation.label.clone()).or_insert(confirmation);
+            self.handles
+                .entry(confirmation.label.clone())
+                .or_insert(confirmation.epoch);
+            self.confirmations
+                .entry(confirmation.label.clone())
+                .or_insert(confirmation);
         }
     }
 
     fn extend(&mut self, decision: &Decision, head: Head) {
         for handle in &decision.handles {
             self.attempts.remove(&handle.transaction.label);
-            self.handles.insert(handle.transaction.label.clone(), decision.epoch);
+            self.handles
+                .insert(handle.transaction.label.clone(), decision.epoch);
         }
         if decision.rewound_to.is_some() || !decision.finished.is_empty() {
             let mut all = self.finished_at(decision.rewound_to.unwrap_or(decision.base));
-            all.extend(decision.finished_positions().map(|(split, position)| (split.clone(), position.clone())));
+            all.extend(
+                decision
+                    .finished_positions()
+                    .map(|(split, position)| (split.clone(), position.clone())),
+            );
             self.finished.insert(decision.epoch, all);
         }
-        self.decisions.insert(decision.epoch, (head, decision.clone()));
+        self.decisions
+            .insert(decision.epoch, (head, decision.clone()));
         self.head = head;
     }
 
     fn finished_at(&self, epoch: Epoch) -> Positions {
-        self.finished.range(..=epoch).next_back().map(|(_, all)| all.clone()).unwrap_or_default()
+        self.finished
+            .range(..=epoch)
+            .next_back()
+            .map(|(_, all)| all.clone())
+            .unwrap_or_default()
     }
 
     fn prune(&mut self) {
-        let gone = |epoch: &Epoch| epoch.0.saturating_add(DECISIONS_KEPT) <= self.head.epoch.0 && !self.is_needed(*epoch);
+        let gone = |epoch: &Epoch| {
+            epoch.0.saturating_add(DECISIONS_KEPT) <= self.head.epoch.0 && !self.is_needed(*epoch)
+        };
         let gone: Vec<_> = self.decisions.keys().copied().filter(gone).collect();
         self.decisions.retain(|epoch, _| !gone.contains(epoch));
         self.handles.retain(|_, epoch| !gone.contains(epoch));
-        self.resolutions.retain(|label, _| self.handles.contains_key(label));
-        self.confirmations.retain(|_, confirmation| !gone.contains(&confirmation.epoch));
-        self.replacements.retain(|replacement| !gone.contains(&replacement.handle.transaction.epoch));
+        self.resolutions
+            .retain(|label, _| self.handles.contains_key(label));
+        self.confirmations
+            .retain(|_, confirmation| !gone.contains(&confirmation.epoch));
+        self.replacements
+            .retain(|replacement| !gone.contains(&replacement.handle.transaction.epoch));
     }
 }
 
@@ -275,9 +397,15 @@ impl Ledger for MemoryLedger {
         self.id
     }
 
-    async fn take_lease(&self, holder: &Holder, stale: Option<&LeaseAnswer>) -> Result<LeaseAnswer, LedgerError> {
+    async fn take_lease(
+        &self,
+        holder: &Holder,
+        stale: Option<&LeaseAnswer>,
+    ) -> Result<LeaseAnswer, LedgerError> {
         let (answer, silence) = self.ask_for_lease(holder, stale);
-        let Some(silence) = silence else { return Ok(answer) };
+        let Some(silence) = silence else {
+            return Ok(answer);
+        };
         tokio::time::sleep(silence).await;
         Ok(self.ask_again_for_lease(holder, &answer))
     }
@@ -296,12 +424,19 @@ impl Ledger for MemoryLedger {
 
     async fn release_lease(&self, holder: &Holder) -> Result<(), LedgerError> {
         let mut store = self.lock();
-        store.lease = store.lease.take().filter(|(current, _)| current.id != holder.id);
+        store.lease = store
+            .lease
+            .take()
+            .filter(|(current, _)| current.id != holder.id);
         Ok(())
     }
 
     async fn peek(&self, pipeline: &PipelineId) -> Result<Option<PipelineFacts>, LedgerError> {
-        Ok(self.lock().pipelines.get(pipeline).map(|known| known.facts(pipeline, self.id)))
+        Ok(self
+            .lock()
+            .pipelines
+            .get(pipeline)
+            .map(|known| known.facts(pipeline, self.id)))
     }
 
     async fn pipelines(&self) -> Result<Vec<PipelineSummary>, LedgerError> {
@@ -320,15 +455,26 @@ impl Ledger for MemoryLedger {
         manifest: &Manifest,
     ) -> Result<Durable<PipelineFacts>, LedgerError> {
         let mut store = self.lock();
-        let found = store.pipelines.get(pipeline).map_or(Generation(0), |known| known.generation);
+        let found = store
+            .pipelines
+            .get(pipeline)
+            .map_or(Generation(0), |known| known.generation);
         if found != seen {
             return Err(LedgerError::Fenced { ours: seen, found });
         }
-        let known = store.pipelines.entry(pipeline.clone()).or_insert_with(|| Pipeline::new(manifest.clone()));
+        let known = store
+            .pipelines
+            .entry(pipeline.clone())
+            .or_insert_with(|| Pipeline::new(manifest.clone()));
         if known.stepped_down {
             known.attempts.retain(|_, (owner, _)| *owner != seen);
         } else {
-            let debt = SweepDebt { generation: seen, base: known.head.epoch, manifest: known.manifest.clone(), attempts: Vec::new() };
+            let debt = SweepDebt {
+                generation: seen,
+                base: known.head.epoch,
+                manifest: known.manifest.clone(),
+                attempts: Vec::new(),
+            };
             known.debts.insert(seen, debt);
         }
         known.generation = seen.next();
@@ -354,38 +500,71 @@ impl Ledger for MemoryLedger {
         Ok(())
     }
 
-    async fn decide(&self, decision: &Decision, confirmations: &[Confirmation]) -> Result<Decided, LedgerError> {
+    async fn decide(
+        &self,
+        decision: &Decision,
+        confirmations: &[Confirmation],
+    ) -> Result<Decided, LedgerError> {
         let Sealed { head, .. } = check::decision(decision)?;
         let mut store = self.lock();
         let lost = store.lost_answers.pop_front();
-        let unavailable = || LedgerError::Unavailable { message: "the answer was lost".to_owned() };
+        let unavailable = || LedgerError::Unavailable {
+            message: "the answer was lost".to_owned(),
+        };
         if lost == Some(LostAnswer::NotMade) {
             return Err(unavailable());
         }
         let Some(known) = store.pipelines.get_mut(&decision.pipeline) else {
-            return Ok(Decided::Refused { generation: Generation(0), head: Head::GENESIS });
+            return Ok(Decided::Refused {
+                generation: Generation(0),
+                head: Head::GENESIS,
+            });
         };
         let current = known.generation == decision.generation;
-        let found = known.decisions.get(&decision.epoch).is_some_and(|(made, _)| *made == head);
+        let found = known
+            .decisions
+            .get(&decision.epoch)
+            .is_some_and(|(made, _)| *made == head);
         if found {
             if current {
                 known.confirm(known.new_confirmations(confirmations, None)?);
             }
         } else if current && known.stepped_down {
-            return Err(ProtocolError::SteppedDown { generation: decision.generation }.into());
-        } else if current && known.head == (Head { epoch: decision.base, hash: decision.base_hash }) {
-            if let Some(taken) = decision.handles.iter().find(|handle| known.handles.contains_key(&handle.transaction.label)) {
+            return Err(ProtocolError::SteppedDown {
+                generation: decision.generation,
+            }
+            .into());
+        } else if current
+            && known.head
+                == (Head {
+                    epoch: decision.base,
+                    hash: decision.base_hash,
+                })
+        {
+            if let Some(taken) = decision
+                .handles
+                .iter()
+                .find(|handle| known.handles.contains_key(&handle.transaction.label))
+            {
                 return Err(check::used_twice(&taken.transaction.label));
             }
             let news = known.new_confirmations(confirmations, Some(decision))?;
             known.extend(decision, head);
             known.confirm(news);
             known.prune();
-        } else if decision.epoch <= known.head.epoch && !known.decisions.contains_key(&decision.epoch) {
+        } else if decision.epoch <= known.head.epoch
+            && !known.decisions.contains_key(&decision.epoch)
+        {
             // The epoch was pruned, so the outcome of this decision is unknown.
-            return Err(LedgerError::Fenced { ours: decision.generation, found: known.generation });
+            return Err(LedgerError::Fenced {
+                ours: decision.generation,
+                found: known.generation,
+            });
         } else {
-            return Ok(Decided::Refused { generation: known.generation, head: known.head });
+            return Ok(Decided::Refused {
+                generation: known.generation,
+                head: known.head,
+            });
         }
         match lost {
             Some(LostAnswer::Made) => Err(unavailable()),
@@ -393,7 +572,12 @@ impl Ledger for MemoryLedger {
         }
     }
 
-    async fn confirm(&self, pipeline: &PipelineId, generation: Generation, confirmations: &[Confirmation]) -> Result<(), LedgerError> {
+    async fn confirm(
+        &self,
+        pipeline: &PipelineId,
+        generation: Generation,
+        confirmations: &[Confirmation],
+    ) -> Result<(), LedgerError> {
         let mut store = self.lock();
         let known = store.fenced(pipeline, generation)?;
         known.confirm(known.new_confirmations(confirmations, None)?);
@@ -411,12 +595,19 @@ impl Ledger for MemoryLedger {
         if known.replacements.contains(replacement) {
             return Ok(vouch(replacement.clone()));
         }
-        let epoch = known.handles.get(&replacement.lost).copied().ok_or_else(|| check::unnamed(&replacement.lost))?;
+        let epoch = known
+            .handles
+            .get(&replacement.lost)
+            .copied()
+            .ok_or_else(|| check::unnamed(&replacement.lost))?;
         if known.is_visible(&replacement.lost) || known.is_replaced(&replacement.lost) {
             return Err(check::unnamed(&replacement.lost));
         }
         let labels = check::replacement(replacement, epoch)?;
-        if let Some(label) = labels.iter().find(|label| known.handles.contains_key(label)) {
+        if let Some(label) = labels
+            .iter()
+            .find(|label| known.handles.contains_key(label))
+        {
             return Err(check::used_twice(label));
         }
         for label in labels {
@@ -435,14 +626,24 @@ impl Ledger for MemoryLedger {
         aborted: &[Label],
     ) -> Result<(), LedgerError> {
         let labels = Labels::new(self.id, pipeline.clone());
-        let transaction = labels.transaction(&attempt.sink, generation, attempt.epoch, attempt.lane, attempt.attempt)?;
+        let transaction = labels.transaction(
+            &attempt.sink,
+            generation,
+            attempt.epoch,
+            attempt.lane,
+            attempt.attempt,
+        )?;
         let mut store = self.lock();
         let known = store.running(pipeline, generation)?;
         if known.handles.contains_key(&transaction.label) {
             return Err(check::used_twice(&transaction.label));
         }
-        known.attempts.retain(|label, (owner, _)| *owner != generation || !aborted.contains(label));
-        known.attempts.insert(transaction.label, (generation, attempt.clone()));
+        known
+            .attempts
+            .retain(|label, (owner, _)| *owner != generation || !aborted.contains(label));
+        known
+            .attempts
+            .insert(transaction.label, (generation, attempt.clone()));
         Ok(())
     }
 
@@ -458,7 +659,11 @@ impl Ledger for MemoryLedger {
     }
 
     async fn sighting(&self, pipeline: &PipelineId) -> Result<Option<Vec<u8>>, LedgerError> {
-        Ok(self.lock().pipelines.get(pipeline).and_then(|known| known.sighting.clone()))
+        Ok(self
+            .lock()
+            .pipelines
+            .get(pipeline)
+            .and_then(|known| known.sighting.clone()))
     }
 
     async fn write_notes(
@@ -475,36 +680,72 @@ impl Ledger for MemoryLedger {
         Ok(())
     }
 
-    async fn finished(&self, pipeline: &PipelineId, after: Option<&SplitId>) -> Result<Positions, LedgerError> {
-        let mut all = self.lock().pipelines.get(pipeline).map(|known| known.finished_at(known.head.epoch)).unwrap_or_default();
+    async fn finished(
+        &self,
+        pipeline: &PipelineId,
+        after: Option<&SplitId>,
+    ) -> Result<Positions, LedgerError> {
+        let mut all = self
+            .lock()
+            .pipelines
+            .get(pipeline)
+            .map(|known| known.finished_at(known.head.epoch))
+            .unwrap_or_default();
         all.retain(|split, _| Some(split) > after);
         Ok(all)
     }
 
     async fn notes(&self, pipeline: &PipelineId) -> Result<Vec<String>, LedgerError> {
-        Ok(self.lock().pipelines.get(pipeline).into_iter().flat_map(|known| known.notes.clone()).collect())
+        Ok(self
+            .lock()
+            .pipelines
+            .get(pipeline)
+            .into_iter()
+            .flat_map(|known| known.notes.clone())
+            .collect())
     }
 
-    async fn discharge(&self, pipeline: &PipelineId, generation: Generation, owed_by: Generation) -> Result<(), LedgerError> {
+    async fn discharge(
+        &self,
+        pipeline: &PipelineId,
+        generation: Generation,
+        owed_by: Generation,
+    ) -> Result<(), LedgerError> {
         let mut store = self.lock();
         let known = store.fenced(pipeline, generation)?;
         if owed_by >= generation {
-            return Err(ProtocolError::NotOwed { generation: owed_by }.into());
+            return Err(ProtocolError::NotOwed {
+                generation: owed_by,
+            }
+            .into());
         }
         known.debts.remove(&owed_by);
         known.attempts.retain(|_, (owner, _)| *owner != owed_by);
         Ok(())
     }
 
-    async fn step_down(&self, pipeline: &PipelineId, generation: Generation) -> Result<(), LedgerError> {
+    async fn step_down(
+        &self,
+        pipeline: &PipelineId,
+        generation: Generation,
+    ) -> Result<(), LedgerError> {
         self.lock().fenced(pipeline, generation)?.stepped_down = true;
         Ok(())
     }
 
-    async fn resolve(&self, pipeline: &PipelineId, resolution: &Resolution) -> Result<(), LedgerError> {
+    async fn resolve(
+        &self,
+        pipeline: &PipelineId,
+        resolution: &Resolution,
+    ) -> Result<(), LedgerError> {
         let (mut store, label) = (self.lock(), &resolution.label);
-        let known = store.pipelines.get_mut(pipeline).ok_or_else(|| check::unnamed(label))?;
-        let is_open = known.handles.contains_key(label) && !known.confirmations.contains_key(label) && !known.is_replaced(label);
+        let known = store
+            .pipelines
+            .get_mut(pipeline)
+            .ok_or_else(|| check::unnamed(label))?;
+        let is_open = known.handles.contains_key(label)
+            && !known.confirmations.contains_key(label)
+            && !known.is_replaced(label);
         let is_visible = known.resolutions.get(label) == Some(&Answer::Committed);
         if !is_open || (is_visible && resolution.answer == Answer::Lost) {
             return Err(check::unnamed(label));

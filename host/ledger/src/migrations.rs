@@ -40,7 +40,13 @@ pub(crate) static POSTGRES: LazyLock<Migrator> = migrations! {
 };
 
 fn migration(version: i64, description: &'static str, sql: &'static str) -> Migration {
-    Migration::new(version, description.into(), MigrationType::Simple, sql.into_sql_str(), false)
+    Migration::new(
+        version,
+        description.into(),
+        MigrationType::Simple,
+        sql.into_sql_str(),
+        false,
+    )
 }
 
 #[cfg(test)]
@@ -50,9 +56,18 @@ mod tests {
     /// An unlisted file would never run.
     #[test]
     fn every_file_is_listed() {
-        for (folder, listed) in [("sqlite", SQLITE.iter().count()), ("postgres", POSTGRES.iter().count())] {
+        for (folder, listed) in [
+            ("sqlite", SQLITE.iter().count()),
+            ("postgres", POSTGRES.iter().count()),
+        ] {
             let path = std::path::Path::new("migrations").join(folder);
-            assert_eq!(std::fs::read_dir(path).map(Iterator::count).unwrap_or_default(), listed, "{folder}");
+            assert_eq!(
+                std::fs::read_dir(path)
+                    .map(Iterator::count)
+                    .unwrap_or_default(),
+                listed,
+                "{folder}"
+            );
         }
     }
 }

@@ -57,9 +57,23 @@ impl PostgresLedger {
         let (id, created) = open::prepare(url, create).await?;
         let memory = Arc::new(Memory::default());
         let slot = |purpose| Slot::new(url, id, purpose, &memory);
-        let (decides, beats, reads) = (slot(Purpose::Decide), slot(Purpose::Beat), slot(Purpose::Read));
+        let (decides, beats, reads) = (
+            slot(Purpose::Decide),
+            slot(Purpose::Beat),
+            slot(Purpose::Read),
+        );
         decides.begin().await?.rollback().await?;
-        Ok((Self { id, decides, beats, reads, memory, doubts: Doubts::default() }, created))
+        Ok((
+            Self {
+                id,
+                decides,
+                beats,
+                reads,
+                memory,
+                doubts: Doubts::default(),
+            },
+            created,
+        ))
     }
 
     /// Opens an existing ledger for reading. Works while a host uses it, and on a standby server.
@@ -71,8 +85,9 @@ impl PostgresLedger {
     /// Fails if the server has lost writes of this pipeline.
     fn check(&self, pipeline: &PipelineId) -> Result<(), LedgerError> {
         self.memory.check(pipeline, || {
-            "The database is another copy, such as a lagging standby. Bring back the server with the newest data. If the targets were restored together \
-             with the ledger, or duplicate records are acceptable, start again"
+            "The database is another copy, such as a lagging standby. Bring back the server with \
+             the newest data. If the targets were restored together with the ledger, or duplicate \
+             records are acceptable, start again"
                 .to_owned()
         })
     }
@@ -98,20 +113,32 @@ impl Database for PostgresLedger {
             Work::ReleaseLease => self.decides.begin().await,
             Work::TakeLease => {
                 let mut session = self.decides.begin().await?;
-                // A free lease has no row to lock, so candidates lock the `ledger` row. The lock on the
-                // `lease` row blocks the holder's heartbeat.
-                session.conn().rows("SELECT one FROM ledger FOR UPDATE", &[]).await?;
-                session.conn().rows("SELECT one FROM lease FOR UPDATE", &[]).await?;
+                // A free lease has no row to lock, so candidates lock the `ledger` row. The lock on
+                // the `lease` row blocks the holder's heartbeat.
+                session
+                    .conn()
+                    .rows("SELECT one FROM ledger FOR UPDATE", &[])
+                    .await?;
+                session
+                    .conn()
+                    .rows("SELECT one FROM lease FOR UPDATE", &[])
+                    .await?;
                 Ok(session)
             }
-            Work::Raise(pipeline) | Work::Resolve(pipeline) | Work::Write(pipeline) | Work::UnsyncedWrite(pipeline) => {
+            Work::Raise(pipeline)
+            | Work::Resolve(pipeline)
+            | Work::Write(pipeline)
+            | Work::UnsyncedWrite(pipeline) => {
                 // A new connection may lead to another server, so the check follows the start.
                 let mut session = self.decides.begin().await?;
                 if let Err(error) = self.check(pipeline) {
                     return session.end_with(Err(error)).await;
                 }
                 if matches!(work, Work::UnsyncedWrite(_)) {
-                    session.conn().execute("SET LOCAL synchronous_commit = off").await?;
+                    session
+                        .conn()
+                        .execute("SET LOCAL synchronous_commit = off")
+                        .await?;
                 }
                 Ok(session)
             }

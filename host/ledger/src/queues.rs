@@ -1,5 +1,5 @@
-//! The records that `weir replay` hands to the holder of the lease. A queue only grows, and its records never
-//! change. So it is a source like any other, and its writes need no fence.
+//! The records that `weir replay` hands to the holder of the lease. A queue only grows, and its
+//! records never change. So it is a source like any other, and its writes need no fence.
 
 #[cfg(feature = "sql")]
 mod stored;
@@ -32,7 +32,8 @@ pub struct Queue {
 /// One dead letter.
 #[derive(Clone, Debug)]
 pub struct Entry {
-    /// Tells it from all others: its name, and the epoch that has read its record if the ledger lists it.
+    /// Tells it from all others: its name, and the epoch that has read its record if the ledger
+    /// lists it.
     pub letter: String,
     /// See [`name`](crate::letters::name).
     pub name: String,
@@ -57,11 +58,16 @@ pub trait Queues: Letters {
     /// Sorted by name.
     async fn list(&self) -> Result<Vec<Queue>, LedgerError>;
 
-    /// Notes the new letters and appends their records, in one durable write. Creates a missing queue.
+    /// Notes the new letters and appends their records, in one durable write. Creates a missing
+    /// queue.
     async fn append(&self, queue: &Queue, entries: &[Entry]) -> Result<Vec<Taken>, LedgerError>;
 
     /// The waiting records with these numbers.
-    async fn read(&self, queue: &PipelineId, numbers: Range<u64>) -> Result<Vec<Vec<u8>>, LedgerError>;
+    async fn read(
+        &self,
+        queue: &PipelineId,
+        numbers: Range<u64>,
+    ) -> Result<Vec<Vec<u8>>, LedgerError>;
 
     /// Removes the records before `end`. Their transactions must be confirmed.
     async fn remove_delivered(&self, queue: &PipelineId, end: u64) -> Result<(), LedgerError>;

@@ -26,7 +26,11 @@ pub(crate) type Marks = BTreeMap<PipelineId, Mark>;
 impl Mark {
     /// From a row with the columns `generation`, `head_epoch`, `head_hash` and `repairs`.
     pub(crate) fn of(row: &impl Columns) -> Result<Self, LedgerError> {
-        Ok(Self { generation: Generation(row.unsigned("generation")?), head: rows::head(row)?, repairs: row.unsigned("repairs")? })
+        Ok(Self {
+            generation: Generation(row.unsigned("generation")?),
+            head: rows::head(row)?,
+            repairs: row.unsigned("repairs")?,
+        })
     }
 }
 
@@ -45,17 +49,28 @@ enum Lack {
 
 impl Lack {
     /// Compares a ledger with a mark. `None` if the ledger has reached the mark.
-    async fn of(sql: &mut impl Sql, pipeline: &PipelineId, mark: &Mark) -> Result<Option<Self>, LedgerError> {
+    async fn of(
+        sql: &mut impl Sql,
+        pipeline: &PipelineId,
+        mark: &Mark,
+    ) -> Result<Option<Self>, LedgerError> {
         let last = mark.head.epoch;
         let select = "SELECT generation, head_epoch, repairs FROM pipeline WHERE pipeline = $1";
         let Some(found) = sql.row(select, &[pipeline.into()]).await? else {
             return Ok((last > Epoch::GENESIS).then_some(Self::Epochs(Epoch::GENESIS, last)));
         };
-        let (head, repairs) = (Epoch(found.unsigned("head_epoch")?), found.unsigned("repairs")?);
+        let (head, repairs) = (
+            Epoch(found.unsigned("head_epoch")?),
+            found.unsigned("repairs")?,
+        );
         let select = "SELECT hash FROM decision WHERE pipeline = $1 AND epoch = $2";
-        let made = sql.row(select, &[pipeline.into(), Value::Number(signed(last.0)?)]).await?;
+        let made = sql
+            .row(select, &[pipeline.into(), Value::Number(signed(last.0)?)])
+            .await?;
         match made.as_ref().map(|row| row.text("hash")).transpose()? {
-            Some(made) if made != mark.head.hash.to_string() => return Ok(Some(Self::Another(last))),
+            Some(made) if made != mark.head.hash.to_string() => {
+                return Ok(Some(Self::Another(last)));
+            }
             None if head < last => return Ok(Some(Self::Epochs(head, last))),
             // The decision matches, or was pruned.
             Some(_) | None => {}
@@ -70,20 +85,28 @@ impl Lack {
         match self {
             Self::Epochs(known, last) => {
                 let first = known.next();
-                let missing = if first == last { format!("epoch {last}") } else { format!("epochs {first} to {last}") };
+                let missing = if first == last {
+                    format!("epoch {last}")
+                } else {
+                    format!("epochs {first} to {last}")
+                };
                 format!(
-                    "the ledger is older than it was: it lacks {missing} of pipeline {pipeline}, whose records would be written a second time"
+                    "the ledger is older than it was: it lacks {missing} of pipeline {pipeline}, \
+                     whose records would be written a second time"
                 )
             }
             Self::Another(epoch) => format!(
-                "the ledger was replaced: it has another epoch {epoch} of pipeline {pipeline}, because a copy of it was used elsewhere. Records would be \
-                 written a second time"
+                "the ledger was replaced: it has another epoch {epoch} of pipeline {pipeline}, \
+                 because a copy of it was used elsewhere. Records would be written a second time"
             ),
             Self::Repairs(times) => format!(
-                "the ledger is older than it was: it does not know how lost transactions of pipeline {pipeline} were settled ({times}). Their records would be written a \
+                "the ledger is older than it was: it does not know how lost transactions of \
+                 pipeline {pipeline} were settled ({times}). Their records would be written a \
                  second time"
             ),
-            Self::Generations => format!("the ledger is older than it was: it lacks later starts of pipeline {pipeline}"),
+            Self::Generations => format!(
+                "the ledger is older than it was: it lacks later starts of pipeline {pipeline}"
+            ),
         }
     }
 }
@@ -101,7 +124,10 @@ struct Remembered {
 
 impl Memory {
     pub(crate) fn new(marks: Marks) -> Self {
-        Self(Mutex::new(Remembered { marks, ..Remembered::default() }))
+        Self(Mutex::new(Remembered {
+            marks,
+            ..Remembered::default()
+        }))
     }
 
     fn lock(&self) -> MutexGuard<'_, Remembered> {
@@ -139,10 +165,16 @@ impl Memory {
 
     /// Fails if the ledger has lost writes of this pipeline. `remedy` supplies the advice in the
     /// error.
-    pub(crate) fn check(&self, pipeline: &PipelineId, remedy: impl FnOnce() -> String) -> Result<(), LedgerError> {
+    pub(crate) fn check(
+        &self,
+        pipeline: &PipelineId,
+        remedy: impl FnOnce() -> String,
+    ) -> Result<(), LedgerError> {
         match self.lock().behind.get(pipeline) {
             None => Ok(()),
-            Some(lack) => Err(LedgerError::Older { message: format!("{}. {}", lack.tell(pipeline), remedy()) }),
+            Some(lack) => Err(LedgerError::Older {
+                message: format!("{}. {}", lack.tell(pipeline), remedy()),
+            }),
         }
     }
 }

@@ -31,11 +31,16 @@ pub trait LedgerReader: Send + Sync + std::fmt::Debug {
     /// The holder, and the counter of its heartbeats.
     async fn lease(&self) -> Result<Option<(Holder, i64)>, LedgerError>;
 
-    /// The pipeline status that the holder stored with [`Ledger::write_status`](crate::Ledger::write_status).
+    /// The pipeline status that the holder stored with
+    /// [`Ledger::write_status`](crate::Ledger::write_status).
     async fn standing(&self) -> Result<Option<Vec<u8>>, LedgerError>;
 
     /// See [`Ledger::finished`](crate::Ledger::finished).
-    async fn finished(&self, _pipeline: &PipelineId, _after: Option<&SplitId>) -> Result<Positions, LedgerError> {
+    async fn finished(
+        &self,
+        _pipeline: &PipelineId,
+        _after: Option<&SplitId>,
+    ) -> Result<Positions, LedgerError> {
         Ok(Positions::new())
     }
 

@@ -11,8 +11,9 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
 use weir_protocol::{
-    AbortPermit, Attempt, CommitPermit, Confirmation, Decision, Delivery, Durable, Epoch, Generation, Hash, Head, Labels, Lane, LedgerId,
-    Manifest, PipelineFacts, PipelineId, Position, PreparedHandle, SinkId, SinkManifest, SplitId, Transaction,
+    AbortPermit, Attempt, CommitPermit, Confirmation, Decision, Delivery, Durable, Epoch,
+    Generation, Hash, Head, Labels, Lane, LedgerId, Manifest, PipelineFacts, PipelineId, Position,
+    PreparedHandle, SinkId, SinkManifest, SplitId, Transaction,
 };
 
 use crate::{Decided, Ledger, LedgerError, MemoryLedger};
@@ -38,10 +39,19 @@ impl Rights {
     pub const GENERATION: Generation = Generation(1);
 
     /// Ledgers with different ids give different labels.
-    pub fn new(id: LedgerId, pipeline: PipelineId, manifest: Manifest) -> Result<Self, LedgerError> {
+    pub fn new(
+        id: LedgerId,
+        pipeline: PipelineId,
+        manifest: Manifest,
+    ) -> Result<Self, LedgerError> {
         let ledger = MemoryLedger::new(id);
         at_once(ledger.raise_generation(&pipeline, Generation(0), &manifest))?;
-        Ok(Self { ledger, pipeline, manifest, head: Head::GENESIS })
+        Ok(Self {
+            ledger,
+            pipeline,
+            manifest,
+            head: Head::GENESIS,
+        })
     }
 
     /// A manifest for exactly-once sinks, of which only the names and the format of handles matter.
@@ -62,12 +72,33 @@ impl Rights {
             dead_letters: false,
         };
         let (source, sinks) = ("none".to_owned(), sinks.iter().map(sink).collect());
-        Manifest { lanes, source, delivery: Delivery::ExactlyOnce, sinks, after_silence: false, window: None, past: Default::default() }
+        Manifest {
+            lanes,
+            source,
+            delivery: Delivery::ExactlyOnce,
+            sinks,
+            after_silence: false,
+            window: None,
+            past: Default::default(),
+        }
     }
 
     /// The first attempt of a lane at a sink.
-    pub fn transaction(&self, sink: &SinkId, epoch: Epoch, lane: Lane) -> Result<Transaction, LedgerError> {
-        Ok(Labels::new(self.ledger.id(), self.pipeline.clone()).transaction(sink, Self::GENERATION, epoch, lane, Attempt::FIRST)?)
+    pub fn transaction(
+        &self,
+        sink: &SinkId,
+        epoch: Epoch,
+        lane: Lane,
+    ) -> Result<Transaction, LedgerError> {
+        Ok(
+            Labels::new(self.ledger.id(), self.pipeline.clone()).transaction(
+                sink,
+                Self::GENERATION,
+                epoch,
+                lane,
+                Attempt::FIRST,
+            )?,
+        )
     }
 
     /// The next epoch's transactions at a sink, one for each lane.
@@ -75,27 +106,50 @@ impl Rights {
         let (epoch, before) = (self.head.epoch.next(), Arc::new(self.copy()));
         // The main ledger advances with a decision that names none of these transactions.
         self.decide_handles(Vec::new())?;
-        let claim = |lane| Ok(Claim { transaction: self.transaction(sink, epoch, Lane(lane))?, before: before.clone() });
+        let claim = |lane| {
+            Ok(Claim {
+                transaction: self.transaction(sink, epoch, Lane(lane))?,
+                before: before.clone(),
+            })
+        };
         (0..self.manifest.lanes).map(claim).collect()
     }
 
     /// Writes the decision of the next epoch.
-    pub fn decide(&mut self, decision: &Decision, confirmations: &[Confirmation]) -> Result<Durable<Decision>, LedgerError> {
-        let Decided::Made(made) = at_once(self.ledger.decide(decision, confirmations))? else { return Err(broken("refused a decision")) };
+    pub fn decide(
+        &mut self,
+        decision: &Decision,
+        confirmations: &[Confirmation],
+    ) -> Result<Durable<Decision>, LedgerError> {
+        let Decided::Made(made) = at_once(self.ledger.decide(decision, confirmations))? else {
+            return Err(broken("refused a decision"));
+        };
         self.head = decision.head()?;
         Ok(made)
     }
 
     /// The facts that the next generation would find now.
     pub fn next_facts(&self) -> Result<Durable<PipelineFacts>, LedgerError> {
-        at_once(self.ledger.backup().raise_generation(&self.pipeline, Self::GENERATION, &self.manifest))
+        at_once(self.ledger.backup().raise_generation(
+            &self.pipeline,
+            Self::GENERATION,
+            &self.manifest,
+        ))
     }
 
     fn copy(&self) -> Self {
-        Self { ledger: self.ledger.backup(), pipeline: self.pipeline.clone(), manifest: self.manifest.clone(), head: self.head }
+        Self {
+            ledger: self.ledger.backup(),
+            pipeline: self.pipeline.clone(),
+            manifest: self.manifest.clone(),
+            head: self.head,
+        }
     }
 
-    fn decide_handles(&mut self, handles: Vec<PreparedHandle>) -> Result<Durable<Decision>, LedgerError> {
+    fn decide_handles(
+        &mut self,
+        handles: Vec<PreparedHandle>,
+    ) -> Result<Durable<Decision>, LedgerError> {
         let epoch = self.head.epoch.next();
         let decision = Decision {
             pipeline: self.pipeline.clone(),
@@ -104,7 +158,11 @@ impl Rights {
             base: self.head.epoch,
             base_hash: self.head.hash,
             snapshot: true,
-            positions: [(SplitId::try_from("none".to_owned())?, Position(epoch.0.to_be_bytes().into()))].into(),
+            positions: [(
+                SplitId::try_from("none".to_owned())?,
+                Position(epoch.0.to_be_bytes().into()),
+            )]
+            .into(),
             handles,
             once: Vec::new(),
             rewound_to: None,
@@ -133,14 +191,27 @@ impl Claim {
             dead_letters: Vec::new(),
             piece: None,
         };
-        self.before.copy().decide_handles(vec![prepared])?.permits().pop().ok_or_else(|| broken("gave no right to commit a decided handle"))
+        self.before
+            .copy()
+            .decide_handles(vec![prepared])?
+            .permits()
+            .pop()
+            .ok_or_else(|| broken("gave no right to commit a decided handle"))
     }
 
     /// The right to abort it.
     pub fn to_abort(&self) -> Result<AbortPermit, LedgerError> {
         let facts = self.before.next_facts()?;
-        let owed = facts.get().debts.iter().map(|debt| facts.sweep(debt)).collect::<Result<Vec<_>, _>>()?;
-        let permit = owed.into_iter().flatten().find(|permit| permit.transaction() == &self.transaction);
+        let owed = facts
+            .get()
+            .debts
+            .iter()
+            .map(|debt| facts.sweep(debt))
+            .collect::<Result<Vec<_>, _>>()?;
+        let permit = owed
+            .into_iter()
+            .flatten()
+            .find(|permit| permit.transaction() == &self.transaction);
         permit.ok_or_else(|| broken("owes no sweep of an undecided transaction"))
     }
 }
@@ -154,5 +225,7 @@ fn at_once<T>(call: impl Future<Output = Result<T, LedgerError>>) -> Result<T, L
 }
 
 fn broken(what: &str) -> LedgerError {
-    LedgerError::Corrupt { message: format!("a private ledger {what}") }
+    LedgerError::Corrupt {
+        message: format!("a private ledger {what}"),
+    }
 }

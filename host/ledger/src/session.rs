@@ -1,8 +1,8 @@
 //! A transaction on either database.
 //!
-//! A transaction takes its connection out of a slot, and puts it back when it ends cleanly. After an
-//! error or a cancellation the connection is closed, which rolls back. The next transaction opens and
-//! checks a new one. So a connection in an unknown state is never reused.
+//! A transaction takes its connection out of a slot, and puts it back when it ends cleanly. After
+//! an error or a cancellation the connection is closed, which rolls back. The next transaction
+//! opens and checks a new one. So a connection in an unknown state is never reused.
 
 use async_trait::async_trait;
 use tokio::sync::{MutexGuard, watch};
@@ -29,8 +29,16 @@ pub(crate) struct Session<'a, C> {
 }
 
 impl<'a, C: Transactional> Session<'a, C> {
-    pub(crate) fn new(slot: MutexGuard<'a, Option<C>>, conn: C, commits: Option<&'a watch::Sender<()>>) -> Self {
-        Self { slot, conn, commits }
+    pub(crate) fn new(
+        slot: MutexGuard<'a, Option<C>>,
+        conn: C,
+        commits: Option<&'a watch::Sender<()>>,
+    ) -> Self {
+        Self {
+            slot,
+            conn,
+            commits,
+        }
     }
 
     pub(crate) fn conn(&mut self) -> &mut C {
@@ -54,13 +62,24 @@ impl<'a, C: Transactional> Session<'a, C> {
     }
 
     /// Rolls back, and then returns the result.
-    pub(crate) async fn end_with<T>(self, result: Result<T, LedgerError>) -> Result<T, LedgerError> {
+    pub(crate) async fn end_with<T>(
+        self,
+        result: Result<T, LedgerError>,
+    ) -> Result<T, LedgerError> {
         self.rollback().await.and(result)
     }
 
     /// Commits if the write succeeded, and rolls back otherwise.
-    pub(crate) async fn finish<T>(self, written: Result<T, LedgerError>, step: Step) -> Result<T, LedgerError> {
-        if written.is_ok() { self.commit(step).await.and(written) } else { self.end_with(written).await }
+    pub(crate) async fn finish<T>(
+        self,
+        written: Result<T, LedgerError>,
+        step: Step,
+    ) -> Result<T, LedgerError> {
+        if written.is_ok() {
+            self.commit(step).await.and(written)
+        } else {
+            self.end_with(written).await
+        }
     }
 
     /// Puts back a connection that has no transaction open.

@@ -35,8 +35,16 @@ pub(crate) struct OverLabels {
 macro_rules! over_labels {
     ($before:literal, $after:literal) => {
         $crate::sql::OverLabels {
-            sqlite: concat!($before, " (SELECT value AS label FROM json_each($1)) AS list ", $after),
-            postgres: concat!($before, " (SELECT value AS label FROM json_array_elements_text($1::json)) AS list ", $after),
+            sqlite: concat!(
+                $before,
+                " (SELECT value AS label FROM json_each($1)) AS list ",
+                $after
+            ),
+            postgres: concat!(
+                $before,
+                " (SELECT value AS label FROM json_array_elements_text($1::json)) AS list ",
+                $after
+            ),
         }
     };
 }
@@ -47,13 +55,25 @@ pub(crate) trait Sql: Send {
     type Row: Columns + Send + Sync;
 
     /// Runs a statement, and returns how many rows it changed.
-    fn run(&mut self, sql: &'static str, values: &[Value<'_>]) -> impl Future<Output = Result<u64, LedgerError>> + Send;
+    fn run(
+        &mut self,
+        sql: &'static str,
+        values: &[Value<'_>],
+    ) -> impl Future<Output = Result<u64, LedgerError>> + Send;
 
     /// Every row that a statement finds.
-    fn rows(&mut self, sql: &'static str, values: &[Value<'_>]) -> impl Future<Output = Result<Vec<Self::Row>, LedgerError>> + Send;
+    fn rows(
+        &mut self,
+        sql: &'static str,
+        values: &[Value<'_>],
+    ) -> impl Future<Output = Result<Vec<Self::Row>, LedgerError>> + Send;
 
     /// For statements that return at most one row.
-    fn row(&mut self, sql: &'static str, values: &[Value<'_>]) -> impl Future<Output = Result<Option<Self::Row>, LedgerError>> + Send {
+    fn row(
+        &mut self,
+        sql: &'static str,
+        values: &[Value<'_>],
+    ) -> impl Future<Output = Result<Option<Self::Row>, LedgerError>> + Send {
         async move { Ok(self.rows(sql, values).await?.pop()) }
     }
 
@@ -64,10 +84,15 @@ pub(crate) trait Sql: Send {
         labels: &[&Label],
         values: &[Value<'_>],
     ) -> impl Future<Output = Result<Vec<Self::Row>, LedgerError>> + Send {
-        let list = serde_json::to_string(&labels).map_err(|source| ProtocolError::Encode { what: "list of labels", source });
+        let list = serde_json::to_string(&labels).map_err(|source| ProtocolError::Encode {
+            what: "list of labels",
+            source,
+        });
         async move {
             let list = list?;
-            let values: Vec<_> = std::iter::once(Value::Text(&list)).chain(values.iter().copied()).collect();
+            let values: Vec<_> = std::iter::once(Value::Text(&list))
+                .chain(values.iter().copied())
+                .collect();
             self.rows(Self::dialect(sql), &values).await
         }
     }
@@ -77,7 +102,10 @@ pub(crate) trait Sql: Send {
 
     /// Blocks other writers of the pipeline until this transaction ends, so that later reads stay
     /// valid.
-    fn lock(&mut self, pipeline: &PipelineId) -> impl Future<Output = Result<(), LedgerError>> + Send;
+    fn lock(
+        &mut self,
+        pipeline: &PipelineId,
+    ) -> impl Future<Output = Result<(), LedgerError>> + Send;
 
     /// The database's wall clock, in milliseconds since 1970. For display only.
     fn now_ms(&mut self) -> impl Future<Output = Result<i64, LedgerError>> + Send;
@@ -100,7 +128,8 @@ pub(crate) trait Columns {
 
     fn unsigned(&self, column: &str) -> Result<u64, LedgerError> {
         let number = self.signed(column)?;
-        u64::try_from(number).map_err(|_| LedgerError::corrupt(format!("{column} has the value {number}")))
+        u64::try_from(number)
+            .map_err(|_| LedgerError::corrupt(format!("{column} has the value {number}")))
     }
 }
 
@@ -110,5 +139,6 @@ fn missing(column: &str) -> LedgerError {
 
 /// Both databases store only signed integers.
 pub(crate) fn signed(number: u64) -> Result<i64, LedgerError> {
-    i64::try_from(number).map_err(|_| LedgerError::corrupt(format!("the number {number} is too large to store")))
+    i64::try_from(number)
+        .map_err(|_| LedgerError::corrupt(format!("the number {number} is too large to store")))
 }

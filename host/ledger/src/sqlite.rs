@@ -63,9 +63,15 @@ impl SqliteLedger {
     pub async fn open(path: &Path, create: bool) -> Result<(Self, bool), LedgerError> {
         let path = open::check_path_to_write(path, create)?;
         let created = open::prepare(&path, create).await?;
-        let file = FileIdentity::of(&path).map_err(|error| open::cannot_open(&path, error.to_string()))?;
+        let file =
+            FileIdentity::of(&path).map_err(|error| open::cannot_open(&path, error.to_string()))?;
         let slot = |purpose| Slot::new(&path, &file, purpose);
-        let (decides, beats, sights, reads) = (slot(Purpose::Decide), slot(Purpose::Beat), slot(Purpose::Beat), slot(Purpose::Read));
+        let (decides, beats, sights, reads) = (
+            slot(Purpose::Decide),
+            slot(Purpose::Beat),
+            slot(Purpose::Beat),
+            slot(Purpose::Read),
+        );
         quiet::keep_file_whole(&decides);
         let mut session = decides.connection().await?;
         let id = open::read_id(session.conn()).await?;
@@ -106,12 +112,19 @@ impl SqliteLedger {
     /// If a takeover finds the file locked, names the lease holder, which most likely holds the
     /// lock.
     async fn name_blocker(&self, error: LedgerError) -> LedgerError {
-        let LedgerError::Unavailable { message } = error else { return error };
-        let Ok(mut session) = self.reads.begin().await else { return LedgerError::Unavailable { message } };
+        let LedgerError::Unavailable { message } = error else {
+            return error;
+        };
+        let Ok(mut session) = self.reads.begin().await else {
+            return LedgerError::Unavailable { message };
+        };
         match write::current_lease(session.conn()).await {
             Ok(Some((holder, _))) => open::cannot_open(
                 &self.path,
-                format!("it is locked ({message}), probably by {holder}, which holds its lease; if that process is frozen, end it"),
+                format!(
+                    "it is locked ({message}), probably by {holder}, which holds its lease; if \
+                     that process is frozen, end it"
+                ),
             ),
             Ok(None) | Err(_) => LedgerError::Unavailable { message },
         }
@@ -121,7 +134,8 @@ impl SqliteLedger {
     fn check(&self, pipeline: &PipelineId) -> Result<(), LedgerError> {
         self.memory.check(pipeline, || {
             format!(
-                "Bring back the newest ledger. If the targets were restored together with this ledger, or duplicate records are acceptable, delete {} and start again",
+                "Bring back the newest ledger. If the targets were restored together with this \
+                 ledger, or duplicate records are acceptable, delete {} and start again",
                 self.witness.path().display()
             )
         })
@@ -168,7 +182,10 @@ impl Database for SqliteLedger {
         &self.doubts
     }
 
-    async fn begin<'a>(&'a self, work: Work<'_>) -> Result<Session<'a, SqliteConnection>, LedgerError> {
+    async fn begin<'a>(
+        &'a self,
+        work: Work<'_>,
+    ) -> Result<Session<'a, SqliteConnection>, LedgerError> {
         if let Work::Peek(pipeline) | Work::Raise(pipeline) | Work::Resolve(pipeline) = work {
             self.check(pipeline)?;
         }
@@ -176,7 +193,9 @@ impl Database for SqliteLedger {
             Work::Read | Work::Peek(_) => self.reads.begin().await,
             Work::Heartbeat => self.beats.begin().await,
             Work::UnsyncedWrite(_) => self.sights.begin().await,
-            Work::ReadBack | Work::ReleaseLease | Work::Resolve(_) | Work::Write(_) => self.decides.begin().await,
+            Work::ReadBack | Work::ReleaseLease | Work::Resolve(_) | Work::Write(_) => {
+                self.decides.begin().await
+            }
             Work::Raise(_) => {
                 self.make_whole().await?;
                 erase::if_requested(&self.decides, &self.reads).await;
@@ -212,10 +231,20 @@ impl Database for SqliteLedger {
 
     /// In tests, the answer can get lost before or after the commit.
     #[cfg(test)]
-    async fn commit_decision(&self, session: Session<'_, SqliteConnection>) -> Result<(), LedgerError> {
+    async fn commit_decision(
+        &self,
+        session: Session<'_, SqliteConnection>,
+    ) -> Result<(), LedgerError> {
         use crate::memory::LostAnswer;
-        let lost = self.lost_answers.lock().map(|mut answers| answers.pop_front()).ok().flatten();
-        let unavailable = || LedgerError::Unavailable { message: "the answer was lost".to_owned() };
+        let lost = self
+            .lost_answers
+            .lock()
+            .map(|mut answers| answers.pop_front())
+            .ok()
+            .flatten();
+        let unavailable = || LedgerError::Unavailable {
+            message: "the answer was lost".to_owned(),
+        };
         match lost {
             None => session.commit(Step::Decide).await,
             Some(LostAnswer::NotMade) => Err(unavailable()),

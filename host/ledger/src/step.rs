@@ -30,7 +30,8 @@ pub enum Step {
     RecordAttempt,
     /// [`Ledger::save_sighting`](crate::Ledger::save_sighting).
     SaveSighting,
-    /// [`Ledger::write_notes`](crate::Ledger::write_notes), and the writes of [`Queues`](crate::queues::Queues).
+    /// [`Ledger::write_notes`](crate::Ledger::write_notes), and the writes of
+    /// [`Queues`](crate::queues::Queues).
     WriteNotes,
     /// [`Ledger::discharge`](crate::Ledger::discharge).
     Discharge,
@@ -77,11 +78,17 @@ impl Step {
             Self::Heartbeat => ("ledger.heartbeat.before", "ledger.heartbeat.after"),
             Self::WriteStatus => ("ledger.write-status.before", "ledger.write-status.after"),
             Self::ReleaseLease => ("ledger.release-lease.before", "ledger.release-lease.after"),
-            Self::RaiseGeneration => ("ledger.raise-generation.before", "ledger.raise-generation.after"),
+            Self::RaiseGeneration => (
+                "ledger.raise-generation.before",
+                "ledger.raise-generation.after",
+            ),
             Self::Decide => ("ledger.decide.before", "ledger.decide.after"),
             Self::Confirm => ("ledger.confirm.before", "ledger.confirm.after"),
             Self::Replace => ("ledger.replace.before", "ledger.replace.after"),
-            Self::RecordAttempt => ("ledger.record-attempt.before", "ledger.record-attempt.after"),
+            Self::RecordAttempt => (
+                "ledger.record-attempt.before",
+                "ledger.record-attempt.after",
+            ),
             Self::WriteNotes => ("ledger.note.before", "ledger.note.after"),
             Self::SaveSighting => ("ledger.sight.before", "ledger.sight.after"),
             Self::Discharge => ("ledger.discharge.before", "ledger.discharge.after"),
@@ -93,7 +100,10 @@ impl Step {
 
 /// Commits, between the two points of a step.
 #[cfg(feature = "sql")]
-pub(crate) async fn commit<T, E>(step: Step, commit: impl Future<Output = Result<T, E>>) -> Result<T, E> {
+pub(crate) async fn commit<T, E>(
+    step: Step,
+    commit: impl Future<Output = Result<T, E>>,
+) -> Result<T, E> {
     pass(step.before());
     let committed = commit.await?;
     pass(step.after());
@@ -113,7 +123,10 @@ mod tests {
 
     #[test]
     fn every_point_has_a_name_of_its_own() {
-        let names: std::collections::BTreeSet<_> = Step::ALL.iter().flat_map(|step| [step.before(), step.after()]).collect();
+        let names: std::collections::BTreeSet<_> = Step::ALL
+            .iter()
+            .flat_map(|step| [step.before(), step.after()])
+            .collect();
         assert_eq!(names.len(), 2 * Step::ALL.len());
     }
 }

@@ -39,7 +39,10 @@ impl Serialize for Written {
         use serde::ser::SerializeStruct;
         let milliseconds = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
         let mut written = to.serialize_struct("Written", 2)?;
-        written.serialize_field("at_ms", &milliseconds(self.at.duration_since(UNIX_EPOCH).unwrap_or_default()))?;
+        written.serialize_field(
+            "at_ms",
+            &milliseconds(self.at.duration_since(UNIX_EPOCH).unwrap_or_default()),
+        )?;
         written.serialize_field("age_ms", &milliseconds(self.age))?;
         written.end()
     }

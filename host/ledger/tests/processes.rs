@@ -4,8 +4,17 @@
 //! The binary starts itself as those processes, so it needs a main function. If the environment
 //! names a role, it plays that role. Otherwise it runs the tests in sequence.
 
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, missing_docs, reason = "a test may")]
-#![allow(clippy::print_stdout, reason = "the processes tell each other through pipes")]
+#![allow(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::panic,
+    missing_docs,
+    reason = "a test may"
+)]
+#![allow(
+    clippy::print_stdout,
+    reason = "the processes tell each other through pipes"
+)]
 
 mod support;
 
@@ -38,7 +47,11 @@ const PATIENCE: Duration = Duration::from_secs(60);
 type Test = fn(&tokio::runtime::Runtime);
 
 fn main() {
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .worker_threads(2)
+        .enable_all()
+        .build()
+        .unwrap();
     if let Ok(role) = std::env::var(ROLE) {
         let path = PathBuf::from(std::env::var(LEDGER).unwrap());
         return runtime.block_on(async {
@@ -51,9 +64,18 @@ fn main() {
         });
     }
     let tests: &[(&str, Test)] = &[
-        ("a_kill_inside_a_decision_leaves_a_decision_or_none", a_kill_inside_a_decision_leaves_a_decision_or_none),
-        ("of_processes_that_create_one_ledger_at_once_one_does", of_processes_that_create_one_ledger_at_once_one_does),
-        ("what_this_user_may_not_write_is_refused_when_it_is_opened", what_this_user_may_not_write_is_refused_when_it_is_opened),
+        (
+            "a_kill_inside_a_decision_leaves_a_decision_or_none",
+            a_kill_inside_a_decision_leaves_a_decision_or_none,
+        ),
+        (
+            "of_processes_that_create_one_ledger_at_once_one_does",
+            of_processes_that_create_one_ledger_at_once_one_does,
+        ),
+        (
+            "what_this_user_may_not_write_is_refused_when_it_is_opened",
+            what_this_user_may_not_write_is_refused_when_it_is_opened,
+        ),
     ];
     let runtime = Arc::new(runtime);
     let trials = tests.iter().map(|&(name, test)| {
@@ -63,13 +85,24 @@ fn main() {
             Ok(())
         })
     });
-    libtest_mimic::run(&Arguments { test_threads: Some(1), ..Arguments::from_args() }, trials.collect()).exit();
+    libtest_mimic::run(
+        &Arguments {
+            test_threads: Some(1),
+            ..Arguments::from_args()
+        },
+        trials.collect(),
+    )
+    .exit();
 }
 
 /// Starts this binary in a role.
 fn start(exe: &Path, role: &str, path: &Path) -> Command {
     let mut command = Command::new(exe);
-    command.env(ROLE, role).env(LEDGER, path).stdin(Stdio::null()).stdout(Stdio::piped());
+    command
+        .env(ROLE, role)
+        .env(LEDGER, path)
+        .stdin(Stdio::null())
+        .stdout(Stdio::piped());
     command
 }
 
@@ -81,11 +114,21 @@ fn this_exe() -> PathBuf {
 async fn decide_until_killed(path: &Path) {
     let (ledger, _) = SqliteLedger::open(path, true).await.unwrap();
     let holder = Holder::this_process().unwrap();
-    assert_eq!(ledger.take_lease(&holder, None).await.unwrap(), LeaseAnswer::Taken, "the killed holder is replaced at once");
+    assert_eq!(
+        ledger.take_lease(&holder, None).await.unwrap(),
+        LeaseAnswer::Taken,
+        "the killed holder is replaced at once"
+    );
     let ledger: Arc<dyn Ledger> = Arc::new(ledger);
     let mut host = Host::start(ledger.clone()).await;
     let mut out = std::io::stdout();
-    writeln!(out, "started {} {}", host.generation, host.state.head().epoch).unwrap();
+    writeln!(
+        out,
+        "started {} {}",
+        host.generation,
+        host.state.head().epoch
+    )
+    .unwrap();
     let end = Instant::now() + PATIENCE;
     while Instant::now() < end {
         // A heartbeat in the middle of it, as in a host.
@@ -105,13 +148,22 @@ async fn open_and_tell(path: &Path, create: bool) {
 
 /// All output of a process until it ends.
 fn said(child: &mut Child) -> Vec<String> {
-    BufReader::new(child.stdout.take().unwrap()).lines().map(|line| line.unwrap()).collect()
+    BufReader::new(child.stdout.take().unwrap())
+        .lines()
+        .map(|line| line.unwrap())
+        .collect()
 }
 
 fn a_kill_inside_a_decision_leaves_a_decision_or_none(runtime: &tokio::runtime::Runtime) {
-    let seed = std::env::var(SEED).ok().and_then(|seed| seed.parse().ok()).unwrap_or_else(|| std::process::id().into());
+    let seed = std::env::var(SEED)
+        .ok()
+        .and_then(|seed| seed.parse().ok())
+        .unwrap_or_else(|| std::process::id().into());
     println!("kill moments of seed {seed}; {SEED} repeats them");
-    let mut rng = TestRng::from_seed(RngAlgorithm::ChaCha, &Hash::of(&u64::to_le_bytes(seed)).to_string().as_bytes()[..32]);
+    let mut rng = TestRng::from_seed(
+        RngAlgorithm::ChaCha,
+        &Hash::of(&u64::to_le_bytes(seed)).to_string().as_bytes()[..32],
+    );
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("weir.db");
     let mut promised: BTreeMap<Epoch, Hash> = BTreeMap::new();
@@ -126,7 +178,11 @@ fn a_kill_inside_a_decision_leaves_a_decision_or_none(runtime: &tokio::runtime::
         // Kill the process during the decision that follows this count. Only the exact point
         // depends on timing.
         let (made, since) = (rng.next_u32() % 20, Instant::now());
-        let mut heard: Vec<String> = lines.by_ref().take(made as usize).map(|line| line.unwrap()).collect();
+        let mut heard: Vec<String> = lines
+            .by_ref()
+            .take(made as usize)
+            .map(|line| line.unwrap())
+            .collect();
         one_takes = since.elapsed().checked_div(made).unwrap_or(one_takes);
         std::thread::sleep(one_takes * (rng.next_u32() % 1_000) / 1_000);
         child.kill().unwrap();
@@ -143,8 +199,16 @@ fn a_kill_inside_a_decision_leaves_a_decision_or_none(runtime: &tokio::runtime::
         child.wait().unwrap();
         unpromised += runtime.block_on(check_promises(&path, &mut promised, round));
     }
-    assert!(promised.len() > 100, "only {} decisions were made in all rounds", promised.len());
-    println!("{} decisions reported as made in {ROUNDS} rounds, {unpromised} more found made whose answer was cut off", promised.len());
+    assert!(
+        promised.len() > 100,
+        "only {} decisions were made in all rounds",
+        promised.len()
+    );
+    println!(
+        "{} decisions reported as made in {ROUNDS} rounds, {unpromised} more found made whose \
+         answer was cut off",
+        promised.len()
+    );
 }
 
 /// Checks that every reported decision is stored, and that all stored decisions are complete.
@@ -153,20 +217,39 @@ async fn check_promises(path: &Path, promised: &mut BTreeMap<Epoch, Hash>, round
     let reader = SqliteLedger::open_read_only(path).await.unwrap();
     let facts = reader.history(&pipeline()).await.unwrap().unwrap();
     PipelineState::from_facts(&facts).unwrap();
-    let newest = promised.last_key_value().map_or(Epoch::GENESIS, |(epoch, _)| *epoch);
+    let newest = promised
+        .last_key_value()
+        .map_or(Epoch::GENESIS, |(epoch, _)| *epoch);
     let head = facts.head.epoch;
-    assert!(head >= newest, "round {round}: epoch {newest} was reported as made, and the ledger ends with epoch {head}");
+    assert!(
+        head >= newest,
+        "round {round}: epoch {newest} was reported as made, and the ledger ends with epoch {head}"
+    );
     let more = head.0 - newest.0;
-    assert!(more <= 1, "round {round}: epochs {newest} to {head} were made, and their answers held back");
+    assert!(
+        more <= 1,
+        "round {round}: epochs {newest} to {head} were made, and their answers held back"
+    );
     promised.insert(head, facts.head.hash);
     for decision in &facts.decisions {
         if let Some(hash) = promised.get(&decision.epoch) {
-            assert_eq!(decision.head().unwrap().hash, *hash, "round {round}: epoch {} is another decision", decision.epoch);
+            assert_eq!(
+                decision.head().unwrap().hash,
+                *hash,
+                "round {round}: epoch {} is another decision",
+                decision.epoch
+            );
         }
         assert_eq!(decision.handles.len(), 1);
     }
-    let unconfirmed = PipelineState::from_facts(&facts).unwrap().unconfirmed().count();
-    assert!(unconfirmed <= 1, "round {round}: a decision and the confirmations that it carries are durable together");
+    let unconfirmed = PipelineState::from_facts(&facts)
+        .unwrap()
+        .unconfirmed()
+        .count();
+    assert!(
+        unconfirmed <= 1,
+        "round {round}: a decision and the confirmations that it carries are durable together"
+    );
     more
 }
 
@@ -174,15 +257,25 @@ fn of_processes_that_create_one_ledger_at_once_one_does(_: &tokio::runtime::Runt
     for _ in 0..5 {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("weir.db");
-        let mut children: Vec<_> = (0..6).map(|_| start(&this_exe(), "create", &path).spawn().unwrap()).collect();
+        let mut children: Vec<_> = (0..6)
+            .map(|_| start(&this_exe(), "create", &path).spawn().unwrap())
+            .collect();
         let answers: Vec<String> = children.iter_mut().flat_map(said).collect();
         for mut child in children {
             child.wait().unwrap();
         }
-        let created: Vec<_> = answers.iter().filter(|answer| answer.ends_with("true")).collect();
+        let created: Vec<_> = answers
+            .iter()
+            .filter(|answer| answer.ends_with("true"))
+            .collect();
         assert_eq!(created.len(), 1, "{answers:?}");
         let id = |answer: &String| answer.split(' ').nth(1).map(str::to_owned);
-        assert!(answers.iter().all(|answer| answer.starts_with("opened") && id(answer) == id(created[0])), "{answers:?}");
+        assert!(
+            answers
+                .iter()
+                .all(|answer| answer.starts_with("opened") && id(answer) == id(created[0])),
+            "{answers:?}"
+        );
     }
 }
 
@@ -197,7 +290,9 @@ fn what_this_user_may_not_write_is_refused_when_it_is_opened(runtime: &tokio::ru
     fs::create_dir(&ledgers).unwrap();
     let path = ledgers.join("weir.db");
     runtime.block_on(async { SqliteLedger::open(&path, true).await.unwrap() });
-    let is_root = fs::metadata("/proc/self").map(|own| std::os::unix::fs::MetadataExt::uid(&own) == 0).unwrap();
+    let is_root = fs::metadata("/proc/self")
+        .map(|own| std::os::unix::fs::MetadataExt::uid(&own) == 0)
+        .unwrap();
     let ask = |role: &str, path: &Path| {
         let mut command = start(&exe, role, path);
         if is_root {
@@ -208,28 +303,42 @@ fn what_this_user_may_not_write_is_refused_when_it_is_opened(runtime: &tokio::ru
         child.wait().unwrap();
         answer
     };
-    let mode = |path: &Path, mode: u32| fs::set_permissions(path, fs::Permissions::from_mode(mode)).unwrap();
+    let mode = |path: &Path, mode: u32| {
+        fs::set_permissions(path, fs::Permissions::from_mode(mode)).unwrap()
+    };
     mode(folder.path(), 0o755);
 
     mode(&ledgers, 0o777);
     mode(&path, 0o444);
     let answer = ask("open", &path);
-    assert!(answer.starts_with("ledger-cannot-open") && answer.contains("may not write it"), "{answer}");
+    assert!(
+        answer.starts_with("ledger-cannot-open") && answer.contains("may not write it"),
+        "{answer}"
+    );
 
     mode(&path, 0o000);
     let answer = ask("open", &path);
-    assert!(answer.starts_with("ledger-cannot-open") && answer.contains("may not write it"), "{answer}");
+    assert!(
+        answer.starts_with("ledger-cannot-open") && answer.contains("may not write it"),
+        "{answer}"
+    );
 
     mode(&path, 0o666);
     mode(&ledgers, 0o555);
     for (role, path) in [("open", path.clone()), ("create", ledgers.join("new.db"))] {
         let answer = ask(role, &path);
-        assert!(answer.starts_with("ledger-cannot-open") && answer.contains("folder"), "{role}: {answer}");
+        assert!(
+            answer.starts_with("ledger-cannot-open") && answer.contains("folder"),
+            "{role}: {answer}"
+        );
     }
 
     mode(&ledgers, 0o777);
     let answer = ask("open", &path);
     assert!(answer.starts_with("opened"), "{answer}");
     mode(&ledgers, 0o755);
-    assert!(matches!(runtime.block_on(SqliteLedger::open(&ledgers.join("none.db"), false)), Err(LedgerError::CannotOpen { .. })));
+    assert!(matches!(
+        runtime.block_on(SqliteLedger::open(&ledgers.join("none.db"), false)),
+        Err(LedgerError::CannotOpen { .. })
+    ));
 }

@@ -1,8 +1,8 @@
 //! Runs pipelines through their generations and epochs. The crate keeps wasmtime, SQL, files,
 //! sockets, YAML and the system's clocks out, so that a simulation can run the shipped code.
 //!
-//! The crate has floors, which stand below from the top down. A module uses only lower floors, and the modules
-//! below it on its own floor. ARCHITECTURE.md lists them in that order.
+//! The crate has floors, which stand below from the top down. A module uses only lower floors, and
+//! the modules below it on its own floor. ARCHITECTURE.md lists them in that order.
 
 #![warn(clippy::indexing_slicing, clippy::string_slice, clippy::unreachable)]
 
@@ -25,7 +25,9 @@ mod status;
 pub use status::{budget, owed, progress, standing};
 
 mod base;
-pub use base::{checkpoint, clock, codes, faults, lease, letter_limits, settings, shutdown, stop, target_names};
+pub use base::{
+    checkpoint, clock, codes, faults, lease, letter_limits, settings, shutdown, stop, target_names,
+};
 
 pub use endpoints::{Endpoints, Sink};
 pub use settings::Settings;

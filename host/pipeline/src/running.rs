@@ -1,4 +1,5 @@
-//! The highest floor: runs hosts, pipelines and generations, and carries out the operator's requests.
+//! The highest floor: runs hosts, pipelines and generations, and carries out the operator's
+//! requests.
 
 pub(crate) mod driver;
 pub mod host;

@@ -25,21 +25,35 @@ impl<'a> Holdings<'a> {
     pub(crate) fn check(&self, sinks: &BTreeSet<&'a SinkId>) -> Result<(), (SinkId, String)> {
         let wrong = |sink: &SinkId, problem: String| Err((sink.clone(), problem));
         if let Some((sink, _)) = self.letters.filter(|(sink, _)| sinks.contains(sink)) {
-            return wrong(sink, "it holds dead letters, but is given every record".to_owned());
+            return wrong(
+                sink,
+                "it holds dead letters, but is given every record".to_owned(),
+            );
         }
         if let Some((sink, letters)) = self.letters
             && let Err(problem) = self.check_letters(letters, sinks)
         {
             return wrong(sink, problem);
         }
-        let letters = self.letters.map(|(_, handle)| handle.dead_letters.as_slice()).unwrap_or_default();
+        let letters = self
+            .letters
+            .map(|(_, handle)| handle.dead_letters.as_slice())
+            .unwrap_or_default();
         for sink in sinks {
             let refused = refused_by(sink, letters);
             let problem = match self.handles.get(sink) {
-                Some(handle) => check_contents(handle, self.read).err().or_else(|| check_rejected(handle, &refused).err()),
+                Some(handle) => check_contents(handle, self.read)
+                    .err()
+                    .or_else(|| check_rejected(handle, &refused).err()),
                 None if refused.len() as u64 == count(self.read) => None,
-                None if refused.is_empty() => Some("records were read, but it prepared nothing".to_owned()),
-                None => Some(format!("{} records were read and {} refused, but it prepared nothing", count(self.read), refused.len())),
+                None if refused.is_empty() => {
+                    Some("records were read, but it prepared nothing".to_owned())
+                }
+                None => Some(format!(
+                    "{} records were read and {} refused, but it prepared nothing",
+                    count(self.read),
+                    refused.len()
+                )),
             };
             if let Some(problem) = problem {
                 return wrong(sink, problem);
@@ -52,21 +66,50 @@ impl<'a> Holdings<'a> {
     }
 
     /// Checks that each dead letter was read, is listed once, and has valid refusals.
-    fn check_letters(&self, handle: &PreparedHandle, sinks: &BTreeSet<&SinkId>) -> Result<(), String> {
+    fn check_letters(
+        &self,
+        handle: &PreparedHandle,
+        sinks: &BTreeSet<&SinkId>,
+    ) -> Result<(), String> {
         let letters = &handle.dead_letters;
         if letters.is_empty() {
             return Err("there are no dead letters, but it prepared some".to_owned());
         }
-        if let Some((_, next)) = letters.iter().zip(letters.iter().skip(1)).find(|(one, next)| name(one) >= name(next)) {
-            return Err(format!("record {} of split {} is a dead letter twice, or out of order", next.record, next.split));
+        if let Some((_, next)) = letters
+            .iter()
+            .zip(letters.iter().skip(1))
+            .find(|(one, next)| name(one) >= name(next))
+        {
+            return Err(format!(
+                "record {} of split {} is a dead letter twice, or out of order",
+                next.record, next.split
+            ));
         }
-        if let Some(stray) = letters.iter().find(|letter| !self.read.iter().any(|slice| slice.covers(&letter.split, letter.record))) {
-            return Err(format!("record {} of split {} is a dead letter, but was not read", stray.record, stray.split));
+        if let Some(stray) = letters.iter().find(|letter| {
+            !self
+                .read
+                .iter()
+                .any(|slice| slice.covers(&letter.split, letter.record))
+        }) {
+            return Err(format!(
+                "record {} of split {} is a dead letter, but was not read",
+                stray.record, stray.split
+            ));
         }
-        if let Some((letter, problem)) = letters.iter().find_map(|letter| Some((letter, refusals_wrong(letter, sinks)?))) {
-            return Err(format!("record {} of split {} is a dead letter {problem}", letter.record, letter.split));
+        if let Some((letter, problem)) = letters
+            .iter()
+            .find_map(|letter| Some((letter, refusals_wrong(letter, sinks)?)))
+        {
+            return Err(format!(
+                "record {} of split {} is a dead letter {problem}",
+                letter.record, letter.split
+            ));
         }
-        let concerned = self.read.iter().filter(|slice| letters.iter().any(|letter| slice.covers(&letter.split, letter.record)));
+        let concerned = self.read.iter().filter(|slice| {
+            letters
+                .iter()
+                .any(|letter| slice.covers(&letter.split, letter.record))
+        });
         if !concerned.eq(&handle.slices) {
             return Err("its slices are not those with dead letters".to_owned());
         }
@@ -76,7 +119,11 @@ impl<'a> Holdings<'a> {
 
 /// Describes the problem with a dead letter's refusals, if there is one.
 fn refusals_wrong(letter: &DeadLetter, sinks: &BTreeSet<&SinkId>) -> Option<&'static str> {
-    let by: BTreeSet<_> = letter.refusals.iter().map(|refusal| refusal.sink.as_ref()).collect();
+    let by: BTreeSet<_> = letter
+        .refusals
+        .iter()
+        .map(|refusal| refusal.sink.as_ref())
+        .collect();
     if by.is_empty() {
         return Some("without a refusal");
     }
@@ -86,7 +133,10 @@ fn refusals_wrong(letter: &DeadLetter, sinks: &BTreeSet<&SinkId>) -> Option<&'st
     if by.len() > 1 && by.contains(&None) {
         return Some("that cannot be decoded, but was given to a sink");
     }
-    by.into_iter().flatten().any(|sink| !sinks.contains(sink)).then_some("that is refused by a sink that was not given it")
+    by.into_iter()
+        .flatten()
+        .any(|sink| !sinks.contains(sink))
+        .then_some("that is refused by a sink that was not given it")
 }
 
 /// Checks that a handle holds the records that were read, except the rejected ones.
@@ -96,7 +146,9 @@ pub(crate) fn check_contents(prepared: &PreparedHandle, read: &[Slice]) -> Resul
     }
     let rejected = rejected(prepared);
     if rejected.len() != prepared.rejected.len()
-        || !rejected.iter().all(|(split, record)| read.iter().any(|slice| slice.covers(split, *record)))
+        || !rejected
+            .iter()
+            .all(|(split, record)| read.iter().any(|slice| slice.covers(split, *record)))
     {
         return Err("it rejected a record twice, or one that it never got".to_owned());
     }
@@ -105,14 +157,23 @@ pub(crate) fn check_contents(prepared: &PreparedHandle, read: &[Slice]) -> Resul
 
 /// Checks the target's record count, if the target reports one.
 fn check_held(prepared: &PreparedHandle) -> Result<(), String> {
-    let (letters, rejected) = (prepared.dead_letters.len() as u64, prepared.rejected.len() as u64);
+    let (letters, rejected) = (
+        prepared.dead_letters.len() as u64,
+        prepared.rejected.len() as u64,
+    );
     // A dead-letter sink holds exactly one record for each dead letter.
-    let sent = if letters > 0 { letters } else { prepared.records_read() };
-    let (sent, rejected) = prepared.piece.map_or((sent, rejected), |piece| (piece.records, 0));
+    let sent = if letters > 0 {
+        letters
+    } else {
+        prepared.records_read()
+    };
+    let (sent, rejected) = prepared
+        .piece
+        .map_or((sent, rejected), |piece| (piece.records, 0));
     match prepared.held {
-        Some(held) if held != sent.saturating_sub(rejected) => {
-            Err(format!("the target says it holds {held} records, but {sent} were sent and {rejected} rejected"))
-        }
+        Some(held) if held != sent.saturating_sub(rejected) => Err(format!(
+            "the target says it holds {held} records, but {sent} were sent and {rejected} rejected"
+        )),
         Some(_) | None => Ok(()),
     }
 }
@@ -124,22 +185,35 @@ fn check_rejected(handle: &PreparedHandle, refused: &BTreeSet<Record<'_>>) -> Re
     }
     let rejected = rejected(handle);
     if let Some((split, record)) = rejected.difference(refused).next() {
-        return Err(format!("it does not hold record {record} of split {split}, which is not a dead letter"));
+        return Err(format!(
+            "it does not hold record {record} of split {split}, which is not a dead letter"
+        ));
     }
     match refused.difference(&rejected).next() {
-        Some((split, record)) => Err(format!("it holds record {record} of split {split}, which is a dead letter because of it")),
+        Some((split, record)) => Err(format!(
+            "it holds record {record} of split {split}, which is a dead letter because of it"
+        )),
         None => Ok(()),
     }
 }
 
 /// The records that a sink lacks according to the dead letters.
 fn refused_by<'a>(sink: &SinkId, letters: &'a [DeadLetter]) -> BTreeSet<Record<'a>> {
-    let by_it = |letter: &&DeadLetter| letter.refusals.iter().any(|refusal| refusal.sink.as_ref().is_none_or(|by| by == sink));
+    let by_it = |letter: &&DeadLetter| {
+        letter
+            .refusals
+            .iter()
+            .any(|refusal| refusal.sink.as_ref().is_none_or(|by| by == sink))
+    };
     letters.iter().filter(by_it).map(name).collect()
 }
 
 fn rejected(handle: &PreparedHandle) -> BTreeSet<Record<'_>> {
-    handle.rejected.iter().map(|record| (&record.split, record.record)).collect()
+    handle
+        .rejected
+        .iter()
+        .map(|record| (&record.split, record.record))
+        .collect()
 }
 
 fn name(letter: &DeadLetter) -> Record<'_> {
@@ -147,5 +221,7 @@ fn name(letter: &DeadLetter) -> Record<'_> {
 }
 
 pub(crate) fn count(slices: &[Slice]) -> u64 {
-    slices.iter().fold(0, |sum, slice| sum.saturating_add(slice.records))
+    slices
+        .iter()
+        .fold(0, |sum, slice| sum.saturating_add(slice.records))
 }

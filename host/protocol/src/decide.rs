@@ -8,7 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::contents::{Holdings, check_contents};
 use crate::error::ProtocolError;
-use crate::facts::{Confirmation, Decision, MAX_HANDLE_BYTES, Manifest, Positions, PreparedHandle, Slice, Verdict};
+use crate::facts::{
+    Confirmation, Decision, MAX_HANDLE_BYTES, Manifest, Positions, PreparedHandle, Slice, Verdict,
+};
 use crate::ids::{Generation, Lane, PipelineId, SinkId, SplitId, Transaction};
 use crate::state::PipelineState;
 use crate::window::WindowState;
@@ -71,30 +73,74 @@ impl EpochDraft<'_> {
         mut state: Option<Box<WindowState>>,
     ) -> Result<Option<Decision>, ProtocolError> {
         let epoch = self.state.head().epoch.next();
-        if let Some(lane) = self.lanes.keys().copied().find(|lane| lane.0 >= self.manifest.lanes) {
-            return Err(ProtocolError::NoSuchLane { epoch, lane, lanes: self.manifest.lanes });
+        if let Some(lane) = self
+            .lanes
+            .keys()
+            .copied()
+            .find(|lane| lane.0 >= self.manifest.lanes)
+        {
+            return Err(ProtocolError::NoSuchLane {
+                epoch,
+                lane,
+                lanes: self.manifest.lanes,
+            });
         }
         let mut positions = Positions::new();
         let mut handles = Vec::new();
         for number in 0..self.manifest.lanes {
             let lane = Lane(number);
-            let wrong = |sink: &SinkId, problem: String| ProtocolError::WrongContents { epoch, sink: sink.clone(), lane, problem };
+            let wrong = |sink: &SinkId, problem: String| ProtocolError::WrongContents {
+                epoch,
+                sink: sink.clone(),
+                lane,
+                problem,
+            };
             let part = self.lanes.get(&lane).cloned().unwrap_or_default();
-            let ends: BTreeMap<_, _> = part.read.iter().map(|slice| (&slice.split, &slice.to)).collect();
-            if let Some((split, _)) = ends.iter().find(|(split, to)| part.positions.get(split) != Some(to)) {
-                return Err(ProtocolError::WrongPosition { epoch, lane, split: (*split).clone() });
+            let ends: BTreeMap<_, _> = part
+                .read
+                .iter()
+                .map(|slice| (&slice.split, &slice.to))
+                .collect();
+            if let Some((split, _)) = ends
+                .iter()
+                .find(|(split, to)| part.positions.get(split) != Some(to))
+            {
+                return Err(ProtocolError::WrongPosition {
+                    epoch,
+                    lane,
+                    split: (*split).clone(),
+                });
             }
             let holdings = self.holdings(&part);
-            let sinks = self.manifest.sinks.iter().filter(|sink| self.manifest.feeds(lane, sink)).map(|sink| &sink.sink).collect();
-            holdings.check(&sinks).map_err(|(sink, problem)| wrong(&sink, problem))?;
+            let sinks = self
+                .manifest
+                .sinks
+                .iter()
+                .filter(|sink| self.manifest.feeds(lane, sink))
+                .map(|sink| &sink.sink)
+                .collect();
+            holdings
+                .check(&sinks)
+                .map_err(|(sink, problem)| wrong(&sink, problem))?;
             for (sink, prepared) in part.prepared {
                 let transaction = &prepared.transaction;
-                let is_due = transaction.sink == sink && transaction.epoch == epoch && transaction.lane == lane;
+                let is_due = transaction.sink == sink
+                    && transaction.epoch == epoch
+                    && transaction.lane == lane;
                 if self.manifest.sink(&sink).is_none() || !is_due {
-                    return Err(wrong(&sink, format!("it prepared {}, which is not due", prepared.transaction.label)));
+                    return Err(wrong(
+                        &sink,
+                        format!(
+                            "it prepared {}, which is not due",
+                            prepared.transaction.label
+                        ),
+                    ));
                 }
                 if prepared.handle.len() > MAX_HANDLE_BYTES {
-                    return Err(ProtocolError::HandleTooLarge { sink, bytes: prepared.handle.len() });
+                    return Err(ProtocolError::HandleTooLarge {
+                        sink,
+                        bytes: prepared.handle.len(),
+                    });
                 }
                 handles.push(prepared);
             }
@@ -109,13 +155,23 @@ impl EpochDraft<'_> {
                 None => return Err(ProtocolError::StateMissing { epoch, lane }),
             }
         }
-        if handles.is_empty() && state.is_none() && positions.iter().all(|(split, to)| self.state.positions().get(split) == Some(to)) {
+        if handles.is_empty()
+            && state.is_none()
+            && positions
+                .iter()
+                .all(|(split, to)| self.state.positions().get(split) == Some(to))
+        {
             return Ok(None);
         }
         let snapshot = self.state.is_snapshot_due();
         if snapshot {
             let mut all = self.state.positions().clone();
-            let owed: BTreeSet<&SplitId> = self.state.unconfirmed().flat_map(|handle| &handle.slices).map(|slice| &slice.split).collect();
+            let owed: BTreeSet<&SplitId> = self
+                .state
+                .unconfirmed()
+                .flat_map(|handle| &handle.slices)
+                .map(|slice| &slice.split)
+                .collect();
             all.retain(|split, _| !forgettable.contains(split) || owed.contains(split));
             all.extend(positions);
             positions = all;
@@ -132,16 +188,27 @@ impl EpochDraft<'_> {
             once: Vec::new(),
             rewound_to: None,
             finished: Vec::new(),
-            state: state.or_else(|| self.manifest.window.as_ref().and(self.state.window()).map(WindowState::repeated)),
+            state: state.or_else(|| {
+                self.manifest
+                    .window
+                    .as_ref()
+                    .and(self.state.window())
+                    .map(WindowState::repeated)
+            }),
         }))
     }
 
     /// Groups a lane's handles. Skips sinks that are not in the manifest.
     fn holdings<'p>(&'p self, part: &'p LaneEpoch) -> Holdings<'p> {
-        let mut holdings = Holdings { read: &part.read, ..Holdings::default() };
+        let mut holdings = Holdings {
+            read: &part.read,
+            ..Holdings::default()
+        };
         for (sink, prepared) in &part.prepared {
             match self.manifest.sink(sink) {
-                Some(manifest) if manifest.dead_letters => holdings.letters = Some((sink, prepared)),
+                Some(manifest) if manifest.dead_letters => {
+                    holdings.letters = Some((sink, prepared))
+                }
                 Some(_) => drop(holdings.handles.insert(sink, prepared)),
                 None => {}
             }
@@ -152,17 +219,26 @@ impl EpochDraft<'_> {
 
 /// Checks that a replacement holds the same records as the lost handle, for the same sink, lane and
 /// epoch.
-pub fn check_replacement(lost: &PreparedHandle, replacement: &PreparedHandle) -> Result<(), ProtocolError> {
+pub fn check_replacement(
+    lost: &PreparedHandle,
+    replacement: &PreparedHandle,
+) -> Result<(), ProtocolError> {
     let (then, now) = (&lost.transaction, &replacement.transaction);
     let same_place = then.sink == now.sink && then.lane == now.lane && then.epoch == now.epoch;
-    let same_records =
-        lost.rejected == replacement.rejected && lost.dead_letters == replacement.dead_letters && lost.piece == replacement.piece;
+    let same_records = lost.rejected == replacement.rejected
+        && lost.dead_letters == replacement.dead_letters
+        && lost.piece == replacement.piece;
     let problem = if same_place && same_records {
         check_contents(replacement, &lost.slices)
     } else {
         Err(format!("it cannot replace {}", then.label))
     };
-    problem.map_err(|problem| ProtocolError::WrongContents { epoch: now.epoch, sink: now.sink.clone(), lane: now.lane, problem })
+    problem.map_err(|problem| ProtocolError::WrongContents {
+        epoch: now.epoch,
+        sink: now.sink.clone(),
+        lane: now.lane,
+        problem,
+    })
 }
 
 /// The next step after a verdict on a decided handle.
@@ -180,13 +256,21 @@ pub enum AfterCommit {
 
 /// The step after a commit's verdict. A commit that returns an error instead is always retried,
 /// because the decision is final.
-pub fn after_commit(transaction: &Transaction, verdict: Verdict, unknown_answers_before: u32) -> AfterCommit {
+pub fn after_commit(
+    transaction: &Transaction,
+    verdict: Verdict,
+    unknown_answers_before: u32,
+) -> AfterCommit {
     match verdict {
-        Verdict::Committed | Verdict::AlreadyCommitted => {
-            AfterCommit::Confirm(Confirmation { epoch: transaction.epoch, label: transaction.label.clone(), verdict })
-        }
+        Verdict::Committed | Verdict::AlreadyCommitted => AfterCommit::Confirm(Confirmation {
+            epoch: transaction.epoch,
+            label: transaction.label.clone(),
+            verdict,
+        }),
         Verdict::Lost => AfterCommit::Repair,
-        Verdict::Unknown if unknown_answers_before < UNKNOWN_ANSWERS_ALLOWED => AfterCommit::AskAgain,
+        Verdict::Unknown if unknown_answers_before < UNKNOWN_ANSWERS_ALLOWED => {
+            AfterCommit::AskAgain
+        }
         Verdict::Unknown => AfterCommit::AskOperator,
     }
 }

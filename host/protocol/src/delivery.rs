@@ -14,7 +14,10 @@ use std::collections::BTreeSet;
 
 use crate::decide::check_replacement;
 use crate::error::ProtocolError;
-use crate::facts::{Confirmation, Decision, Delivery, Manifest, PipelineFacts, PreparedHandle, Replacement, SweepDebt};
+use crate::facts::{
+    Confirmation, Decision, Delivery, Manifest, PipelineFacts, PreparedHandle, Replacement,
+    SweepDebt,
+};
 use crate::ids::{Epoch, Generation, Label, PipelineId, SinkId, Transaction};
 use crate::permit::{AbortPermit, Durable, RightToCommit};
 
@@ -43,10 +46,14 @@ impl SweepDebt {
             Delivery::ExactlyOnce => AbortPermit::for_undecided(transaction),
             Delivery::AtMostOnce if epoch > self.base => AbortPermit::for_undecided(transaction),
             // If the plugin was replaced, it is unknown whether the old one showed records at once.
-            Delivery::AtLeastOnce if epoch > self.base.next() && self.has_the_plugin_of(now, &transaction.sink) => {
+            Delivery::AtLeastOnce
+                if epoch > self.base.next() && self.has_the_plugin_of(now, &transaction.sink) =>
+            {
                 AbortPermit::for_written(transaction)
             }
-            Delivery::AtLeastOnce | Delivery::AtMostOnce => AbortPermit::for_perhaps_committed(transaction),
+            Delivery::AtLeastOnce | Delivery::AtMostOnce => {
+                AbortPermit::for_perhaps_committed(transaction)
+            }
         }
     }
 
@@ -71,7 +78,10 @@ impl Durable<PipelineFacts> {
     /// The rights of the generation that was raised with these facts.
     pub fn rights(&self) -> Rights {
         let facts = self.get();
-        let running = Running { pipeline: facts.pipeline.clone(), generation: facts.generation };
+        let running = Running {
+            pipeline: facts.pipeline.clone(),
+            generation: facts.generation,
+        };
         match facts.manifest.delivery {
             Delivery::ExactlyOnce => Rights::ExactlyOnce,
             Delivery::AtLeastOnce => Rights::AtLeastOnce(AtLeastOnce(running)),
@@ -92,7 +102,10 @@ impl Running {
         if sealed.pipeline == self.pipeline && sealed.generation == self.generation {
             return Ok(());
         }
-        Err(ProtocolError::NoSuchRight { epoch: sealed.epoch, problem: format!("it belongs to generation {}", sealed.generation) })
+        Err(ProtocolError::NoSuchRight {
+            epoch: sealed.epoch,
+            problem: format!("it belongs to generation {}", sealed.generation),
+        })
     }
 }
 
@@ -103,11 +116,29 @@ pub struct AtLeastOnce(Running);
 impl AtLeastOnce {
     /// Returns a permit for each handle of a sealed epoch, and holds the decision back until all of
     /// them are visible.
-    pub fn commit_first(&self, sealed: Decision) -> Result<(Vec<UndecidedPermit>, CommittedFirst), ProtocolError> {
+    pub fn commit_first(
+        &self,
+        sealed: Decision,
+    ) -> Result<(Vec<UndecidedPermit>, CommittedFirst), ProtocolError> {
         self.0.check(&sealed)?;
-        let permits = sealed.handles.iter().map(|handle| UndecidedPermit(Prepared::of(handle))).collect();
-        let outstanding = sealed.handles.iter().map(|handle| handle.transaction.label.clone()).collect();
-        Ok((permits, CommittedFirst { decision: sealed, outstanding, confirmations: Vec::new() }))
+        let permits = sealed
+            .handles
+            .iter()
+            .map(|handle| UndecidedPermit(Prepared::of(handle)))
+            .collect();
+        let outstanding = sealed
+            .handles
+            .iter()
+            .map(|handle| handle.transaction.label.clone())
+            .collect();
+        Ok((
+            permits,
+            CommittedFirst {
+                decision: sealed,
+                outstanding,
+                confirmations: Vec::new(),
+            },
+        ))
     }
 }
 
@@ -138,7 +169,9 @@ impl CommittedFirst {
     /// Records that one of its transactions is visible.
     pub fn confirm(&mut self, confirmation: Confirmation) -> Result<(), ProtocolError> {
         if !self.outstanding.remove(&confirmation.label) {
-            return Err(ProtocolError::Unnamed { label: confirmation.label });
+            return Err(ProtocolError::Unnamed {
+                label: confirmation.label,
+            });
         }
         self.confirmations.push(confirmation);
         Ok(())
@@ -146,14 +179,23 @@ impl CommittedFirst {
 
     /// Returns a handle that its target lost or forgot, and the right to abort it. The decision
     /// waits for its replacement.
-    pub fn give_up(&mut self, lost: &Label) -> Result<(PreparedHandle, AbortPermit), ProtocolError> {
+    pub fn give_up(
+        &mut self,
+        lost: &Label,
+    ) -> Result<(PreparedHandle, AbortPermit), ProtocolError> {
         let handle = self.outstanding_handle(lost)?;
-        Ok((handle.clone(), AbortPermit::for_perhaps_committed(handle.transaction.clone())))
+        Ok((
+            handle.clone(),
+            AbortPermit::for_perhaps_committed(handle.transaction.clone()),
+        ))
     }
 
-    /// Puts a transaction with the same records in the place of a lost one, and returns the right to
-    /// commit it.
-    pub fn replace(&mut self, Replacement { lost, handle, .. }: Replacement) -> Result<UndecidedPermit, ProtocolError> {
+    /// Puts a transaction with the same records in the place of a lost one, and returns the right
+    /// to commit it.
+    pub fn replace(
+        &mut self,
+        Replacement { lost, handle, .. }: Replacement,
+    ) -> Result<UndecidedPermit, ProtocolError> {
         let place = self.outstanding_handle(&lost)?;
         check_replacement(place, &handle)?;
         let permit = UndecidedPermit(Prepared::of(&handle));
@@ -164,14 +206,26 @@ impl CommittedFirst {
     }
 
     fn outstanding_handle(&mut self, label: &Label) -> Result<&mut PreparedHandle, ProtocolError> {
-        let handle = self.decision.handles.iter_mut().find(|handle| handle.transaction.label == *label);
-        handle.filter(|_| self.outstanding.contains(label)).ok_or_else(|| ProtocolError::Unnamed { label: label.clone() })
+        let handle = self
+            .decision
+            .handles
+            .iter_mut()
+            .find(|handle| handle.transaction.label == *label);
+        handle
+            .filter(|_| self.outstanding.contains(label))
+            .ok_or_else(|| ProtocolError::Unnamed {
+                label: label.clone(),
+            })
     }
 
     /// Returns the decision, and the confirmations to write with it. Returns `self` as the error
     /// while a transaction is unconfirmed.
     pub fn into_decision(self) -> Result<(Decision, Vec<Confirmation>), Box<Self>> {
-        if self.outstanding.is_empty() { Ok((self.decision, self.confirmations)) } else { Err(Box::new(self)) }
+        if self.outstanding.is_empty() {
+            Ok((self.decision, self.confirmations))
+        } else {
+            Err(Box::new(self))
+        }
     }
 }
 
@@ -186,7 +240,13 @@ impl AtMostOnce {
         self.0.check(&sealed)?;
         let mut decision = sealed;
         let handles = std::mem::take(&mut decision.handles);
-        decision.once = handles.iter().map(|handle| PreparedHandle { handle: Vec::new(), ..handle.clone() }).collect();
+        decision.once = handles
+            .iter()
+            .map(|handle| PreparedHandle {
+                handle: Vec::new(),
+                ..handle.clone()
+            })
+            .collect();
         Ok((decision, Withheld(handles)))
     }
 }
@@ -201,12 +261,23 @@ impl Withheld {
     pub fn permits(self, decided: &Durable<Decision>) -> Result<Vec<OncePermit>, ProtocolError> {
         let decision = decided.get();
         let told: BTreeSet<_> = decision.once.iter().map(|once| &once.transaction).collect();
-        match self.0.iter().find(|handle| !told.contains(&handle.transaction)) {
+        match self
+            .0
+            .iter()
+            .find(|handle| !told.contains(&handle.transaction))
+        {
             Some(handle) => Err(ProtocolError::NoSuchRight {
                 epoch: handle.transaction.epoch,
-                problem: format!("the decision of epoch {} does not name {}", decision.epoch, handle.transaction.label),
+                problem: format!(
+                    "the decision of epoch {} does not name {}",
+                    decision.epoch, handle.transaction.label
+                ),
             }),
-            None => Ok(self.0.iter().map(|handle| OncePermit(Prepared::of(handle))).collect()),
+            None => Ok(self
+                .0
+                .iter()
+                .map(|handle| OncePermit(Prepared::of(handle)))
+                .collect()),
         }
     }
 }
@@ -225,7 +296,11 @@ struct Prepared {
 
 impl Prepared {
     fn of(prepared: &PreparedHandle) -> Self {
-        Self { transaction: prepared.transaction.clone(), format: prepared.format.clone(), handle: prepared.handle.clone() }
+        Self {
+            transaction: prepared.transaction.clone(),
+            format: prepared.format.clone(),
+            handle: prepared.handle.clone(),
+        }
     }
 }
 

@@ -2,15 +2,19 @@
 
 use thiserror::Error;
 
-use crate::ids::{Attempt, Epoch, Generation, Hash, Label, Lane, MAX_LABEL_BYTES, MAX_NAME_BYTES, MAX_SPLIT_ID_BYTES, SinkId, SplitId};
+use crate::ids::{
+    Attempt, Epoch, Generation, Hash, Label, Lane, MAX_LABEL_BYTES, MAX_NAME_BYTES,
+    MAX_SPLIT_ID_BYTES, SinkId, SplitId,
+};
 
 /// Why the protocol refuses to continue. A retry never helps.
 #[derive(Debug, Error)]
 pub enum ProtocolError {
     /// A name that does not match its pattern.
     #[error(
-        "{what} name {text:?} is not allowed: pipelines and sinks are [a-z0-9][a-z0-9_-]* of at most {MAX_NAME_BYTES} characters, \
-         splits are at most {MAX_SPLIT_ID_BYTES} bytes without control characters, labels [a-z0-9-] of at most {MAX_LABEL_BYTES}"
+        "{what} name {text:?} is not allowed: pipelines and sinks are [a-z0-9][a-z0-9_-]* of at \
+         most {MAX_NAME_BYTES} characters, splits are at most {MAX_SPLIT_ID_BYTES} bytes without \
+         control characters, labels [a-z0-9-] of at most {MAX_LABEL_BYTES}"
     )]
     BadName {
         /// The kind of name, such as `sink`.
@@ -19,7 +23,10 @@ pub enum ProtocolError {
         text: String,
     },
     /// A number that is too large for a label.
-    #[error("generation {generation}, epoch {epoch}, lane {lane}, attempt {attempt}: one of them is too large for a label")]
+    #[error(
+        "generation {generation}, epoch {epoch}, lane {lane}, attempt {attempt}: one of them is \
+         too large for a label"
+    )]
     NumberTooLarge {
         /// The generation.
         generation: Generation,
@@ -48,7 +55,8 @@ pub enum ProtocolError {
     },
     /// A decision exceeds the size limit.
     #[error(
-        "the decision of epoch {epoch} has {bytes} bytes, more than the {} allowed; make checkpoints more often, or read fewer splits in one pipeline",
+        "the decision of epoch {epoch} has {bytes} bytes, more than the {} allowed; make \
+         checkpoints more often, or read fewer splits in one pipeline",
         crate::facts::MAX_DECISION_BYTES
     )]
     DecisionTooLarge {
@@ -58,7 +66,10 @@ pub enum ProtocolError {
         bytes: usize,
     },
     /// A handle that is larger than the contract allows.
-    #[error("sink {sink} returned a handle of {bytes} bytes; at most {} are allowed", crate::facts::MAX_HANDLE_BYTES)]
+    #[error(
+        "sink {sink} returned a handle of {bytes} bytes; at most {} are allowed",
+        crate::facts::MAX_HANDLE_BYTES
+    )]
     HandleTooLarge {
         /// The sink.
         sink: SinkId,
@@ -67,7 +78,8 @@ pub enum ProtocolError {
     },
     /// A decision that does not follow the one before it (EO-4).
     #[error(
-        "EO-4: the decision of epoch {epoch} follows hash {found}, but the one before it has hash {expected}; the ledger was damaged or edited"
+        "EO-4: the decision of epoch {epoch} follows hash {found}, but the one before it has hash \
+         {expected}; the ledger was damaged or edited"
     )]
     ChainBroken {
         /// The epoch whose decision does not fit.
@@ -78,7 +90,10 @@ pub enum ProtocolError {
         found: Hash,
     },
     /// The positions cannot be derived from the facts.
-    #[error("the decisions up to epoch {epoch} have no snapshot of all positions; the ledger was damaged or edited")]
+    #[error(
+        "the decisions up to epoch {epoch} have no snapshot of all positions; the ledger was \
+         damaged or edited"
+    )]
     NoSnapshot {
         /// The newest decision's epoch.
         epoch: Epoch,
@@ -96,7 +111,10 @@ pub enum ProtocolError {
         label: Label,
     },
     /// A generation continued after it stepped down.
-    #[error("EO-7: generation {generation} has stepped down, so it may no longer begin transactions or decide")]
+    #[error(
+        "EO-7: generation {generation} has stepped down, so it may no longer begin transactions \
+         or decide"
+    )]
     SteppedDown {
         /// The generation.
         generation: Generation,
@@ -136,7 +154,10 @@ pub enum ProtocolError {
         problem: String,
     },
     /// A lane's positions do not match its slices (EO-3).
-    #[error("EO-3: epoch {epoch}: lane {lane} read split {split} to one position but resumes at another")]
+    #[error(
+        "EO-3: epoch {epoch}: lane {lane} read split {split} to one position but resumes at \
+         another"
+    )]
     WrongPosition {
         /// The epoch.
         epoch: Epoch,

@@ -8,7 +8,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::delivery::AT_MOST_ONCE_LOOKS_BACK;
 use crate::error::ProtocolError;
-use crate::ids::{Attempt, Epoch, Generation, Hash, Label, Labels, Lane, LedgerId, PipelineId, SinkId, SplitId, Transaction};
+use crate::ids::{
+    Attempt, Epoch, Generation, Hash, Label, Labels, Lane, LedgerId, PipelineId, SinkId, SplitId,
+    Transaction,
+};
 use crate::past::Past;
 use crate::permit::{AbortPermit, Durable};
 use crate::pieces::Piece;
@@ -31,8 +34,13 @@ mod base64 {
         to.serialize_str(&super::BASE64.encode(bytes))
     }
 
-    pub(super) fn deserialize<'de, D: Deserializer<'de>, T: From<Vec<u8>>>(from: D) -> Result<T, D::Error> {
-        super::BASE64.decode(String::deserialize(from)?.as_bytes()).map(T::from).map_err(D::Error::custom)
+    pub(super) fn deserialize<'de, D: Deserializer<'de>, T: From<Vec<u8>>>(
+        from: D,
+    ) -> Result<T, D::Error> {
+        super::BASE64
+            .decode(String::deserialize(from)?.as_bytes())
+            .map(T::from)
+            .map_err(D::Error::custom)
     }
 }
 
@@ -91,7 +99,9 @@ impl Slice {
 
     /// The number that follows its last record.
     pub fn end(&self) -> u64 {
-        self.first.saturating_add(self.records).saturating_add(self.gaps)
+        self.first
+            .saturating_add(self.records)
+            .saturating_add(self.gaps)
     }
 
     /// Whether a record lies between its first and its last one.
@@ -184,19 +194,22 @@ impl PreparedHandle {
     /// How many records or dead letters its slices give to its sink.
     pub fn records_of_slices(&self) -> u64 {
         match self.dead_letters.len() {
-            0 => self.records_read().saturating_sub(self.rejected.len() as u64),
+            0 => self
+                .records_read()
+                .saturating_sub(self.rejected.len() as u64),
             letters => letters as u64,
         }
     }
 
     /// How many records or dead letters its commit makes visible.
     pub fn records(&self) -> u64 {
-        self.piece.map_or_else(|| self.records_of_slices(), |piece| piece.records)
+        self.piece
+            .map_or_else(|| self.records_of_slices(), |piece| piece.records)
     }
 }
 
-/// An epoch's positions, handles and state, written in one step (EO-3). After this write the epoch is
-/// certain to commit.
+/// An epoch's positions, handles and state, written in one step (EO-3). After this write the epoch
+/// is certain to commit.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Decision {
@@ -238,7 +251,9 @@ pub struct Decision {
 impl Decision {
     /// The positions of the splits that it finishes.
     pub fn finished_positions(&self) -> impl Iterator<Item = (&SplitId, &Position)> {
-        self.finished.iter().filter_map(|split| self.positions.get_key_value(split))
+        self.finished
+            .iter()
+            .filter_map(|split| self.positions.get_key_value(split))
     }
 
     /// The canonical bytes, which are stored, hashed, and sent again when an answer is lost.
@@ -246,16 +261,25 @@ impl Decision {
     /// JSON with the fields in their order of declaration and maps in key order, so the same
     /// decision gives the same bytes.
     pub fn to_bytes(&self) -> Result<Vec<u8>, ProtocolError> {
-        let bytes = serde_json::to_vec(self).map_err(|source| ProtocolError::Encode { what: "decision", source })?;
+        let bytes = serde_json::to_vec(self).map_err(|source| ProtocolError::Encode {
+            what: "decision",
+            source,
+        })?;
         if bytes.len() > MAX_DECISION_BYTES {
-            return Err(ProtocolError::DecisionTooLarge { epoch: self.epoch, bytes: bytes.len() });
+            return Err(ProtocolError::DecisionTooLarge {
+                epoch: self.epoch,
+                bytes: bytes.len(),
+            });
         }
         Ok(bytes)
     }
 
     /// The inverse of [`Decision::to_bytes`].
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, ProtocolError> {
-        serde_json::from_slice(bytes).map_err(|source| ProtocolError::Decode { what: "decision", source })
+        serde_json::from_slice(bytes).map_err(|source| ProtocolError::Decode {
+            what: "decision",
+            source,
+        })
     }
 
     /// All its prepared transactions, from `handles` and `once`.
@@ -265,7 +289,10 @@ impl Decision {
 
     /// Its place in the chain after it is decided.
     pub fn head(&self) -> Result<Head, ProtocolError> {
-        Ok(Head { epoch: self.epoch, hash: Hash::of(&self.to_bytes()?) })
+        Ok(Head {
+            epoch: self.epoch,
+            hash: Hash::of(&self.to_bytes()?),
+        })
     }
 }
 
@@ -281,7 +308,10 @@ pub struct Head {
 
 impl Head {
     /// The head of a pipeline that has decided nothing.
-    pub const GENESIS: Head = Head { epoch: Epoch::GENESIS, hash: Hash::GENESIS };
+    pub const GENESIS: Head = Head {
+        epoch: Epoch::GENESIS,
+        hash: Hash::GENESIS,
+    };
 }
 
 /// A plugin's answer to commit.
@@ -327,7 +357,11 @@ pub struct Replacement {
 impl Replacement {
     /// By one transaction.
     pub fn new(lost: Label, handle: PreparedHandle) -> Self {
-        Self { lost, handle, rest: Vec::new() }
+        Self {
+            lost,
+            handle,
+            rest: Vec::new(),
+        }
     }
 
     /// All new handles, in order.
@@ -479,7 +513,11 @@ pub struct AttemptRecord {
 
 impl AttemptRecord {
     /// The transaction of this attempt in a generation.
-    pub fn transaction(&self, generation: Generation, labels: &Labels) -> Result<Transaction, ProtocolError> {
+    pub fn transaction(
+        &self,
+        generation: Generation,
+        labels: &Labels,
+    ) -> Result<Transaction, ProtocolError> {
         labels.transaction(&self.sink, generation, self.epoch, self.lane, self.attempt)
     }
 }
@@ -506,13 +544,23 @@ impl SweepDebt {
     /// The longest settle time of its sinks, in milliseconds. The pass that pays the debt may begin
     /// this long after the host is gone.
     pub fn settle_ms(&self) -> u32 {
-        self.manifest.sinks.iter().map(|sink| sink.settle_ms).max().unwrap_or(0)
+        self.manifest
+            .sinks
+            .iter()
+            .map(|sink| sink.settle_ms)
+            .max()
+            .unwrap_or(0)
     }
 
     /// The longest call limit of its sinks, in milliseconds. A host may still be in a call this
     /// long after it stopped making new ones.
     pub fn call_ms(&self) -> u64 {
-        self.manifest.sinks.iter().map(|sink| sink.call_ms).max().unwrap_or(0)
+        self.manifest
+            .sinks
+            .iter()
+            .map(|sink| sink.call_ms)
+            .max()
+            .unwrap_or(0)
     }
 
     /// The epochs in which the generation may have left transactions. These are its undecided
@@ -529,9 +577,16 @@ impl SweepDebt {
 
     /// Every attempt that the generation may have begun, and that no decided handle names.
     pub fn tries(&self) -> impl Iterator<Item = AttemptRecord> {
-        let first = |sink: &SinkId, epoch, lane| AttemptRecord { sink: sink.clone(), lane: Lane(lane), epoch, attempt: Attempt::FIRST };
+        let first = |sink: &SinkId, epoch, lane| AttemptRecord {
+            sink: sink.clone(),
+            lane: Lane(lane),
+            epoch,
+            attempt: Attempt::FIRST,
+        };
         let firsts = self.manifest.sinks.iter().flat_map(move |sink| {
-            self.epochs().map(Epoch).flat_map(move |epoch| (0..self.manifest.lanes).map(move |lane| first(&sink.sink, epoch, lane)))
+            self.epochs().map(Epoch).flat_map(move |epoch| {
+                (0..self.manifest.lanes).map(move |lane| first(&sink.sink, epoch, lane))
+            })
         });
         firsts.chain(self.attempts.iter().cloned())
     }
@@ -583,13 +638,19 @@ impl PipelineFacts {
     /// The at-most-once transactions of a debt that may be uncommitted.
     pub fn perhaps_lost(&self, debt: &SweepDebt) -> impl Iterator<Item = &PreparedHandle> {
         let (owing, epochs) = (debt.generation, debt.epochs());
-        let open = self.decisions.iter().filter(move |made| made.generation == owing && epochs.contains(&made.epoch.0));
-        open.flat_map(|decision| &decision.once).filter(|once| !self.is_confirmed(&once.transaction.label))
+        let open = self
+            .decisions
+            .iter()
+            .filter(move |made| made.generation == owing && epochs.contains(&made.epoch.0));
+        open.flat_map(|decision| &decision.once)
+            .filter(|once| !self.is_confirmed(&once.transaction.label))
     }
 
     /// Is it durably known to be visible?
     fn is_confirmed(&self, label: &Label) -> bool {
-        self.confirmations.iter().any(|confirmation| confirmation.label == *label)
+        self.confirmations
+            .iter()
+            .any(|confirmation| confirmation.label == *label)
     }
 }
 
@@ -599,12 +660,21 @@ impl Durable<PipelineFacts> {
     pub fn sweep(&self, debt: &SweepDebt) -> Result<Vec<AbortPermit>, ProtocolError> {
         let facts = self.get();
         if !facts.debts.contains(debt) || debt.generation >= facts.generation {
-            return Err(ProtocolError::NotOwed { generation: debt.generation });
+            return Err(ProtocolError::NotOwed {
+                generation: debt.generation,
+            });
         }
         let labels = Labels::new(facts.ledger, facts.pipeline.clone());
-        let transactions = debt.tries().map(|tried| tried.transaction(debt.generation, &labels));
+        let transactions = debt
+            .tries()
+            .map(|tried| tried.transaction(debt.generation, &labels));
         // Skip confirmed at-most-once transactions, which the target may have forgotten by now.
-        let open = transactions.filter(|tried| tried.as_ref().map_or(true, |tried| !facts.is_confirmed(&tried.label)));
-        open.map(|tried| Ok(debt.permit(tried?, &facts.manifest))).collect()
+        let open = transactions.filter(|tried| {
+            tried
+                .as_ref()
+                .map_or(true, |tried| !facts.is_confirmed(&tried.label))
+        });
+        open.map(|tried| Ok(debt.permit(tried?, &facts.manifest)))
+            .collect()
     }
 }

@@ -100,8 +100,12 @@ impl SplitId {
 impl TryFrom<String> for SplitId {
     type Error = ProtocolError;
     fn try_from(text: String) -> Result<Self, ProtocolError> {
-        if text.is_empty() || text.len() > MAX_SPLIT_ID_BYTES || text.chars().any(char::is_control) {
-            return Err(ProtocolError::BadName { what: "split", text });
+        if text.is_empty() || text.len() > MAX_SPLIT_ID_BYTES || text.chars().any(char::is_control)
+        {
+            return Err(ProtocolError::BadName {
+                what: "split",
+                text,
+            });
         }
         Ok(Self(text.into()))
     }
@@ -203,7 +207,10 @@ impl TryFrom<String> for LedgerId {
             .ok()
             .and_then(|bytes| <[u8; 8]>::try_from(bytes).ok())
             .map(Self)
-            .ok_or(ProtocolError::BadName { what: "ledger", text })
+            .ok_or(ProtocolError::BadName {
+                what: "ledger",
+                text,
+            })
     }
 }
 
@@ -268,9 +275,14 @@ impl Label {
 impl TryFrom<String> for Label {
     type Error = ProtocolError;
     fn try_from(text: String) -> Result<Self, ProtocolError> {
-        let good = text.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-');
+        let good = text
+            .bytes()
+            .all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-');
         if text.is_empty() || text.len() > MAX_LABEL_BYTES || !good {
-            return Err(ProtocolError::BadName { what: "label", text });
+            return Err(ProtocolError::BadName {
+                what: "label",
+                text,
+            });
         }
         Ok(Self(text))
     }
@@ -314,18 +326,44 @@ impl Labels {
         lane: Lane,
         attempt: Attempt,
     ) -> Result<Transaction, ProtocolError> {
-        if generation.0 > MAX_GENERATION || epoch.0 > MAX_EPOCH || lane.0 > MAX_LANE || attempt.0 > MAX_ATTEMPT {
-            return Err(ProtocolError::NumberTooLarge { generation, epoch, lane, attempt });
+        if generation.0 > MAX_GENERATION
+            || epoch.0 > MAX_EPOCH
+            || lane.0 > MAX_LANE
+            || attempt.0 > MAX_ATTEMPT
+        {
+            return Err(ProtocolError::NumberTooLarge {
+                generation,
+                epoch,
+                lane,
+                attempt,
+            });
         }
         // Names cannot contain a line feed, so the pair is unambiguous.
         let pair = format!("{}\n{}", self.pipeline, sink);
-        let hash = BASE32_NOPAD.encode(&Sha256::digest(pair.as_bytes())).to_ascii_lowercase();
+        let hash = BASE32_NOPAD
+            .encode(&Sha256::digest(pair.as_bytes()))
+            .to_ascii_lowercase();
         let hash = hash.get(..8).unwrap_or(&hash);
-        let unique = format!("{}-{hash}-g{generation}-e{epoch}-l{lane}-a{attempt}", self.ledger);
+        let unique = format!(
+            "{}-{hash}-g{generation}-e{epoch}-l{lane}-a{attempt}",
+            self.ledger
+        );
         let room = MAX_LABEL_BYTES.saturating_sub(unique.len().saturating_add(1));
-        let slug: String = self.pipeline.as_str().bytes().filter(|b| *b != b'_').take(room).map(char::from).collect();
+        let slug: String = self
+            .pipeline
+            .as_str()
+            .bytes()
+            .filter(|b| *b != b'_')
+            .take(room)
+            .map(char::from)
+            .collect();
         let label = Label::try_from(format!("{slug}-{unique}"))?;
-        Ok(Transaction { sink: sink.clone(), lane, epoch, label })
+        Ok(Transaction {
+            sink: sink.clone(),
+            lane,
+            epoch,
+            label,
+        })
     }
 }
 

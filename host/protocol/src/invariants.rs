@@ -12,7 +12,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use thiserror::Error;
 
-use crate::facts::{Answer, Decision, Delivery, Head, MAX_UNDECIDED_EPOCHS, PipelineFacts, PreparedHandle, Replacement, Slice};
+use crate::facts::{
+    Answer, Decision, Delivery, Head, MAX_UNDECIDED_EPOCHS, PipelineFacts, PreparedHandle,
+    Replacement, Slice,
+};
 use crate::ids::{Attempt, Epoch, Generation, Label, Lane, SinkId, Transaction};
 use crate::permit::AbortPermit;
 
@@ -92,7 +95,10 @@ pub enum Event<'a> {
 impl<'a> From<&'a Replacement> for Event<'a> {
     fn from(replacement: &'a Replacement) -> Self {
         if replacement.rest.is_empty() {
-            Self::Replaced { lost: &replacement.lost, replacement: &replacement.handle.transaction.label }
+            Self::Replaced {
+                lost: &replacement.lost,
+                replacement: &replacement.handle.transaction.label,
+            }
         } else {
             Self::ReplacedByPieces(replacement)
         }
@@ -142,13 +148,23 @@ struct Named {
 
 impl Named {
     fn of(handle: &PreparedHandle) -> Self {
-        let Transaction { sink, lane, epoch, .. } = &handle.transaction;
+        let Transaction {
+            sink, lane, epoch, ..
+        } = &handle.transaction;
         let first = handle.piece.map_or(0, |piece| piece.first);
-        Self { sink: sink.clone(), epoch: *epoch, lane: *lane, first, stage: Stage::Decided, is_withdrawn: false }
+        Self {
+            sink: sink.clone(),
+            epoch: *epoch,
+            lane: *lane,
+            first,
+            stage: Stage::Decided,
+            is_withdrawn: false,
+        }
     }
 
     fn commits_before(&self, other: &Self) -> bool {
-        let is_earlier_piece = self.epoch == other.epoch && self.lane == other.lane && self.first < other.first;
+        let is_earlier_piece =
+            self.epoch == other.epoch && self.lane == other.lane && self.first < other.first;
         self.sink == other.sink && (self.epoch < other.epoch || is_earlier_piece)
     }
 }
@@ -214,16 +230,32 @@ impl Monitor {
         let mut monitor = Self {
             generation: facts.generation,
             head: facts.head,
-            owing: facts.debts.iter().map(|debt| (debt.generation, debt.base)).collect(),
+            owing: facts
+                .debts
+                .iter()
+                .map(|debt| (debt.generation, debt.base))
+                .collect(),
             ..Self::default()
         };
-        let handles = facts.decisions.iter().flat_map(|decision| &decision.handles);
+        let handles = facts
+            .decisions
+            .iter()
+            .flat_map(|decision| &decision.handles);
         for handle in handles.chain(facts.replacements.iter().flat_map(Replacement::handles)) {
             monitor.name(&handle.transaction.label, Named::of(handle));
         }
-        let replaced = facts.replacements.iter().map(|replacement| (&replacement.lost, Stage::Replaced));
-        let confirmed = facts.confirmations.iter().map(|confirmation| (&confirmation.label, Stage::Confirmed));
-        let resolved = facts.resolutions.iter().filter(|resolution| resolution.answer == Answer::Committed);
+        let replaced = facts
+            .replacements
+            .iter()
+            .map(|replacement| (&replacement.lost, Stage::Replaced));
+        let confirmed = facts
+            .confirmations
+            .iter()
+            .map(|confirmation| (&confirmation.label, Stage::Confirmed));
+        let resolved = facts
+            .resolutions
+            .iter()
+            .filter(|resolution| resolution.answer == Answer::Committed);
         let resolved = resolved.map(|resolution| (&resolution.label, Stage::Confirmed));
         for (label, stage) in resolved.chain(replaced).chain(confirmed) {
             monitor.set_stage(label, stage);
@@ -249,7 +281,11 @@ impl Monitor {
                 self.recorded.insert(transaction.label.clone());
                 Ok(())
             }
-            Event::Begin { transaction, generation, attempt } => self.begin(transaction, *generation, *attempt),
+            Event::Begin {
+                transaction,
+                generation,
+                attempt,
+            } => self.begin(transaction, *generation, *attempt),
             Event::DecisionSent(decision) => self.decision_sent(decision),
             Event::DecisionMade(decision) => self.decision_made(decision),
             Event::DecisionRefused(decision) => {
@@ -278,7 +314,10 @@ impl Monitor {
             Event::DebtPaid(generation) => self.paid(*generation),
             Event::RemoveFile { name, epoch } => {
                 if self.contents.window.names(name) || *epoch >= self.oldest_unsettled() {
-                    return broken("EO-3", format!("{name} is removed, but a start or a repair may need it"));
+                    return broken(
+                        "EO-3",
+                        format!("{name} is removed, but a start or a repair may need it"),
+                    );
                 }
                 Ok(())
             }
@@ -286,7 +325,13 @@ impl Monitor {
                 if decided == found {
                     return Ok(());
                 }
-                broken("EO-8", format!("split {} reads differently now: decided {decided:?}, found {found:?}", decided.split))
+                broken(
+                    "EO-8",
+                    format!(
+                        "split {} reads differently now: decided {decided:?}, found {found:?}",
+                        decided.split
+                    ),
+                )
             }
         }
     }
@@ -302,13 +347,28 @@ impl Monitor {
             Delivery::ExactlyOnce => AbortPermit::for_undecided,
             Delivery::AtLeastOnce | Delivery::AtMostOnce => AbortPermit::for_written,
         };
-        match self.undecided.get_mut(label).filter(|begun| begun.generation == running) {
+        match self
+            .undecided
+            .get_mut(label)
+            .filter(|begun| begun.generation == running)
+        {
             Some(begun) if !begun.committing && !self.uncertain.contains_key(label) => {
                 begun.aborting = true;
                 Ok(permit(transaction.clone()))
             }
-            Some(_) => refused("EO-2", format!("{label} is given up, but a decision that was sent names it, or its commit was called")),
-            None => refused("EO-2", format!("{label} is given up, but is not an open transaction of generation {running}")),
+            Some(_) => refused(
+                "EO-2",
+                format!(
+                    "{label} is given up, but a decision that was sent names it, or its commit \
+                     was called"
+                ),
+            ),
+            None => refused(
+                "EO-2",
+                format!(
+                    "{label} is given up, but is not an open transaction of generation {running}"
+                ),
+            ),
         }
     }
 
@@ -316,52 +376,101 @@ impl Monitor {
     /// when all work has stopped.
     pub fn finish(&self) -> Result<(), Violation> {
         let unowed = |generation: Generation| !self.owing.contains_key(&generation);
-        let undecided = self.undecided.iter().find(|(_, begun)| !begun.visible && unowed(begun.generation));
-        match undecided.map(|(label, begun)| (label, begun.generation)).or_else(|| self.open_once(unowed)) {
-            Some((label, owner)) => {
-                broken("EO-7", format!("{label} was begun, is neither committed nor aborted, and generation {owner} owes no sweep"))
-            }
+        let undecided = self
+            .undecided
+            .iter()
+            .find(|(_, begun)| !begun.visible && unowed(begun.generation));
+        match undecided
+            .map(|(label, begun)| (label, begun.generation))
+            .or_else(|| self.open_once(unowed))
+        {
+            Some((label, owner)) => broken(
+                "EO-7",
+                format!(
+                    "{label} was begun, is neither committed nor aborted, and generation {owner} \
+                     owes no sweep"
+                ),
+            ),
             None => Ok(()),
         }
     }
 
     fn raised(&mut self, generation: Generation) -> Result<(), Violation> {
         if generation <= self.generation {
-            return broken("EO-4", format!("generation {generation} was raised after generation {}", self.generation));
+            return broken(
+                "EO-4",
+                format!(
+                    "generation {generation} was raised after generation {}",
+                    self.generation
+                ),
+            );
         }
         self.finish()?;
         self.generation = generation;
         // From now on the ledger refuses the pending decisions of older generations.
         self.uncertain.clear();
-        self.begun.retain(|(owner, _, _), _| self.owing.contains_key(owner));
-        self.deliveries.retain(|owner, _| self.owing.contains_key(owner));
+        self.begun
+            .retain(|(owner, _, _), _| self.owing.contains_key(owner));
+        self.deliveries
+            .retain(|owner, _| self.owing.contains_key(owner));
         self.contents.new_generation();
         Ok(())
     }
 
-    fn begin(&mut self, transaction: &Transaction, generation: Generation, attempt: Attempt) -> Result<(), Violation> {
+    fn begin(
+        &mut self,
+        transaction: &Transaction,
+        generation: Generation,
+        attempt: Attempt,
+    ) -> Result<(), Violation> {
         let (label, epoch) = (&transaction.label, transaction.epoch);
         let owed = self.owing.get(&generation).copied();
         let Some(base) = owed.or((generation == self.generation).then_some(self.head.epoch)) else {
-            return broken("EO-7", format!("{label} is begun by generation {generation}, which does not run and owes no sweep"));
+            return broken(
+                "EO-7",
+                format!(
+                    "{label} is begun by generation {generation}, which does not run and owes no \
+                     sweep"
+                ),
+            );
         };
         if attempt != Attempt::FIRST && !self.recorded.remove(label) {
-            return broken("EO-7", format!("{label} is begun, but a sweep would not know of attempt {attempt}"));
+            return broken(
+                "EO-7",
+                format!("{label} is begun, but a sweep would not know of attempt {attempt}"),
+            );
         }
         if attempt == Attempt::FIRST && epoch.0 > base.0.saturating_add(MAX_UNDECIDED_EPOCHS) {
-            return broken("EO-7", format!("{label} is begun, but a sweep after epoch {base} would not look as far as epoch {epoch}"));
+            return broken(
+                "EO-7",
+                format!(
+                    "{label} is begun, but a sweep after epoch {base} would not look as far as \
+                     epoch {epoch}"
+                ),
+            );
         }
         let is_over = owed.is_none() && epoch < self.oldest_unsettled();
         let known = self.undecided.contains_key(label)
             || self.uncertain.contains_key(label)
             || self.named.contains_key(label)
             || self.once.contains_key(label);
-        let tries = self.begun.entry((generation, transaction.sink.clone(), transaction.lane)).or_default();
+        let tries = self
+            .begun
+            .entry((generation, transaction.sink.clone(), transaction.lane))
+            .or_default();
         if is_over || known || tries.get(&epoch).is_some_and(|before| *before >= attempt) {
             return broken("EO-5", format!("label {label} is begun again"));
         }
         tries.insert(epoch, attempt);
-        self.undecided.insert(label.clone(), Undecided { generation, aborting: false, committing: false, visible: false });
+        self.undecided.insert(
+            label.clone(),
+            Undecided {
+                generation,
+                aborting: false,
+                committing: false,
+                visible: false,
+            },
+        );
         Ok(())
     }
 
@@ -377,7 +486,10 @@ impl Monitor {
         }
         for handle in decision.prepared() {
             let label = &handle.transaction.label;
-            if self.named.contains_key(label) || self.once.contains_key(label) || self.uncertain.get(label) == Some(decision) {
+            if self.named.contains_key(label)
+                || self.once.contains_key(label)
+                || self.uncertain.get(label) == Some(decision)
+            {
                 continue;
             }
             self.check_can_be_named(label)?;
@@ -392,33 +504,63 @@ impl Monitor {
         if decision.generation != self.generation {
             return broken(
                 "EO-4",
-                format!("generation {} decided epoch {epoch} after {} was raised", decision.generation, self.generation),
+                format!(
+                    "generation {} decided epoch {epoch} after {} was raised",
+                    decision.generation, self.generation
+                ),
             );
         }
-        if decision.base != self.head.epoch || decision.base_hash != self.head.hash || epoch != decision.base.next() {
-            return broken("EO-4", format!("epoch {epoch} does not extend epoch {}", self.head.epoch));
+        if decision.base != self.head.epoch
+            || decision.base_hash != self.head.hash
+            || epoch != decision.base.next()
+        {
+            return broken(
+                "EO-4",
+                format!("epoch {epoch} does not extend epoch {}", self.head.epoch),
+            );
         }
         self.contents.check(decision)?;
         self.contents.count(decision);
         // Under at-least-once the decision confirms its handles.
-        let stage = if self.delivery_of(decision.generation) == Delivery::AtLeastOnce { Stage::Confirmed } else { Stage::Decided };
+        let stage = if self.delivery_of(decision.generation) == Delivery::AtLeastOnce {
+            Stage::Confirmed
+        } else {
+            Stage::Decided
+        };
         for handle in &decision.handles {
             self.name(&handle.transaction.label, Named::of(handle));
             self.set_stage(&handle.transaction.label, stage);
         }
         self.name_once(decision);
-        self.head = decision.head().map_err(|error| Violation { invariant: "EO-4", what: error.to_string() })?;
+        self.head = decision.head().map_err(|error| Violation {
+            invariant: "EO-4",
+            what: error.to_string(),
+        })?;
         self.forget_settled();
         Ok(())
     }
 
     fn replaced(&mut self, lost: &Label, replacement: &Label) -> Result<(), Violation> {
-        let Some(named) = self.named.get(lost).filter(|named| named.stage == Stage::Decided).cloned() else {
-            return broken("EO-1", format!("{replacement} replaces {lost}, which no decision names"));
+        let Some(named) = self
+            .named
+            .get(lost)
+            .filter(|named| named.stage == Stage::Decided)
+            .cloned()
+        else {
+            return broken(
+                "EO-1",
+                format!("{replacement} replaces {lost}, which no decision names"),
+            );
         };
         self.check_can_be_named(replacement)?;
         self.set_stage(lost, Stage::Replaced);
-        self.name(replacement, Named { is_withdrawn: false, ..named });
+        self.name(
+            replacement,
+            Named {
+                is_withdrawn: false,
+                ..named
+            },
+        );
         Ok(())
     }
 
@@ -432,9 +574,15 @@ impl Monitor {
     }
 
     fn abort(&mut self, label: &Label) -> Result<(), Violation> {
-        let is_named = self.named.get(label).is_some_and(|named| named.stage != Stage::Replaced && !named.is_withdrawn);
+        let is_named = self
+            .named
+            .get(label)
+            .is_some_and(|named| named.stage != Stage::Replaced && !named.is_withdrawn);
         if is_named || self.uncertain.contains_key(label) {
-            return broken("EO-2", format!("abort of {label}, which a decision names or may still name"));
+            return broken(
+                "EO-2",
+                format!("abort of {label}, which a decision names or may still name"),
+            );
         }
         self.check_once_may_be_aborted(label)?;
         if let Some(begun) = self.undecided.get_mut(label) {
@@ -444,9 +592,22 @@ impl Monitor {
     }
 
     fn paid(&mut self, generation: Generation) -> Result<(), Violation> {
-        let undecided = self.undecided.iter().find(|(_, begun)| begun.generation == generation).map(|(label, _)| label);
-        if let Some(label) = undecided.or(self.open_once(|owner| owner == generation).map(|(label, _)| label)) {
-            return broken("EO-7", format!("the debt of generation {generation} is discharged, but its {label} was never aborted"));
+        let undecided = self
+            .undecided
+            .iter()
+            .find(|(_, begun)| begun.generation == generation)
+            .map(|(label, _)| label);
+        if let Some(label) = undecided.or(self
+            .open_once(|owner| owner == generation)
+            .map(|(label, _)| label))
+        {
+            return broken(
+                "EO-7",
+                format!(
+                    "the debt of generation {generation} is discharged, but its {label} was never \
+                     aborted"
+                ),
+            );
         }
         self.owing.remove(&generation);
         self.deliveries.remove(&generation);
@@ -458,9 +619,17 @@ impl Monitor {
     /// `abort` was never called (EO-2).
     fn check_can_be_named(&self, label: &Label) -> Result<(), Violation> {
         match self.undecided.get(label) {
-            Some(Undecided { aborting: false, .. }) => Ok(()),
-            Some(Undecided { aborting: true, .. }) => broken("EO-2", format!("{label} is to be committed, but its abort was called")),
-            None => broken("EO-2", format!("{label} is to be committed, but was never begun or was aborted")),
+            Some(Undecided {
+                aborting: false, ..
+            }) => Ok(()),
+            Some(Undecided { aborting: true, .. }) => broken(
+                "EO-2",
+                format!("{label} is to be committed, but its abort was called"),
+            ),
+            None => broken(
+                "EO-2",
+                format!("{label} is to be committed, but was never begun or was aborted"),
+            ),
         }
     }
 
@@ -471,7 +640,11 @@ impl Monitor {
         match self.named.iter().find(|(_, named)| is_before(named)) {
             Some((before, _)) if due.stage == Stage::Decided => broken(
                 "EO-9",
-                format!("commit of {label}, while {before} of an earlier epoch or piece is not known to be visible at {}", due.sink),
+                format!(
+                    "commit of {label}, while {before} of an earlier epoch or piece is not known \
+                     to be visible at {}",
+                    due.sink
+                ),
             ),
             Some(_) | None => Ok(()),
         }
@@ -492,18 +665,27 @@ impl Monitor {
     /// The oldest epoch in which a transaction may still begin, either as a repair or as a first
     /// attempt.
     fn oldest_unsettled(&self) -> Epoch {
-        let unsettled = self.named.values().filter(|named| named.stage == Stage::Decided).map(|named| named.epoch);
+        let unsettled = self
+            .named
+            .values()
+            .filter(|named| named.stage == Stage::Decided)
+            .map(|named| named.epoch);
         unsettled.min().unwrap_or(self.head.epoch.next())
     }
 
     fn forget_settled(&mut self) {
         let newest = self.head.epoch.0;
         let remembered = |epoch: Epoch| epoch.0.saturating_add(EPOCHS_REMEMBERED) > newest;
-        self.named.retain(|_, named| named.stage == Stage::Decided || remembered(named.epoch));
+        self.named
+            .retain(|_, named| named.stage == Stage::Decided || remembered(named.epoch));
         self.forget_once(remembered);
         let oldest = self.oldest_unsettled();
         let running = self.generation;
-        for ((_, _, _), tries) in self.begun.iter_mut().filter(|((owner, _, _), _)| *owner == running) {
+        for ((_, _, _), tries) in self
+            .begun
+            .iter_mut()
+            .filter(|((owner, _, _), _)| *owner == running)
+        {
             tries.retain(|epoch, _| *epoch >= oldest);
         }
     }

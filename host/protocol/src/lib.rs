@@ -9,12 +9,12 @@
 //! the unconfirmed handles, aborts the undecided transactions of earlier generations (the *sweep
 //! debt*), and resumes at the decided positions. There is no separate path after a crash.
 //!
-//! Modules in reading order: [`ids`] (names and labels), [`facts`] (durable values), [`window`] (those of a window), [`past`]
-//! (earlier configurations), [`permit`] (rights to commit and abort), [`delivery`] (rights of the
-//! weaker deliveries), [`pieces`] (rewriting a transaction in smaller ones),
-//! [`requested`] (rights of a worker), `older` (detecting a restored ledger), [`state`] (state derived from facts),
-//! [`decide`] (the next step), [`invariants`] (a monitor for EO-1 to EO-10), [`error`], and [`code`]
-//! (error codes).
+//! Modules in reading order: [`ids`] (names and labels), [`facts`] (durable values), [`window`]
+//! (those of a window), [`past`] (earlier configurations), [`permit`] (rights to commit and abort),
+//! [`delivery`] (rights of the weaker deliveries), [`pieces`] (rewriting a transaction in smaller
+//! ones), [`requested`] (rights of a worker), `older` (detecting a restored ledger), [`state`]
+//! (state derived from facts), [`decide`] (the next step), [`invariants`] (a monitor for EO-1 to
+//! EO-10), [`error`], and [`code`] (error codes).
 //!
 //! This crate must never panic or miss a case. So extra lints forbid indexing, arithmetic that can
 //! overflow, ignored results, and wildcard match arms on enums.
@@ -48,7 +48,9 @@ mod tests;
 pub mod window;
 
 pub use code::{Code, Fault, Retry};
-pub use delivery::{AtLeastOnce, AtMostOnce, CommittedFirst, OncePermit, Rights, UndecidedPermit, Withheld};
+pub use delivery::{
+    AtLeastOnce, AtMostOnce, CommittedFirst, OncePermit, Rights, UndecidedPermit, Withheld,
+};
 pub use error::ProtocolError;
 pub use facts::*;
 pub use ids::*;

@@ -31,8 +31,8 @@ pub struct Past {
     /// The sinks that were removed or that changed their target, oldest first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub left: Vec<LeftSink>,
-    /// Whether the pipeline has moved to a Flink cluster, so that no host may run it. A host that does
-    /// not know the field refuses the manifest.
+    /// Whether the pipeline has moved to a Flink cluster, so that no host may run it. A host that
+    /// does not know the field refuses the manifest.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub moved: bool,
     /// Where it has moved to. Weir 0.3.0 did not note that.
@@ -135,7 +135,9 @@ pub enum Missed {
 impl SinkManifest {
     /// Every name of the target.
     pub fn names(&self) -> impl Iterator<Item = &str> {
-        std::iter::once(&self.target).chain(&self.also_known_as).map(String::as_str)
+        std::iter::once(&self.target)
+            .chain(&self.also_known_as)
+            .map(String::as_str)
     }
 
     /// The target's name in messages.
@@ -145,12 +147,18 @@ impl SinkManifest {
 
     /// Whether both sinks write to the same target, which means that their targets share a name.
     pub fn writes_where(&self, other: &SinkManifest) -> bool {
-        self.names().any(|name| other.names().any(|other| other == name))
+        self.names()
+            .any(|name| other.names().any(|other| other == name))
     }
 
-    /// The same, so that it differs from another target. A new server may have the old one's address.
+    /// The same, so that it differs from another target. A new server may have the old one's
+    /// address.
     fn shown_beside(&self, other: &SinkManifest) -> String {
-        if self.shown() == other.shown() { self.target.clone() } else { self.shown().to_owned() }
+        if self.shown() == other.shown() {
+            self.target.clone()
+        } else {
+            self.shown().to_owned()
+        }
     }
 
     /// Adds other names of the same target.
@@ -180,9 +188,18 @@ impl Manifest {
 
     /// Every name of a target that it holds.
     pub fn target_names(&mut self) -> impl Iterator<Item = &mut String> {
-        let current = self.sinks.iter_mut().flat_map(|sink| std::iter::once(&mut sink.target).chain(&mut sink.also_known_as));
-        let given_up = self.past.given_up.iter_mut().map(|line| &mut line.what.target);
-        current.chain(given_up).chain(self.past.left.iter_mut().flat_map(|sink| &mut sink.target))
+        let current = self
+            .sinks
+            .iter_mut()
+            .flat_map(|sink| std::iter::once(&mut sink.target).chain(&mut sink.also_known_as));
+        let given_up = self
+            .past
+            .given_up
+            .iter_mut()
+            .map(|line| &mut line.what.target);
+        current
+            .chain(given_up)
+            .chain(self.past.left.iter_mut().flat_map(|sink| &mut sink.target))
     }
 
     /// Replaces each name that is a key of `names`.
@@ -197,7 +214,13 @@ impl Manifest {
     /// Records the abandoned targets of a pipeline's first configuration. Nothing is owed yet.
     pub fn begin(&mut self, abandoned: &[Abandoned]) {
         let since = Generation(1);
-        self.past.given_up = abandoned.iter().map(|what| GivenUp { what: what.clone(), since }).collect();
+        self.past.given_up = abandoned
+            .iter()
+            .map(|what| GivenUp {
+                what: what.clone(),
+                since,
+            })
+            .collect();
     }
 
     /// Inherits the history from the previous generation, and returns the records that each sink
@@ -205,16 +228,29 @@ impl Manifest {
     ///
     /// A target keeps its old names while anything is owed, so that leftovers can be settled even
     /// after several renames.
-    pub fn succeed(&mut self, facts: &PipelineFacts, abandoned: &[Abandoned]) -> Result<Vec<Gap>, ProtocolError> {
-        let owes_commits = PipelineState::from_facts(facts)?.oldest_unconfirmed().is_some();
+    pub fn succeed(
+        &mut self,
+        facts: &PipelineFacts,
+        abandoned: &[Abandoned],
+    ) -> Result<Vec<Gap>, ProtocolError> {
+        let owes_commits = PipelineState::from_facts(facts)?
+            .oldest_unconfirmed()
+            .is_some();
         if owes_commits || facts.undecided_may_exist || !facts.debts.is_empty() {
             for sink in &mut self.sinks {
-                if let Some(then) = facts.manifest.sink(&sink.sink).filter(|then| then.writes_where(sink)) {
+                if let Some(then) = facts
+                    .manifest
+                    .sink(&sink.sink)
+                    .filter(|then| then.writes_where(sink))
+                {
                     sink.learn(then.names());
                 }
             }
         }
-        self.past.given_up = abandoned.iter().map(|what| GivenUp::remember(what, facts)).collect();
+        self.past.given_up = abandoned
+            .iter()
+            .map(|what| GivenUp::remember(what, facts))
+            .collect();
         Ok(self.follow_sinks(facts))
     }
 
@@ -224,10 +260,20 @@ impl Manifest {
         let from = facts.head.epoch.next();
         let mut left = before.past.left.clone();
         for then in before.sinks.iter().filter(|then| !then.dead_letters) {
-            if self.sink(&then.sink).is_none_or(|now| !now.writes_where(then)) {
+            if self
+                .sink(&then.sink)
+                .is_none_or(|now| !now.writes_where(then))
+            {
                 let target: Vec<String> = then.names().map(str::to_owned).collect();
-                left.retain(|one| one.sink != then.sink || !one.target.iter().any(|name| target.contains(name)));
-                left.push(LeftSink { sink: then.sink.clone(), target, joined: before.past.joined.get(&then.sink).copied(), last: read });
+                left.retain(|one| {
+                    one.sink != then.sink || !one.target.iter().any(|name| target.contains(name))
+                });
+                left.push(LeftSink {
+                    sink: then.sink.clone(),
+                    target,
+                    joined: before.past.joined.get(&then.sink).copied(),
+                    last: read,
+                });
             }
         }
         let mut gaps = Vec::new();
@@ -237,24 +283,49 @@ impl Manifest {
             let since = if then.is_some_and(|then| then.writes_where(now)) {
                 before.past.joined.get(&now.sink).copied()
             } else {
-                let is_back = |one: &LeftSink| one.sink == now.sink && one.target.iter().any(|name| now.names().any(|now| now == name));
+                let is_back = |one: &LeftSink| {
+                    one.sink == now.sink
+                        && one
+                            .target
+                            .iter()
+                            .any(|name| now.names().any(|now| now == name))
+                };
                 let back = left.iter().position(is_back).map(|at| left.remove(at));
                 let had = back.as_ref().map_or(Epoch::GENESIS, |back| back.last);
                 if had >= read {
                     back.and_then(|back| back.joined)
                 } else {
-                    let instead_of = || before.sinks.iter().find(|then| then.writes_where(now) && self.sink(&then.sink).is_none());
+                    let instead_of = || {
+                        before
+                            .sinks
+                            .iter()
+                            .find(|then| then.writes_where(now) && self.sink(&then.sink).is_none())
+                    };
                     let why = match (back, then) {
                         (Some(_), _) => Missed::Away,
-                        (None, Some(then)) => Missed::Moved { from: then.shown_beside(now) },
-                        (None, None) => Missed::New { instead_of: instead_of().map(|then| then.sink.clone()) },
+                        (None, Some(then)) => Missed::Moved {
+                            from: then.shown_beside(now),
+                        },
+                        (None, None) => Missed::New {
+                            instead_of: instead_of().map(|then| then.sink.clone()),
+                        },
                     };
-                    gaps.push(Gap { sink: now.sink.clone(), first: had.next(), last: read, from, why });
+                    gaps.push(Gap {
+                        sink: now.sink.clone(),
+                        first: had.next(),
+                        last: read,
+                        from,
+                        why,
+                    });
                     Some(from)
                 }
             };
             // After a rewind to the beginning, every sink gets every record.
-            joined.extend(since.filter(|_| read > Epoch::GENESIS).map(|since| (now.sink.clone(), since)));
+            joined.extend(
+                since
+                    .filter(|_| read > Epoch::GENESIS)
+                    .map(|since| (now.sink.clone(), since)),
+            );
         }
         left.drain(..left.len().saturating_sub(MAX_SINKS_REMEMBERED));
         self.past.joined = joined;
@@ -267,11 +338,22 @@ impl PipelineFacts {
     /// The last epoch whose records will not be read again. This is the newest decided epoch or,
     /// after a rewind, the epoch rewound to. 0 if no record has been read.
     fn read_up_to(&self) -> Epoch {
-        let all_are_here = self.decisions.first().is_none_or(|first| first.base == Epoch::GENESIS);
-        if all_are_here && self.decisions.iter().all(|decision| decision.prepared().next().is_none()) {
+        let all_are_here = self
+            .decisions
+            .first()
+            .is_none_or(|first| first.base == Epoch::GENESIS);
+        if all_are_here
+            && self
+                .decisions
+                .iter()
+                .all(|decision| decision.prepared().next().is_none())
+        {
             return Epoch::GENESIS;
         }
-        self.decisions.last().and_then(|newest| newest.rewound_to).unwrap_or(self.head.epoch)
+        self.decisions
+            .last()
+            .and_then(|newest| newest.rewound_to)
+            .unwrap_or(self.head.epoch)
     }
 }
 
@@ -279,8 +361,16 @@ impl GivenUp {
     /// An entry keeps its `since` as long as every configuration lists it. A new entry starts at
     /// the next generation.
     fn remember(what: &Abandoned, facts: &PipelineFacts) -> Self {
-        let known = facts.manifest.past.given_up.iter().find(|known| known.what == *what);
-        Self { what: what.clone(), since: known.map_or(facts.generation.next(), |known| known.since) }
+        let known = facts
+            .manifest
+            .past
+            .given_up
+            .iter()
+            .find(|known| known.what == *what);
+        Self {
+            what: what.clone(),
+            since: known.map_or(facts.generation.next(), |known| known.since),
+        }
     }
 
     /// Whether this entry names the obligation's sink and target, and the pipeline has left that
@@ -290,12 +380,18 @@ impl GivenUp {
             Unsettled::SinkGone { .. } | Unsettled::TargetMoved { .. } => true,
             Unsettled::FormatUnknown { .. } | Unsettled::SourceMoved { .. } => false,
         };
-        left && self.what.sink == *obligation.owed.sink() && obligation.at.contains(&self.what.target)
+        left && self.what.sink == *obligation.owed.sink()
+            && obligation.at.contains(&self.what.target)
     }
 
     /// Is the obligation given up?
     pub fn gives_up(&self, obligation: &Obligation) -> bool {
-        self.names(obligation) && obligation.by < self.since && self.what.up_to.is_none_or(|up_to| obligation.epoch <= up_to)
+        self.names(obligation)
+            && obligation.by < self.since
+            && self
+                .what
+                .up_to
+                .is_none_or(|up_to| obligation.epoch <= up_to)
     }
 }
 

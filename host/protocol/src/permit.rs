@@ -79,7 +79,11 @@ pub struct CommitPermit {
 
 impl CommitPermit {
     pub(crate) fn for_handle(prepared: &PreparedHandle) -> Self {
-        Self { transaction: prepared.transaction.clone(), format: prepared.format.clone(), handle: prepared.handle.clone() }
+        Self {
+            transaction: prepared.transaction.clone(),
+            format: prepared.format.clone(),
+            handle: prepared.handle.clone(),
+        }
     }
 
     /// The transaction to commit.
@@ -121,7 +125,11 @@ impl RightToCommit for CommitPermit {
 impl Durable<Decision> {
     /// The right to commit each handle that the decision names.
     pub fn permits(&self) -> Vec<CommitPermit> {
-        self.0.handles.iter().map(CommitPermit::for_handle).collect()
+        self.0
+            .handles
+            .iter()
+            .map(CommitPermit::for_handle)
+            .collect()
     }
 }
 
@@ -134,7 +142,10 @@ impl Durable<Replacement> {
     /// The right to abort the lost transaction, which will never be committed. A target that could
     /// not report its outcome may still hold it.
     pub fn abort_lost(&self) -> AbortPermit {
-        let lost = Transaction { label: self.0.lost.clone(), ..self.0.handle.transaction.clone() };
+        let lost = Transaction {
+            label: self.0.lost.clone(),
+            ..self.0.handle.transaction.clone()
+        };
         AbortPermit::for_perhaps_committed(lost)
     }
 }
@@ -142,8 +153,9 @@ impl Durable<Replacement> {
 /// The right to abort one transaction. No present or future decision can require its commit (EO-2).
 ///
 /// It comes from the sweep debt of a fenced generation, from a failed at-most-once commit, from the
-/// transaction's replacement or withdrawal, or from [`Monitor::give_up`](crate::invariants::Monitor::give_up),
-/// which bars the running generation from deciding the transaction. In a worker, it comes from
+/// transaction's replacement or withdrawal, or from
+/// [`Monitor::give_up`](crate::invariants::Monitor::give_up), which bars the running generation
+/// from deciding the transaction. In a worker, it comes from
 /// [`abort_permit`](crate::requested::abort_permit).
 #[derive(Debug)]
 pub struct AbortPermit {
@@ -162,18 +174,27 @@ enum Expected {
 
 impl AbortPermit {
     pub(crate) fn for_undecided(transaction: Transaction) -> Self {
-        Self { transaction, committed: Expected::Nowhere }
+        Self {
+            transaction,
+            committed: Expected::Nowhere,
+        }
     }
 
     /// For a transaction whose commit was never called, under a delivery that lets sinks show
     /// records at once.
     pub(crate) fn for_written(transaction: Transaction) -> Self {
-        Self { transaction, committed: Expected::WhereShownAtOnce }
+        Self {
+            transaction,
+            committed: Expected::WhereShownAtOnce,
+        }
     }
 
     /// For a transaction that may have been committed without a decided handle.
     pub(crate) fn for_perhaps_committed(transaction: Transaction) -> Self {
-        Self { transaction, committed: Expected::Anywhere }
+        Self {
+            transaction,
+            committed: Expected::Anywhere,
+        }
     }
 
     /// The transaction to abort.

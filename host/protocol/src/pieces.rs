@@ -1,5 +1,5 @@
-//! A decided transaction that can never commit is *withdrawn*, aborted, and replaced by smaller ones, its *pieces*.
-//! docs/design/0041-rewrite.md has the reasons.
+//! A decided transaction that can never commit is *withdrawn*, aborted, and replaced by smaller
+//! ones, its *pieces*. docs/design/0041-rewrite.md has the reasons.
 
 use serde::{Deserialize, Serialize};
 
@@ -12,7 +12,8 @@ use crate::permit::{AbortPermit, Durable};
 /// The most pieces of one transaction. All are prepared at the same time.
 pub const MAX_PIECES: u64 = 10_000;
 
-/// A handle's share of the records that its slices give to its sink. They count in the order of the slices.
+/// A handle's share of the records that its slices give to its sink. They count in the order of the
+/// slices.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Piece {
@@ -48,13 +49,29 @@ impl PreparedHandle {
             end = start.saturating_add(self.records_in(slice));
             spans.push((slice, start..end));
         }
-        let Piece { mut first, skipped: mut from, .. } = self.piece.unwrap_or_default();
+        let Piece {
+            mut first,
+            skipped: mut from,
+            ..
+        } = self.piece.unwrap_or_default();
         let mut pieces = Vec::new();
         for &records in sizes {
             let to = from.saturating_add(records);
-            let own: Vec<_> = spans.iter().filter(|(_, span)| span.start < to && from < span.end).collect();
-            let skipped = own.first().map_or(0, |(_, span)| from.saturating_sub(span.start));
-            pieces.push(self.within(own.iter().map(|(slice, _)| (*slice).clone()).collect(), Piece { first, skipped, records }));
+            let own: Vec<_> = spans
+                .iter()
+                .filter(|(_, span)| span.start < to && from < span.end)
+                .collect();
+            let skipped = own
+                .first()
+                .map_or(0, |(_, span)| from.saturating_sub(span.start));
+            pieces.push(self.within(
+                own.iter().map(|(slice, _)| (*slice).clone()).collect(),
+                Piece {
+                    first,
+                    skipped,
+                    records,
+                },
+            ));
             first = first.saturating_add(records);
             from = to;
         }
@@ -63,21 +80,40 @@ impl PreparedHandle {
 
     fn records_in(&self, slice: &Slice) -> u64 {
         if self.dead_letters.is_empty() {
-            slice.records.saturating_sub(self.rejected.iter().filter(|one| slice.covers(&one.split, one.record)).count() as u64)
+            slice.records.saturating_sub(
+                self.rejected
+                    .iter()
+                    .filter(|one| slice.covers(&one.split, one.record))
+                    .count() as u64,
+            )
         } else {
-            self.dead_letters.iter().filter(|one| slice.covers(&one.split, one.record)).count() as u64
+            self.dead_letters
+                .iter()
+                .filter(|one| slice.covers(&one.split, one.record))
+                .count() as u64
         }
     }
 
     fn within(&self, slices: Vec<Slice>, piece: Piece) -> Self {
-        let covers = |split: &SplitId, record: u64| slices.iter().any(|slice| slice.covers(split, record));
+        let covers =
+            |split: &SplitId, record: u64| slices.iter().any(|slice| slice.covers(split, record));
         Self {
             transaction: self.transaction.clone(),
             format: self.format.clone(),
             handle: Vec::new(),
             held: None,
-            rejected: self.rejected.iter().filter(|one| covers(&one.split, one.record)).cloned().collect(),
-            dead_letters: self.dead_letters.iter().filter(|one| covers(&one.split, one.record)).cloned().collect(),
+            rejected: self
+                .rejected
+                .iter()
+                .filter(|one| covers(&one.split, one.record))
+                .cloned()
+                .collect(),
+            dead_letters: self
+                .dead_letters
+                .iter()
+                .filter(|one| covers(&one.split, one.record))
+                .cloned()
+                .collect(),
             piece: Some(piece),
             slices,
         }
@@ -90,10 +126,26 @@ impl Replacement {
         let sizes: Vec<u64> = self.handles().map(PreparedHandle::records).collect();
         let records: u64 = sizes.iter().sum();
         if records != lost.records() {
-            let Transaction { sink, lane, epoch, label } = lost.transaction.clone();
-            let problem = format!("{records} records cannot replace the {} of {label}", lost.records());
-            return Err(ProtocolError::WrongContents { epoch, sink, lane, problem });
+            let Transaction {
+                sink,
+                lane,
+                epoch,
+                label,
+            } = lost.transaction.clone();
+            let problem = format!(
+                "{records} records cannot replace the {} of {label}",
+                lost.records()
+            );
+            return Err(ProtocolError::WrongContents {
+                epoch,
+                sink,
+                lane,
+                problem,
+            });
         }
-        lost.cut(&sizes).iter().zip(self.handles()).try_for_each(|(due, handle)| check_replacement(due, handle))
+        lost.cut(&sizes)
+            .iter()
+            .zip(self.handles())
+            .try_for_each(|(due, handle)| check_replacement(due, handle))
     }
 }

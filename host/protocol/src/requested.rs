@@ -1,5 +1,5 @@
-//! The rights of a worker, which has no ledger. Its caller decides, and requests each commit and abort
-//! in a frame. So EO-1 and EO-2 rest on that caller.
+//! The rights of a worker, which has no ledger. Its caller decides, and requests each commit and
+//! abort in a frame. So EO-1 and EO-2 rest on that caller.
 //!
 //! The workspace's clippy settings forbid both functions outside the worker's frame reader.
 
@@ -16,7 +16,11 @@ pub struct RequestedPermit {
 
 /// The right that a `COMMIT` frame gives.
 pub fn commit_permit(transaction: Transaction, format: String, handle: Vec<u8>) -> RequestedPermit {
-    RequestedPermit { transaction, format, handle }
+    RequestedPermit {
+        transaction,
+        format,
+        handle,
+    }
 }
 
 /// The right that an `ABORT` frame gives. The caller judges a transaction that turns out committed.

@@ -8,7 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::decide::DECISIONS_PER_SNAPSHOT;
 use crate::error::ProtocolError;
 use crate::facts::{
-    Answer, Confirmation, Decision, Head, MAX_EPOCHS_IN_FLIGHT, PipelineFacts, Positions, PreparedHandle, Replacement, Resolution,
+    Answer, Confirmation, Decision, Head, MAX_EPOCHS_IN_FLIGHT, PipelineFacts, Positions,
+    PreparedHandle, Replacement, Resolution,
 };
 use crate::ids::{Epoch, Hash, Label, SinkId};
 use crate::permit::{CommitPermit, Durable};
@@ -44,15 +45,28 @@ impl PipelineState {
             state.absorb(decision, facts.head.hash)?;
         }
         if state.head != facts.head {
-            return Err(ProtocolError::ChainBroken { epoch: facts.head.epoch, expected: state.head.hash, found: facts.head.hash });
+            return Err(ProtocolError::ChainBroken {
+                epoch: facts.head.epoch,
+                expected: state.head.hash,
+                found: facts.head.hash,
+            });
         }
         state.check_positions_known(&facts.decisions)?;
         for replacement in &facts.replacements {
             state.replace_lost(replacement)?;
         }
         // At-most-once transactions also get confirmations, but are never in `unconfirmed`.
-        let once: BTreeSet<_> = facts.decisions.iter().flat_map(|decision| &decision.once).map(|once| &once.transaction.label).collect();
-        for confirmation in facts.confirmations.iter().filter(|confirmation| !once.contains(&confirmation.label)) {
+        let once: BTreeSet<_> = facts
+            .decisions
+            .iter()
+            .flat_map(|decision| &decision.once)
+            .map(|once| &once.transaction.label)
+            .collect();
+        for confirmation in facts
+            .confirmations
+            .iter()
+            .filter(|confirmation| !once.contains(&confirmation.label))
+        {
             state.apply_confirmation(confirmation)?;
         }
         for resolution in &facts.resolutions {
@@ -65,15 +79,25 @@ impl PipelineState {
     pub fn apply_decision(&mut self, decision: &Durable<Decision>) -> Result<(), ProtocolError> {
         let decision = decision.get();
         if decision.base != self.head.epoch || decision.base_hash != self.head.hash {
-            return Err(ProtocolError::ChainBroken { epoch: decision.epoch, expected: self.head.hash, found: decision.base_hash });
+            return Err(ProtocolError::ChainBroken {
+                epoch: decision.epoch,
+                expected: self.head.hash,
+                found: decision.base_hash,
+            });
         }
         self.absorb(decision, decision.head()?.hash)
     }
 
     /// Records that a handle is known to be visible.
     pub fn apply_confirmation(&mut self, confirmation: &Confirmation) -> Result<(), ProtocolError> {
-        let unnamed = || ProtocolError::Unnamed { label: confirmation.label.clone() };
-        if !self.unconfirmed.get(&confirmation.epoch).is_some_and(|handles| handles.contains_key(&confirmation.label)) {
+        let unnamed = || ProtocolError::Unnamed {
+            label: confirmation.label.clone(),
+        };
+        if !self
+            .unconfirmed
+            .get(&confirmation.epoch)
+            .is_some_and(|handles| handles.contains_key(&confirmation.label))
+        {
             return Err(unnamed());
         }
         self.strike(confirmation.epoch, &confirmation.label);
@@ -82,7 +106,10 @@ impl PipelineState {
 
     /// Applies an operator's answer, unless the handle is already confirmed or replaced.
     fn resolve(&mut self, resolution: &Resolution) {
-        let Some(epoch) = self.unconfirmed.iter().find_map(|(epoch, handles)| handles.contains_key(&resolution.label).then_some(*epoch))
+        let Some(epoch) = self
+            .unconfirmed
+            .iter()
+            .find_map(|(epoch, handles)| handles.contains_key(&resolution.label).then_some(*epoch))
         else {
             return;
         };
@@ -104,7 +131,10 @@ impl PipelineState {
     }
 
     /// Records that another handle replaces a lost one.
-    pub fn apply_replacement(&mut self, replacement: &Durable<Replacement>) -> Result<(), ProtocolError> {
+    pub fn apply_replacement(
+        &mut self,
+        replacement: &Durable<Replacement>,
+    ) -> Result<(), ProtocolError> {
         self.replace_lost(replacement.get())
     }
 
@@ -138,17 +168,30 @@ impl PipelineState {
     pub fn epochs_to_commit(&self) -> BTreeMap<SinkId, Epoch> {
         let mut oldest = BTreeMap::new();
         for transaction in self.unconfirmed().map(|handle| &handle.transaction) {
-            oldest.entry(transaction.sink.clone()).or_insert(transaction.epoch);
+            oldest
+                .entry(transaction.sink.clone())
+                .or_insert(transaction.epoch);
         }
         oldest
     }
 
-    /// The handles that may be committed now: those of [`Self::epochs_to_commit`], but only the first piece of each lane.
+    /// The handles that may be committed now: those of [`Self::epochs_to_commit`], but only the
+    /// first piece of each lane.
     pub fn due(&self) -> Vec<&PreparedHandle> {
         let epochs = self.epochs_to_commit();
-        let mut due: Vec<_> =
-            self.unconfirmed().filter(|handle| epochs.get(&handle.transaction.sink) == Some(&handle.transaction.epoch)).collect();
-        due.sort_by_key(|&handle| (&handle.transaction.sink, handle.transaction.lane, handle.piece.map(|piece| piece.first)));
+        let mut due: Vec<_> = self
+            .unconfirmed()
+            .filter(|handle| {
+                epochs.get(&handle.transaction.sink) == Some(&handle.transaction.epoch)
+            })
+            .collect();
+        due.sort_by_key(|&handle| {
+            (
+                &handle.transaction.sink,
+                handle.transaction.lane,
+                handle.piece.map(|piece| piece.first),
+            )
+        });
         due.dedup_by_key(|&mut handle| (&handle.transaction.sink, handle.transaction.lane));
         due
     }
@@ -162,7 +205,8 @@ impl PipelineState {
     /// The unconfirmed handles that an operator has resolved as lost. The operator can be wrong, so
     /// the host asks the target again, and repairs them unless the target confirms them.
     pub fn known_lost(&self) -> impl Iterator<Item = &PreparedHandle> {
-        self.unconfirmed().filter(|handle| self.lost.contains(&handle.transaction.label))
+        self.unconfirmed()
+            .filter(|handle| self.lost.contains(&handle.transaction.label))
     }
 
     /// How many decisions since the newest that lists every position.
@@ -172,12 +216,16 @@ impl PipelineState {
 
     /// Does the next decision list every position?
     pub fn is_snapshot_due(&self) -> bool {
-        self.head == Head::GENESIS || self.decisions_since_snapshot.saturating_add(1) >= DECISIONS_PER_SNAPSHOT
+        self.head == Head::GENESIS
+            || self.decisions_since_snapshot.saturating_add(1) >= DECISIONS_PER_SNAPSHOT
     }
 
     fn absorb(&mut self, decision: &Decision, hash: Hash) -> Result<(), ProtocolError> {
         if decision.epoch != decision.base.next() || decision.base < self.head.epoch {
-            return Err(ProtocolError::OutOfTurn { expected: self.head.epoch.next(), found: decision.epoch });
+            return Err(ProtocolError::OutOfTurn {
+                expected: self.head.epoch.next(),
+                found: decision.epoch,
+            });
         }
         if decision.snapshot {
             self.positions.clear();
@@ -187,23 +235,37 @@ impl PipelineState {
         }
         self.positions.extend(decision.positions.clone());
         if !decision.handles.is_empty() {
-            let handles = decision.handles.iter().map(|handle| (handle.transaction.label.clone(), handle.clone())).collect();
+            let handles = decision
+                .handles
+                .iter()
+                .map(|handle| (handle.transaction.label.clone(), handle.clone()))
+                .collect();
             self.unconfirmed.insert(decision.epoch, handles);
         }
         self.window = decision.state.as_deref().map(WindowState::repeated);
-        self.head = Head { epoch: decision.epoch, hash };
+        self.head = Head {
+            epoch: decision.epoch,
+            hash,
+        };
         Ok(())
     }
 
     /// The positions are known if the newest snapshot and all later decisions are present.
     fn check_positions_known(&self, decisions: &[Decision]) -> Result<(), ProtocolError> {
-        let Some(last) = decisions.last() else { return Ok(()) };
+        let Some(last) = decisions.last() else {
+            return Ok(());
+        };
         let snapshot = decisions.iter().rposition(|decision| decision.snapshot);
-        let tail = snapshot.and_then(|at| decisions.get(at..)).ok_or(ProtocolError::NoSnapshot { epoch: last.epoch })?;
+        let tail = snapshot
+            .and_then(|at| decisions.get(at..))
+            .ok_or(ProtocolError::NoSnapshot { epoch: last.epoch })?;
         let mut expected: Option<Epoch> = None;
         for decision in tail {
             if let Some(expected) = expected.filter(|expected| *expected != decision.base) {
-                return Err(ProtocolError::OutOfTurn { expected, found: decision.base });
+                return Err(ProtocolError::OutOfTurn {
+                    expected,
+                    found: decision.base,
+                });
             }
             expected = Some(decision.epoch);
         }
@@ -212,23 +274,46 @@ impl PipelineState {
 
     fn replace_lost(&mut self, replacement: &Replacement) -> Result<(), ProtocolError> {
         let epoch = replacement.handle.transaction.epoch;
-        let unnamed = || ProtocolError::Unnamed { label: replacement.lost.clone() };
+        let unnamed = || ProtocolError::Unnamed {
+            label: replacement.lost.clone(),
+        };
         let handles = self.unconfirmed.get_mut(&epoch).ok_or_else(unnamed)?;
         handles.remove(&replacement.lost).ok_or_else(unnamed)?;
-        handles.extend(replacement.handles().map(|handle| (handle.transaction.label.clone(), handle.clone())));
+        handles.extend(
+            replacement
+                .handles()
+                .map(|handle| (handle.transaction.label.clone(), handle.clone())),
+        );
         self.lost.remove(&replacement.lost);
         Ok(())
     }
 }
 
 impl PipelineFacts {
-    /// Checks that the decisions form one chain up to the head (EO-4). `hashes` has the hash of each
-    /// decision's bytes.
+    /// Checks that the decisions form one chain up to the head (EO-4). `hashes` has the hash of
+    /// each decision's bytes.
     pub fn check_chain(&self, hashes: &[Hash]) -> Result<(), ProtocolError> {
-        let bases = self.decisions.iter().skip(1).map(|next| (next.epoch, Head { epoch: next.base, hash: next.base_hash }));
-        for ((decision, hash), (epoch, base)) in self.decisions.iter().zip(hashes).zip(bases.chain([(self.head.epoch, self.head)])) {
+        let bases = self.decisions.iter().skip(1).map(|next| {
+            (
+                next.epoch,
+                Head {
+                    epoch: next.base,
+                    hash: next.base_hash,
+                },
+            )
+        });
+        for ((decision, hash), (epoch, base)) in self
+            .decisions
+            .iter()
+            .zip(hashes)
+            .zip(bases.chain([(self.head.epoch, self.head)]))
+        {
             if decision.epoch == base.epoch && *hash != base.hash {
-                return Err(ProtocolError::ChainBroken { epoch, expected: *hash, found: base.hash });
+                return Err(ProtocolError::ChainBroken {
+                    epoch,
+                    expected: *hash,
+                    found: base.hash,
+                });
             }
         }
         PipelineState::from_facts(self).map(drop)
@@ -238,11 +323,16 @@ impl PipelineFacts {
 impl Durable<PipelineFacts> {
     /// The state, and the right to commit every handle that is decided and not confirmed, oldest
     /// epoch first.
-    pub fn recover(&self) -> Result<(PipelineState, BTreeMap<Epoch, Vec<CommitPermit>>), ProtocolError> {
+    pub fn recover(
+        &self,
+    ) -> Result<(PipelineState, BTreeMap<Epoch, Vec<CommitPermit>>), ProtocolError> {
         let state = PipelineState::from_facts(self.get())?;
         let mut permits: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for handle in state.unconfirmed() {
-            permits.entry(handle.transaction.epoch).or_default().push(CommitPermit::for_handle(handle));
+            permits
+                .entry(handle.transaction.epoch)
+                .or_default()
+                .push(CommitPermit::for_handle(handle));
         }
         Ok((state, permits))
     }

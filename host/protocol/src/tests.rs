@@ -50,7 +50,15 @@ fn labels() -> Labels {
 }
 
 fn transaction(sink_name: &str, generation: u64, epoch: u64, attempt: u32) -> Transaction {
-    labels().transaction(&sink(sink_name), Generation(generation), Epoch(epoch), Lane(0), Attempt(attempt)).unwrap()
+    labels()
+        .transaction(
+            &sink(sink_name),
+            Generation(generation),
+            Epoch(epoch),
+            Lane(0),
+            Attempt(attempt),
+        )
+        .unwrap()
 }
 
 /// Records `first..end` of the split `s`.
@@ -72,7 +80,16 @@ fn slice(first: u64, end: u64) -> Slice {
 fn prepared(transaction: Transaction, slices: Vec<Slice>) -> PreparedHandle {
     let held = Some(slices.iter().map(|slice| slice.records).sum());
     let handle = transaction.label.to_string().into_bytes();
-    PreparedHandle { transaction, format: "v1".to_owned(), handle, held, slices, rejected: vec![], dead_letters: vec![], piece: None }
+    PreparedHandle {
+        transaction,
+        format: "v1".to_owned(),
+        handle,
+        held,
+        slices,
+        rejected: vec![],
+        dead_letters: vec![],
+        piece: None,
+    }
 }
 
 fn sink_manifest(name: &str) -> SinkManifest {
@@ -107,7 +124,10 @@ fn manifest(sinks: &[&str]) -> Manifest {
 }
 
 /// Vouches as a ledger would.
-#[allow(clippy::disallowed_methods, reason = "the test stands in for the ledger")]
+#[allow(
+    clippy::disallowed_methods,
+    reason = "the test stands in for the ledger"
+)]
 fn durable<T>(fact: T) -> Durable<T> {
     Durable::attest(fact)
 }
@@ -133,23 +153,50 @@ fn no_facts(sinks: &[&str]) -> PipelineFacts {
 /// A lane that read records `first..end` into each sink, in one generation's first try.
 fn lane(sinks: &[&str], generation: u64, epoch: u64, first: u64, end: u64) -> LaneEpoch {
     let read = vec![slice(first, end)];
-    let hold = |name: &&str| (sink(name), prepared(transaction(name, generation, epoch, 1), read.clone()));
-    LaneEpoch { positions: [(split("s"), position(end))].into(), prepared: sinks.iter().map(hold).collect(), read }
+    let hold = |name: &&str| {
+        (
+            sink(name),
+            prepared(transaction(name, generation, epoch, 1), read.clone()),
+        )
+    };
+    LaneEpoch {
+        positions: [(split("s"), position(end))].into(),
+        prepared: sinks.iter().map(hold).collect(),
+        read,
+    }
 }
 
 /// Seals an epoch of one lane.
 fn seal(facts: &PipelineFacts, part: LaneEpoch) -> Result<Option<Decision>, ProtocolError> {
     let state = PipelineState::from_facts(facts).unwrap();
     let lanes = [(Lane(0), part)].into();
-    EpochDraft { pipeline: &facts.pipeline, generation: facts.generation, manifest: &facts.manifest, state: &state, lanes }.seal()
+    EpochDraft {
+        pipeline: &facts.pipeline,
+        generation: facts.generation,
+        manifest: &facts.manifest,
+        state: &state,
+        lanes,
+    }
+    .seal()
 }
 
 /// Decides the next ten records for every sink of the manifest.
 fn decide(facts: &mut PipelineFacts) -> Decision {
     let epoch = facts.head.epoch.next().0;
-    let sinks: Vec<_> = facts.manifest.sinks.iter().map(|sink| sink.sink.to_string()).collect();
+    let sinks: Vec<_> = facts
+        .manifest
+        .sinks
+        .iter()
+        .map(|sink| sink.sink.to_string())
+        .collect();
     let sinks: Vec<_> = sinks.iter().map(String::as_str).collect();
-    let part = lane(&sinks, facts.generation.0, epoch, (epoch - 1) * 10, epoch * 10);
+    let part = lane(
+        &sinks,
+        facts.generation.0,
+        epoch,
+        (epoch - 1) * 10,
+        epoch * 10,
+    );
     let decision = seal(facts, part).unwrap().unwrap();
     facts.head = decision.head().unwrap();
     facts.decisions.push(decision.clone());
@@ -157,11 +204,17 @@ fn decide(facts: &mut PipelineFacts) -> Decision {
 }
 
 fn confirmation(handle: &PreparedHandle) -> Confirmation {
-    Confirmation { epoch: handle.transaction.epoch, label: handle.transaction.label.clone(), verdict: Verdict::Committed }
+    Confirmation {
+        epoch: handle.transaction.epoch,
+        label: handle.transaction.label.clone(),
+        verdict: Verdict::Committed,
+    }
 }
 
 fn confirm(facts: &mut PipelineFacts, decision: &Decision) {
-    facts.confirmations.extend(decision.handles.iter().map(confirmation));
+    facts
+        .confirmations
+        .extend(decision.handles.iter().map(confirmation));
 }
 
 /// The error's text, for a table of refusals.

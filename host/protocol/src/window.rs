@@ -30,13 +30,27 @@ pub struct WindowManifest {
 impl Manifest {
     /// The first lane that reads the source.
     pub fn first_reading_lane(&self) -> Lane {
-        Lane(if self.window.is_some() { OUTPUT_LANES } else { 0 })
+        Lane(if self.window.is_some() {
+            OUTPUT_LANES
+        } else {
+            0
+        })
     }
 
     /// Whether a lane gives a sink every record that it reads.
     pub fn feeds(&self, lane: Lane, sink: &SinkManifest) -> bool {
-        let lane_of_sink = |window: &WindowManifest| if window.late.as_ref() == Some(&sink.sink) { LATE_LANE } else { ROWS_LANE };
-        !sink.dead_letters && self.window.as_ref().is_none_or(|window| lane == lane_of_sink(window))
+        let lane_of_sink = |window: &WindowManifest| {
+            if window.late.as_ref() == Some(&sink.sink) {
+                LATE_LANE
+            } else {
+                ROWS_LANE
+            }
+        };
+        !sink.dead_letters
+            && self
+                .window
+                .as_ref()
+                .is_none_or(|window| lane == lane_of_sink(window))
     }
 }
 
@@ -54,8 +68,8 @@ pub struct WindowState {
     /// The end of the newest open window that had begun by the host's clock. If the state is
     /// abandoned, records before this time are late.
     pub open_until_ms: Option<i64>,
-    /// The files that hold the open windows: a base, and then changes. Their contents add up, without
-    /// the windows that are closed.
+    /// The files that hold the open windows: a base, and then changes. Their contents add up,
+    /// without the windows that are closed.
     pub files: Vec<StateFile>,
     /// How many windows are open.
     pub windows: u64,
@@ -73,7 +87,10 @@ impl WindowState {
     /// The same state, for a later decision.
     #[must_use]
     pub fn repeated(&self) -> Box<Self> {
-        Box::new(Self { change: None, ..self.clone() })
+        Box::new(Self {
+            change: None,
+            ..self.clone()
+        })
     }
 }
 

@@ -83,7 +83,14 @@ pub struct Batch {
 
 impl Batch {
     /// A batch of plain records, without keys, timestamps and headers.
-    pub fn new(split: SplitId, first: u64, count: u32, framing: Framing, bytes: Bytes, ends: Option<Arc<[u32]>>) -> Self {
+    pub fn new(
+        split: SplitId,
+        first: u64,
+        count: u32,
+        framing: Framing,
+        bytes: Bytes,
+        ends: Option<Arc<[u32]>>,
+    ) -> Self {
         Self {
             split,
             first,
@@ -104,8 +111,13 @@ impl Batch {
     /// A record's number in the split.
     pub fn number(&self, index: u32) -> u64 {
         let gaps = self.gaps.as_deref().unwrap_or_default();
-        let (start, first) =
-            gaps.get(gaps.partition_point(|(start, _)| *start <= index).wrapping_sub(1)).copied().unwrap_or((0, self.first));
+        let (start, first) = gaps
+            .get(
+                gaps.partition_point(|(start, _)| *start <= index)
+                    .wrapping_sub(1),
+            )
+            .copied()
+            .unwrap_or((0, self.first));
         first + u64::from(index - start)
     }
 
@@ -116,7 +128,9 @@ impl Batch {
 
     /// Each record's number if it has gaps, and else nothing.
     pub fn numbers(&self) -> Vec<u64> {
-        let Some(gaps) = self.gaps.as_deref().filter(|gaps| !gaps.is_empty()) else { return Vec::new() };
+        let Some(gaps) = self.gaps.as_deref().filter(|gaps| !gaps.is_empty()) else {
+            return Vec::new();
+        };
         let mut numbers = Vec::with_capacity(self.count as usize);
         let mut first = self.first;
         for &(end, next) in gaps.iter().chain(&[(self.count, 0)]) {
@@ -128,17 +142,33 @@ impl Batch {
 
     /// What it adds to a transaction.
     pub fn size(&self) -> Size {
-        Size { records: self.count.into(), bytes: self.bytes.len() as u64 }
+        Size {
+            records: self.count.into(),
+            bytes: self.bytes.len() as u64,
+        }
     }
 
-    /// The first number, the count and the bytes of each run of consecutive records. A batch with gaps has `ends`.
+    /// The first number, the count and the bytes of each run of consecutive records. A batch with
+    /// gaps has `ends`.
     pub fn runs(&self) -> impl Iterator<Item = (u64, u32, &[u8])> {
         let gaps = self.gaps.as_deref().unwrap_or_default().iter().copied();
         let ends = gaps.clone().map(|(next, _)| next).chain([self.count]);
-        [(0, self.first)].into_iter().chain(gaps).zip(ends).map(|((start, first), end)| {
-            let span = self.gaps.as_ref().and_then(|_| part::span(self.ends.as_ref()?, start..end, self.bytes.len()));
-            (first, end - start, span.and_then(|span| self.bytes.get(span)).unwrap_or(&self.bytes))
-        })
+        [(0, self.first)]
+            .into_iter()
+            .chain(gaps)
+            .zip(ends)
+            .map(|((start, first), end)| {
+                let span = self
+                    .gaps
+                    .as_ref()
+                    .and_then(|_| part::span(self.ends.as_ref()?, start..end, self.bytes.len()));
+                (
+                    first,
+                    end - start,
+                    span.and_then(|span| self.bytes.get(span))
+                        .unwrap_or(&self.bytes),
+                )
+            })
     }
 
     /// Equal numbers mean equal columns. It is 0 without a schema.
@@ -151,9 +181,18 @@ impl Batch {
     pub(crate) fn with_null_columns(&self) -> Self {
         let zeros: Arc<[u32]> = vec![0; self.count as usize].into();
         let mut batch = self.clone();
-        batch.keys.get_or_insert_with(|| Column { bytes: Bytes::new(), ends: zeros.clone(), absent: (0..self.count).collect() });
-        batch.timestamps.get_or_insert_with(|| vec![UNKNOWN_TIMESTAMP; zeros.len()].into());
-        batch.headers.get_or_insert_with(|| HeaderColumns { ends: zeros, ..HeaderColumns::default() });
+        batch.keys.get_or_insert_with(|| Column {
+            bytes: Bytes::new(),
+            ends: zeros.clone(),
+            absent: (0..self.count).collect(),
+        });
+        batch
+            .timestamps
+            .get_or_insert_with(|| vec![UNKNOWN_TIMESTAMP; zeros.len()].into());
+        batch.headers.get_or_insert_with(|| HeaderColumns {
+            ends: zeros,
+            ..HeaderColumns::default()
+        });
         batch
     }
 }

@@ -86,7 +86,8 @@ pub enum Cause {
     /// The transaction has met a limit. The host writes its records again, in shorter epochs.
     #[error("epoch too large")]
     EpochTooLarge,
-    /// The table must change first. The host settles its transactions, and shows the schema in the next `begin`.
+    /// The table must change first. The host settles its transactions, and shows the schema in the
+    /// next `begin`.
     #[error("new columns")]
     NewColumns,
     /// The request of a `send` may have arrived. The host keeps the instance for the repeat.
@@ -129,7 +130,13 @@ struct Details {
 
 impl fmt::Display for PluginError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Details { plugin, call, cause, message, .. } = &*self.0;
+        let Details {
+            plugin,
+            call,
+            cause,
+            message,
+            ..
+        } = &*self.0;
         match cause {
             Some(cause) => write!(f, "plugin {plugin}, {call}: {cause}: {message}"),
             None => write!(f, "plugin {plugin}, {call}: {message}"),

@@ -58,20 +58,55 @@ pub struct Touched {
 impl Touched {
     /// The schema of the step's output.
     pub fn apply(&self, input: &Schema) -> Schema {
-        let untyped =
-            |name: &String| Column { kind: None, required: false, ..input.get(name).cloned().unwrap_or_else(|| Column::new(name, None)) };
-        let all: Schema = input.columns().iter().cloned().chain(self.written.iter().map(untyped)).collect();
-        all.with_details(input.details()).filtered(|name| !self.removed.iter().any(|removed| removed == name))
+        let untyped = |name: &String| Column {
+            kind: None,
+            required: false,
+            ..input
+                .get(name)
+                .cloned()
+                .unwrap_or_else(|| Column::new(name, None))
+        };
+        let all: Schema = input
+            .columns()
+            .iter()
+            .cloned()
+            .chain(self.written.iter().map(untyped))
+            .collect();
+        all.with_details(input.details())
+            .filtered(|name| !self.removed.iter().any(|removed| removed == name))
     }
 }
 
-/// The columns of a CSV header, as far as a schema knows them. Names may differ in case and spacing.
+/// The columns of a CSV header, as far as a schema knows them. Names may differ in case and
+/// spacing.
 pub fn of_header(schema: &Schema, header: &[String]) -> Schema {
-    let names = weir_formats::names::respell(&Vec::from_iter(schema.columns().iter().map(|column| column.name.clone())), header);
-    let details = Details::new(weir_formats::names::respell(&schema.key(), header), schema.details().bits.clone());
-    let schema: Schema = schema.columns().iter().zip(names).map(|(column, name)| Column { name, ..column.clone() }).collect();
-    let untyped = header.iter().filter(|name| !name.is_empty()).map(|name| Column::new(name, None));
-    untyped.chain(Vec::from(schema.filtered(|name| header.iter().any(|known| known == name)))).collect::<Schema>().with_details(&details)
+    let names = weir_formats::names::respell(
+        &Vec::from_iter(schema.columns().iter().map(|column| column.name.clone())),
+        header,
+    );
+    let details = Details::new(
+        weir_formats::names::respell(&schema.key(), header),
+        schema.details().bits.clone(),
+    );
+    let schema: Schema = schema
+        .columns()
+        .iter()
+        .zip(names)
+        .map(|(column, name)| Column {
+            name,
+            ..column.clone()
+        })
+        .collect();
+    let untyped = header
+        .iter()
+        .filter(|name| !name.is_empty())
+        .map(|name| Column::new(name, None));
+    untyped
+        .chain(Vec::from(
+            schema.filtered(|name| header.iter().any(|known| known == name)),
+        ))
+        .collect::<Schema>()
+        .with_details(&details)
 }
 
 /// Remembers what schemas have become, because a batch can be a single record.
@@ -82,11 +117,18 @@ impl Memo {
     const CAPACITY: usize = 64;
 
     /// `derive` must always give the same for the same input.
-    pub fn get(&mut self, input: &Schema, derive: impl FnOnce(&Schema) -> Option<Schema>) -> Option<Arc<Schema>> {
+    pub fn get(
+        &mut self,
+        input: &Schema,
+        derive: impl FnOnce(&Schema) -> Option<Schema>,
+    ) -> Option<Arc<Schema>> {
         if self.0.len() > Self::CAPACITY {
             self.0.clear();
         }
-        self.0.entry(input.id()).or_insert_with(|| derive(input).map(Arc::new)).clone()
+        self.0
+            .entry(input.id())
+            .or_insert_with(|| derive(input).map(Arc::new))
+            .clone()
     }
 }
 
@@ -96,8 +138,17 @@ mod tests {
 
     #[test]
     fn a_header_in_another_case_has_the_declared_types() -> Result<(), String> {
-        let (declared, header) = (Schema::from(vec![Column::declare("order_id", "long key")?]), ["note", "Order ID "].map(String::from));
-        assert_eq!(of_header(&declared, &header).columns(), [Column::new("note", None), Column::declare("Order ID ", "long key")?]);
+        let (declared, header) = (
+            Schema::from(vec![Column::declare("order_id", "long key")?]),
+            ["note", "Order ID "].map(String::from),
+        );
+        assert_eq!(
+            of_header(&declared, &header).columns(),
+            [
+                Column::new("note", None),
+                Column::declare("Order ID ", "long key")?
+            ]
+        );
         Ok(())
     }
 }

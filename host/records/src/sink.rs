@@ -10,7 +10,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use weir_protocol::{AbortPermit, Code, CommitPermit, Label, Lane, MAX_HANDLE_BYTES, RightToCommit, SinkId, Transaction, Verdict};
+use weir_protocol::{
+    AbortPermit, Code, CommitPermit, Label, Lane, MAX_HANDLE_BYTES, RightToCommit, SinkId,
+    Transaction, Verdict,
+};
 
 use crate::batch::Batch;
 use crate::codes;
@@ -19,7 +22,10 @@ use crate::schema::{Fit, Schema};
 use crate::text::clean;
 
 pub use bounds::{Bounds, Size};
-pub use profile::{AbortAnswer, Arrival, Description, Guarantee, Need, OpenRequest, Prepared, Profile, Rejection, Role};
+pub use profile::{
+    AbortAnswer, Arrival, Description, Guarantee, Need, OpenRequest, Prepared, Profile, Rejection,
+    Role,
+};
 pub use sender::{PARTS_FORMAT, SendCall, Sender, SenderInstance, with_wanted_columns};
 
 /// Longest reason of a rejection, in bytes; the rest is cut. Reasons are kept in the ledger.
@@ -44,7 +50,12 @@ pub trait SinkInstance: Send {
     async fn begin(&mut self, transaction: &Transaction) -> Result<(), PluginError>;
 
     /// Writes a batch, which has the columns that `profile` asks for.
-    async fn invoke(&mut self, label: &Label, batch: &Batch, profile: &Profile) -> Result<Vec<Rejection>, PluginError>;
+    async fn invoke(
+        &mut self,
+        label: &Label,
+        batch: &Batch,
+        profile: &Profile,
+    ) -> Result<Vec<Rejection>, PluginError>;
 
     /// Prepares the transaction.
     async fn precommit(&mut self, label: &Label) -> Result<Prepared, PluginError>;
@@ -53,8 +64,15 @@ pub trait SinkInstance: Send {
     async fn commit(&mut self, right: CommitCall<'_>) -> Result<Verdict, PluginError>;
 
     /// Makes several transactions visible, if the profile offers that. Returns a verdict for each.
-    async fn commit_all(&mut self, _rights: &[CommitCall<'_>]) -> Result<Vec<Verdict>, PluginError> {
-        Err(self.misuse(Call::Commit, codes::WRONG_INSTANCE, "it has no joint commit".to_owned()))
+    async fn commit_all(
+        &mut self,
+        _rights: &[CommitCall<'_>],
+    ) -> Result<Vec<Verdict>, PluginError> {
+        Err(self.misuse(
+            Call::Commit,
+            codes::WRONG_INSTANCE,
+            "it has no joint commit".to_owned(),
+        ))
     }
 
     /// Ensures that the transaction never becomes visible.
@@ -93,7 +111,10 @@ pub struct CommitCall<'a> {
 impl<'a> CommitCall<'a> {
     /// Takes the arguments from the permit.
     pub fn by(permit: &'a impl RightToCommit) -> Self {
-        Self { transaction: permit.transaction(), handle: permit.handle() }
+        Self {
+            transaction: permit.transaction(),
+            handle: permit.handle(),
+        }
     }
 
     /// The transaction.
@@ -142,7 +163,12 @@ pub struct Writer {
 impl Writer {
     /// An opened instance.
     pub fn new(instance: Box<dyn SinkInstance>, profile: Profile, request: &OpenRequest) -> Self {
-        Self { instance, profile, sink: request.sink.clone(), lane: request.lane }
+        Self {
+            instance,
+            profile,
+            sink: request.sink.clone(),
+            lane: request.lane,
+        }
     }
 
     /// The plugin's requirements and guarantees.
@@ -168,14 +194,21 @@ impl Writer {
     /// Begins a transaction. On an error, closes the instance before returning.
     pub async fn begin(mut self, transaction: &Transaction) -> Result<OpenWriter, PluginError> {
         let begun = if transaction.sink != self.sink || transaction.lane != self.lane {
-            let message =
-                format!("a transaction of {} lane {} for a writer of {} lane {}", transaction.sink, transaction.lane, self.sink, self.lane);
-            Err(self.instance.misuse(Call::Begin, codes::WRONG_INSTANCE, message))
+            let message = format!(
+                "a transaction of {} lane {} for a writer of {} lane {}",
+                transaction.sink, transaction.lane, self.sink, self.lane
+            );
+            Err(self
+                .instance
+                .misuse(Call::Begin, codes::WRONG_INSTANCE, message))
         } else {
             self.instance.begin(transaction).await
         };
         match begun {
-            Ok(()) => Ok(OpenWriter { writer: self, transaction: transaction.clone() }),
+            Ok(()) => Ok(OpenWriter {
+                writer: self,
+                transaction: transaction.clone(),
+            }),
             Err(error) => Err(close_after(self.instance, error).await),
         }
     }
@@ -214,18 +247,26 @@ impl OpenWriter {
     /// After an error the transaction can only be aborted. Close this writer first, to end its
     /// operations.
     pub async fn invoke(&mut self, batch: &Batch) -> Result<Vec<Rejection>, PluginError> {
-        let Writer { instance, profile, .. } = &mut self.writer;
-        let filled = (profile.null_columns && missing_column(batch, profile).is_some()).then(|| Box::new(batch.with_null_columns()));
+        let Writer {
+            instance, profile, ..
+        } = &mut self.writer;
+        let filled = (profile.null_columns && missing_column(batch, profile).is_some())
+            .then(|| Box::new(batch.with_null_columns()));
         let batch = filled.as_deref().unwrap_or(batch);
         check_batch(instance.as_ref(), batch, profile)?;
-        let rejections = instance.invoke(&self.transaction.label, batch, profile).await?;
+        let rejections = instance
+            .invoke(&self.transaction.label, batch, profile)
+            .await?;
         check_rejections(instance.as_mut(), rejections, batch)
     }
 
     /// Prepares the transaction. On an error, closes the instance before returning.
     pub async fn precommit(mut self) -> Result<(Writer, Prepared), PluginError> {
         let instance = &mut self.writer.instance;
-        let prepared = instance.precommit(&self.transaction.label).await.and_then(|prepared| check_prepared(instance.as_mut(), prepared));
+        let prepared = instance
+            .precommit(&self.transaction.label)
+            .await
+            .and_then(|prepared| check_prepared(instance.as_mut(), prepared));
         match prepared {
             Ok(prepared) => Ok((self.writer, prepared)),
             Err(error) => Err(close_after(self.writer.instance, error).await),
@@ -268,8 +309,18 @@ pub enum CommitProblem {
 
 impl Committer {
     /// An opened instance.
-    pub fn new(instance: Box<dyn SinkInstance>, profile: Profile, request: &OpenRequest, formats: Vec<String>) -> Self {
-        Self { instance, profile, sink: request.sink.clone(), formats }
+    pub fn new(
+        instance: Box<dyn SinkInstance>,
+        profile: Profile,
+        request: &OpenRequest,
+        formats: Vec<String>,
+    ) -> Self {
+        Self {
+            instance,
+            profile,
+            sink: request.sink.clone(),
+            formats,
+        }
     }
 
     /// The plugin's requirements and guarantees.
@@ -295,20 +346,35 @@ impl Committer {
 
     /// Makes a prepared transaction visible. The verdict is never [`Verdict::Unknown`]: that is a
     /// failure, because the permit is needed again.
-    pub async fn commit<P: RightToCommit>(&mut self, permit: P) -> Result<Verdict, Box<CommitFailure<P>>> {
+    pub async fn commit<P: RightToCommit>(
+        &mut self,
+        permit: P,
+    ) -> Result<Verdict, Box<CommitFailure<P>>> {
         let answer = match self.refuse(&permit) {
             Some(error) => Err(error),
             None => self.instance.commit(CommitCall::by(&permit)).await,
         };
         match answer {
-            Ok(Verdict::Unknown) => Err(Box::new(CommitFailure { permit: permit.after_failure(), problem: CommitProblem::Unknown })),
-            Ok(settled @ (Verdict::Committed | Verdict::AlreadyCommitted | Verdict::Lost)) => Ok(settled),
-            Err(error) => Err(Box::new(CommitFailure { permit: permit.after_failure(), problem: CommitProblem::Failed(error) })),
+            Ok(Verdict::Unknown) => Err(Box::new(CommitFailure {
+                permit: permit.after_failure(),
+                problem: CommitProblem::Unknown,
+            })),
+            Ok(settled @ (Verdict::Committed | Verdict::AlreadyCommitted | Verdict::Lost)) => {
+                Ok(settled)
+            }
+            Err(error) => Err(Box::new(CommitFailure {
+                permit: permit.after_failure(),
+                problem: CommitProblem::Failed(error),
+            })),
         }
     }
 
-    /// Makes transactions of one epoch visible in one call. The caller keeps the permits, because any of them may need a retry.
-    pub async fn commit_all(&mut self, permits: &[CommitPermit]) -> Result<Vec<Verdict>, PluginError> {
+    /// Makes transactions of one epoch visible in one call. The caller keeps the permits, because
+    /// any of them may need a retry.
+    pub async fn commit_all(
+        &mut self,
+        permits: &[CommitPermit],
+    ) -> Result<Vec<Verdict>, PluginError> {
         if let Some(error) = permits.iter().find_map(|permit| self.refuse(permit)) {
             return Err(error);
         }
@@ -324,7 +390,9 @@ impl Committer {
         }
         match self.instance.abort(AbortCall::by(permit)).await {
             Ok(()) => Ok(AbortAnswer::Done),
-            Err(error) if error.code() == codes::PLUGIN_CONFLICT => Ok(AbortAnswer::Committed { message: error.message().to_owned() }),
+            Err(error) if error.code() == codes::PLUGIN_CONFLICT => Ok(AbortAnswer::Committed {
+                message: error.message().to_owned(),
+            }),
             Err(error) => Err(error),
         }
     }
@@ -341,20 +409,41 @@ impl Committer {
         if self.formats.iter().any(|format| format == permit.format()) {
             return None;
         }
-        let message =
-            format!("the handle has format `{}`, and this version of the plugin commits {}", permit.format(), self.formats.join(", "));
-        Some(self.instance.misuse(Call::Commit, codes::HANDLE_FORMAT, message))
+        let message = format!(
+            "the handle has format `{}`, and this version of the plugin commits {}",
+            permit.format(),
+            self.formats.join(", ")
+        );
+        Some(
+            self.instance
+                .misuse(Call::Commit, codes::HANDLE_FORMAT, message),
+        )
     }
 
     fn wrong_sink(&self, call: Call, transaction: &Transaction) -> PluginError {
-        self.instance.misuse(call, codes::WRONG_INSTANCE, format!("a transaction of {} for a committer of {}", transaction.sink, self.sink))
+        self.instance.misuse(
+            call,
+            codes::WRONG_INSTANCE,
+            format!(
+                "a transaction of {} for a committer of {}",
+                transaction.sink, self.sink
+            ),
+        )
     }
 }
 
 /// Checks that the batch has the columns that the profile asks for.
-pub fn check_batch(instance: &dyn SinkInstance, batch: &Batch, profile: &Profile) -> Result<(), PluginError> {
+pub fn check_batch(
+    instance: &dyn SinkInstance,
+    batch: &Batch,
+    profile: &Profile,
+) -> Result<(), PluginError> {
     if batch.has_gaps() && !profile.gaps {
-        return Err(instance.misuse(Call::Invoke, codes::PLUGIN_PROFILE, "only some of its writers ask for gaps".to_owned()));
+        return Err(instance.misuse(
+            Call::Invoke,
+            codes::PLUGIN_PROFILE,
+            "only some of its writers ask for gaps".to_owned(),
+        ));
     }
     match missing_column(batch, profile) {
         Some(column) => {
@@ -366,15 +455,26 @@ pub fn check_batch(instance: &dyn SinkInstance, batch: &Batch, profile: &Profile
 }
 
 /// Checks that each rejection names a different record of the batch.
-pub fn check_rejections(instance: &mut dyn SinkInstance, rejections: Vec<Rejection>, batch: &Batch) -> Result<Vec<Rejection>, PluginError> {
-    checked_rejections(rejections, batch.count).map_err(|what| instance.broke(Call::Invoke, codes::PLUGIN_REJECTION, what))
+pub fn check_rejections(
+    instance: &mut dyn SinkInstance,
+    rejections: Vec<Rejection>,
+    batch: &Batch,
+) -> Result<Vec<Rejection>, PluginError> {
+    checked_rejections(rejections, batch.count)
+        .map_err(|what| instance.broke(Call::Invoke, codes::PLUGIN_REJECTION, what))
 }
 
 /// Checks that the handle fits in the ledger.
-pub fn check_prepared(instance: &mut dyn SinkInstance, prepared: Prepared) -> Result<Prepared, PluginError> {
+pub fn check_prepared(
+    instance: &mut dyn SinkInstance,
+    prepared: Prepared,
+) -> Result<Prepared, PluginError> {
     match prepared.handle.len() {
         size if size > MAX_HANDLE_BYTES => {
-            let message = format!("the handle has {size} bytes; a handle has at most {} KiB", MAX_HANDLE_BYTES >> 10);
+            let message = format!(
+                "the handle has {size} bytes; a handle has at most {} KiB",
+                MAX_HANDLE_BYTES >> 10
+            );
             Err(instance.broke(Call::Precommit, codes::PLUGIN_HANDLE_SIZE, message))
         }
         _ => Ok(prepared),
@@ -383,21 +483,34 @@ pub fn check_prepared(instance: &mut dyn SinkInstance, prepared: Prepared) -> Re
 
 fn missing_column(batch: &Batch, profile: &Profile) -> Option<&'static str> {
     let missing = [
-        (profile.wants_ends(batch.framing) && batch.ends.is_none(), "record ends"),
+        (
+            profile.wants_ends(batch.framing) && batch.ends.is_none(),
+            "record ends",
+        ),
         (profile.keys && batch.keys.is_none(), "keys"),
-        (profile.timestamps && batch.timestamps.is_none(), "timestamps"),
+        (
+            profile.timestamps && batch.timestamps.is_none(),
+            "timestamps",
+        ),
         (profile.headers && batch.headers.is_none(), "headers"),
     ];
-    missing.into_iter().find_map(|(is_missing, column)| is_missing.then_some(column))
+    missing
+        .into_iter()
+        .find_map(|(is_missing, column)| is_missing.then_some(column))
 }
 
 /// Each record of the batch at most once, reasons bounded.
-pub fn checked_rejections(mut rejections: Vec<Rejection>, count: u32) -> Result<Vec<Rejection>, String> {
+pub fn checked_rejections(
+    mut rejections: Vec<Rejection>,
+    count: u32,
+) -> Result<Vec<Rejection>, String> {
     let mut seen = BTreeSet::new();
     for rejection in &mut rejections {
         let index = rejection.index;
         if index >= count {
-            return Err(format!("it rejected record {index} of a batch of {count}, counted from 0"));
+            return Err(format!(
+                "it rejected record {index} of a batch of {count}, counted from 0"
+            ));
         }
         if !seen.insert(index) {
             return Err(format!("it rejected record {index} of a batch twice"));
@@ -414,14 +527,30 @@ mod tests {
     use super::{MAX_REASON_BYTES, Rejection};
 
     fn reject(indexes: &[u32]) -> Vec<Rejection> {
-        indexes.iter().map(|index| Rejection { index: *index, reason: "x".repeat(2 * MAX_REASON_BYTES) }).collect()
+        indexes
+            .iter()
+            .map(|index| Rejection {
+                index: *index,
+                reason: "x".repeat(2 * MAX_REASON_BYTES),
+            })
+            .collect()
     }
 
     #[test]
     fn rejections_name_records_of_the_batch_once() {
         let checked = checked_rejections(reject(&[2, 0]), 3).unwrap_or_default();
-        assert_eq!(checked.iter().map(|rejection| rejection.index).collect::<Vec<_>>(), [0, 2]);
-        assert!(checked.iter().all(|rejection| rejection.reason.len() <= MAX_REASON_BYTES));
+        assert_eq!(
+            checked
+                .iter()
+                .map(|rejection| rejection.index)
+                .collect::<Vec<_>>(),
+            [0, 2]
+        );
+        assert!(
+            checked
+                .iter()
+                .all(|rejection| rejection.reason.len() <= MAX_REASON_BYTES)
+        );
         assert!(checked_rejections(reject(&[3]), 3).is_err());
         assert!(checked_rejections(reject(&[1, 1]), 3).is_err());
     }

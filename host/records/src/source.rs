@@ -65,8 +65,8 @@ pub trait Source: Send + Sync {
         BTreeSet::new()
     }
 
-    /// Whether its splits end for good, and may be too many for a decision. The ledger then keeps the
-    /// [finished](Source::finished) ones in a table.
+    /// Whether its splits end for good, and may be too many for a decision. The ledger then keeps
+    /// the [finished](Source::finished) ones in a table.
     fn finishes_splits(&self) -> bool {
         false
     }
@@ -102,15 +102,20 @@ pub trait Source: Send + Sync {
         false
     }
 
-    /// The new positions of splits that were edited behind their `decided` ones. Each lies before the same record
-    /// number. Asked after the first `discover`. One decision lists them all, before any is read.
+    /// The new positions of splits that were edited behind their `decided` ones. Each lies before
+    /// the same record number. Asked after the first `discover`. One decision lists them all,
+    /// before any is read.
     fn corrections(&self, _decided: &Positions) -> Positions {
         Positions::new()
     }
 
     /// Opens a split at a position, or at its beginning for `None`. A replay may also open unlisted
     /// splits. Fails if the split is gone, or has lost the data before the position.
-    async fn open(&self, split: &SplitId, from: Option<&Position>) -> Result<Box<dyn SplitReader>, SourceError>;
+    async fn open(
+        &self,
+        split: &SplitId,
+        from: Option<&Position>,
+    ) -> Result<Box<dyn SplitReader>, SourceError>;
 
     /// Opens a split to read a slice again.
     async fn replay(&self, slice: &Slice) -> Result<Box<dyn SplitReader>, SourceError> {
@@ -120,7 +125,8 @@ pub trait Source: Send + Sync {
     /// Takes the positions after a decision.
     fn decided(&self, _positions: &Positions) {}
 
-    /// Makes batches carry the schema of their records, and end where it changes. Called before `open`.
+    /// Makes batches carry the schema of their records, and end where it changes. Called before
+    /// `open`.
     fn describe_records(&self, _wanted: crate::schema::Wanted) {}
 
     /// Lets each CSV file have [its own header](Batch::header). Called before `open`.
@@ -209,7 +215,8 @@ impl BlockCause {
 #[async_trait]
 pub trait SplitReader: Send {
     /// Reads the available records, within the limits. A record that is undecodable or larger than
-    /// `limits.bytes` comes alone. Cancel-safe without steps. Do not call it after an error or [`Read::End`].
+    /// `limits.bytes` comes alone. Cancel-safe without steps. Do not call it after an error or
+    /// [`Read::End`].
     async fn read(&mut self, limits: &BatchLimits) -> Result<Read, SourceError>;
 
     /// The position after the last completed read. A read without records can also change it, by
@@ -248,8 +255,8 @@ pub trait SplitReader: Send {
 /// Event times in milliseconds since 1970 UTC.
 #[derive(Debug, Default)]
 pub struct EventTimes {
-    /// The time of each record of the last batch, with the nanoseconds after its millisecond; or the
-    /// reason why it has none.
+    /// The time of each record of the last batch, with the nanoseconds after its millisecond; or
+    /// the reason why it has none.
     pub of_batch: Vec<Result<(i64, u32), String>>,
     /// The times that the last read found, also in records that were filtered out.
     pub of_read: Vec<i64>,
@@ -289,7 +296,10 @@ const SLICES_NAMED: usize = 3;
 pub fn describe_slices(source: &dyn Source, slices: &[Slice]) -> String {
     let named = slices.iter().take(SLICES_NAMED).map(|slice| {
         let place = source.describe(&slice.split, slice.from.as_ref());
-        format!("{} records of {place}, from record {} on", slice.records, slice.first)
+        format!(
+            "{} records of {place}, from record {} on",
+            slice.records, slice.first
+        )
     });
     let named = named.collect::<Vec<_>>().join(", ");
     match slices.len().saturating_sub(SLICES_NAMED) {
@@ -349,13 +359,26 @@ pub struct SourceError {
 impl SourceError {
     /// An error that needs an operator.
     pub fn stop(code: Code, message: String) -> Self {
-        Self { code, message, retry: false }
+        Self {
+            code,
+            message,
+            retry: false,
+        }
     }
 
     /// A file system error. Its kind determines whether it is retried.
     pub fn io(code: Code, what: &str, error: &std::io::Error) -> Self {
-        use std::io::ErrorKind::{InvalidInput, IsADirectory, NotADirectory, NotFound, PermissionDenied, Unsupported};
-        let lasting = matches!(error.kind(), InvalidInput | IsADirectory | NotADirectory | NotFound | PermissionDenied | Unsupported);
-        Self { code, message: format!("{what}: {error}"), retry: !lasting }
+        use std::io::ErrorKind::{
+            InvalidInput, IsADirectory, NotADirectory, NotFound, PermissionDenied, Unsupported,
+        };
+        let lasting = matches!(
+            error.kind(),
+            InvalidInput | IsADirectory | NotADirectory | NotFound | PermissionDenied | Unsupported
+        );
+        Self {
+            code,
+            message: format!("{what}: {error}"),
+            retry: !lasting,
+        }
     }
 }

@@ -5,7 +5,11 @@
 pub fn clean(text: &str, limit: usize) -> String {
     let mut out = String::with_capacity(text.len().min(limit));
     for c in text.chars() {
-        let c = if c.is_control() && c != '\n' && c != '\t' { '\u{fffd}' } else { c };
+        let c = if c.is_control() && c != '\n' && c != '\t' {
+            '\u{fffd}'
+        } else {
+            c
+        };
         if out.len() + c.len_utf8() > limit {
             cut(&mut out, limit);
             break;
@@ -47,7 +51,10 @@ mod tests {
 
     #[test]
     fn escapes_do_not_reach_a_terminal() {
-        assert_eq!(clean("a\u{1b}[31mb\r\n\tc", 100), "a\u{fffd}[31mb\u{fffd}\n\tc");
+        assert_eq!(
+            clean("a\u{1b}[31mb\r\n\tc", 100),
+            "a\u{fffd}[31mb\u{fffd}\n\tc"
+        );
         assert_eq!(clean_line("a\nb", 100), "a b");
     }
 }

@@ -1,7 +1,7 @@
 //! The admin server: a status page, health, metrics and a small HTTP API. It has no authentication.
 //!
-//! Modules in reading order: [`health`], `metrics`, `page` (the status page), `chart` and `rates` (its
-//! throughput figures).
+//! Modules in reading order: [`health`], `metrics`, `page` (the status page), `chart` and `rates`
+//! (its throughput figures).
 
 mod chart;
 pub mod health;
@@ -38,12 +38,20 @@ pub const DEFAULT_CHECKPOINT_TIMEOUT: Duration = Duration::from_secs(60);
 pub const MAX_CHECKPOINT_TIMEOUT: Duration = Duration::from_secs(3600);
 
 /// The error codes of the API.
-pub(crate) const CODES: &[Code] =
-    &[code::USAGE_UNKNOWN_PIPELINE, code::CHECKPOINT_NOT_MADE, code::CHECKPOINT_TIMEOUT, code::ADMIN_BAD_REQUEST];
+pub(crate) const CODES: &[Code] = &[
+    code::USAGE_UNKNOWN_PIPELINE,
+    code::CHECKPOINT_NOT_MADE,
+    code::CHECKPOINT_TIMEOUT,
+    code::ADMIN_BAD_REQUEST,
+];
 
 /// The exit code of a command that receives this error.
 pub(crate) fn exit(code: Code) -> Exit {
-    if code == code::USAGE_UNKNOWN_PIPELINE || code == code::ADMIN_BAD_REQUEST { Exit::Usage } else { Exit::NotPossible }
+    if code == code::USAGE_UNKNOWN_PIPELINE || code == code::ADMIN_BAD_REQUEST {
+        Exit::Usage
+    } else {
+        Exit::NotPossible
+    }
 }
 
 pub(crate) fn checkpoint_path(pipeline: &PipelineId) -> String {
@@ -63,7 +71,10 @@ struct Host {
 pub async fn listen(address: SocketAddr) -> Result<TcpListener, RunError> {
     let failed = |error: std::io::Error| RunError {
         code: code::ADMIN_CANNOT_LISTEN,
-        message: format!("the admin server cannot listen on {address}: {error}. Name another address under `admin`, or leave the key out"),
+        message: format!(
+            "the admin server cannot listen on {address}: {error}. Name another address under \
+             `admin`, or leave the key out"
+        ),
         exit: Exit::NotPossible,
     };
     let listener = TcpListener::bind(address).await.map_err(failed)?;
@@ -73,9 +84,18 @@ pub async fn listen(address: SocketAddr) -> Result<TcpListener, RunError> {
 }
 
 /// Serves until it is aborted.
-pub async fn serve(listener: TcpListener, progress: watch::Receiver<Progress>, checkpoints: Checkpoints) {
+pub async fn serve(
+    listener: TcpListener,
+    progress: watch::Receiver<Progress>,
+    checkpoints: Checkpoints,
+) {
     let rates = rates::measure(progress.clone());
-    let host = Arc::new(Host { progress, rates, checkpoints, started: clock::now() });
+    let host = Arc::new(Host {
+        progress,
+        rates,
+        checkpoints,
+        started: clock::now(),
+    });
     let routes = Router::new()
         .route("/", get(status_page))
         .route("/health", get(health))
@@ -92,29 +112,50 @@ pub async fn serve(listener: TcpListener, progress: watch::Receiver<Progress>, c
 /// Any message or name in an answer may quote the configuration.
 async fn without_passwords(response: Response) -> Response {
     let (mut head, body) = response.into_parts();
-    let body = axum::body::to_bytes(body, usize::MAX).await.unwrap_or_default();
+    let body = axum::body::to_bytes(body, usize::MAX)
+        .await
+        .unwrap_or_default();
     head.headers.remove(header::CONTENT_LENGTH);
-    Response::from_parts(head, weir_records::secrets::hide(&String::from_utf8_lossy(&body)).into_owned().into())
+    Response::from_parts(
+        head,
+        weir_records::secrets::hide(&String::from_utf8_lossy(&body))
+            .into_owned()
+            .into(),
+    )
 }
 
 async fn status_page(State(host): State<Arc<Host>>, RawQuery(query): RawQuery) -> Response {
     // Copies, so that no pipeline waits while the page is rendered.
     let (progress, rates) = (host.progress.borrow().clone(), host.rates.borrow().clone());
-    let page = page::Page { progress, rates, started: host.started, now: clock::now(), paused: query.as_deref() == Some("paused") };
+    let page = page::Page {
+        progress,
+        rates,
+        started: host.started,
+        now: clock::now(),
+        paused: query.as_deref() == Some("paused"),
+    };
     (page::HEADERS, page.render().into_string()).into_response()
 }
 
 async fn health(State(host): State<Arc<Host>>) -> Response {
     let reasons = health::reasons(&host.progress.borrow(), clock::now());
     let healthy = health::is_healthy(&reasons);
-    let status = if healthy { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
+    let status = if healthy {
+        StatusCode::OK
+    } else {
+        StatusCode::SERVICE_UNAVAILABLE
+    };
     json_response(status, &json!({ "healthy": healthy, "reasons": reasons }))
 }
 
 async fn metrics(State(host): State<Arc<Host>>) -> Response {
     match metrics::text(&host.progress.borrow(), clock::now()) {
         Ok(text) => ([(header::CONTENT_TYPE, metrics::CONTENT_TYPE)], text).into_response(),
-        Err(error) => failure(StatusCode::INTERNAL_SERVER_ERROR, code::INTERNAL, &error.to_string()),
+        Err(error) => failure(
+            StatusCode::INTERNAL_SERVER_ERROR,
+            code::INTERNAL,
+            &error.to_string(),
+        ),
     }
 }
 
@@ -133,7 +174,11 @@ impl<'a> Shown<'a> {
     fn of(progress: &'a PipelineProgress, now: Instant) -> Self {
         let oldest = progress.prepared.map(|prepared| prepared.age(now));
         let left = progress.prepared.and_then(|prepared| prepared.left(now));
-        Self { progress, oldest_ms: oldest.map(milliseconds), left_ms: left.map(milliseconds) }
+        Self {
+            progress,
+            oldest_ms: oldest.map(milliseconds),
+            left_ms: left.map(milliseconds),
+        }
     }
 }
 
@@ -144,7 +189,8 @@ fn milliseconds(time: Duration) -> u64 {
 async fn status(State(host): State<Arc<Host>>) -> Response {
     let now = clock::now();
     let progress = host.progress.borrow().clone();
-    let shown = |(id, one): (&PipelineId, &PipelineProgress)| (id.to_string(), json!(Shown::of(one, now)));
+    let shown =
+        |(id, one): (&PipelineId, &PipelineProgress)| (id.to_string(), json!(Shown::of(one, now)));
     let pipelines: serde_json::Map<String, Value> = progress.pipelines.iter().map(shown).collect();
     let body = json!({
         "version": env!("CARGO_PKG_VERSION"), "pid": std::process::id(),
@@ -167,7 +213,11 @@ async fn checkpoint(
 ) -> Response {
     // A web page in a local browser can reach this server, too. Its requests carry `Origin`.
     if headers.contains_key(header::ORIGIN) {
-        return failure(StatusCode::FORBIDDEN, code::ADMIN_BAD_REQUEST, "requests from web pages are not allowed");
+        return failure(
+            StatusCode::FORBIDDEN,
+            code::ADMIN_BAD_REQUEST,
+            "requests from web pages are not allowed",
+        );
     }
     let timeout = match timeout(query) {
         Ok(timeout) => timeout,
@@ -175,36 +225,68 @@ async fn checkpoint(
     };
     let pipelines = host.checkpoints.pipelines();
     let known = || pipelines.iter().map(PipelineId::as_str);
-    let Some(pipeline) = PipelineId::try_from(pipeline).ok().filter(|id| known().any(|known| known == id.as_str())) else {
-        let message = format!("this host does not run that pipeline; it has {}", crate::config::list(known()));
-        return failure(StatusCode::NOT_FOUND, code::USAGE_UNKNOWN_PIPELINE, &message);
+    let Some(pipeline) = PipelineId::try_from(pipeline)
+        .ok()
+        .filter(|id| known().any(|known| known == id.as_str()))
+    else {
+        let message = format!(
+            "this host does not run that pipeline; it has {}",
+            crate::config::list(known())
+        );
+        return failure(
+            StatusCode::NOT_FOUND,
+            code::USAGE_UNKNOWN_PIPELINE,
+            &message,
+        );
     };
     let holder = host.progress.borrow().standing_by.clone();
     if let Some(holder) = holder {
-        let message = format!("this host stands by: {holder} holds the ledger's lease; send the request to that host");
+        let message = format!(
+            "this host stands by: {holder} holds the ledger's lease; send the request to that host"
+        );
         return failure(StatusCode::CONFLICT, code::CHECKPOINT_NOT_MADE, &message);
     }
     match tokio::time::timeout(timeout, host.checkpoints.checkpoint(&pipeline)).await {
-        Ok(Ok(epoch)) => json_response(StatusCode::OK, &json!({ "pipeline": pipeline, "epoch": epoch })),
-        Ok(Err(why @ (CheckpointError::NoPipeline(_) | CheckpointError::Ended | CheckpointError::Failed(_)))) => {
-            failure(StatusCode::CONFLICT, code::CHECKPOINT_NOT_MADE, &format!("pipeline {pipeline}: {why}"))
-        }
+        Ok(Ok(epoch)) => json_response(
+            StatusCode::OK,
+            &json!({ "pipeline": pipeline, "epoch": epoch }),
+        ),
+        Ok(Err(
+            why @ (CheckpointError::NoPipeline(_)
+            | CheckpointError::Ended
+            | CheckpointError::Failed(_)),
+        )) => failure(
+            StatusCode::CONFLICT,
+            code::CHECKPOINT_NOT_MADE,
+            &format!("pipeline {pipeline}: {why}"),
+        ),
         Err(_) => {
             let message = format!(
-                "pipeline {pipeline} did not commit the checkpoint within {} and keeps trying; `weir transactions {pipeline}` lists the waiting transactions",
+                "pipeline {pipeline} did not commit the checkpoint within {} and keeps trying; \
+                 `weir transactions {pipeline}` lists the waiting transactions",
                 humantime::format_duration(timeout)
             );
-            failure(StatusCode::GATEWAY_TIMEOUT, code::CHECKPOINT_TIMEOUT, &message)
+            failure(
+                StatusCode::GATEWAY_TIMEOUT,
+                code::CHECKPOINT_TIMEOUT,
+                &message,
+            )
         }
     }
 }
 
 fn timeout(query: Result<Query<CheckpointQuery>, QueryRejection>) -> Result<Duration, String> {
     let Query(query) = query.map_err(|error| error.body_text())?;
-    let Some(text) = query.timeout else { return Ok(DEFAULT_CHECKPOINT_TIMEOUT) };
-    let timeout = humantime::parse_duration(&text).map_err(|_| format!("`{text}` is not a time; write one such as `30s`"))?;
+    let Some(text) = query.timeout else {
+        return Ok(DEFAULT_CHECKPOINT_TIMEOUT);
+    };
+    let timeout = humantime::parse_duration(&text)
+        .map_err(|_| format!("`{text}` is not a time; write one such as `30s`"))?;
     if timeout > MAX_CHECKPOINT_TIMEOUT {
-        return Err(format!("the timeout {text} is too long; the maximum is {}", humantime::format_duration(MAX_CHECKPOINT_TIMEOUT)));
+        return Err(format!(
+            "the timeout {text} is too long; the maximum is {}",
+            humantime::format_duration(MAX_CHECKPOINT_TIMEOUT)
+        ));
     }
     Ok(timeout)
 }
@@ -214,5 +296,10 @@ fn failure(status: StatusCode, code: Code, message: &str) -> Response {
 }
 
 fn json_response(status: StatusCode, body: &Value) -> Response {
-    (status, [(header::CONTENT_TYPE, "application/json")], format!("{body}\n")).into_response()
+    (
+        status,
+        [(header::CONTENT_TYPE, "application/json")],
+        format!("{body}\n"),
+    )
+        .into_response()
 }

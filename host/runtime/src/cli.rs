@@ -94,12 +94,20 @@ async fn main(cli: Cli) -> Exit {
     let logs = cli.logs.options(&cli.command);
     let result = match telemetry::start(&logs, &display) {
         Ok(()) => command(cli.command, output, display).await,
-        Err(message) => Err(Failure::Coded { code: code::USAGE_BAD_LOG, message, exit: Exit::Usage }),
+        Err(message) => Err(Failure::Coded {
+            code: code::USAGE_BAD_LOG,
+            message,
+            exit: Exit::Usage,
+        }),
     };
     output.finish(result.unwrap_or_else(|failure| output.failure(&failure)))
 }
 
-async fn command(command: Command, output: Output, display: MultiProgress) -> Result<Exit, Failure> {
+async fn command(
+    command: Command,
+    output: Output,
+    display: MultiProgress,
+) -> Result<Exit, Failure> {
     match command {
         Command::Init(args) => init::init(args, output).await,
         Command::New(args) => new::new(&args, output),
@@ -131,13 +139,13 @@ async fn command(command: Command, output: Output, display: MultiProgress) -> Re
             output.data(&format!("{:#}", editor_schema()));
             Ok(Exit::Done)
         }
-        Command::ManPages { folder } => {
-            clap_mangen::generate_to(Cli::command(), &folder).map(|()| Exit::Done).map_err(|error| Failure::Coded {
+        Command::ManPages { folder } => clap_mangen::generate_to(Cli::command(), &folder)
+            .map(|()| Exit::Done)
+            .map_err(|error| Failure::Coded {
                 code: code::INTERNAL,
                 message: format!("cannot write into {}: {error}", folder.display()),
                 exit: Exit::Internal,
-            })
-        }
+            }),
         Command::Completions { shell } => {
             let mut script = Vec::new();
             clap_complete::generate(shell, &mut Cli::command(), "weir", &mut script);
@@ -165,7 +173,11 @@ enum Failure {
 
 impl From<RunError> for Failure {
     fn from(error: RunError) -> Self {
-        Self::Coded { code: error.code, message: error.message, exit: error.exit }
+        Self::Coded {
+            code: error.code,
+            message: error.message,
+            exit: error.exit,
+        }
     }
 }
 

@@ -19,7 +19,10 @@ impl BootClock for MachineClock {
         #[cfg(not(target_os = "linux"))]
         let clock = ClockId::Monotonic;
         let now = clock_gettime(clock);
-        Duration::new(now.tv_sec.try_into().unwrap_or(0), now.tv_nsec.try_into().unwrap_or(0))
+        Duration::new(
+            now.tv_sec.try_into().unwrap_or(0),
+            now.tv_nsec.try_into().unwrap_or(0),
+        )
     }
 }
 
@@ -28,7 +31,12 @@ pub(crate) struct SystemClock;
 
 impl WallClock for SystemClock {
     fn now_ms(&self) -> i64 {
-        UNIX_EPOCH.elapsed().unwrap_or_default().as_millis().try_into().unwrap_or(i64::MAX)
+        UNIX_EPOCH
+            .elapsed()
+            .unwrap_or_default()
+            .as_millis()
+            .try_into()
+            .unwrap_or(i64::MAX)
     }
 }
 

@@ -9,12 +9,12 @@
 //! configs match their schemas, and its granted folders existed at the time of the check.
 //!
 //! Modules in reading order: [`report`] formats errors. `yaml` parses the file into a `node` tree,
-//! `each` and `variables` expand it, and `passwords` finds its secrets. `raw` and `bucket` define the keys.
-//! `schema` validates a tree, and `explain`
-//! words the errors with `example` and `spelling`. [`catalog`] describes the plugins. `check`,
-//! `sinks`, `reach`, `steps`, `changes`, `state` and `deferred` hold the rules that a schema cannot express. [`verify`]
-//! reads the file of `weir verify`, and [`mod@reference`] generates the documentation. `worker` reads the options
-//! of a worker, and `flink` refuses what cannot move to a cluster.
+//! `each` and `variables` expand it, and `passwords` finds its secrets. `raw` and `bucket` define
+//! the keys. `schema` validates a tree, and `explain` words the errors with `example` and
+//! `spelling`. [`catalog`] describes the plugins. `check`, `sinks`, `reach`, `steps`, `changes`,
+//! `state` and `deferred` hold the rules that a schema cannot express. [`verify`] reads the file of
+//! `weir verify`, and [`mod@reference`] generates the documentation. `worker` reads the options of
+//! a worker, and `flink` refuses what cannot move to a cluster.
 
 mod bucket;
 mod changes;
@@ -158,8 +158,14 @@ pub struct PipelineConfig {
 impl PipelineConfig {
     /// Every sink with its name, including the dead-letter sink.
     pub fn all_sinks(&self) -> impl Iterator<Item = (SinkId, &SinkConfig)> {
-        let of_letters = self.dead_letter.as_ref().and_then(|config| Some((SinkId::try_from(DEAD_LETTER_SINK.to_owned()).ok()?, config)));
-        self.sinks.iter().map(|(id, sink)| (id.clone(), sink)).chain(of_letters)
+        let of_letters = self
+            .dead_letter
+            .as_ref()
+            .and_then(|config| Some((SinkId::try_from(DEAD_LETTER_SINK.to_owned()).ok()?, config)));
+        self.sinks
+            .iter()
+            .map(|(id, sink)| (id.clone(), sink))
+            .chain(of_letters)
     }
 }
 
@@ -193,6 +199,9 @@ pub struct SetAsideConfig {
 impl fmt::Debug for SinkConfig {
     /// Without the config and the values of granted environment variables, which may be secrets.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("SinkConfig").field("plugin", &self.plugin).field("limits", &self.limits).finish_non_exhaustive()
+        f.debug_struct("SinkConfig")
+            .field("plugin", &self.plugin)
+            .field("limits", &self.limits)
+            .finish_non_exhaustive()
     }
 }

@@ -60,11 +60,19 @@ impl Exit {
             Self::Usage => "the command line is wrong",
             Self::ConfigRefused => "the configuration or a plugin was refused; nothing was opened",
             Self::LedgerRefused => "the ledger cannot be used, or another host holds it",
-            Self::PipelineStopped => "a pipeline stopped with an error; its decided epochs are safe",
-            Self::CommitsOutstanding => "stopped on request with commits outstanding; the next run commits them first",
+            Self::PipelineStopped => {
+                "a pipeline stopped with an error; its decided epochs are safe"
+            }
+            Self::CommitsOutstanding => {
+                "stopped on request with commits outstanding; the next run commits them first"
+            }
             Self::NotConformant => "`verify` and `test`: a case failed, or nothing could be tested",
-            Self::NotPossible => "the state of a target, a host or the ledger does not allow the request",
-            Self::TimeLimit => "`run --time-limit` ran out of time; the next run goes on from there",
+            Self::NotPossible => {
+                "the state of a target, a host or the ledger does not allow the request"
+            }
+            Self::TimeLimit => {
+                "`run --time-limit` ran out of time; the next run goes on from there"
+            }
         }
     }
 }

@@ -1,5 +1,6 @@
 //! Passes a few records through a pipeline's steps in memory, for `weir test`, `weir run --dry` and
-//! `weir check --connect`. The records form one epoch, so none is late, and then every window closes.
+//! `weir check --connect`. The records form one epoch, so none is late, and then every window
+//! closes.
 
 use weir_protocol::SplitId;
 use weir_records::source::{EventTimes, SourceError};
@@ -36,7 +37,11 @@ pub(crate) struct Trace {
 impl Evaluation {
     /// The records that the sinks get.
     pub(crate) fn output(&self) -> impl Iterator<Item = &Record> {
-        self.rows.as_ref().unwrap_or(&self.records).iter().flat_map(|trace| &trace.output)
+        self.rows
+            .as_ref()
+            .unwrap_or(&self.records)
+            .iter()
+            .flat_map(|trace| &trace.output)
     }
 
     /// Each rejected record or row, with the reason.
@@ -46,12 +51,25 @@ impl Evaluation {
     }
 }
 
-pub(crate) async fn evaluate(steps: &Steps, input: &Input, records: &Column) -> Result<Evaluation, SourceError> {
+pub(crate) async fn evaluate(
+    steps: &Steps,
+    input: &Input,
+    records: &Column,
+) -> Result<Evaluation, SourceError> {
     let mut before = steps.open_before(input).await?;
-    let (passed, times) = if records.count() == 0 { Default::default() } else { before.apply(records).await? };
+    let (passed, times) = if records.count() == 0 {
+        Default::default()
+    } else {
+        before.apply(records).await?
+    };
     let Some(step) = &steps.window else {
         let format = before.output().clone();
-        return Ok(Evaluation { records: traces(records, &passed, &[]), rows: None, format, warnings: steps.take_warnings(1).collect() });
+        return Ok(Evaluation {
+            records: traces(records, &passed, &[]),
+            rows: None,
+            format,
+            warnings: steps.take_warnings(1).collect(),
+        });
     };
     let mut adder = Adder::new(step.window.clone(), before.output(), before.reads_times())?;
     let (closed, rejected) = add_and_close(step, &mut adder, &passed.values, times.as_ref())?;
@@ -59,9 +77,18 @@ pub(crate) async fn evaluate(steps: &Steps, input: &Input, records: &Column) -> 
     for closed in closed {
         rows.extend(traces(&closed, &after.apply(&closed).await?.0, &[]));
     }
-    step.missing.add(&adder.missing_fields(), || passed.values.count().into());
-    let warnings = step.take_warnings(1).chain(steps.take_warnings(1)).collect();
-    Ok(Evaluation { records: traces(records, &passed, &rejected), rows: Some(rows), format: after.output().clone(), warnings })
+    step.missing
+        .add(&adder.missing_fields(), || passed.values.count().into());
+    let warnings = step
+        .take_warnings(1)
+        .chain(steps.take_warnings(1))
+        .collect();
+    Ok(Evaluation {
+        records: traces(records, &passed, &rejected),
+        rows: Some(rows),
+        format: after.output().clone(),
+        warnings,
+    })
 }
 
 /// Returns the rows, and the records that the window cannot read.
@@ -71,19 +98,33 @@ fn add_and_close(
     records: &Column,
     times: Option<&EventTimes>,
 ) -> Result<(Vec<Column>, Vec<Rejection>), SourceError> {
-    let split = SplitId::try_from("sample".to_owned()).map_err(|error| SourceError::stop(code::INTERNAL, error.to_string()))?;
+    let split = SplitId::try_from("sample".to_owned())
+        .map_err(|error| SourceError::stop(code::INTERNAL, error.to_string()))?;
     let (mut batch, mut groups) = (BatchBuilder::default(), Groups::default());
     records.values().for_each(|value| batch.push(value, None));
-    let added = adder.add(&mut groups, &batch.finish(split, 0), times.map(|times| times.of_batch.as_slice()), None);
+    let added = adder.add(
+        &mut groups,
+        &batch.finish(split, 0),
+        times.map(|times| times.of_batch.as_slice()),
+        None,
+    );
     Ok((groups.close(&step.window, i64::MAX).rows, added.rejected))
 }
 
 /// `by_window` counts in the output of `passed`.
 fn traces(input: &Column, passed: &Passed, by_window: &[Rejection]) -> Vec<Trace> {
-    let mut traces: Vec<_> =
-        input.values().map(|value| Trace { input: value.map(Vec::from), output: Vec::new(), rejected: Vec::new() }).collect();
+    let mut traces: Vec<_> = input
+        .values()
+        .map(|value| Trace {
+            input: value.map(Vec::from),
+            output: Vec::new(),
+            rejected: Vec::new(),
+        })
+        .collect();
     for (index, origin) in (0..).zip(&passed.origins) {
-        let Some(trace) = traces.get_mut(*origin as usize) else { continue };
+        let Some(trace) = traces.get_mut(*origin as usize) else {
+            continue;
+        };
         match by_window.iter().find(|rejection| rejection.index == index) {
             Some(rejection) => trace.rejected.push(rejection.reason.clone()),
             None => trace.output.push(passed.values.value(index).map(Vec::from)),
@@ -99,5 +140,7 @@ fn traces(input: &Column, passed: &Passed, by_window: &[Rejection]) -> Vec<Trace
 
 /// A record as text; `None` if it is null.
 pub(crate) fn text(record: &Record) -> Option<String> {
-    record.as_deref().map(|bytes| String::from_utf8_lossy(bytes).into_owned())
+    record
+        .as_deref()
+        .map(|bytes| String::from_utf8_lossy(bytes).into_owned())
 }

@@ -8,9 +8,13 @@ pub const CRASH_AT: &str = "WEIR_CRASH_AT";
 pub fn install() -> Result<(), String> {
     use std::sync::atomic::{AtomicU64, Ordering};
 
-    let Ok(wanted) = std::env::var(CRASH_AT) else { return Ok(()) };
+    let Ok(wanted) = std::env::var(CRASH_AT) else {
+        return Ok(());
+    };
     let (point, pass) = wanted.split_once(':').unwrap_or((&wanted, "1"));
-    let pass: u64 = pass.parse().map_err(|error| format!("{CRASH_AT}={wanted}: {error}"))?;
+    let pass: u64 = pass
+        .parse()
+        .map_err(|error| format!("{CRASH_AT}={wanted}: {error}"))?;
     let passed = AtomicU64::new(0);
     fail::cfg_callback(point, move || {
         if passed.fetch_add(1, Ordering::SeqCst) + 1 == pass {

@@ -32,7 +32,10 @@ impl Access {
     fn login(&self) -> Option<Login> {
         let token = self.token.clone()?;
         Some(match self.user.clone() {
-            Some(user) => Login::Password { user, password: token },
+            Some(user) => Login::Password {
+                user,
+                password: token,
+            },
             None => Login::Bearer(token),
         })
     }
@@ -43,28 +46,50 @@ pub(crate) fn fetch(source: &str, access: &Access) -> Result<Vec<u8>, String> {
     match source.split_once("://") {
         None => {
             let file = File::open(source);
-            let file = file.map_err(|error| format!("cannot open {source}: {error}. For a download, begin with `https://` or `oci://`"))?;
+            let file = file.map_err(|error| {
+                format!(
+                    "cannot open {source}: {error}. For a download, begin with `https://` or \
+                     `oci://`"
+                )
+            })?;
             read_limited(file, MAX_COMPONENT_BYTES)
         }
         Some(("oci", reference)) => registry::pull(reference, access),
         Some(("http" | "https", _)) => {
-            let url = Url::parse(source).map_err(|error| format!("the address is invalid: {error}"))?;
-            Client::new(access)?.get(&url, "application/octet-stream, */*", access.authorization().as_deref())?.bytes(MAX_COMPONENT_BYTES)
+            let url =
+                Url::parse(source).map_err(|error| format!("the address is invalid: {error}"))?;
+            Client::new(access)?
+                .get(
+                    &url,
+                    "application/octet-stream, */*",
+                    access.authorization().as_deref(),
+                )?
+                .bytes(MAX_COMPONENT_BYTES)
         }
-        Some(_) => Err("the source must be a path, `https://…` or `oci://HOST/NAME:TAG`".to_owned()),
+        Some(_) => {
+            Err("the source must be a path, `https://…` or `oci://HOST/NAME:TAG`".to_owned())
+        }
     }
 }
 
 fn read_limited(from: impl Read, limit: u64) -> Result<Vec<u8>, String> {
     let mut bytes = Vec::new();
     let read = from.take(limit + 1).read_to_end(&mut bytes);
-    read.map_err(|error| format!("the transfer broke off after {} bytes: {error}. Try again", bytes.len()))?;
+    read.map_err(|error| {
+        format!(
+            "the transfer broke off after {} bytes: {error}. Try again",
+            bytes.len()
+        )
+    })?;
     check_size(bytes.len() as u64, limit).map(|()| bytes)
 }
 
 fn check_size(bytes: u64, limit: u64) -> Result<(), String> {
     if bytes > limit {
-        Err(format!("the file exceeds the limit of {} MiB. Check that the source is a plugin", limit >> 20))
+        Err(format!(
+            "the file exceeds the limit of {} MiB. Check that the source is a plugin",
+            limit >> 20
+        ))
     } else {
         Ok(())
     }

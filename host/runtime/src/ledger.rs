@@ -38,7 +38,9 @@ pub async fn open_existing(config: &LedgerConfig) -> Result<Option<Arc<dyn Ledge
 }
 
 /// Opens the ledger read-only, even while a host runs. `None` if it does not exist.
-pub async fn open_reader(config: &LedgerConfig) -> Result<Option<Box<dyn LedgerReader>>, LedgerError> {
+pub async fn open_reader(
+    config: &LedgerConfig,
+) -> Result<Option<Box<dyn LedgerReader>>, LedgerError> {
     Ok(match config {
         LedgerConfig::Sqlite { path } if !path.exists() => None,
         LedgerConfig::Sqlite { path } => Some(Box::new(SqliteLedger::open_read_only(path).await?)),

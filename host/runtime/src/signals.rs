@@ -19,14 +19,20 @@ pub(crate) struct Hangups {
 impl Hangups {
     pub(crate) fn listen() -> io::Result<Self> {
         let ends_with_terminal = has_terminal() && !ignores_hangup();
-        Ok(Self { signal: signal(SignalKind::hangup())?, ends_with_terminal })
+        Ok(Self {
+            signal: signal(SignalKind::hangup())?,
+            ends_with_terminal,
+        })
     }
 }
 
 /// Handles signals until the caller drops it. At the first stop signal the pipelines finish their
 /// epochs; at the second they end at once.
 pub(crate) async fn handle(mut hangups: Hangups, stopper: &Stopper, reload: &Notify) -> io::Error {
-    let (mut interrupt, mut terminate) = match (signal(SignalKind::interrupt()), signal(SignalKind::terminate())) {
+    let (mut interrupt, mut terminate) = match (
+        signal(SignalKind::interrupt()),
+        signal(SignalKind::terminate()),
+    ) {
         (Ok(interrupt), Ok(terminate)) => (interrupt, terminate),
         (Err(error), _) | (_, Err(error)) => return error,
     };
@@ -42,7 +48,10 @@ pub(crate) async fn handle(mut hangups: Hangups, stopper: &Stopper, reload: &Not
                 stopper.finish();
             }
         }
-        tracing::info!("stopping: the epoch under way is finished and committed first; send a second signal to exit at once");
+        tracing::info!(
+            "stopping: the epoch under way is finished and committed first; send a second signal \
+             to exit at once"
+        );
     }
 }
 
@@ -55,5 +64,7 @@ fn has_terminal() -> bool {
 fn ignores_hangup() -> bool {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    ignored.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).is_none_or(|mask| mask & 1 != 0)
+    ignored
+        .and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok())
+        .is_none_or(|mask| mask & 1 != 0)
 }

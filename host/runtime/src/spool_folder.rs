@@ -36,25 +36,46 @@ impl Folder for SpoolFolder {
 
     async fn create(&self, name: &str) -> io::Result<Box<dyn NewFile>> {
         let (folder, path) = (self.0.clone(), self.0.file(name));
-        let file = spawn_blocking(move || folder.create_folder().and_then(|()| File::create(path))).await??;
-        Ok(Box::new(Writing { file: Arc::new(file), folder: self.0.path.clone() }))
+        let file = spawn_blocking(move || folder.create_folder().and_then(|()| File::create(path)))
+            .await??;
+        Ok(Box::new(Writing {
+            file: Arc::new(file),
+            folder: self.0.path.clone(),
+        }))
     }
 
     async fn open(&self, name: &str) -> io::Result<Option<Box<dyn OpenFile>>> {
         let path = self.0.file(name);
-        let Some(file) = spawn_blocking(move || if_found(File::open(path))).await?? else { return Ok(None) };
+        let Some(file) = spawn_blocking(move || if_found(File::open(path))).await?? else {
+            return Ok(None);
+        };
         Ok(Some(Box::new(Reading(Arc::new(file)))))
     }
 
     async fn overwrite(&self, name: &str, contents: Bytes) -> io::Result<()> {
         let path = self.0.file(name);
         // After a truncation, ext4 would write the file to the disk at once.
-        spawn_blocking(move || File::options().write(true).create(true).truncate(false).open(path)?.write_all(&contents)).await?
+        spawn_blocking(move || {
+            File::options()
+                .write(true)
+                .create(true)
+                .truncate(false)
+                .open(path)?
+                .write_all(&contents)
+        })
+        .await?
     }
 
     async fn publish(&self, name: &str, contents: Bytes) -> io::Result<()> {
-        let (hidden, path, folder) = (self.0.file(&format!(".{name}.tmp")), self.0.file(name), self.0.path.clone());
-        spawn_blocking(move || write_and_rename(&hidden, &path, &contents).and_then(|()| sync(&folder))).await?
+        let (hidden, path, folder) = (
+            self.0.file(&format!(".{name}.tmp")),
+            self.0.file(name),
+            self.0.path.clone(),
+        );
+        spawn_blocking(move || {
+            write_and_rename(&hidden, &path, &contents).and_then(|()| sync(&folder))
+        })
+        .await?
     }
 
     async fn list(&self) -> io::Result<Vec<String>> {
@@ -116,8 +137,14 @@ mod tests {
     #[tokio::test]
     async fn a_spool_replaces_a_leftover_and_stays_readable_without_its_name() {
         let root = tempfile::tempdir().unwrap();
-        let folder = SpoolFolder::of_pipeline(&root.path().join("spool"), LedgerId::from_random([0; 8]), &"orders".parse().unwrap());
-        assert!(folder.list().await.unwrap().is_empty() && folder.open("a").await.unwrap().is_none());
+        let folder = SpoolFolder::of_pipeline(
+            &root.path().join("spool"),
+            LedgerId::from_random([0; 8]),
+            &"orders".parse().unwrap(),
+        );
+        assert!(
+            folder.list().await.unwrap().is_empty() && folder.open("a").await.unwrap().is_none()
+        );
         for pieces in [["a longer", " leftover"], ["abc", "de"]] {
             let mut file = folder.create("a").await.unwrap();
             file.append(pieces.map(Bytes::from).into()).await.unwrap();
@@ -125,7 +152,14 @@ mod tests {
         }
         let mut file = folder.open("a").await.unwrap().unwrap();
         folder.remove("a").await.unwrap();
-        assert_eq!([file.read(2, 9).await.unwrap(), file.read(0, 2).await.unwrap(), file.read(9, 1).await.unwrap()], ["cde", "ab", ""]);
+        assert_eq!(
+            [
+                file.read(2, 9).await.unwrap(),
+                file.read(0, 2).await.unwrap(),
+                file.read(9, 1).await.unwrap()
+            ],
+            ["cde", "ab", ""]
+        );
     }
 
     #[tokio::test]
@@ -138,6 +172,9 @@ mod tests {
         }
         assert_eq!(folder.list().await.unwrap(), ["k.jsonl"]);
         assert_eq!(fs::read(root.path().join("k.jsonl")).unwrap(), b"line");
-        SpoolFolder::at(&root.path().join("gone")).publish("k.jsonl", "line".into()).await.unwrap_err();
+        SpoolFolder::at(&root.path().join("gone"))
+            .publish("k.jsonl", "line".into())
+            .await
+            .unwrap_err();
     }
 }

@@ -33,12 +33,23 @@ pub(crate) struct Stores(Arc<OnceLock<Arc<Connection>>>);
 
 impl Stores {
     /// Nothing is read or created yet.
-    pub(crate) fn open(&self, place: &StatePlace, ledger: LedgerId, pipeline: &PipelineId) -> Arc<dyn StateStore> {
+    pub(crate) fn open(
+        &self,
+        place: &StatePlace,
+        ledger: LedgerId,
+        pipeline: &PipelineId,
+    ) -> Arc<dyn StateStore> {
         match place {
             StatePlace::Folder(root) => Arc::new(StateFolder::new(root, ledger, pipeline)),
             StatePlace::Ledger(url) => {
-                let connection = self.0.get_or_init(|| Arc::new(Connection::new(url, ledger))).clone();
-                Arc::new(LedgerStore { connection, pipeline: pipeline.clone() })
+                let connection = self
+                    .0
+                    .get_or_init(|| Arc::new(Connection::new(url, ledger)))
+                    .clone();
+                Arc::new(LedgerStore {
+                    connection,
+                    pipeline: pipeline.clone(),
+                })
             }
             StatePlace::Bucket(bucket) => Arc::new(BucketStore::new(bucket, ledger, pipeline)),
         }

@@ -50,8 +50,16 @@ pub struct RunError {
 
 impl From<Stop> for RunError {
     fn from(stop: Stop) -> Self {
-        let exit = if stop.code == codes::INTERNAL { Exit::Internal } else { Exit::LedgerRefused };
-        Self { code: stop.code, message: stop.message, exit }
+        let exit = if stop.code == codes::INTERNAL {
+            Exit::Internal
+        } else {
+            Exit::LedgerRefused
+        };
+        Self {
+            code: stop.code,
+            message: stop.message,
+            exit,
+        }
     }
 }
 
@@ -59,8 +67,16 @@ impl From<Stop> for RunError {
 const OPEN_LEDGER_EVERY: Duration = Duration::from_secs(1);
 
 /// Runs the pipelines under a ledger, until they end or the caller stops them.
-pub async fn run(config: &LedgerConfig, lease_period: Duration, options: RunOptions, shutdown: Shutdown) -> Result<Outcome, RunError> {
-    let Some(ledger) = open_ledger(config, options.wait, &shutdown).await.map_err(Stop::from_ledger)? else {
+pub async fn run(
+    config: &LedgerConfig,
+    lease_period: Duration,
+    options: RunOptions,
+    shutdown: Shutdown,
+) -> Result<Outcome, RunError> {
+    let Some(ledger) = open_ledger(config, options.wait, &shutdown)
+        .await
+        .map_err(Stop::from_ledger)?
+    else {
         return Ok(Outcome::StoodBy);
     };
     raise_file_limit();
@@ -82,14 +98,24 @@ pub async fn run(config: &LedgerConfig, lease_period: Duration, options: RunOpti
 /// files, or for many plugins.
 fn raise_file_limit() {
     let limit = getrlimit(Resource::Nofile);
-    if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit }) {
+    if let Err(error) = setrlimit(
+        Resource::Nofile,
+        Rlimit {
+            current: limit.maximum,
+            ..limit
+        },
+    ) {
         tracing::debug!(%error, ?limit, "cannot raise the limit of open files");
     }
 }
 
 /// Opens the ledger. With `Wait::StandBy`, retries until PostgreSQL answers. `None` if a stop
 /// request arrives first.
-async fn open_ledger(config: &LedgerConfig, wait: Wait, shutdown: &Shutdown) -> Result<Option<Arc<dyn Ledger>>, LedgerError> {
+async fn open_ledger(
+    config: &LedgerConfig,
+    wait: Wait,
+    shutdown: &Shutdown,
+) -> Result<Option<Arc<dyn Ledger>>, LedgerError> {
     let may_wait = wait == Wait::StandBy && matches!(config, LedgerConfig::Postgres { .. });
     let mut told = false;
     loop {
@@ -110,22 +136,37 @@ async fn open_ledger(config: &LedgerConfig, wait: Wait, shutdown: &Shutdown) -> 
 
 /// Takes the lease for a command that runs no pipeline. The caller releases it. Fails with the
 /// holder's name if another host has it.
-pub(crate) async fn take_lease_alone(ledger: &Arc<dyn Ledger>, config: &LedgerConfig) -> Result<(Lease, Holder), RunError> {
+pub(crate) async fn take_lease_alone(
+    ledger: &Arc<dyn Ledger>,
+    config: &LedgerConfig,
+) -> Result<(Lease, Holder), RunError> {
     let holder = this_host(LEASE_PERIOD)?;
     let (_stopper, shutdown) = shutdown::channel();
-    let claim = Claim { ledger: ledger.clone(), holder: holder.clone(), clock: Arc::new(MachineClock), wait: Wait::No };
-    match lease::take(claim, &shutdown, drop).await.map_err(Stop::from_ledger)? {
+    let claim = Claim {
+        ledger: ledger.clone(),
+        holder: holder.clone(),
+        clock: Arc::new(MachineClock),
+        wait: Wait::No,
+    };
+    match lease::take(claim, &shutdown, drop)
+        .await
+        .map_err(Stop::from_ledger)?
+    {
         Taken::Lease { lease, .. } => Ok((lease, holder)),
         Taken::Held(other) => Err(Stop::lease_held(&config.to_string(), &other).into()),
-        Taken::Stopped => Err(Stop::internal("taking the lease stopped without a stop request".to_owned()).into()),
+        Taken::Stopped => {
+            Err(Stop::internal("taking the lease stopped without a stop request".to_owned()).into())
+        }
     }
 }
 
 fn this_host(lease_period: Duration) -> Result<Holder, RunError> {
     let lease_ms = u64::try_from(lease_period.as_millis()).unwrap_or(u64::MAX);
-    Holder::this_process().map(|holder| Holder { lease_ms, ..holder }).map_err(|error| RunError {
-        code: codes::INTERNAL,
-        message: format!("cannot identify this process: {error}"),
-        exit: Exit::Internal,
-    })
+    Holder::this_process()
+        .map(|holder| Holder { lease_ms, ..holder })
+        .map_err(|error| RunError {
+            code: codes::INTERNAL,
+            message: format!("cannot identify this process: {error}"),
+            exit: Exit::Internal,
+        })
 }

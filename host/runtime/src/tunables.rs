@@ -22,12 +22,23 @@ pub(crate) fn apply() {
     if !is_affected() || std::env::var_os(TUNED).is_some() {
         return;
     }
-    let Some(tunables) = with_threshold(&std::env::var_os(TUNABLES).unwrap_or_default()) else { return };
+    let Some(tunables) = with_threshold(&std::env::var_os(TUNABLES).unwrap_or_default()) else {
+        return;
+    };
     let mut arguments = std::env::args_os();
-    let (Ok(program), Some(name)) = (std::env::current_exe(), arguments.next()) else { return };
+    let (Ok(program), Some(name)) = (std::env::current_exe(), arguments.next()) else {
+        return;
+    };
     // Under a loader or an emulator the running program is not Weir.
     if program.file_name() == Path::new(&name).file_name() {
-        drop(Command::new(program).arg0(name).args(arguments).env(TUNABLES, tunables).env(TUNED, "1").exec());
+        drop(
+            Command::new(program)
+                .arg0(name)
+                .args(arguments)
+                .env(TUNABLES, tunables)
+                .env(TUNED, "1")
+                .exec(),
+        );
     }
 }
 
@@ -49,7 +60,10 @@ fn with_threshold(given: &OsStr) -> Option<OsString> {
         return None;
     }
     let mut all = given.to_owned();
-    all.push(format!("{}{THRESHOLD}=0x10000000", if given.is_empty() { "" } else { ":" }));
+    all.push(format!(
+        "{}{THRESHOLD}=0x10000000",
+        if given.is_empty() { "" } else { ":" }
+    ));
     Some(all)
 }
 
@@ -60,8 +74,14 @@ mod tests {
     #[test]
     fn the_threshold_is_added_to_the_users_settings_and_never_replaces_one() {
         let with = |given: &str| with_threshold(given.as_ref());
-        assert_eq!(with(""), Some("glibc.cpu.x86_rep_movsb_threshold=0x10000000".into()));
-        assert_eq!(with("glibc.malloc.check=1"), Some("glibc.malloc.check=1:glibc.cpu.x86_rep_movsb_threshold=0x10000000".into()));
+        assert_eq!(
+            with(""),
+            Some("glibc.cpu.x86_rep_movsb_threshold=0x10000000".into())
+        );
+        assert_eq!(
+            with("glibc.malloc.check=1"),
+            Some("glibc.malloc.check=1:glibc.cpu.x86_rep_movsb_threshold=0x10000000".into())
+        );
         assert_eq!(with("glibc.cpu.x86_rep_movsb_threshold=4096"), None);
     }
 }

@@ -9,10 +9,10 @@
 //! Modules in reading order: `cases` holds the tests, and `trial` runs one, with labels and permits
 //! from [`weir_ledger::Rights`]. `subject` calls an instance, and `answer` judges its answers.
 //! `interrupt` repeats calls with a fault at each of their `points`. `samples` supplies records, or
-//! the rows of a `table`, and the `journal` says which must be visible. `target` inspects the target
-//! through a `program`, and `contents` compares its lines in their `canonical` or `typed` form. `bench`
-//! holds the state that all cases share, and `unchecked` lists what they leave out. [`steps`] is the
-//! suite for step plugins.
+//! the rows of a `table`, and the `journal` says which must be visible. `target` inspects the
+//! target through a `program`, and `contents` compares its lines in their `canonical` or `typed`
+//! form. `bench` holds the state that all cases share, and `unchecked` lists what they leave out.
+//! [`steps`] is the suite for step plugins.
 
 mod cases;
 
@@ -104,7 +104,9 @@ fn as_millis<S: serde::Serializer>(time: &Duration, to: S) -> Result<S::Ok, S::E
 impl Suite {
     /// Creates the suite, after a probe confirms that the target accepts the sink.
     pub async fn new(plugin: Plugin, config: VerifyConfig) -> Result<Self, Trouble> {
-        Ok(Self { bench: Arc::new(Bench::new(plugin, config).await?) })
+        Ok(Self {
+            bench: Arc::new(Bench::new(plugin, config).await?),
+        })
     }
 
     /// Whether the suite counts the target's records.
@@ -139,13 +141,19 @@ impl Suite {
             trial.clean_up().await;
         }
         let outcome = outcome(ended, trial.notes())?;
-        Ok(CaseReport { case: case.name.clone(), outcome, took: clock::now().duration_since(began) })
+        Ok(CaseReport {
+            case: case.name.clone(),
+            outcome,
+            took: clock::now().duration_since(began),
+        })
     }
 }
 
 fn outcome(ended: Checked, notes: &[String]) -> Result<Outcome, Trouble> {
     match ended {
-        Ok(()) => Ok(Outcome::Passed { notes: notes.to_vec() }),
+        Ok(()) => Ok(Outcome::Passed {
+            notes: notes.to_vec(),
+        }),
         Err(Halt::Breach(breach)) => Ok(Outcome::Failed(breach)),
         Err(Halt::NotApplicable(reason)) => Ok(Outcome::NotApplicable { reason }),
         Err(Halt::Trouble(trouble)) => Err(trouble),

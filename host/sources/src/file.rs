@@ -7,7 +7,8 @@
 //!
 //! `scan` finds out which file is which, and `read` turns bytes into batches. Both use the
 //! [`config`], the `disk`, a file's `identity`, the `place` in it, and the common `errors`.
-//! [`layout`] serves `weir init`. `objects` is the source for buckets and Parquet, which shares `read`.
+//! [`layout`] serves `weir init`. `objects` is the source for buckets and Parquet, which shares
+//! `read`.
 
 pub mod config;
 mod disk;
@@ -57,10 +58,19 @@ pub struct FileSource {
 impl FileSource {
     /// Creates the source without opening any file. Relative patterns are resolved against
     /// `folder`. A large file is split into at most `lanes` ranges.
-    pub fn new(config: FileSourceConfig, folder: &Path, lanes: u32, state: FileState) -> Result<Self, SourceError> {
+    pub fn new(
+        config: FileSourceConfig,
+        folder: &Path,
+        lanes: u32,
+        state: FileState,
+    ) -> Result<Self, SourceError> {
         let scanner = Arc::new(Scanner::new(config.clone(), folder, lanes, state)?);
         Ok(Self {
-            settings: Arc::new(Settings { config, header: Arc::default(), headers: Headers::Equal }),
+            settings: Arc::new(Settings {
+                config,
+                header: Arc::default(),
+                headers: Headers::Equal,
+            }),
             scanner,
             decided: Arc::default(),
             watch: None,
@@ -74,9 +84,13 @@ impl FileSource {
             let config = &settings.config;
             for path in scanner.paths()?.into_iter().filter(|path| path.is_file()) {
                 let file = disk::open(&path).map_err(|error| errors::unreadable(&path, &error));
-                match file.and_then(|file| header::read(&file, &path, Compression::of(&path), config, config.follow)) {
+                match file.and_then(|file| {
+                    header::read(&file, &path, Compression::of(&path), config, config.follow)
+                }) {
                     Ok(Some(header)) => {
-                        if let Some(doubt) = header::doubt(&header.names, config).filter(|doubt| scanner.first_time(doubt.clone())) {
+                        if let Some(doubt) = header::doubt(&header.names, config)
+                            .filter(|doubt| scanner.first_time(doubt.clone()))
+                        {
                             tracing::warn!(file = %path.display(), "{doubt}");
                         }
                         let columns = header::columns(&header.names, config, &path)?;
@@ -84,7 +98,10 @@ impl FileSource {
                     }
                     Ok(None) => {}
                     // The file may be complete or readable a moment later.
-                    Err(error) if config.follow && (error.code == codes::UNREADABLE || error.code == codes::COMPRESSED_BROKEN) => {}
+                    Err(error)
+                        if config.follow
+                            && (error.code == codes::UNREADABLE
+                                || error.code == codes::COMPRESSED_BROKEN) => {}
                     Err(error) => return Err(error),
                 }
             }
@@ -144,12 +161,17 @@ impl Source for FileSource {
                 match self.first_header().await? {
                     Some(found) => break found,
                     None if follow => self.changed().await?,
-                    None => break header::without_rows(&self.settings.config, &self.scanner.shown())?,
+                    None => {
+                        break header::without_rows(&self.settings.config, &self.scanner.shown())?;
+                    }
                 }
             };
             Arc::make_mut(&mut self.settings).header = first_row.into();
         }
-        Ok(Input { format: self.settings.config.format.into(), columns })
+        Ok(Input {
+            format: self.settings.config.format.into(),
+            columns,
+        })
     }
 
     async fn discover(&mut self, known: &Positions) -> Result<Vec<SplitId>, SourceError> {
@@ -185,9 +207,18 @@ impl Source for FileSource {
         self.scanner.corrections()
     }
 
-    async fn open(&self, split: &SplitId, from: Option<&Position>) -> Result<Box<dyn SplitReader>, SourceError> {
-        let from = from.map(|position| Place::decode(split, position)).transpose()?;
-        let (settings, tracker) = (self.settings.clone(), Tracker::new(self.scanner.clone(), split.clone())?);
+    async fn open(
+        &self,
+        split: &SplitId,
+        from: Option<&Position>,
+    ) -> Result<Box<dyn SplitReader>, SourceError> {
+        let from = from
+            .map(|position| Place::decode(split, position))
+            .transpose()?;
+        let (settings, tracker) = (
+            self.settings.clone(),
+            Tracker::new(self.scanner.clone(), split.clone())?,
+        );
         blocking(|| read::open(settings, tracker, from)).await
     }
 
@@ -201,13 +232,25 @@ impl Source for FileSource {
 
     fn describe(&self, split: &SplitId, position: Option<&Position>) -> String {
         match position.and_then(|position| Place::decode(split, position).ok()) {
-            Some(place) => format!("{}, {}, byte {}", place.path, place.show_line(place.line + 1), place.offset),
-            None => self.scanner.path_of(split).map_or_else(|| split.to_string(), |path| path.display().to_string()),
+            Some(place) => format!(
+                "{}, {}, byte {}",
+                place.path,
+                place.show_line(place.line + 1),
+                place.offset
+            ),
+            None => self
+                .scanner
+                .path_of(split)
+                .map_or_else(|| split.to_string(), |path| path.display().to_string()),
         }
     }
 }
 
 /// Runs work that waits for the disk on a thread of its own.
-async fn blocking<T: Send + 'static>(work: impl FnOnce() -> Result<T, SourceError> + Send + 'static) -> Result<T, SourceError> {
-    tokio::task::spawn_blocking(work).await.map_err(|error| cut_off(&error))?
+async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, SourceError> + Send + 'static,
+) -> Result<T, SourceError> {
+    tokio::task::spawn_blocking(work)
+        .await
+        .map_err(|error| cut_off(&error))?
 }

@@ -81,7 +81,13 @@ impl From<GenerateFormat> for Format {
 
 impl Default for GenerateSourceConfig {
     fn default() -> Self {
-        Self { records: None, rate: None, seed: 0, splits: 1, format: GenerateFormat::Json }
+        Self {
+            records: None,
+            rate: None,
+            seed: 0,
+            splits: 1,
+            format: GenerateFormat::Json,
+        }
     }
 }
 
@@ -89,7 +95,11 @@ impl GenerateSourceConfig {
     /// Creates a configuration with defaults for all other keys. With `None`, the source never
     /// ends.
     pub fn new(records: Option<u64>, format: GenerateFormat) -> Self {
-        Self { records: records.map(Count), format, ..Self::default() }
+        Self {
+            records: records.map(Count),
+            format,
+            ..Self::default()
+        }
     }
 
     fn splits(&self) -> u64 {
@@ -98,7 +108,12 @@ impl GenerateSourceConfig {
 }
 
 impl SourceKind for GenerateSourceConfig {
-    fn open(&self, _folder: &Path, _lanes: u32, _state: &crate::SourceState) -> Result<Box<dyn Source>, SourceError> {
+    fn open(
+        &self,
+        _folder: &Path,
+        _lanes: u32,
+        _state: &crate::SourceState,
+    ) -> Result<Box<dyn Source>, SourceError> {
         Ok(Box::new(GenerateSource::new(self.clone())))
     }
 
@@ -126,18 +141,25 @@ impl GenerateSource {
 
     /// The number of a split.
     fn number(&self, split: &SplitId) -> Result<u64, SourceError> {
-        let number = split.as_str().strip_prefix("generate:").and_then(|rest| rest.strip_suffix(&format!("/{}", self.config.splits())));
-        number.and_then(|number| number.parse().ok()).filter(|number| *number < self.config.splits()).ok_or_else(|| {
-            let code = codes::BAD_POSITION;
-            SourceError::stop(
-                code,
-                format!(
-                    "the ledger holds a position of split {split}, which is not one of this source's {} splits: the source was changed. {}",
-                    self.config.splits(),
-                    code.remedy
-                ),
-            )
-        })
+        let number = split
+            .as_str()
+            .strip_prefix("generate:")
+            .and_then(|rest| rest.strip_suffix(&format!("/{}", self.config.splits())));
+        number
+            .and_then(|number| number.parse().ok())
+            .filter(|number| *number < self.config.splits())
+            .ok_or_else(|| {
+                let code = codes::BAD_POSITION;
+                SourceError::stop(
+                    code,
+                    format!(
+                        "the ledger holds a position of split {split}, which is not one of this \
+                         source's {} splits: the source was changed. {}",
+                        self.config.splits(),
+                        code.remedy
+                    ),
+                )
+            })
     }
 
     /// How many records a split has.
@@ -157,7 +179,11 @@ impl Source for GenerateSource {
             GenerateFormat::Json => "json",
             GenerateFormat::Csv => "csv",
         };
-        format!("generate orders, seed {}, {} splits, {format}", self.config.seed, self.config.splits())
+        format!(
+            "generate orders, seed {}, {} splits, {format}",
+            self.config.seed,
+            self.config.splits()
+        )
     }
 
     fn bounded(&self) -> bool {
@@ -169,7 +195,10 @@ impl Source for GenerateSource {
             GenerateFormat::Json => &[],
             GenerateFormat::Csv => &COLUMNS,
         };
-        Ok(Input { format: self.config.format.into(), columns: columns.iter().map(|&name| name.to_owned()).collect() })
+        Ok(Input {
+            format: self.config.format.into(),
+            columns: columns.iter().map(|&name| name.to_owned()).collect(),
+        })
     }
 
     async fn discover(&mut self, known: &Positions) -> Result<Vec<SplitId>, SourceError> {
@@ -179,7 +208,11 @@ impl Source for GenerateSource {
         let mut splits = Vec::new();
         for number in 0..self.config.splits() {
             let split = split_id(number, self.config.splits())?;
-            let next = known.get(&split).map(|position| decode(&split, position)).transpose()?.unwrap_or(0);
+            let next = known
+                .get(&split)
+                .map(|position| decode(&split, position))
+                .transpose()?
+                .unwrap_or(0);
             if next < self.records_of(number) {
                 splits.push(split);
             }
@@ -187,9 +220,16 @@ impl Source for GenerateSource {
         Ok(splits)
     }
 
-    async fn open(&self, split: &SplitId, from: Option<&Position>) -> Result<Box<dyn SplitReader>, SourceError> {
+    async fn open(
+        &self,
+        split: &SplitId,
+        from: Option<&Position>,
+    ) -> Result<Box<dyn SplitReader>, SourceError> {
         let number = self.number(split)?;
-        let next = from.map(|position| decode(split, position)).transpose()?.unwrap_or(0);
+        let next = from
+            .map(|position| decode(split, position))
+            .transpose()?
+            .unwrap_or(0);
         Ok(Box::new(GenerateReader {
             split: split.clone(),
             orders: Orders::new(self.config.seed, self.config.format),
@@ -216,15 +256,25 @@ impl Source for GenerateSource {
 }
 
 fn split_id(number: u64, splits: u64) -> Result<SplitId, SourceError> {
-    SplitId::try_from(format!("generate:{number}/{splits}")).map_err(|error| SourceError::stop(codes::BAD_POSITION, error.to_string()))
+    SplitId::try_from(format!("generate:{number}/{splits}"))
+        .map_err(|error| SourceError::stop(codes::BAD_POSITION, error.to_string()))
 }
 
 /// A position is the number of the next record, in decimal.
 fn decode(split: &SplitId, position: &Position) -> Result<u64, SourceError> {
-    std::str::from_utf8(&position.0).ok().and_then(|text| text.parse().ok()).ok_or_else(|| {
-        let code = codes::BAD_POSITION;
-        SourceError::stop(code, format!("the position of split {split} is not a record number. {}", code.remedy))
-    })
+    std::str::from_utf8(&position.0)
+        .ok()
+        .and_then(|text| text.parse().ok())
+        .ok_or_else(|| {
+            let code = codes::BAD_POSITION;
+            SourceError::stop(
+                code,
+                format!(
+                    "the position of split {split} is not a record number. {}",
+                    code.remedy
+                ),
+            )
+        })
 }
 
 /// Makes the records of one split.
@@ -254,7 +304,10 @@ impl GenerateReader {
         let mut count = 0;
         while u64::from(count) < most && count < limits.records.max(1) {
             let start = bytes.len();
-            self.orders.write(self.number + (first + u64::from(count)) * self.splits, &mut bytes);
+            self.orders.write(
+                self.number + (first + u64::from(count)) * self.splits,
+                &mut bytes,
+            );
             if bytes.len() > limit {
                 bytes.truncate(start);
                 break;
@@ -269,7 +322,8 @@ impl GenerateReader {
             return Err(SourceError::stop(
                 code,
                 format!(
-                    "record {first} of {} is longer than {limit} bytes, the largest batch that the pipeline's sinks take. {}",
+                    "record {first} of {} is longer than {limit} bytes, the largest batch that \
+                     the pipeline's sinks take. {}",
                     self.split, code.remedy
                 ),
             ));
@@ -280,7 +334,14 @@ impl GenerateReader {
             self.made.remove(0);
         }
         self.made.push(bytes.clone());
-        Ok(Batch::new(self.split.clone(), first, count, Framing::LineFeed, bytes, with_ends.then(|| Arc::from(ends))))
+        Ok(Batch::new(
+            self.split.clone(),
+            first,
+            count,
+            Framing::LineFeed,
+            bytes,
+            with_ends.then(|| Arc::from(ends)),
+        ))
     }
 
     /// Returns an empty buffer, reusing a free one if possible.

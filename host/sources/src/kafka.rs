@@ -1,9 +1,9 @@
 //! Reads Apache Kafka topics. A split is a partition of a topic with a specific id, and a record's
 //! number is its offset. Positions come only from the ledger; Weir joins no consumer group.
 //!
-//! Each module uses only those before it: `codes`; `config` for the keys; `position`; `network` and `brokers`
-//! for connections; `decode` for one record; `partitions` for their state; and `read` for batches. `probe`
-//! serves `check --connect`, and `handover` a move to Flink.
+//! Each module uses only those before it: `codes`; `config` for the keys; `position`; `network` and
+//! `brokers` for connections; `decode` for one record; `partitions` for their state; and `read` for
+//! batches. `probe` serves `check --connect`, and `handover` a move to Flink.
 
 mod brokers;
 pub mod codes;
@@ -63,8 +63,17 @@ impl SourceKind for KafkaSourceConfig {
         self.follow
     }
 
-    fn open(&self, folder: &Path, _lanes: u32, state: &crate::SourceState) -> Result<Box<dyn Source>, SourceError> {
-        Ok(Box::new(KafkaSource::new(self, folder, state.schemas.clone())?))
+    fn open(
+        &self,
+        folder: &Path,
+        _lanes: u32,
+        state: &crate::SourceState,
+    ) -> Result<Box<dyn Source>, SourceError> {
+        Ok(Box::new(KafkaSource::new(
+            self,
+            folder,
+            state.schemas.clone(),
+        )?))
     }
 
     fn format(&self) -> Format {
@@ -99,25 +108,46 @@ impl SourceKind for KafkaSourceConfig {
         self.metadata.version.as_deref()
     }
 
-    fn rehearse(&self, key: Option<&[u8]>, values: Vec<Option<Vec<u8>>>) -> Result<Rehearsed, SourceError> {
+    fn rehearse(
+        &self,
+        key: Option<&[u8]>,
+        values: Vec<Option<Vec<u8>>>,
+    ) -> Result<Rehearsed, SourceError> {
         Decoder::new(self).decode_samples(self, key, values)
     }
 }
 
 impl KafkaSource {
-    fn new(config: &KafkaSourceConfig, folder: &Path, schemas: Schemas) -> Result<Self, SourceError> {
+    fn new(
+        config: &KafkaSourceConfig,
+        folder: &Path,
+        schemas: Schemas,
+    ) -> Result<Self, SourceError> {
         let brokers = Brokers::new(config, folder)?;
         let registry = Registry::of(config, folder, schemas)?;
         let readers = Arc::new(Readers::new(Decoder::new(config), registry));
-        Ok(Self { shared: Arc::new(Shared::new(config.clone(), brokers)), readers, tasks: JoinSet::new() })
+        Ok(Self {
+            shared: Arc::new(Shared::new(config.clone(), brokers)),
+            readers,
+            tasks: JoinSet::new(),
+        })
     }
 
     fn place(&self, split: &SplitId, from: Option<&Position>) -> Result<Place, SourceError> {
-        from.map_or_else(|| self.shared.state().place(split), |position| Place::decode(split, position))
+        from.map_or_else(
+            || self.shared.state().place(split),
+            |position| Place::decode(split, position),
+        )
     }
 
     fn reader(&self, split: &SplitId, place: Place, purpose: Purpose) -> Box<dyn SplitReader> {
-        Box::new(KafkaReader::new(self.shared.clone(), self.readers.clone(), split.clone(), place, purpose))
+        Box::new(KafkaReader::new(
+            self.shared.clone(),
+            self.readers.clone(),
+            split.clone(),
+            place,
+            purpose,
+        ))
     }
 }
 
@@ -136,8 +166,14 @@ impl Source for KafkaSource {
         let state = &mut *self.shared.state();
         // `discover` reports a position of another source.
         drop(state.take_decided(decided));
-        state.memory = sighting.and_then(|bytes| serde_json::from_slice(bytes).ok()).unwrap_or_default();
-        state.memory.handover = state.memory.handover.take().or_else(|| state.marks.handover());
+        state.memory = sighting
+            .and_then(|bytes| serde_json::from_slice(bytes).ok())
+            .unwrap_or_default();
+        state.memory.handover = state
+            .memory
+            .handover
+            .take()
+            .or_else(|| state.marks.handover());
     }
 
     fn sighting(&self) -> Option<Vec<u8>> {
@@ -145,8 +181,12 @@ impl Source for KafkaSource {
     }
 
     async fn prepare(&mut self) -> Result<Input, SourceError> {
-        let Shared { config, brokers, .. } = &*self.shared;
-        brokers.ask_within(PREPARE_LIMIT, |cluster| cluster.identify()).await?;
+        let Shared {
+            config, brokers, ..
+        } = &*self.shared;
+        brokers
+            .ask_within(PREPARE_LIMIT, |cluster| cluster.identify())
+            .await?;
         Ok(config.decoded_input())
     }
 
@@ -155,12 +195,18 @@ impl Source for KafkaSource {
             self.shared.state().take_decided(known)?;
             refresh::first_refresh(&self.shared, known.is_empty()).await?;
             if self.shared.config.follow {
-                self.tasks.spawn(refresh::keep_refreshing(self.shared.clone()));
+                self.tasks
+                    .spawn(refresh::keep_refreshing(self.shared.clone()));
             }
             self.tasks.spawn(group::keep_reporting(self.shared.clone()));
             // A window must know the empty partitions too, because they hold its time back.
             if self.shared.config.follow {
-                return Ok(self.shared.state().splits().map(|(split, ..)| split.clone()).collect());
+                return Ok(self
+                    .shared
+                    .state()
+                    .splits()
+                    .map(|(split, ..)| split.clone())
+                    .collect());
             }
         }
         Ok(self.shared.state().unread())
@@ -170,19 +216,50 @@ impl Source for KafkaSource {
         self.shared.state().beginnings()
     }
 
-    async fn open(&self, split: &SplitId, from: Option<&Position>) -> Result<Box<dyn SplitReader>, SourceError> {
+    async fn open(
+        &self,
+        split: &SplitId,
+        from: Option<&Position>,
+    ) -> Result<Box<dyn SplitReader>, SourceError> {
         let end = self.shared.state().end(split).filter(|_| self.bounded());
-        Ok(self.reader(split, self.place(split, from)?, end.map_or(Purpose::Follow, Purpose::ReadTo)))
+        Ok(self.reader(
+            split,
+            self.place(split, from)?,
+            end.map_or(Purpose::Follow, Purpose::ReadTo),
+        ))
     }
 
     async fn replay(&self, slice: &Slice) -> Result<Box<dyn SplitReader>, SourceError> {
-        let (from, to) = (self.place(&slice.split, slice.from.as_ref())?, Place::decode(&slice.split, &slice.to)?);
-        let began = self.shared.state().watched.get(&slice.split).and_then(|watch| watch.began.as_ref().map(Place::number));
+        let (from, to) = (
+            self.place(&slice.split, slice.from.as_ref())?,
+            Place::decode(&slice.split, &slice.to)?,
+        );
+        let began = self
+            .shared
+            .state()
+            .watched
+            .get(&slice.split)
+            .and_then(|watch| watch.began.as_ref().map(Place::number));
         // In this generation, the settings are those of the first read.
-        let passes_all = began.is_none_or(|began| from.number() < began) && to.refused.is_none_or(|refused| refused < from.number());
-        let end = from.offset.saturating_add_unsigned(slice.end().saturating_sub(from.number()));
-        let rules = if to.second_rules { Rules::Second } else { Rules::First };
-        Ok(self.reader(&slice.split, from, Purpose::Replay { end, passes_all, rules }))
+        let passes_all = began.is_none_or(|began| from.number() < began)
+            && to.refused.is_none_or(|refused| refused < from.number());
+        let end = from
+            .offset
+            .saturating_add_unsigned(slice.end().saturating_sub(from.number()));
+        let rules = if to.second_rules {
+            Rules::Second
+        } else {
+            Rules::First
+        };
+        Ok(self.reader(
+            &slice.split,
+            from,
+            Purpose::Replay {
+                end,
+                passes_all,
+                rules,
+            },
+        ))
     }
 
     fn decided(&self, positions: &Positions) {
@@ -199,7 +276,11 @@ impl Source for KafkaSource {
     }
 
     fn blocked(&self) -> Vec<BlockedSplit> {
-        self.shared.state().blocked(if self.bounded() { Duration::ZERO } else { HELD_AFTER })
+        self.shared.state().blocked(if self.bounded() {
+            Duration::ZERO
+        } else {
+            HELD_AFTER
+        })
     }
 
     async fn close(&self) {
@@ -220,7 +301,11 @@ impl Source for KafkaSource {
     fn describe(&self, split: &SplitId, position: Option<&Position>) -> String {
         let described = match position {
             Some(position) => Place::decode(split, position).map(|place| place.to_string()),
-            None => self.shared.state().place(split).map(|place| place.partition.to_string()),
+            None => self
+                .shared
+                .state()
+                .place(split)
+                .map(|place| place.partition.to_string()),
         };
         described.unwrap_or_else(|_| split.to_string())
     }

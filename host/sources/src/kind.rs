@@ -12,14 +12,22 @@ use weir_records::{Format, Input};
 pub trait SourceKind: Debug + Send + Sync {
     /// Creates the source for `lanes` lanes, without opening its input. Relative paths are resolved
     /// against `folder`. Each generation of a pipeline passes the same `state`.
-    fn open(&self, folder: &Path, lanes: u32, state: &SourceState) -> Result<Box<dyn Source>, SourceError>;
+    fn open(
+        &self,
+        folder: &Path,
+        lanes: u32,
+        state: &SourceState,
+    ) -> Result<Box<dyn Source>, SourceError>;
 
     /// The format of the source's records.
     fn format(&self) -> Format;
 
     /// Describes the input without reading it, so the column names are empty.
     fn input(&self) -> Input {
-        Input { format: self.format(), columns: Vec::new() }
+        Input {
+            format: self.format(),
+            columns: Vec::new(),
+        }
     }
 
     /// Finds a configuration error that the schema cannot express.
@@ -81,7 +89,11 @@ pub trait SourceKind: Debug + Send + Sync {
     }
 
     /// Decodes the input of a test, for `weir test`. Each record has this key.
-    fn rehearse(&self, _key: Option<&[u8]>, values: Vec<Option<Vec<u8>>>) -> Result<Rehearsed, SourceError> {
+    fn rehearse(
+        &self,
+        _key: Option<&[u8]>,
+        values: Vec<Option<Vec<u8>>>,
+    ) -> Result<Rehearsed, SourceError> {
         Ok(Rehearsed::unchanged(values))
     }
 }
@@ -97,7 +109,10 @@ pub struct Rehearsed {
 
 impl Rehearsed {
     pub(crate) fn unchanged(records: Vec<Option<Vec<u8>>>) -> Self {
-        Self { records, undecodable: Vec::new() }
+        Self {
+            records,
+            undecodable: Vec::new(),
+        }
     }
 }
 

@@ -1,8 +1,9 @@
 //! The sources of records. Each kind has one folder with its configuration, checks and errors. This
 //! crate knows nothing of sinks or the protocol's decisions.
 //!
-//! Modules in reading order: `kind` has the common trait; [`file`] (with buckets), [`kafka`] and [`generate`] are
-//! the sources; [`values`] parses times, sizes and counts; [`codes`] lists the error codes.
+//! Modules in reading order: `kind` has the common trait; [`file`] (with buckets), [`kafka`] and
+//! [`generate`] are the sources; [`values`] parses times, sizes and counts; [`codes`] lists the
+//! error codes.
 //!
 //! To add a kind, add a folder and a line in the list below.
 
@@ -27,7 +28,11 @@ kind::sources! {
 
 /// The error for an interrupted blocking task, as at runtime shutdown.
 fn cut_off(error: &tokio::task::JoinError) -> weir_records::source::SourceError {
-    weir_records::source::SourceError { code: codes::UNREADABLE, message: format!("reading was interrupted: {error}"), retry: true }
+    weir_records::source::SourceError {
+        code: codes::UNREADABLE,
+        message: format!("reading was interrupted: {error}"),
+        retry: true,
+    }
 }
 
 impl SourceConfig {

@@ -42,7 +42,8 @@ impl<'de> Deserialize<'de> for Written {
             // half a million.
             value => value.as_u64().map(Self::Number).ok_or_else(|| {
                 D::Error::custom(format!(
-                    "{value} is not a whole number. Write it without a point; underscores may separate its digits: `500_000`"
+                    "{value} is not a whole number. Write it without a point; underscores may \
+                     separate its digits: `500_000`"
                 ))
             }),
         }
@@ -62,7 +63,9 @@ impl Written {
 impl<'de> Deserialize<'de> for Time {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         let text = Cow::<str>::deserialize(from)?;
-        humantime::parse_duration(&text).map(Self).map_err(|_| D::Error::custom("not a time"))
+        humantime::parse_duration(&text)
+            .map(Self)
+            .map_err(|_| D::Error::custom("not a time"))
     }
 }
 
@@ -70,16 +73,24 @@ impl<'de> Deserialize<'de> for Size {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         let written = Written::deserialize(from)?;
         let bytes = written.number().or_else(|| match &written {
-            Written::Text(text) => text.parse::<bytesize::ByteSize>().ok().map(|size| size.as_u64()),
+            Written::Text(text) => text
+                .parse::<bytesize::ByteSize>()
+                .ok()
+                .map(|size| size.as_u64()),
             Written::Number(_) => None,
         });
-        bytes.map(Self).ok_or_else(|| D::Error::custom("not a size"))
+        bytes
+            .map(Self)
+            .ok_or_else(|| D::Error::custom("not a size"))
     }
 }
 
 impl<'de> Deserialize<'de> for Count {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        Written::deserialize(from)?.number().map(Self).ok_or_else(|| D::Error::custom("not a whole number"))
+        Written::deserialize(from)?
+            .number()
+            .map(Self)
+            .ok_or_else(|| D::Error::custom("not a whole number"))
     }
 }
 
@@ -87,11 +98,22 @@ impl<'de> Deserialize<'de> for Share {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         let text = Cow::<str>::deserialize(from)?;
         let parse = |text: &str| {
-            let (whole, part) = text.strip_suffix('%')?.trim_end().split_once('.').unwrap_or((text.strip_suffix('%')?.trim_end(), ""));
+            let (whole, part) = text
+                .strip_suffix('%')?
+                .trim_end()
+                .split_once('.')
+                .unwrap_or((text.strip_suffix('%')?.trim_end(), ""));
             let part: u32 = format!("{part:0<2}").parse().ok()?;
-            whole.parse::<u32>().ok()?.checked_mul(100)?.checked_add(part)
+            whole
+                .parse::<u32>()
+                .ok()?
+                .checked_mul(100)?
+                .checked_add(part)
         };
-        parse(&text).filter(|share| (1..=10_000).contains(share)).map(Self).ok_or_else(|| D::Error::custom("not a share"))
+        parse(&text)
+            .filter(|share| (1..=10_000).contains(share))
+            .map(Self)
+            .ok_or_else(|| D::Error::custom("not a share"))
     }
 }
 
@@ -101,16 +123,28 @@ impl<'de> Deserialize<'de> for Attempts {
         if matches!(&written, Written::Text(text) if text == "unlimited") {
             return Ok(Self(None));
         }
-        let number = written.number().and_then(|number| u32::try_from(number).ok());
-        number.map(|number| Self(Some(number))).ok_or_else(|| D::Error::custom("not a number of tries"))
+        let number = written
+            .number()
+            .and_then(|number| u32::try_from(number).ok());
+        number
+            .map(|number| Self(Some(number)))
+            .ok_or_else(|| D::Error::custom("not a number of tries"))
     }
 }
 
 impl Serialize for Time {
     fn serialize<S: serde::Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         let millis = self.0.as_millis();
-        let units = [("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1000)];
-        match units.into_iter().find(|(_, unit)| millis >= *unit && millis.is_multiple_of(*unit)) {
+        let units = [
+            ("d", 86_400_000),
+            ("h", 3_600_000),
+            ("m", 60_000),
+            ("s", 1000),
+        ];
+        match units
+            .into_iter()
+            .find(|(_, unit)| millis >= *unit && millis.is_multiple_of(*unit))
+        {
             Some((name, unit)) => to.collect_str(&format_args!("{}{name}", millis / unit)),
             None => to.collect_str(&format_args!("{millis}ms")),
         }
@@ -121,7 +155,10 @@ impl Serialize for Size {
     fn serialize<S: serde::Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         // Use the largest unit that divides the size, so that the value round-trips.
         let units = [("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10)];
-        match units.into_iter().find(|(_, bytes)| self.0 >= *bytes && self.0.is_multiple_of(*bytes)) {
+        match units
+            .into_iter()
+            .find(|(_, bytes)| self.0 >= *bytes && self.0.is_multiple_of(*bytes))
+        {
             Some((unit, bytes)) => to.collect_str(&format_args!("{}{unit}", self.0 / bytes)),
             None => to.serialize_u64(self.0),
         }
@@ -232,7 +269,10 @@ mod tests {
     use super::*;
 
     /// The schema and the conversion agree on each value.
-    fn check<T: JsonSchema + DeserializeOwned + PartialEq + std::fmt::Debug>(value: Value, expected: Option<T>) {
+    fn check<T: JsonSchema + DeserializeOwned + PartialEq + std::fmt::Debug>(
+        value: Value,
+        expected: Option<T>,
+    ) {
         let schema = schemars::schema_for!(T);
         let valid = jsonschema::is_valid(schema.as_value(), &value);
         assert_eq!(valid, expected.is_some(), "schema, {value}");
@@ -296,7 +336,10 @@ mod tests {
         check::<Share>(json!(5), None);
         check::<Share>(json!("-1%"), None);
         check::<Share>(json!("0.001%"), None);
-        assert!(serde_json::from_value::<Share>(json!("0%")).is_err(), "no dead letter at all is what a pipeline without them allows");
+        assert!(
+            serde_json::from_value::<Share>(json!("0%")).is_err(),
+            "no dead letter at all is what a pipeline without them allows"
+        );
     }
 
     #[test]

@@ -24,23 +24,44 @@ struct Link {
     /// Reads the times of this step's input. Otherwise time would stand still in a split whose
     /// records are all filtered out.
     time: Option<TimeReader>,
-    /// Whether it is a filter that names the time field. It may be there to drop wrong times, so only
-    /// the records that pass it move the time.
+    /// Whether it is a filter that names the time field. It may be there to drop wrong times, so
+    /// only the records that pass it move the time.
     judges_time: bool,
 }
 
 impl Chain {
     /// Opens the steps. With `time`, it reads event times before the first filter of JSON or CSV.
-    pub async fn open(steps: &[Arc<dyn Step>], input: &Input, mut time: Option<&EventTime>) -> Result<Self, SourceError> {
-        let mut chain = Self { links: Vec::new(), output: input.clone(), schemas: Memo::default() };
+    pub async fn open(
+        steps: &[Arc<dyn Step>],
+        input: &Input,
+        mut time: Option<&EventTime>,
+    ) -> Result<Self, SourceError> {
+        let mut chain = Self {
+            links: Vec::new(),
+            output: input.clone(),
+            schemas: Memo::default(),
+        };
         let name = time.and_then(|time| Some(time.field.name().rsplit('.').next()?.to_owned()));
         for step in steps {
             let has_fields = matches!(chain.output.format, Format::Json | Format::Csv);
-            let time = time.take_if(|_| step.is_filter() && has_fields).and_then(|time| TimeReader::new(time, &chain.output));
-            let judges_time = step.is_filter() && name.as_ref().is_some_and(|name| mentions(&step.definition(), &['.', '"'], name));
-            let instance = step.open(&chain.output).await.map_err(|error| in_step(step.name(), error))?;
+            let time = time
+                .take_if(|_| step.is_filter() && has_fields)
+                .and_then(|time| TimeReader::new(time, &chain.output));
+            let judges_time = step.is_filter()
+                && name
+                    .as_ref()
+                    .is_some_and(|name| mentions(&step.definition(), &['.', '"'], name));
+            let instance = step
+                .open(&chain.output)
+                .await
+                .map_err(|error| in_step(step.name(), error))?;
             chain.output = instance.output().clone();
-            chain.links.push(Link { name: step.name().to_owned(), instance, time, judges_time });
+            chain.links.push(Link {
+                name: step.name().to_owned(),
+                instance,
+                time,
+                judges_time,
+            });
         }
         Ok(chain)
     }
@@ -55,12 +76,23 @@ impl Chain {
         let pass = |schema: Schema, Link { instance, .. }: &Link| {
             let kept = instance.touched()?.apply(&schema);
             match instance.output() {
-                Input { format: Format::Json, .. } => Some(kept),
-                Input { format: Format::Csv, columns } => Some(schema::of_header(&kept, columns)),
-                Input { format: Format::Lines | Format::Opaque, .. } => None,
+                Input {
+                    format: Format::Json,
+                    ..
+                } => Some(kept),
+                Input {
+                    format: Format::Csv,
+                    columns,
+                } => Some(schema::of_header(&kept, columns)),
+                Input {
+                    format: Format::Lines | Format::Opaque,
+                    ..
+                } => None,
             }
         };
-        self.schemas.get(input?, |input| self.links.iter().try_fold(input.clone(), pass))
+        self.schemas.get(input?, |input| {
+            self.links.iter().try_fold(input.clone(), pass)
+        })
     }
 
     /// Whether [`Chain::apply`] returns event times.
@@ -70,7 +102,10 @@ impl Chain {
 
     /// Applies every step. If one rejects any part of what a record became, the whole record is
     /// rejected.
-    pub async fn apply(&mut self, records: &Column) -> Result<(Passed, Option<EventTimes>), SourceError> {
+    pub async fn apply(
+        &mut self,
+        records: &Column,
+    ) -> Result<(Passed, Option<EventTimes>), SourceError> {
         let mut values = records.clone();
         let mut origins: Vec<u32> = (0..records.count()).collect();
         let mut times: Option<EventTimes> = None;
@@ -78,19 +113,38 @@ impl Chain {
         for link in &mut self.links {
             if let Some(reader) = &mut link.time {
                 let of_batch: Vec<_> = values.values().map(|value| reader.read(value)).collect();
-                times = Some(EventTimes { of_read: readable(&of_batch), of_batch });
+                times = Some(EventTimes {
+                    of_read: readable(&of_batch),
+                    of_batch,
+                });
             }
-            let passed = link.instance.apply(&values).await.map_err(|error| in_step(&link.name, error))?;
+            let passed = link
+                .instance
+                .apply(&values)
+                .await
+                .map_err(|error| in_step(&link.name, error))?;
             for Rejection { index, reason } in passed.rejected {
                 if let Some(origin) = origins.get(index as usize) {
-                    rejected.entry(*origin).or_insert_with(|| format!("{}: {reason}", link.name));
+                    rejected
+                        .entry(*origin)
+                        .or_insert_with(|| format!("{}: {reason}", link.name));
                 }
             }
-            let is_kept = |index: &u32| origins.get(*index as usize).is_some_and(|origin| !rejected.contains_key(origin));
+            let is_kept = |index: &u32| {
+                origins
+                    .get(*index as usize)
+                    .is_some_and(|origin| !rejected.contains_key(origin))
+            };
             let kept: Vec<u32> = passed.origins.iter().copied().filter(is_kept).collect();
             values = match kept.len() == passed.origins.len() {
                 true => passed.values,
-                false => passed.values.values().zip(&passed.origins).filter(|(_, index)| is_kept(index)).map(|(value, _)| value).collect(),
+                false => passed
+                    .values
+                    .values()
+                    .zip(&passed.origins)
+                    .filter(|(_, index)| is_kept(index))
+                    .map(|(value, _)| value)
+                    .collect(),
             };
             origins = pick(&origins, &kept);
             if let Some(times) = &mut times {
@@ -100,8 +154,18 @@ impl Chain {
                 }
             }
         }
-        let rejected = rejected.into_iter().map(|(index, reason)| Rejection { index, reason }).collect();
-        Ok((Passed { values, origins, rejected }, times))
+        let rejected = rejected
+            .into_iter()
+            .map(|(index, reason)| Rejection { index, reason })
+            .collect();
+        Ok((
+            Passed {
+                values,
+                origins,
+                rejected,
+            },
+            times,
+        ))
     }
 }
 
@@ -110,9 +174,15 @@ fn readable(times: &[Result<(i64, u32), String>]) -> Vec<i64> {
 }
 
 fn pick<T: Clone>(from: &[T], indexes: &[u32]) -> Vec<T> {
-    indexes.iter().filter_map(|index| from.get(*index as usize).cloned()).collect()
+    indexes
+        .iter()
+        .filter_map(|index| from.get(*index as usize).cloned())
+        .collect()
 }
 
 pub(crate) fn in_step(name: &str, error: SourceError) -> SourceError {
-    SourceError { message: format!("{name}: {}", error.message), ..error }
+    SourceError {
+        message: format!("{name}: {}", error.message),
+        ..error
+    }
 }

@@ -21,7 +21,9 @@ pub(crate) fn picker(input: &Input) -> Option<Picker> {
 }
 
 pub(crate) fn want(picker: &mut Picker, field: &Field) -> Result<Slot, SourceError> {
-    picker.want(field).map_err(|message| SourceError::stop(STEP_INPUT, message))
+    picker
+        .want(field)
+        .map_err(|message| SourceError::stop(STEP_INPUT, message))
 }
 
 /// The reason for rejecting a record because of this field.
@@ -30,7 +32,9 @@ pub(crate) fn refuse(slot: &Slot, value: &Value<'_>, problem: &str) -> String {
     let shown = match value {
         Value::Missing | Value::Null => "missing or null".to_owned(),
         Value::Text(text) => format!("\"{}\"", clean_line(text, SHOWN_BYTES)),
-        Value::Number(written) | Value::Boolean(written) | Value::Nested(written) => clean_line(written, SHOWN_BYTES),
+        Value::Number(written) | Value::Boolean(written) | Value::Nested(written) => {
+            clean_line(written, SHOWN_BYTES)
+        }
     };
     format!("`{}` is {shown}, {problem}", slot.field)
 }
@@ -39,5 +43,8 @@ pub(crate) fn refuse(slot: &Slot, value: &Value<'_>, problem: &str) -> String {
 /// string or a comment, so this can only tell that the program does not name a field.
 pub fn mentions(program: &str, marks: &[char], name: &str) -> bool {
     let goes_on = |rest: &str| rest.starts_with(|next: char| next.is_alphanumeric() || next == '_');
-    program.split(marks).skip(1).any(|word| word.strip_prefix(name).is_some_and(|rest| !goes_on(rest)))
+    program
+        .split(marks)
+        .skip(1)
+        .any(|word| word.strip_prefix(name).is_some_and(|rest| !goes_on(rest)))
 }

@@ -1,5 +1,5 @@
-//! What happens to records between a source and the sinks. The crate keeps wasmtime, I/O, clocks and
-//! the protocol's decisions out.
+//! What happens to records between a source and the sinks. The crate keeps wasmtime, I/O, clocks
+//! and the protocol's decisions out.
 //!
 //! In reading order: [`Steps`] is a pipeline's list. `chain` applies stateless steps, and `source`
 //! makes their output a source, with the positions of `position`. [`output`] cuts records into

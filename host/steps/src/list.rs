@@ -35,7 +35,8 @@ pub struct WindowStep {
     pub silence: Duration,
     /// What a source that ends does to windows before its end.
     pub before_end: BeforeEnd,
-    /// What its end does to windows that the clock has not passed. `None` closes them with a warning.
+    /// What its end does to windows that the clock has not passed. `None` closes them with a
+    /// warning.
     pub at_end: Option<AtEnd>,
     /// The sink of late records. `None` drops them.
     pub late: Option<SinkId>,
@@ -91,28 +92,47 @@ impl Steps {
 
     /// The `types` of what a sink gets. They can name fields on both sides of a window.
     pub fn declared_for(&self, sink: &SinkId) -> Schema {
-        let Some(WindowStep { window, late, .. }) = &self.window else { return self.types.clone() };
-        let (rows, is_late) = (window.schema(&Schema::default()), late.as_ref() == Some(sink));
-        self.types.filtered(|name| match (window.reads(name), rows.get(name).is_some()) {
-            (true, false) => is_late,
-            (false, true) => !is_late,
-            _ => true,
-        })
+        let Some(WindowStep { window, late, .. }) = &self.window else {
+            return self.types.clone();
+        };
+        let (rows, is_late) = (
+            window.schema(&Schema::default()),
+            late.as_ref() == Some(sink),
+        );
+        self.types.filtered(
+            |name| match (window.reads(name), rows.get(name).is_some()) {
+                (true, false) => is_late,
+                (false, true) => !is_late,
+                _ => true,
+            },
+        )
     }
 
     /// Opens the steps before the window.
     pub async fn open_before(&self, source: &Input) -> Result<Chain, SourceError> {
-        Chain::open(&self.before, source, self.window.as_ref().map(|step| &step.window.time)).await
+        Chain::open(
+            &self.before,
+            source,
+            self.window.as_ref().map(|step| &step.window.time),
+        )
+        .await
     }
 
-    /// Whether a step other than a filter follows a filter. It may change the time that was read there.
+    /// Whether a step other than a filter follows a filter. It may change the time that was read
+    /// there.
     pub fn may_change_time(&self) -> bool {
-        self.before.iter().skip_while(|step| !step.is_filter()).any(|step| !step.is_filter())
+        self.before
+            .iter()
+            .skip_while(|step| !step.is_filter())
+            .any(|step| !step.is_filter())
     }
 
     /// See [`Step::take_warnings`].
     pub fn take_warnings(&self, min_records: u64) -> impl Iterator<Item = String> {
-        let all = self.before.iter().chain(self.window.iter().flat_map(|step| &step.after));
+        let all = self
+            .before
+            .iter()
+            .chain(self.window.iter().flat_map(|step| &step.after));
         all.flat_map(move |step| step.take_warnings(min_records))
     }
 
@@ -127,7 +147,11 @@ impl Steps {
             }
             None => window.clone(),
         };
-        Ok(Inputs { source: source.clone(), window, sinks })
+        Ok(Inputs {
+            source: source.clone(),
+            window,
+            sinks,
+        })
     }
 }
 
@@ -157,6 +181,14 @@ impl WindowStep {
 
     /// Opens the steps after the window.
     pub async fn open_after(&self) -> Result<Chain, SourceError> {
-        Chain::open(&self.after, &Input { format: Format::Json, columns: Vec::new() }, None).await
+        Chain::open(
+            &self.after,
+            &Input {
+                format: Format::Json,
+                columns: Vec::new(),
+            },
+            None,
+        )
+        .await
     }
 }

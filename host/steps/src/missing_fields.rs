@@ -25,8 +25,8 @@ struct Found {
 }
 
 impl MissingFields {
-    /// Adds records of an instance whose records have all lacked `fields`. `records` counts them, and is
-    /// called only while a warning is still possible.
+    /// Adds records of an instance whose records have all lacked `fields`. `records` counts them,
+    /// and is called only while a warning is still possible.
     pub fn add(&self, fields: &BTreeSet<String>, records: impl FnOnce() -> u64) {
         if self.is_done.load(Ordering::Relaxed) {
             return;
@@ -44,9 +44,16 @@ impl MissingFields {
     pub fn take(&self, step: &str, min_records: u64) -> impl Iterator<Item = String> {
         let mut found = self.found.lock().unwrap_or_else(PoisonError::into_inner);
         let records = found.records;
-        let fields = found.fields.as_mut().filter(|_| records >= min_records).map(std::mem::take);
+        let fields = found
+            .fields
+            .as_mut()
+            .filter(|_| records >= min_records)
+            .map(std::mem::take);
         fields.into_iter().flatten().map(move |field| {
-            format!("{step} reads the field `{field}`, but no record has it so far ({records} read). Check its spelling and its case")
+            format!(
+                "{step} reads the field `{field}`, but no record has it so far ({records} read). \
+                 Check its spelling and its case"
+            )
         })
     }
 }

@@ -40,14 +40,35 @@ pub fn cut<'a>(
         let is_too_long = value.len() > limits.record_bytes;
         let is_bad = is_too_long || entry.rejected.is_some();
         if is_bad && batch.is_empty() {
-            let too_long = || format!("{TOO_LONG} {} bytes, and the limit is {}", value.len(), limits.record_bytes);
-            let message = format!("{}: {}", place(), entry.rejected.map_or_else(too_long, str::to_owned));
-            let kept = value.get(..MAX_UNDECODABLE_BYTES).filter(|_| is_too_long).unwrap_or(value);
+            let too_long = || {
+                format!(
+                    "{TOO_LONG} {} bytes, and the limit is {}",
+                    value.len(),
+                    limits.record_bytes
+                )
+            };
+            let message = format!(
+                "{}: {}",
+                place(),
+                entry.rejected.map_or_else(too_long, str::to_owned)
+            );
+            let kept = value
+                .get(..MAX_UNDECODABLE_BYTES)
+                .filter(|_| is_too_long)
+                .unwrap_or(value);
             let (bytes, is_cut) = (Bytes::copy_from_slice(kept), kept.len() < value.len());
             let error = SourceError::stop(codes::STEP_REJECTED, message);
             let envelope = entry.metadata.as_ref().map(Into::into).unwrap_or_default();
             return (
-                Read::Undecodable(Undecodable { split: split.clone(), record: first, bytes, is_cut, envelope, header: None, error }),
+                Read::Undecodable(Undecodable {
+                    split: split.clone(),
+                    record: first,
+                    bytes,
+                    is_cut,
+                    envelope,
+                    header: None,
+                    error,
+                }),
                 1,
             );
         }

@@ -9,7 +9,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use async_trait::async_trait;
 use weir_protocol::{Position, Positions, Slice, SplitId};
-use weir_records::source::{BlockedSplit, EventTimes, Read, Source, SourceError, SplitOrder, SplitReader};
+use weir_records::source::{
+    BlockedSplit, EventTimes, Read, Source, SourceError, SplitOrder, SplitReader,
+};
 use weir_records::step::Passed;
 use weir_records::{Batch, Input};
 
@@ -35,7 +37,10 @@ pub struct Intake {
 impl Intake {
     /// The records and the bytes so far.
     pub fn totals(&self) -> (u64, u64) {
-        (self.records.load(Ordering::Relaxed), self.bytes.load(Ordering::Relaxed))
+        (
+            self.records.load(Ordering::Relaxed),
+            self.bytes.load(Ordering::Relaxed),
+        )
     }
 
     fn add(&self, read: &Read) {
@@ -59,14 +64,21 @@ struct Chains {
 impl Chains {
     /// Gives the batch the schema of its output.
     async fn apply(&self, input: &mut Batch) -> Result<(Passed, Option<EventTimes>), SourceError> {
-        let idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner).pop();
+        let idle = self
+            .idle
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .pop();
         let mut chain = match idle {
             Some(chain) => chain,
             None => self.steps.open_before(&self.inputs.source).await?,
         };
         let applied = chain.apply(&input.column()).await?;
         input.schema = chain.schema(input.schema.as_deref());
-        self.idle.lock().unwrap_or_else(PoisonError::into_inner).push(chain);
+        self.idle
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .push(chain);
         Ok(applied)
     }
 }
@@ -75,13 +87,29 @@ impl Stepped {
     /// Puts the steps behind a prepared source. A pipeline that had steps goes on with their record
     /// numbers, because a number must never be used twice. Any other gets its source back, and
     /// no [`Intake`].
-    pub fn around(inner: Box<dyn Source>, steps: &Steps, inputs: &Inputs, decided: &Positions) -> (Box<dyn Source>, Option<Arc<Intake>>) {
+    pub fn around(
+        inner: Box<dyn Source>,
+        steps: &Steps,
+        inputs: &Inputs,
+        decided: &Positions,
+    ) -> (Box<dyn Source>, Option<Arc<Intake>>) {
         if steps.before.is_empty() && !decided.values().any(position::is_behind_steps) {
             return (inner, None);
         }
-        let chains = Arc::new(Chains { steps: steps.clone(), inputs: inputs.clone(), idle: Mutex::default() });
+        let chains = Arc::new(Chains {
+            steps: steps.clone(),
+            inputs: inputs.clone(),
+            idle: Mutex::default(),
+        });
         let intake = Arc::<Intake>::default();
-        (Box::new(Self { inner, chains, intake: intake.clone() }), Some(intake))
+        (
+            Box::new(Self {
+                inner,
+                chains,
+                intake: intake.clone(),
+            }),
+            Some(intake),
+        )
     }
 }
 
@@ -91,22 +119,51 @@ impl Source for Stepped {
         Ok(self.chains.inputs.window.clone())
     }
 
-    async fn open(&self, split: &SplitId, from: Option<&Position>) -> Result<Box<dyn SplitReader>, SourceError> {
+    async fn open(
+        &self,
+        split: &SplitId,
+        from: Option<&Position>,
+    ) -> Result<Box<dyn SplitReader>, SourceError> {
         let inner = self.inner.open(split, from.map(of_source).as_ref()).await?;
-        Ok(Box::new(SteppedReader::new(self, split, inner, from.and_then(position::numbers), None)))
+        Ok(Box::new(SteppedReader::new(
+            self,
+            split,
+            inner,
+            from.and_then(position::numbers),
+            None,
+        )))
     }
 
     async fn replay(&self, slice: &Slice) -> Result<Box<dyn SplitReader>, SourceError> {
-        let (Some(from), Some(to)) = (slice.from.as_ref().and_then(position::numbers), position::numbers(&slice.to)) else {
+        let (Some(from), Some(to)) = (
+            slice.from.as_ref().and_then(position::numbers),
+            position::numbers(&slice.to),
+        ) else {
             // The slice is older than the steps. If sinks now expect another format, the comparison
             // of the replay stops the pipeline.
             let Inputs { source, sinks, .. } = &self.chains.inputs;
-            return if source == sinks { self.inner.replay(slice).await } else { self.open(&slice.split, slice.from.as_ref()).await };
+            return if source == sinks {
+                self.inner.replay(slice).await
+            } else {
+                self.open(&slice.split, slice.from.as_ref()).await
+            };
         };
         let (first, records) = (from.input, to.input.saturating_sub(from.input));
-        let input = Slice { from: slice.from.as_ref().map(of_source), to: of_source(&slice.to), first, records, ..slice.clone() };
+        let input = Slice {
+            from: slice.from.as_ref().map(of_source),
+            to: of_source(&slice.to),
+            first,
+            records,
+            ..slice.clone()
+        };
         let inner = self.inner.replay(&input).await?;
-        Ok(Box::new(SteppedReader::new(self, &slice.split, inner, Some(from), Some(to.input))))
+        Ok(Box::new(SteppedReader::new(
+            self,
+            &slice.split,
+            inner,
+            Some(from),
+            Some(to.input),
+        )))
     }
 
     fn recall(&mut self, decided: &Positions, sighting: Option<&[u8]>) {

@@ -1,10 +1,10 @@
 //! The arithmetic of a tumbling window. A row depends only on which records are in it and on their
 //! places in their splits, and never on lanes or on epochs.
 //!
-//! In reading order: [`Window`] is the definition, and `bounds` finds the window of a time. [`Adder`]
-//! reads each record's `time`, its key and the values of each `aggregate`, and adds them to
-//! [`Groups`]. A `table` holds one window, and a `cell` one result. `total` adds numbers exactly, and
-//! `rows` writes the results, which have the `types`.
+//! In reading order: [`Window`] is the definition, and `bounds` finds the window of a time.
+//! [`Adder`] reads each record's `time`, its key and the values of each `aggregate`, and adds them
+//! to [`Groups`]. A `table` holds one window, and a `cell` one result. `total` adds numbers
+//! exactly, and `rows` writes the results, which have the `types`.
 
 mod adder;
 mod aggregate;
@@ -33,7 +33,8 @@ pub use weir_formats::time::{TimeZone, Unit};
 pub const MAX_DAYS: u64 = 366;
 /// The most entries of `by` and `rows` together.
 pub const MAX_COLUMNS: usize = 256;
-/// The most bytes, as JSON, of one value in `by`, `first`, `last` or `count_distinct`. A longer one rejects its record.
+/// The most bytes, as JSON, of one value in `by`, `first`, `last` or `count_distinct`. A longer one
+/// rejects its record.
 pub const MAX_VALUE_BYTES: usize = 64 * 1024;
 
 /// The names that begin every row.
@@ -69,15 +70,28 @@ impl Window {
     pub fn check(&self) -> Result<(), String> {
         self.every.check()?;
         match self.names().count() {
-            0 => return Err("the window computes nothing. Add for example `rows: { orders: count }`".to_owned()),
+            0 => {
+                return Err(
+                    "the window computes nothing. Add for example `rows: { orders: count }`"
+                        .to_owned(),
+                );
+            }
             1..=MAX_COLUMNS => {}
-            count => return Err(format!("`by` and `rows` have {count} entries together, and the limit is {MAX_COLUMNS}")),
+            count => {
+                return Err(format!(
+                    "`by` and `rows` have {count} entries together, and the limit is {MAX_COLUMNS}"
+                ));
+            }
         }
         let mut seen = BTreeSet::new();
         self.names().try_for_each(|name| match name.as_str() {
             "" => Err("a name in `by` or `rows` is empty".to_owned()),
-            name if BOUNDS.contains(&name) => Err(format!("every row has `{name}` already. Choose another name")),
-            name if !seen.insert(name.to_owned()) => Err(format!("a row would have `{name}` twice. Use each name once in `by` and `rows`")),
+            name if BOUNDS.contains(&name) => Err(format!(
+                "every row has `{name}` already. Choose another name"
+            )),
+            name if !seen.insert(name.to_owned()) => Err(format!(
+                "a row would have `{name}` twice. Use each name once in `by` and `rows`"
+            )),
             _ => Ok(()),
         })
     }
@@ -89,7 +103,10 @@ impl Window {
 
     /// The names in a row after its bounds.
     fn names(&self) -> impl Iterator<Item = String> {
-        self.by.iter().map(Field::name).chain(self.rows.iter().map(|(name, _)| name.clone()))
+        self.by
+            .iter()
+            .map(Field::name)
+            .chain(self.rows.iter().map(|(name, _)| name.clone()))
     }
 }
 
@@ -97,8 +114,22 @@ impl Window {
 impl fmt::Display for Window {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let zone = time::zone_key(&self.zone);
-        let by = self.by.iter().map(Field::to_string).collect::<Vec<_>>().join(", ");
-        let rows = self.rows.iter().map(|(name, aggregate)| format!("{}: {aggregate}", Field::key(name))).collect::<Vec<_>>().join(", ");
-        write!(f, "time: {}, every: {}{zone}, by: [{by}], rows: {{ {rows} }}", self.time, self.every)
+        let by = self
+            .by
+            .iter()
+            .map(Field::to_string)
+            .collect::<Vec<_>>()
+            .join(", ");
+        let rows = self
+            .rows
+            .iter()
+            .map(|(name, aggregate)| format!("{}: {aggregate}", Field::key(name)))
+            .collect::<Vec<_>>()
+            .join(", ");
+        write!(
+            f,
+            "time: {}, every: {}{zone}, by: [{by}], rows: {{ {rows} }}",
+            self.time, self.every
+        )
     }
 }

@@ -32,27 +32,49 @@ pub enum TlsError {
 
 /// Trusts the public authorities and those in `ca_file`, and shows the client certificate to
 /// servers that ask for one.
-pub fn client(ca_file: Option<&Path>, cert_file: Option<&Path>, key_file: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
+pub fn client(
+    ca_file: Option<&Path>,
+    cert_file: Option<&Path>,
+    key_file: Option<&Path>,
+) -> Result<Arc<ClientConfig>, TlsError> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let verifier = verifier(ca_file, &provider).map_err(TlsError::Authorities)?;
-    let builder = ClientConfig::builder_with_provider(provider.clone()).with_safe_default_protocol_versions();
+    let builder =
+        ClientConfig::builder_with_provider(provider.clone()).with_safe_default_protocol_versions();
     let builder = builder.map_err(|error| TlsError::Authorities(error.to_string()))?;
-    let builder = builder.dangerous().with_custom_certificate_verifier(Arc::new(verifier));
+    let builder = builder
+        .dangerous()
+        .with_custom_certificate_verifier(Arc::new(verifier));
     let config = match (cert_file, key_file) {
         (None, None) => Ok(builder.with_no_client_auth()),
-        (Some(chain), Some(key)) => identity(chain, key, &provider).map(|identity| builder.with_client_cert_resolver(Arc::new(identity))),
+        (Some(chain), Some(key)) => identity(chain, key, &provider)
+            .map(|identity| builder.with_client_cert_resolver(Arc::new(identity))),
         _ => Err("give both `cert_file` and `key_file`".to_owned()),
     };
     config.map(Arc::new).map_err(TlsError::Identity)
 }
 
-/// The same client, for any server that these [`authorities`] have signed, and for no other. `None` without one.
+/// The same client, for any server that these [`authorities`] have signed, and for no other. `None`
+/// without one.
 pub fn trusting_only(client: &ClientConfig, authorities: &[Vec<u8>]) -> Option<Arc<ClientConfig>> {
     let (mut client, mut roots) = (client.clone(), RootCertStore::empty());
-    let listed: Vec<_> = authorities.iter().cloned().map(CertificateDer::from).collect();
+    let listed: Vec<_> = authorities
+        .iter()
+        .cloned()
+        .map(CertificateDer::from)
+        .collect();
     roots.add_parsable_certificates(listed.clone());
-    let web = WebPkiServerVerifier::builder_with_provider(roots.into(), client.crypto_provider().clone()).build().ok()?;
-    client.dangerous().set_certificate_verifier(Arc::new(server::Verifier { web, listed, checks_name: false }));
+    let web =
+        WebPkiServerVerifier::builder_with_provider(roots.into(), client.crypto_provider().clone())
+            .build()
+            .ok()?;
+    client
+        .dangerous()
+        .set_certificate_verifier(Arc::new(server::Verifier {
+            web,
+            listed,
+            checks_name: false,
+        }));
     // A session must not pass between the two rules.
     client.resumption = rustls::client::Resumption::disabled();
     Some(client.into())
@@ -60,32 +82,74 @@ pub fn trusting_only(client: &ClientConfig, authorities: &[Vec<u8>]) -> Option<A
 
 /// The certificates in `ca_file`, in DER.
 pub fn authorities(ca_file: &Path) -> Result<Vec<Vec<u8>>, TlsError> {
-    Ok(certificates(ca_file).map_err(TlsError::Authorities)?.iter().map(|certificate| certificate.to_vec()).collect())
+    Ok(certificates(ca_file)
+        .map_err(TlsError::Authorities)?
+        .iter()
+        .map(|certificate| certificate.to_vec())
+        .collect())
 }
 
-fn verifier(ca_file: Option<&Path>, provider: &Arc<CryptoProvider>) -> Result<server::Verifier, String> {
-    let mut roots = RootCertStore { roots: webpki_roots::TLS_SERVER_ROOTS.to_vec() };
+fn verifier(
+    ca_file: Option<&Path>,
+    provider: &Arc<CryptoProvider>,
+) -> Result<server::Verifier, String> {
+    let mut roots = RootCertStore {
+        roots: webpki_roots::TLS_SERVER_ROOTS.to_vec(),
+    };
     let mut listed = Vec::new();
     if let Some(path) = ca_file {
         listed = certificates(path)?;
-        listed.iter().try_for_each(|certificate| roots.add(certificate.clone())).map_err(|error| about(path, error))?;
+        listed
+            .iter()
+            .try_for_each(|certificate| roots.add(certificate.clone()))
+            .map_err(|error| about(path, error))?;
     }
-    let web = WebPkiServerVerifier::builder_with_provider(roots.into(), provider.clone()).build().map_err(|error| error.to_string())?;
-    Ok(server::Verifier { web, listed, checks_name: true })
+    let web = WebPkiServerVerifier::builder_with_provider(roots.into(), provider.clone())
+        .build()
+        .map_err(|error| error.to_string())?;
+    Ok(server::Verifier {
+        web,
+        listed,
+        checks_name: true,
+    })
 }
 
-/// The server judges a client certificate, so only its key is checked here. The check of rustls would
-/// refuse version 1, which `openssl x509 -req` makes and servers accept.
-fn identity(cert_file: &Path, key_file: &Path, provider: &CryptoProvider) -> Result<SingleCertAndKey, String> {
+/// The server judges a client certificate, so only its key is checked here. The check of rustls
+/// would refuse version 1, which `openssl x509 -req` makes and servers accept.
+fn identity(
+    cert_file: &Path,
+    key_file: &Path,
+    provider: &CryptoProvider,
+) -> Result<SingleCertAndKey, String> {
     let chain = certificates(cert_file)?;
-    let key = PrivateKeyDer::from_pem_file(key_file).map_err(|_| about(key_file, "cannot be read as a PEM key without a passphrase"))?;
-    let unsupported = |_| about(key_file, "has an unsupported key; use RSA of 2048 to 4096 bits, P-256, P-384 or Ed25519");
-    let key = provider.key_provider.load_private_key(key).map_err(unsupported)?;
-    let own = chain.first().and_then(|own| webpki::anchor_from_trusted_cert(own).ok());
+    let key = PrivateKeyDer::from_pem_file(key_file)
+        .map_err(|_| about(key_file, "cannot be read as a PEM key without a passphrase"))?;
+    let unsupported = |_| {
+        about(
+            key_file,
+            "has an unsupported key; use RSA of 2048 to 4096 bits, P-256, P-384 or Ed25519",
+        )
+    };
+    let key = provider
+        .key_provider
+        .load_private_key(key)
+        .map_err(unsupported)?;
+    let own = chain
+        .first()
+        .and_then(|own| webpki::anchor_from_trusted_cert(own).ok());
     let own = own.ok_or_else(|| about(cert_file, "does not begin with an X.509 certificate"))?;
     // An anchor has the public key without its outer tag and length.
-    if key.public_key().is_some_and(|public| !public.ends_with(&own.subject_public_key_info)) {
-        return Err(about(key_file, format!("does not match the certificate, which must be the first in {}", cert_file.display())));
+    if key
+        .public_key()
+        .is_some_and(|public| !public.ends_with(&own.subject_public_key_info))
+    {
+        return Err(about(
+            key_file,
+            format!(
+                "does not match the certificate, which must be the first in {}",
+                cert_file.display()
+            ),
+        ));
     }
     Ok(CertifiedKey::new(chain, key).into())
 }

@@ -1,8 +1,9 @@
 //! Checks a server's certificate by the rules of the web, with one addition for private servers.
 //!
-//! `openssl req -x509`, which PostgreSQL's manual recommends, makes a certificate that calls itself an
-//! authority and names its host only as its common name. The web's rules allow neither. Weir accepts both
-//! if `ca_file` holds that very certificate. Its dates, its name and the proof of its key still count.
+//! `openssl req -x509`, which PostgreSQL's manual recommends, makes a certificate that calls itself
+//! an authority and names its host only as its common name. The web's rules allow neither. Weir
+//! accepts both if `ca_file` holds that very certificate. Its dates, its name and the proof of its
+//! key still count.
 
 use std::sync::Arc;
 
@@ -32,10 +33,13 @@ impl ServerCertVerifier for Verifier {
         ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        let checked = self.web.verify_server_cert(certificate, intermediates, name, ocsp, now);
+        let checked = self
+            .web
+            .verify_server_cert(certificate, intermediates, name, ocsp, now);
         let is_listed = self.listed.iter().any(|listed| listed == certificate);
         let checked = match checked {
-            // webpki has checked the dates before it gives this error. A test fails if that changes.
+            // webpki has checked the dates before it gives this error. A test fails if that
+            // changes.
             Err(error) if is_listed && cause(&error) == Some(&webpki::Error::CaUsedAsEndEntity) => {
                 verify_server_name(&ParsedCertificate::try_from(certificate)?, name)
             }
@@ -43,8 +47,18 @@ impl ServerCertVerifier for Verifier {
         };
         match checked {
             // The name is checked last.
-            Err(Error::InvalidCertificate(CertificateError::NotValidForNameContext { .. })) if !self.checks_name => Ok(()),
-            Err(error) if is_listed && lacks_names(&error) && has_common_name(certificate, &name.to_str()) => Ok(()),
+            Err(Error::InvalidCertificate(CertificateError::NotValidForNameContext { .. }))
+                if !self.checks_name =>
+            {
+                Ok(())
+            }
+            Err(error)
+                if is_listed
+                    && lacks_names(&error)
+                    && has_common_name(certificate, &name.to_str()) =>
+            {
+                Ok(())
+            }
             other => other,
         }
         .map(|()| ServerCertVerified::assertion())
@@ -56,7 +70,8 @@ impl ServerCertVerifier for Verifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.web.verify_tls12_signature(message, certificate, signature)
+        self.web
+            .verify_tls12_signature(message, certificate, signature)
     }
 
     fn verify_tls13_signature(
@@ -65,7 +80,8 @@ impl ServerCertVerifier for Verifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.web.verify_tls13_signature(message, certificate, signature)
+        self.web
+            .verify_tls13_signature(message, certificate, signature)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
@@ -75,7 +91,9 @@ impl ServerCertVerifier for Verifier {
 
 /// The errors of webpki that rustls has no name for.
 pub(crate) fn cause(error: &Error) -> Option<&webpki::Error> {
-    let Error::InvalidCertificate(CertificateError::Other(other)) = error else { return None };
+    let Error::InvalidCertificate(CertificateError::Other(other)) = error else {
+        return None;
+    };
     other.0.downcast_ref()
 }
 
@@ -86,10 +104,17 @@ pub(crate) fn lacks_names(error: &Error) -> bool {
 
 /// A search of the subject is enough, because the user vouches for this certificate.
 fn has_common_name(certificate: &CertificateDer<'_>, name: &str) -> bool {
-    let Ok(anchor) = webpki::anchor_from_trusted_cert(certificate) else { return false };
+    let Ok(anchor) = webpki::anchor_from_trusted_cert(certificate) else {
+        return false;
+    };
     // The identifier, the string's type, its length, and its text.
-    anchor.subject.windows(COMMON_NAME.len() + 2 + name.len()).any(|part| match part.strip_prefix(&COMMON_NAME) {
-        Some([_, length, text @ ..]) => usize::from(*length) == name.len() && text.eq_ignore_ascii_case(name.as_bytes()),
-        _ => false,
-    })
+    anchor
+        .subject
+        .windows(COMMON_NAME.len() + 2 + name.len())
+        .any(|part| match part.strip_prefix(&COMMON_NAME) {
+            Some([_, length, text @ ..]) => {
+                usize::from(*length) == name.len() && text.eq_ignore_ascii_case(name.as_bytes())
+            }
+            _ => false,
+        })
 }

@@ -49,15 +49,27 @@ impl Table {
 
 impl Catalogue {
     pub(crate) fn find(&mut self, database: Option<&str>, name: &str) -> Result<Table, Error> {
-        let place = database.map_or("the user's database".to_owned(), |database| format!("database {database:?}"));
-        let advice = "set `create: true`, correct `database` and `table`, or grant SHOW TABLES on it";
-        self.look_up(database, name)?.ok_or_else(|| refused(format!("the user sees no table {name:?} in {place}; {advice}")))
+        let place = database.map_or("the user's database".to_owned(), |database| {
+            format!("database {database:?}")
+        });
+        let advice =
+            "set `create: true`, correct `database` and `table`, or grant SHOW TABLES on it";
+        self.look_up(database, name)?.ok_or_else(|| {
+            refused(format!(
+                "the user sees no table {name:?} in {place}; {advice}"
+            ))
+        })
     }
 
     /// The server hides a table on which the user has no right.
-    pub(crate) fn look_up(&mut self, database: Option<&str>, name: &str) -> Result<Option<Table>, Error> {
+    pub(crate) fn look_up(
+        &mut self,
+        database: Option<&str>,
+        name: &str,
+    ) -> Result<Option<Table>, Error> {
         let found = self.rows(&format!(
-            "SELECT database, name, uuid, engine, engine_full, create_table_query, COLUMNS('^(dependencies|target)_')
+            "SELECT database, name, uuid, engine, engine_full, create_table_query, \
+             COLUMNS('^(dependencies|target)_')
              FROM system.tables WHERE database = {} AND name = {}",
             database.map_or("currentDatabase()".to_owned(), text),
             text(name)
@@ -66,14 +78,22 @@ impl Catalogue {
     }
 
     /// Those that an insert can fill.
-    pub(crate) fn columns(&mut self, Table { database, name, .. }: &Table) -> Result<Vec<model::Column>, Error> {
+    pub(crate) fn columns(
+        &mut self,
+        Table { database, name, .. }: &Table,
+    ) -> Result<Vec<model::Column>, Error> {
         let rows = self.rows(&format!(
             "SELECT name, type AS kind, default_kind FROM system.columns
-             WHERE database = {} AND table = {} AND default_kind IN ('', 'DEFAULT') ORDER BY position",
+             WHERE database = {} AND table = {} AND default_kind IN ('', 'DEFAULT') ORDER BY \
+             position",
             text(database),
             text(name)
         ))?;
-        let column = |Column { name, kind, default_kind }| model::Column {
+        let column = |Column {
+                          name,
+                          kind,
+                          default_kind,
+                      }| model::Column {
             has_default: !default_kind.is_empty(),
             ..crate::kind::column(&name, &kind)
         };
@@ -83,31 +103,55 @@ impl Catalogue {
     /// The sink's settings that the server knows.
     pub(crate) fn settings(&mut self) -> Result<Vec<String>, Error> {
         let names = SETTINGS.map(|(name, _)| text(name)).join(", ");
-        let known = self.values(&format!("SELECT name AS value FROM system.settings WHERE name IN ('{TOKEN}', {names})"))?;
+        let known = self.values(&format!(
+            "SELECT name AS value FROM system.settings WHERE name IN ('{TOKEN}', {names})"
+        ))?;
         let has_token = known.iter().any(|name| name == TOKEN);
-        has_token.then_some(known).ok_or_else(|| refused(format!("the server lacks the setting `{TOKEN}`; upgrade ClickHouse")))
+        has_token.then_some(known).ok_or_else(|| {
+            refused(format!(
+                "the server lacks the setting `{TOKEN}`; upgrade ClickHouse"
+            ))
+        })
     }
 
     /// The server's default for a setting of tables. `None` if the user may not read it.
     pub(crate) fn table_default(&mut self, setting: &str) -> Result<Option<String>, Error> {
-        match self.values(&format!("SELECT value FROM system.merge_tree_settings WHERE name = {}", text(setting))) {
+        match self.values(&format!(
+            "SELECT value FROM system.merge_tree_settings WHERE name = {}",
+            text(setting)
+        )) {
             Err(error) if error.kind == ErrorKind::Refused => Ok(None),
             values => Ok(values?.pop()),
         }
     }
 
     fn values(&mut self, query: &str) -> Result<Vec<String>, Error> {
-        Ok(self.rows(query)?.into_iter().map(|Single { value }| value).collect())
+        Ok(self
+            .rows(query)?
+            .into_iter()
+            .map(|Single { value }| value)
+            .collect())
     }
 
     /// No record is to blame for an error here.
     pub(crate) fn run(&mut self, sql: &str) -> Result<Vec<u8>, Error> {
-        self.0.ask(sql).map_err(|error| if error.kind == ErrorKind::BadData { Error { kind: ErrorKind::Refused, ..error } } else { error })
+        self.0.ask(sql).map_err(|error| {
+            if error.kind == ErrorKind::BadData {
+                Error {
+                    kind: ErrorKind::Refused,
+                    ..error
+                }
+            } else {
+                error
+            }
+        })
     }
 
     fn rows<T: DeserializeOwned>(&mut self, query: &str) -> Result<Vec<T>, Error> {
         let body = self.run(&format!("{query} FORMAT JSONEachRow"))?;
-        let rows: Result<_, _> = serde_json::Deserializer::from_slice(&body).into_iter().collect();
+        let rows: Result<_, _> = serde_json::Deserializer::from_slice(&body)
+            .into_iter()
+            .collect();
         rows.map_err(|_| refused("the server does not answer as ClickHouse does; check `url`"))
     }
 }
@@ -121,5 +165,9 @@ fn text(text: &str) -> String {
 }
 
 fn quoted(text: &str, mark: char) -> String {
-    format!("{mark}{}{mark}", text.replace('\\', "\\\\").replace(mark, &format!("\\{mark}")))
+    format!(
+        "{mark}{}{mark}",
+        text.replace('\\', "\\\\")
+            .replace(mark, &format!("\\{mark}"))
+    )
 }

@@ -13,8 +13,8 @@ use weir_sdk::table::{Unknown, ddl};
 use weir_sdk::{Error, Format, Role, Setup};
 
 pub(crate) const TOKEN: &str = "insert_deduplication_token";
-/// A user's profile must not turn off deduplication, hide an error, or cut a part into several blocks. The sink
-/// sets those that the server has.
+/// A user's profile must not turn off deduplication, hide an error, or cut a part into several
+/// blocks. The sink sets those that the server has.
 pub(crate) const SETTINGS: [(&str, &str); 18] = [
     ("async_insert", "0"),
     ("insert_deduplicate", "1"),
@@ -71,14 +71,15 @@ pub(crate) struct Config {
     /// Lets a field with a type, or a CSV column, fill a column of another name.
     #[serde(default)]
     pub(crate) renamed: BTreeMap<String, String>,
-    /// Refuse a time that its column would cut, and a float that it would round, also in a field without a type.
+    /// Refuse a time that its column would cut, and a float that it would round, also in a field
+    /// without a type.
     #[serde(default)]
     pub(crate) exact: bool,
     /// What to do with a record that has a field without a column.
     #[serde(default)]
     pub(crate) unknown_fields: Unknown,
-    /// What to do if a field is null, or missing without a DEFAULT, and its column is not Nullable. default: store
-    /// the DEFAULT or the type's zero.
+    /// What to do if a field is null, or missing without a DEFAULT, and its column is not Nullable.
+    /// default: store the DEFAULT or the type's zero.
     #[serde(default)]
     pub(crate) missing_fields: Missing,
     /// Columns whose numbers and times may be cut.
@@ -107,35 +108,75 @@ impl Config {
     /// For queries.
     pub(crate) fn reader(&self, setup: &Setup) -> Result<Http, Error> {
         let mut own = SETTINGS.iter().map(|(name, _)| *name).chain(["query"]);
-        match own.find(|name| ['?', '&'].iter().any(|mark| self.url.contains(&format!("{mark}{name}=")))) {
-            Some(name) => Err(refused(format!("`url` has `{name}`, which the sink sets itself; remove it"))),
+        match own.find(|name| {
+            ['?', '&']
+                .iter()
+                .any(|mark| self.url.contains(&format!("{mark}{name}=")))
+        }) {
+            Some(name) => Err(refused(format!(
+                "`url` has `{name}`, which the sink sets itself; remove it"
+            ))),
             None => self.open(&self.url, false, setup),
         }
     }
 
     /// `known` are the names of the server's settings.
-    pub(crate) fn inserter(&self, relation: &str, known: &[String], setup: &Setup) -> Result<Http, Error> {
+    pub(crate) fn inserter(
+        &self,
+        relation: &str,
+        known: &[String],
+        setup: &Setup,
+    ) -> Result<Http, Error> {
         let format = match setup.input.format {
             Format::Json => "JSONEachRow",
             Format::Csv => "CSVWithNames",
-            Format::Lines | Format::Opaque => return Err(refused("the sink needs fields; set the source's `format` to `json` or `csv`")),
+            Format::Lines | Format::Opaque => {
+                return Err(refused(
+                    "the sink needs fields; set the source's `format` to `json` or `csv`",
+                ));
+            }
         };
-        let (mark, statement) = (if self.url.contains('?') { '&' } else { '?' }, format!("INSERT INTO {relation} FORMAT {format}"));
-        let mut url = format!("{}{mark}query={}", self.url, utf8_percent_encode(&statement, NON_ALPHANUMERIC));
+        let (mark, statement) = (
+            if self.url.contains('?') { '&' } else { '?' },
+            format!("INSERT INTO {relation} FORMAT {format}"),
+        );
+        let mut url = format!(
+            "{}{mark}query={}",
+            self.url,
+            utf8_percent_encode(&statement, NON_ALPHANUMERIC)
+        );
         url.extend(
-            SETTINGS.iter().filter(|(name, _)| known.iter().any(|known| known == name)).map(|(name, value)| format!("&{name}={value}")),
+            SETTINGS
+                .iter()
+                .filter(|(name, _)| known.iter().any(|known| known == name))
+                .map(|(name, value)| format!("&{name}={value}")),
         );
         self.open(&url, true, setup)
     }
 
     fn open(&self, url: &str, splits: bool, setup: &Setup) -> Result<Http, Error> {
-        let user = self.user.as_deref().or(self.password.as_ref().map(|_| "default"));
-        let login = [("X-ClickHouse-User", user), ("X-ClickHouse-Key", self.password.as_deref())];
-        let headers: serde_json::Value = login.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
+        let user = self
+            .user
+            .as_deref()
+            .or(self.password.as_ref().map(|_| "default"));
+        let login = [
+            ("X-ClickHouse-User", user),
+            ("X-ClickHouse-Key", self.password.as_deref()),
+        ];
+        let headers: serde_json::Value = login
+            .into_iter()
+            .filter_map(|(name, value)| Some((name, value?)))
+            .collect();
         let keys = json!({
             "url": url, "headers": headers, "key": { "query": TOKEN }, "chunked": true, "split": splits, "reject": [413],
             "max_records": self.max_records.unwrap_or(65_536), "max_bytes": "4MiB", "timeout": self.timeout, "keys_kept": self.keys_kept,
         });
-        Http::open(weir_sdk::config::parse(&keys.to_string())?, &Setup { role: Role::Committer, ..setup.clone() })
+        Http::open(
+            weir_sdk::config::parse(&keys.to_string())?,
+            &Setup {
+                role: Role::Committer,
+                ..setup.clone()
+            },
+        )
     }
 }

@@ -14,7 +14,14 @@ use crate::repeats::GOOD_WINDOW;
 struct Statements(String);
 
 pub(crate) fn keeper(config: &Config, setup: &Setup) -> Keeper {
-    let relation = Vec::from_iter(config.database.iter().chain([&config.table]).map(|part| name(part))).join(".");
+    let relation = Vec::from_iter(
+        config
+            .database
+            .iter()
+            .chain([&config.table])
+            .map(|part| name(part)),
+    )
+    .join(".");
     let rules = Rules {
         relation: relation.clone(),
         key: config.order_by.clone(),
@@ -30,7 +37,8 @@ pub(crate) fn keeper(config: &Config, setup: &Setup) -> Keeper {
     Keeper::new(options, Statements(relation), setup)
 }
 
-/// Arrays, maps and tuples cannot be null. So a struct is JSON in a string, and so is a list of lists.
+/// Arrays, maps and tuples cannot be null. So a struct is JSON in a string, and so is a list of
+/// lists.
 fn sql_type(kind: &Type) -> String {
     let is_single = |inner: &Type| !inner.is_nested() && *inner != Type::Json;
     let single = match kind {
@@ -52,7 +60,11 @@ fn sql_type(kind: &Type) -> String {
 
 /// The default lets an older schema lack the column.
 fn declare(column: &Column) -> String {
-    let bare = column.sql.strip_prefix("Nullable(").and_then(|rest| rest.strip_suffix(')')).unwrap_or(&column.sql);
+    let bare = column
+        .sql
+        .strip_prefix("Nullable(")
+        .and_then(|rest| rest.strip_suffix(')'))
+        .unwrap_or(&column.sql);
     let kind = match column.domain {
         Domain::List(_) => format!("{bare} DEFAULT []"),
         Domain::Map(_) => format!("{bare} DEFAULT map()"),
@@ -68,12 +80,16 @@ fn declare(column: &Column) -> String {
 impl Target for Statements {
     fn column(&self, name: &str, kind: &Type, _: &[&Type]) -> Column {
         let column = kind::column(name, &sql_type(kind));
-        Column { has_default: column.not_null, ..column }
+        Column {
+            has_default: column.not_null,
+            ..column
+        }
     }
 
     fn create(&self, Table { columns, key, .. }: &Table) -> Result<String, Error> {
         Ok(format!(
-            "CREATE TABLE IF NOT EXISTS {} (\n  {}\n) ENGINE = MergeTree ORDER BY tuple({})\nSETTINGS non_replicated_deduplication_window = {GOOD_WINDOW}",
+            "CREATE TABLE IF NOT EXISTS {} (\n  {}\n) ENGINE = MergeTree ORDER BY \
+             tuple({})\nSETTINGS non_replicated_deduplication_window = {GOOD_WINDOW}",
             self.0,
             Vec::from_iter(columns.iter().map(declare)).join(",\n  "),
             Vec::from_iter(key.iter().map(|column| name(column))).join(", ")
@@ -81,12 +97,22 @@ impl Target for Statements {
     }
 
     fn add(&self, columns: &[Change]) -> String {
-        let actions = columns.iter().map(|change| format!("ADD COLUMN IF NOT EXISTS {}", declare(&change.new)));
-        format!("ALTER TABLE {} {}", self.0, Vec::from_iter(actions).join(", "))
+        let actions = columns
+            .iter()
+            .map(|change| format!("ADD COLUMN IF NOT EXISTS {}", declare(&change.new)));
+        format!(
+            "ALTER TABLE {} {}",
+            self.0,
+            Vec::from_iter(actions).join(", ")
+        )
     }
 
     fn alter(&self, _: &Table, change: &Change) -> String {
-        format!("ALTER TABLE {} MODIFY COLUMN {}", self.0, declare(&change.new))
+        format!(
+            "ALTER TABLE {} MODIFY COLUMN {}",
+            self.0,
+            declare(&change.new)
+        )
     }
 
     /// The server converts much, such as an object into text.

@@ -1,5 +1,5 @@
-//! Finds the records that ClickHouse would change in silence. It drops unknown fields, stores zeros for
-//! missing ones, lets integers wrap around, and cuts decimals.
+//! Finds the records that ClickHouse would change in silence. It drops unknown fields, stores zeros
+//! for missing ones, lets integers wrap around, and cuts decimals.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -24,8 +24,13 @@ pub(crate) struct Fields {
 
 impl Fields {
     pub(crate) fn new(columns: Vec<Column>, config: &Config) -> Self {
-        let matcher = Matcher::new(columns.iter().map(|column| &*column.name)).with_renamed(&config.renamed);
-        Self { columns, matcher, named: RefCell::default() }
+        let matcher =
+            Matcher::new(columns.iter().map(|column| &*column.name)).with_renamed(&config.renamed);
+        Self {
+            columns,
+            matcher,
+            named: RefCell::default(),
+        }
     }
 
     /// Gives a CSV header the spelling of the columns.
@@ -34,9 +39,18 @@ impl Fields {
             .matcher
             .pair_header(&input.columns)
             .into_iter()
-            .map(|place| self.columns.get(place?).filter(|_| input.format == Format::Csv));
-        let names = columns.zip(&input.columns).map(|(column, field)| column.map_or(field, |column| &column.name).clone());
-        Input { format: input.format, columns: names.collect() }
+            .map(|place| {
+                self.columns
+                    .get(place?)
+                    .filter(|_| input.format == Format::Csv)
+            });
+        let names = columns
+            .zip(&input.columns)
+            .map(|(column, field)| column.map_or(field, |column| &column.name).clone());
+        Input {
+            format: input.format,
+            columns: names.collect(),
+        }
     }
 
     /// `names` are the fields of the first records.
@@ -49,20 +63,47 @@ impl Fields {
     }
 
     /// The first record that does not fit. The input is respelled.
-    pub(crate) fn check(&self, config: &Config, input: &Input, schema: Option<&Schema>, batch: Batch<'_>) -> Result<Vec<Rejection>, Error> {
-        let typed = schema.into_iter().flat_map(Schema::columns).filter(|field| field.kind.is_some()).map(|field| &field.name);
+    pub(crate) fn check(
+        &self,
+        config: &Config,
+        input: &Input,
+        schema: Option<&Schema>,
+        batch: Batch<'_>,
+    ) -> Result<Vec<Rejection>, Error> {
+        let typed = schema
+            .into_iter()
+            .flat_map(Schema::columns)
+            .filter(|field| field.kind.is_some())
+            .map(|field| &field.name);
         let typed = self.matcher.pair(&Vec::from_iter(typed));
         let check = |record| match record {
             None => Err("it is null".to_owned()),
-            Some(row) if input.format == Format::Csv => {
-                self.check_row(config, &typed, input.columns.iter().zip(csv::split(row).map_while(Result::ok).map(csv::value)))
-            }
-            Some(object) => self.check_row(config, &typed, json::members(object)?.map(|(name, written)| (name, json::value(written)))),
+            Some(row) if input.format == Format::Csv => self.check_row(
+                config,
+                &typed,
+                input
+                    .columns
+                    .iter()
+                    .zip(csv::split(row).map_while(Result::ok).map(csv::value)),
+            ),
+            Some(object) => self.check_row(
+                config,
+                &typed,
+                json::members(object)?.map(|(name, written)| (name, json::value(written))),
+            ),
         };
-        Ok(Vec::from_iter(batch.values()?.find_map(|(index, record)| Some(Rejection { index, reason: check(record).err()? }))))
+        Ok(Vec::from_iter(batch.values()?.find_map(
+            |(index, record)| {
+                Some(Rejection {
+                    index,
+                    reason: check(record).err()?,
+                })
+            },
+        )))
     }
 
-    /// `typed` has the places of the fields with a type. The server judges a value that is no Unicode.
+    /// `typed` has the places of the fields with a type. The server judges a value that is no
+    /// Unicode.
     fn check_row<'a>(
         &self,
         config: &Config,
@@ -73,27 +114,49 @@ impl Fields {
         for (index, (name, value)) in fields.enumerate() {
             // Fields usually come in the order of the columns.
             let name = name.as_ref();
-            let place = self.columns.get(index).filter(|column| column.name == name).map(|_| index).or_else(|| self.matcher.exact(name));
-            let Some((column, is_filled)) = place.and_then(|place| self.columns.get(place).zip(is_filled.get_mut(place))) else {
+            let place = self
+                .columns
+                .get(index)
+                .filter(|column| column.name == name)
+                .map(|_| index)
+                .or_else(|| self.matcher.exact(name));
+            let Some((column, is_filled)) =
+                place.and_then(|place| self.columns.get(place).zip(is_filled.get_mut(place)))
+            else {
                 allow_unknown(config, name)?;
                 continue;
             };
-            *is_filled =
-                column.domain.scalar() == Some(Scalar::Text(None)) || !matches!(&value, Some(Value::Text(text)) if text.is_empty());
+            *is_filled = column.domain.scalar() == Some(Scalar::Text(None))
+                || !matches!(&value, Some(Value::Text(text)) if text.is_empty());
             if let Some(value) = value.filter(|_| *is_filled) {
-                self.check_value(config, column, &value, || typed.contains(&place)).map_err(|fault| fault.to_string())?;
+                self.check_value(config, column, &value, || typed.contains(&place))
+                    .map_err(|fault| fault.to_string())?;
             }
         }
-        let is_required = |column: &Column| column.not_null && !column.has_default && config.missing_fields == Missing::Reject;
-        match self.columns.iter().zip(is_filled).find(|(column, is_filled)| !is_filled && is_required(column)) {
-            Some((Column { name, .. }, _)) => {
-                Err(format!("the field {name:?} is missing; give its column a DEFAULT, or set `missing_fields: default`"))
-            }
+        let is_required = |column: &Column| {
+            column.not_null && !column.has_default && config.missing_fields == Missing::Reject
+        };
+        match self
+            .columns
+            .iter()
+            .zip(is_filled)
+            .find(|(column, is_filled)| !is_filled && is_required(column))
+        {
+            Some((Column { name, .. }, _)) => Err(format!(
+                "the field {name:?} is missing; give its column a DEFAULT, or set \
+                 `missing_fields: default`"
+            )),
             None => Ok(()),
         }
     }
 
-    fn check_value(&self, config: &Config, column: &Column, value: &Value<'_>, has_type: impl Fn() -> bool) -> Result<(), Fault> {
+    fn check_value(
+        &self,
+        config: &Config,
+        column: &Column,
+        value: &Value<'_>,
+        has_type: impl Fn() -> bool,
+    ) -> Result<(), Fault> {
         let checker = Checker {
             round: &config.round,
             checks_nulls: config.missing_fields == Missing::Reject,
@@ -101,25 +164,39 @@ impl Fields {
             special: Some(kind::exact),
             ..Checker::default()
         };
-        let Err(fault) = checker.check(column, value) else { return Ok(()) };
+        let Err(fault) = checker.check(column, value) else {
+            return Ok(());
+        };
         if config.exact || has_type() {
             return Err(fault);
         }
-        Checker { special: Some(kind::lenient), ..checker }.check(column, value)?;
+        Checker {
+            special: Some(kind::lenient),
+            ..checker
+        }
+        .check(column, value)?;
         if self.named.borrow_mut().insert(column.name.clone()) {
-            warn!("ClickHouse changes a value in {fault}. To refuse such records, set `exact: true`");
+            warn!(
+                "ClickHouse changes a value in {fault}. To refuse such records, set `exact: true`"
+            );
         }
         Ok(())
     }
 }
 
 pub(crate) fn refusal(batch: Batch<'_>, Rejection { index, reason }: &Rejection) -> Error {
-    bad_data(format!("the record {} does not fit: {reason}", batch.id(*index)))
+    bad_data(format!(
+        "the record {} does not fit: {reason}",
+        batch.id(*index)
+    ))
 }
 
 fn allow_unknown(config: &Config, name: &str) -> Result<(), String> {
     if config.unknown_fields == Unknown::Reject {
-        return Err(format!("the field {name:?} has no written column; add one, or set `unknown_fields: ignore` to drop it"));
+        return Err(format!(
+            "the field {name:?} has no written column; add one, or set `unknown_fields: ignore` \
+             to drop it"
+        ));
     }
     warn_of_dropped(name, || "to write it, add one".into());
     Ok(())

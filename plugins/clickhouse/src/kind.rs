@@ -9,13 +9,31 @@ type Checked = Result<(), &'static str>;
 
 /// From the server's spelling.
 pub(crate) fn column(name: &str, sql: &str) -> Column {
-    let (base, inner) = sql.strip_suffix(')').and_then(|text| text.split_once('(')).unwrap_or((sql, ""));
+    let (base, inner) = sql
+        .strip_suffix(')')
+        .and_then(|text| text.split_once('('))
+        .unwrap_or((sql, ""));
     let arguments = split(inner, ',');
     let last = arguments.last().copied().unwrap_or_default();
-    let size = |index: usize| arguments.get(index).and_then(|size| size.parse::<u8>().ok()).unwrap_or_default();
-    let bits = |start: &str| base.strip_prefix(start)?.parse::<u32>().ok().filter(|bits| (8..=64).contains(bits));
+    let size = |index: usize| {
+        arguments
+            .get(index)
+            .and_then(|size| size.parse::<u8>().ok())
+            .unwrap_or_default()
+    };
+    let bits = |start: &str| {
+        base.strip_prefix(start)?
+            .parse::<u32>()
+            .ok()
+            .filter(|bits| (8..=64).contains(bits))
+    };
     let domain = match base {
-        "LowCardinality" | "SimpleAggregateFunction" => return Column { sql: sql.into(), ..column(name, last) },
+        "LowCardinality" | "SimpleAggregateFunction" => {
+            return Column {
+                sql: sql.into(),
+                ..column(name, last)
+            };
+        }
         "Nullable" => column(name, last).domain,
         "Array" => Domain::List(column("element", last).into()),
         "Map" => Domain::Map(column("value", last).into()),
@@ -28,9 +46,16 @@ pub(crate) fn column(name: &str, sql: &str) -> Column {
         "Decimal" => Scalar::Decimal(size(0).into(), size(1).into()).into(),
         "Date" | "Date32" => Scalar::Time(Clock::Date, 0).into(),
         "DateTime" | "DateTime64" => Scalar::Time(Clock::Utc, size(0).into()).into(),
-        _ => bits("UInt").map(Scalar::Unsigned).or(bits("Int").map(Scalar::Signed)).unwrap_or(Scalar::Other).into(),
+        _ => bits("UInt")
+            .map(Scalar::Unsigned)
+            .or(bits("Int").map(Scalar::Signed))
+            .unwrap_or(Scalar::Other)
+            .into(),
     };
-    Column { not_null: !matches!(base, "Nullable" | "Variant" | "Dynamic"), ..Column::new(name, sql, domain) }
+    Column {
+        not_null: !matches!(base, "Nullable" | "Variant" | "Dynamic"),
+        ..Column::new(name, sql, domain)
+    }
 }
 
 fn element(text: &str) -> Column {
@@ -58,27 +83,53 @@ fn split(text: &str, separator: char) -> Vec<&str> {
     text.split(is_end).map(str::trim).collect()
 }
 
-/// The server reads a number in the unit of its column, and guesses at dates. It knows more words for booleans.
+/// The server reads a number in the unit of its column, and guesses at dates. It knows more words
+/// for booleans.
 pub(crate) fn exact(scalar: Scalar, value: &[u8], shared: Checked) -> Checked {
-    let Scalar::Time(clock, decimals) = scalar else { return if scalar == Scalar::Boolean { Ok(()) } else { shared } };
+    let Scalar::Time(clock, decimals) = scalar else {
+        return if scalar == Scalar::Boolean {
+            Ok(())
+        } else {
+            shared
+        };
+    };
     if Parts::from_number(value, Some(Unit::Nanoseconds)).is_err() {
-        let unclear = "the value is no valid date, or its order is unclear; write it like 2026-03-01 in a `map` step";
-        return Parts::parse(value).and_then(|parts| parts.date).ok_or(unclear).and(shared);
+        let unclear = "the value is no valid date, or its order is unclear; write it like \
+                       2026-03-01 in a `map` step";
+        return Parts::parse(value)
+            .and_then(|parts| parts.date)
+            .ok_or(unclear)
+            .and(shared);
     }
-    let units = [Unit::Seconds, Unit::Milliseconds, Unit::Microseconds, Unit::Nanoseconds];
-    let unit = units.get(decimals / 3).copied().filter(|_| decimals.is_multiple_of(3));
+    let units = [
+        Unit::Seconds,
+        Unit::Milliseconds,
+        Unit::Microseconds,
+        Unit::Nanoseconds,
+    ];
+    let unit = units
+        .get(decimals / 3)
+        .copied()
+        .filter(|_| decimals.is_multiple_of(3));
     let fits = match clock {
         Clock::Date => number::units(value, 0, false).is_ok_and(|days| u16::try_from(days).is_ok()),
         _ => {
-            value == b"0" || unit.is_some() && Parts::from_number(value, None).is_ok_and(|time| Parts::from_number(value, unit) == Ok(time))
+            value == b"0"
+                || unit.is_some()
+                    && Parts::from_number(value, None)
+                        .is_ok_and(|time| Parts::from_number(value, unit) == Ok(time))
         }
     };
-    fits.then_some(()).ok_or("the number does not count in the column's unit; change the column's type, or convert it in a `map` step")
+    fits.then_some(()).ok_or(
+        "the number does not count in the column's unit; change the column's type, or convert it \
+         in a `map` step",
+    )
 }
 
 /// The same, but the server may cut times and round floats.
 pub(crate) fn lenient(scalar: Scalar, value: &[u8], shared: Checked) -> Checked {
     let may_change = matches!(scalar, Scalar::Time(..))
-        || matches!(scalar, Scalar::Float | Scalar::Double) && number::float::<f64>(value, 0, true).is_ok();
+        || matches!(scalar, Scalar::Float | Scalar::Double)
+            && number::float::<f64>(value, 0, true).is_ok();
     exact(scalar, value, if may_change { Ok(()) } else { shared })
 }

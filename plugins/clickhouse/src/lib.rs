@@ -1,8 +1,9 @@
-//! The ClickHouse sink: the HTTP sink, with the settings and the checks that exactly-once needs there.
+//! The ClickHouse sink: the HTTP sink, with the settings and the checks that exactly-once needs
+//! there.
 //!
-//! In reading order: `config` turns the keys into those of the HTTP sink. `catalogue` asks the server,
-//! `repeats` refuses a table that would double rows, and `fields` the records that it would change.
-//! `kind` maps its types to the SDK's model, and `ddl` creates and changes the table.
+//! In reading order: `config` turns the keys into those of the HTTP sink. `catalogue` asks the
+//! server, `repeats` refuses a table that would double rows, and `fields` the records that it would
+//! change. `kind` maps its types to the SDK's model, and `ddl` creates and changes the table.
 
 mod catalogue;
 mod config;
@@ -37,24 +38,42 @@ type Spelled = (Input, Vec<RecordBatch>);
 
 impl ClickHouse {
     fn see(&mut self) -> Result<(), Error> {
-        let table = self.catalogue.look_up(self.config.database.as_deref(), &self.config.table)?;
-        let columns = table.map(|table| self.catalogue.columns(&table)).transpose()?.unwrap_or_default();
-        self.keeper.see(Table { columns, ..Table::default() });
+        let table = self
+            .catalogue
+            .look_up(self.config.database.as_deref(), &self.config.table)?;
+        let columns = table
+            .map(|table| self.catalogue.columns(&table))
+            .transpose()?
+            .unwrap_or_default();
+        self.keeper.see(Table {
+            columns,
+            ..Table::default()
+        });
         Ok(())
     }
 
     fn inspect(&mut self) -> Result<(Http, Fields), Error> {
-        let table = self.catalogue.find(self.config.database.as_deref(), &self.config.table)?;
+        let table = self
+            .catalogue
+            .find(self.config.database.as_deref(), &self.config.table)?;
         repeats::check(&mut self.catalogue, &table, self.setup.role == Role::Probe)?;
         let columns = self.catalogue.columns(&table)?;
-        self.keeper.see(Table { columns: columns.clone(), ..Table::default() });
+        self.keeper.see(Table {
+            columns: columns.clone(),
+            ..Table::default()
+        });
         let settings = self.catalogue.settings()?;
-        Ok((self.config.inserter(&table.relation(), &settings, &self.setup)?, Fields::new(columns, &self.config)))
+        Ok((
+            self.config
+                .inserter(&table.relation(), &settings, &self.setup)?,
+            Fields::new(columns, &self.config),
+        ))
     }
 
     /// Looks again before it blames a record, because the table may have changed.
     fn ready_for(&mut self, part: Part<'_>) -> Result<((Http, Fields), Spelled), Error> {
-        self.keeper.options.header = (part.input.format == Format::Csv).then(|| part.input.columns.clone());
+        self.keeper.options.header =
+            (part.input.format == Format::Csv).then(|| part.input.columns.clone());
         if let Some(ready) = self.ready.take()
             && let Ok(spelled) = self.check(&ready.1, part)
         {
@@ -88,9 +107,33 @@ impl ClickHouse {
     }
 }
 
-fn copy(Batch { split, first, count, framing, bytes, ends, absent, .. }: Batch<'_>) -> RecordBatch {
-    let values = Column { bytes: bytes.into(), ends: ends.into(), absent: absent.into() };
-    RecordBatch { split: split.into(), first, count, framing, values, keys: None, timestamps: None, headers: None }
+fn copy(
+    Batch {
+        split,
+        first,
+        count,
+        framing,
+        bytes,
+        ends,
+        absent,
+        ..
+    }: Batch<'_>,
+) -> RecordBatch {
+    let values = Column {
+        bytes: bytes.into(),
+        ends: ends.into(),
+        absent: absent.into(),
+    };
+    RecordBatch {
+        split: split.into(),
+        first,
+        count,
+        framing,
+        values,
+        keys: None,
+        timestamps: None,
+        headers: None,
+    }
 }
 
 impl DeferredSink for ClickHouse {
@@ -116,14 +159,25 @@ impl DeferredSink for ClickHouse {
             let (_, fields) = sink.inspect()?;
             let input = fields.respelled(&setup.input);
             fields.warn_of_misfit(&sink.config, &input.columns);
-            sink.keeper.try_first_records(|schema, batch| fields.check(&sink.config, &input, schema, batch))?;
+            sink.keeper.try_first_records(|schema, batch| {
+                fields.check(&sink.config, &input, schema, batch)
+            })?;
         }
         Ok(sink)
     }
 
     fn target(&self) -> String {
-        let database = self.config.database.as_ref().map(|database| format!("{database}.")).unwrap_or_default();
-        format!("{}/{database}{}", self.catalogue.0.target(), self.config.table)
+        let database = self
+            .config
+            .database
+            .as_ref()
+            .map(|database| format!("{database}."))
+            .unwrap_or_default();
+        format!(
+            "{}/{database}{}",
+            self.catalogue.0.target(),
+            self.config.table
+        )
     }
 
     fn profile(&self, default: Profile) -> Profile {
@@ -131,8 +185,14 @@ impl DeferredSink for ClickHouse {
     }
 
     fn send(&mut self, key: &str, part: Part<'_>) -> Result<(), Error> {
-        let ((mut inserter, fields), (input, batches)) = self.ready_for(part).map_err(|error| error.with_cause(Cause::StoredNothing))?;
-        let mut part = if batches.is_empty() { part } else { Part::new(&input, &batches) };
+        let ((mut inserter, fields), (input, batches)) = self
+            .ready_for(part)
+            .map_err(|error| error.with_cause(Cause::StoredNothing))?;
+        let mut part = if batches.is_empty() {
+            part
+        } else {
+            Part::new(&input, &batches)
+        };
         part.input = &input;
         inserter.deliver(key, part)?;
         self.ready = Some((inserter, fields));

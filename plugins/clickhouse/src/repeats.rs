@@ -1,4 +1,5 @@
-//! Refuses a table that would store a repeated insert twice, itself or behind its materialized views.
+//! Refuses a table that would store a repeated insert twice, itself or behind its materialized
+//! views.
 
 use weir_sdk::error::refused;
 use weir_sdk::{Error, warn};
@@ -12,34 +13,85 @@ const MAX_LEVELS: usize = 32;
 
 pub(crate) fn check(catalogue: &mut Catalogue, table: &Table, warns: bool) -> Result<(), Error> {
     let faults = faults(catalogue, table, warns, MAX_LEVELS)?;
-    if faults.is_empty() { Ok(()) } else { Err(refused(format!("a repeated insert would double rows: {}", faults.join(". Also, ")))) }
+    if faults.is_empty() {
+        Ok(())
+    } else {
+        Err(refused(format!(
+            "a repeated insert would double rows: {}",
+            faults.join(". Also, ")
+        )))
+    }
 }
 
-fn faults(catalogue: &mut Catalogue, table: &Table, warns: bool, levels: usize) -> Result<Vec<String>, Error> {
-    let levels = levels.checked_sub(1).ok_or_else(|| refused(format!("views and their tables go more than {MAX_LEVELS} levels deep")))?;
-    let mut next: Vec<_> = table.dependencies_database.iter().cloned().zip(table.dependencies_table.clone()).collect();
+fn faults(
+    catalogue: &mut Catalogue,
+    table: &Table,
+    warns: bool,
+    levels: usize,
+) -> Result<Vec<String>, Error> {
+    let levels = levels.checked_sub(1).ok_or_else(|| {
+        refused(format!(
+            "views and their tables go more than {MAX_LEVELS} levels deep"
+        ))
+    })?;
+    let mut next: Vec<_> = table
+        .dependencies_database
+        .iter()
+        .cloned()
+        .zip(table.dependencies_table.clone())
+        .collect();
     let (relation, mut found) = (table.relation(), Vec::new());
     match table.engine.as_str() {
         "MaterializedView" => next.push(storage_of(table)),
         "Null" if !next.is_empty() => {}
-        engine if engine.ends_with("MergeTree") => found.extend(of_window(catalogue, table, warns)?),
-        engine => found.push(format!("{relation} has the engine {engine}, which knows no earlier insert; write to a MergeTree table")),
+        engine if engine.ends_with("MergeTree") => {
+            found.extend(of_window(catalogue, table, warns)?)
+        }
+        engine => found.push(format!(
+            "{relation} has the engine {engine}, which knows no earlier insert; write to a \
+             MergeTree table"
+        )),
     }
     for (database, name) in next {
-        let behind = catalogue.find(Some(&database), &name).map_err(|error| error.while_doing(&format!("behind {relation}")))?;
+        let behind = catalogue
+            .find(Some(&database), &name)
+            .map_err(|error| error.while_doing(&format!("behind {relation}")))?;
         found.extend(faults(catalogue, &behind, warns, levels)?);
     }
     Ok(found)
 }
 
-fn of_window(catalogue: &mut Catalogue, table: &Table, warns: bool) -> Result<Option<String>, Error> {
-    let is_replicated = ["Replicated", "Shared"].iter().any(|kind| table.engine.starts_with(kind));
-    let setting = if is_replicated { "replicated_deduplication_window" } else { "non_replicated_deduplication_window" };
-    let own = table.engine_full.rsplit_once(&format!(" {setting} = ")).and_then(|(_, rest)| rest.split([',', ' ']).next());
-    let window = own.map_or_else(|| catalogue.table_default(setting), |own| Ok(Some(own.trim_matches('\'').to_owned())))?;
-    let (relation, window) =
-        (table.relation(), window.and_then(|window| window.parse().ok()).unwrap_or(if is_replicated { GOOD_WINDOW } else { 0 }));
-    let advice = format!("{relation} remembers {window} blocks; run ALTER TABLE {relation} MODIFY SETTING {setting} = {GOOD_WINDOW}");
+fn of_window(
+    catalogue: &mut Catalogue,
+    table: &Table,
+    warns: bool,
+) -> Result<Option<String>, Error> {
+    let is_replicated = ["Replicated", "Shared"]
+        .iter()
+        .any(|kind| table.engine.starts_with(kind));
+    let setting = if is_replicated {
+        "replicated_deduplication_window"
+    } else {
+        "non_replicated_deduplication_window"
+    };
+    let own = table
+        .engine_full
+        .rsplit_once(&format!(" {setting} = "))
+        .and_then(|(_, rest)| rest.split([',', ' ']).next());
+    let window = own.map_or_else(
+        || catalogue.table_default(setting),
+        |own| Ok(Some(own.trim_matches('\'').to_owned())),
+    )?;
+    let (relation, window) = (
+        table.relation(),
+        window
+            .and_then(|window| window.parse().ok())
+            .unwrap_or(if is_replicated { GOOD_WINDOW } else { 0 }),
+    );
+    let advice = format!(
+        "{relation} remembers {window} blocks; run ALTER TABLE {relation} MODIFY SETTING \
+         {setting} = {GOOD_WINDOW}"
+    );
     if warns && (1..GOOD_WINDOW).contains(&window) {
         warn!("a late repeat can double rows: {advice}");
     }
@@ -49,13 +101,25 @@ fn of_window(catalogue: &mut Catalogue, table: &Table, warns: bool) -> Result<Op
 /// The database and the name of the table that holds a view's rows.
 fn storage_of(view: &Table) -> (String, String) {
     let named = || {
-        let (_, rest) = full_name(view.create_table_query.strip_prefix("CREATE MATERIALIZED VIEW ")?)?;
+        let (_, rest) = full_name(
+            view.create_table_query
+                .strip_prefix("CREATE MATERIALIZED VIEW ")?,
+        )?;
         full_name(rest.strip_prefix(" TO ")?).map(|(name, _)| name)
     };
     let has_id = view.uuid.bytes().any(|digit| !b"0-".contains(&digit));
-    named().or_else(|| view.target_database.clone().zip(view.target_table.clone())).unwrap_or_else(|| {
-        (view.database.clone(), if has_id { format!(".inner_id.{}", view.uuid) } else { format!(".inner.{}", view.name) })
-    })
+    named()
+        .or_else(|| view.target_database.clone().zip(view.target_table.clone()))
+        .unwrap_or_else(|| {
+            (
+                view.database.clone(),
+                if has_id {
+                    format!(".inner_id.{}", view.uuid)
+                } else {
+                    format!(".inner.{}", view.name)
+                },
+            )
+        })
 }
 
 /// Also returns the SQL behind it.
@@ -66,10 +130,22 @@ fn full_name(sql: &str) -> Option<((String, String), &str)> {
 
 fn name(sql: &str) -> Option<(String, &str)> {
     let Some(quoted) = sql.strip_prefix('`') else {
-        return sql.split_at_checked(sql.find(['.', ' '])?).map(|(name, rest)| (name.into(), rest));
+        return sql
+            .split_at_checked(sql.find(['.', ' '])?)
+            .map(|(name, rest)| (name.into(), rest));
     };
     let mut letters = quoted.chars();
-    let next =
-        || letters.next().filter(|letter| *letter != '`').and_then(|letter| if letter == '\\' { letters.next() } else { Some(letter) });
+    let next = || {
+        letters
+            .next()
+            .filter(|letter| *letter != '`')
+            .and_then(|letter| {
+                if letter == '\\' {
+                    letters.next()
+                } else {
+                    Some(letter)
+                }
+            })
+    };
     Some((std::iter::from_fn(next).collect(), letters.as_str()))
 }

@@ -14,8 +14,8 @@ use crate::transaction;
 /// An idle sink looks at its queue once in each interval.
 const MIN_ROLL_INTERVAL_MS: u32 = 100;
 const MAX_ROLL_INTERVAL_MS: u32 = 24 * 60 * 60 * 1_000;
-const NO_ROLLS: &str = "roll_interval joins the bytes of files, which would break Parquet; \
-                        remove it, and set a long `checkpoint.interval` such as 5m instead";
+const NO_ROLLS: &str = "roll_interval joins the bytes of files, which would break Parquet; remove \
+                        it, and set a long `checkpoint.interval` such as 5m instead";
 
 /// The checked config.
 #[derive(Debug, Clone)]
@@ -76,7 +76,11 @@ impl Config {
             return Err(Error::Config(NO_ROLLS.to_owned()));
         }
         Ok(Self {
-            directory: checked("directory", &raw.directory, Directory::parse(&raw.directory))?,
+            directory: checked(
+                "directory",
+                &raw.directory,
+                Directory::parse(&raw.directory),
+            )?,
             prefix,
             files,
             roll_interval_ms: raw.roll_interval.as_ref().map(interval_ms).transpose()?,
@@ -85,7 +89,11 @@ impl Config {
 
     /// The size of the batches to ask for.
     pub fn batch_bytes(&self) -> u32 {
-        if self.files.is_parquet() { Settings::LARGE_BATCH_BYTES } else { transaction::BUFFER_BYTES as u32 }
+        if self.files.is_parquet() {
+            Settings::LARGE_BATCH_BYTES
+        } else {
+            transaction::BUFFER_BYTES as u32
+        }
     }
 }
 
@@ -95,20 +103,36 @@ fn prefix(text: &str) -> Result<(Option<Prefix>, Template), Error> {
     let fixed = if text.contains(['%', '{']) {
         None
     } else if text.contains('/') {
-        return Err(invalid("only a template can have folders; put a fixed folder into `directory`"));
+        return Err(invalid(
+            "only a template can have folders; put a fixed folder into `directory`",
+        ));
     } else {
         Some(checked("prefix", text, Prefix::parse(text))?)
     };
-    Ok((fixed, Template::parse(text).map_err(|reason| invalid(&reason))?))
+    Ok((
+        fixed,
+        Template::parse(text).map_err(|reason| invalid(&reason))?,
+    ))
 }
 
 fn interval_ms(interval: &Duration) -> Result<u32, Error> {
-    let invalid = || Error::Config(format!("roll_interval cannot be {:?}: write a time from 100ms to 24h, for example 10m", interval.0));
-    interval.ms(MIN_ROLL_INTERVAL_MS..=MAX_ROLL_INTERVAL_MS).ok_or_else(invalid)
+    let invalid = || {
+        Error::Config(format!(
+            "roll_interval cannot be {:?}: write a time from 100ms to 24h, for example 10m",
+            interval.0
+        ))
+    };
+    interval
+        .ms(MIN_ROLL_INTERVAL_MS..=MAX_ROLL_INTERVAL_MS)
+        .ok_or_else(invalid)
 }
 
 fn checked<T>(key: &str, text: &str, parsed: Option<T>) -> Result<T, Error> {
-    parsed.ok_or_else(|| Error::Config(format!("{key} cannot be {text:?}; `weir plugins inspect` shows the allowed values")))
+    parsed.ok_or_else(|| {
+        Error::Config(format!(
+            "{key} cannot be {text:?}; `weir plugins inspect` shows the allowed values"
+        ))
+    })
 }
 
 /// A normalised absolute path, as the plugin sees it.
@@ -123,7 +147,11 @@ impl Directory {
             return None;
         }
         let joined: String = parts().flat_map(|part| ["/", part]).collect();
-        Some(Self(if joined.is_empty() { "/".to_owned() } else { joined }))
+        Some(Self(if joined.is_empty() {
+            "/".to_owned()
+        } else {
+            joined
+        }))
     }
 
     /// The relative path from a granted folder to this one, or none if this one is outside it.
@@ -210,7 +238,11 @@ mod tests {
         for (configs, accepted) in [(good.as_slice(), true), (bad.as_slice(), false)] {
             for config in configs {
                 assert_eq!(validator.is_valid(config), accepted, "schema: {config}");
-                assert_eq!(Config::parse(&config.to_string()).is_ok(), accepted, "code: {config}");
+                assert_eq!(
+                    Config::parse(&config.to_string()).is_ok(),
+                    accepted,
+                    "code: {config}"
+                );
             }
         }
     }
@@ -219,8 +251,14 @@ mod tests {
     fn the_schemas_defaults_are_the_codes() {
         let schema: Value = serde_json::from_str(&weir_sdk::config::schema::<Raw>()).unwrap();
         let config = Config::parse(r#"{"directory":"/out","prefix":"orders"}"#).unwrap();
-        assert_eq!(schema["properties"]["header"]["default"], json!(config.files.header));
-        assert_eq!(schema["properties"]["separator"]["default"], json!("line-feed"));
+        assert_eq!(
+            schema["properties"]["header"]["default"],
+            json!(config.files.header)
+        );
+        assert_eq!(
+            schema["properties"]["separator"]["default"],
+            json!("line-feed")
+        );
         assert_eq!(config.files.separator, Separator::LineFeed);
     }
 
@@ -235,9 +273,13 @@ mod tests {
     #[test]
     fn a_directory_is_found_inside_a_granted_folder() {
         let directory = Directory::parse("/out/orders").unwrap();
-        for (granted, expected) in
-            [("/out", Some("orders")), ("/", Some("out/orders")), ("/out/orders/", Some("")), ("/out/ord", None), ("out", None)]
-        {
+        for (granted, expected) in [
+            ("/out", Some("orders")),
+            ("/", Some("out/orders")),
+            ("/out/orders/", Some("")),
+            ("/out/ord", None),
+            ("out", None),
+        ] {
             assert_eq!(directory.inside(granted).as_deref(), expected, "{granted}");
         }
     }

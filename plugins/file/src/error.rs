@@ -15,7 +15,9 @@ pub enum Error {
     Config(String),
 
     /// No granted folder holds the directory.
-    #[error("no granted folder holds {directory}: add it under `grant: {{ folders: … }}` of this sink")]
+    #[error(
+        "no granted folder holds {directory}: add it under `grant: {{ folders: … }}` of this sink"
+    )]
     NotGranted {
         /// The directory of the config.
         directory: Directory,
@@ -93,7 +95,8 @@ pub enum Error {
 
     /// A file exists under both names. A rename would overwrite a file of unknown origin.
     #[error(
-        "both {temporary} and {published} are there: another program copied or made one of them. Keep the right one and remove the other"
+        "both {temporary} and {published} are there: another program copied or made one of them. \
+         Keep the right one and remove the other"
     )]
     Both {
         /// The temporary name.
@@ -103,7 +106,10 @@ pub enum Error {
     },
 
     /// A prepared file has another size than when it was prepared.
-    #[error("the prepared files of {label} have {found} bytes, and {expected} were prepared: another program changed them")]
+    #[error(
+        "the prepared files of {label} have {found} bytes, and {expected} were prepared: another \
+         program changed them"
+    )]
     Changed {
         /// The label of the transaction.
         label: Label,
@@ -114,7 +120,10 @@ pub enum Error {
     },
 
     /// A hidden file changed its size after it was finished.
-    #[error("{name} has {found} bytes instead of {expected}: another program changed it. Restore the file")]
+    #[error(
+        "{name} has {found} bytes instead of {expected}: another program changed it. Restore the \
+         file"
+    )]
     Resized {
         /// The file's path.
         name: String,
@@ -126,9 +135,9 @@ pub enum Error {
 
     /// Committed records were deleted or changed while they waited for a roll.
     #[error(
-        "committed records may be lost: hidden files in {first} were deleted or changed (damaged folders: {count}). \
-         Does a job delete old or hidden files? Restore the files and remove `.damaged` from the folder's name, \
-         or remove the folder to accept the loss"
+        "committed records may be lost: hidden files in {first} were deleted or changed (damaged \
+         folders: {count}). Does a job delete old or hidden files? Restore the files and remove \
+         `.damaged` from the folder's name, or remove the folder to accept the loss"
     )]
     Damaged {
         /// The path of one damaged folder.
@@ -138,7 +147,10 @@ pub enum Error {
     },
 
     /// The queue had entries, and its folder is gone. The sink never removes that folder.
-    #[error("committed records may be lost: the folder {0} was removed. Restore it, and stop the job that removes hidden folders")]
+    #[error(
+        "committed records may be lost: the folder {0} was removed. Restore it, and stop the job \
+         that removes hidden folders"
+    )]
     QueueGone(String),
 
     /// A library failed to compress or serialise in memory.
@@ -147,14 +159,20 @@ pub enum Error {
 
     /// A file that was written is not there at `precommit`, or has another size. Nothing is decided
     /// yet, so the records are read again.
-    #[error("{name} was removed or changed while it was written: does a job delete the folder's hidden files?")]
+    #[error(
+        "{name} was removed or changed while it was written: does a job delete the folder's \
+         hidden files?"
+    )]
     Disturbed {
         /// The temporary name.
         name: String,
     },
 
     /// `roll_bytes` is too small for the epoch, or the template gives too many names.
-    #[error("a transaction has at most {limit} files: raise roll_bytes, use fewer values in prefix, or make checkpoints more often")]
+    #[error(
+        "a transaction has at most {limit} files: raise roll_bytes, use fewer values in prefix, \
+         or make checkpoints more often"
+    )]
     TooManyFiles {
         /// The limit.
         limit: u32,
@@ -191,7 +209,9 @@ impl Error {
             | Self::TooManyFiles { .. } => ErrorKind::Refused,
             Self::Step { fault, .. } => match fault.cause {
                 Cause::Denied | Cause::WrongKind | Cause::Unsupported => ErrorKind::Refused,
-                Cause::Missing | Cause::Exists | Cause::Full | Cause::Failed => ErrorKind::Unavailable,
+                Cause::Missing | Cause::Exists | Cause::Full | Cause::Failed => {
+                    ErrorKind::Unavailable
+                }
             },
             Self::Disturbed { .. } => ErrorKind::Unavailable,
             Self::Taken { .. } | Self::Committed { .. } => ErrorKind::Conflict,
@@ -203,7 +223,9 @@ impl Error {
     /// The file system's code. Empty for other errors.
     pub fn code(&self) -> &str {
         match self {
-            Self::Step { fault, .. } | Self::NoFolder { fault, .. } | Self::NotWritable { fault, .. } => &fault.code,
+            Self::Step { fault, .. }
+            | Self::NoFolder { fault, .. }
+            | Self::NotWritable { fault, .. } => &fault.code,
             _ => "",
         }
     }
@@ -234,6 +256,9 @@ pub trait During<T> {
 
 impl<T> During<T> for Result<T, Fault> {
     fn during(self, step: impl FnOnce() -> String) -> Result<T, Error> {
-        self.map_err(|fault| Error::Step { step: step(), fault })
+        self.map_err(|fault| Error::Step {
+            step: step(),
+            fault,
+        })
     }
 }

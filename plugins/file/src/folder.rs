@@ -138,7 +138,10 @@ pub struct Fault {
 impl Fault {
     /// A fault with the file system's code.
     pub fn new(cause: Cause, code: &str) -> Self {
-        Self { cause, code: code.to_owned() }
+        Self {
+            cause,
+            code: code.to_owned(),
+        }
     }
 
     fn words(&self) -> &'static str {
@@ -146,7 +149,9 @@ impl Fault {
             Cause::Missing => "it is not there",
             Cause::Exists => "the name is taken",
             Cause::Full => "there is no space left",
-            Cause::Denied => "it is not permitted, by the folder's permissions, its mount or the grant",
+            Cause::Denied => {
+                "it is not permitted, by the folder's permissions, its mount or the grant"
+            }
             Cause::WrongKind => "a file stands where a folder should be, or the reverse",
             Cause::Unsupported => "the file system cannot do this",
             // wasmtime-wasi 48 has no code for a read-only file system and for an exhausted quota,

@@ -42,7 +42,12 @@ impl Handle {
     pub fn to_bytes(&self) -> Result<Vec<u8>, Error> {
         let [with_record, without_record] = FORMATS;
         let raw = Raw {
-            format: if self.recorded { with_record } else { without_record }.to_owned(),
+            format: if self.recorded {
+                with_record
+            } else {
+                without_record
+            }
+            .to_owned(),
             folder: self.folder.as_str().to_owned(),
             prefix: self.published.prefix.as_str().to_owned(),
             extension: self.published.extension.as_str().to_owned(),
@@ -55,12 +60,18 @@ impl Handle {
 
     /// Checks the names like those of a config, because the ledger may be damaged.
     pub fn parse(bytes: &[u8]) -> Result<Self, Error> {
-        let raw: Raw = serde_json::from_slice(bytes).map_err(|error| Error::Handle(error.to_string()))?;
+        let raw: Raw =
+            serde_json::from_slice(bytes).map_err(|error| Error::Handle(error.to_string()))?;
         let [with_record, without_record] = FORMATS;
         let recorded = match raw.format.as_str() {
             format if format == with_record => true,
             format if format == without_record => false,
-            other => return Err(Error::Handle(format!("its format is {other:?}, and this version knows {}", FORMATS.join(" and ")))),
+            other => {
+                return Err(Error::Handle(format!(
+                    "its format is {other:?}, and this version knows {}",
+                    FORMATS.join(" and ")
+                )));
+            }
         };
         let bad = |what: &str| Error::Handle(format!("its {what} breaks the rules"));
         if raw.files == 0 || (raw.files > 1 && !raw.numbered) {
@@ -100,10 +111,16 @@ mod tests {
             bytes: 123_456_789_012,
             recorded: true,
         };
-        assert_eq!(String::from_utf8(handle.to_bytes().unwrap()).unwrap(), WRITTEN);
+        assert_eq!(
+            String::from_utf8(handle.to_bytes().unwrap()).unwrap(),
+            WRITTEN
+        );
         assert_eq!(Handle::parse(WRITTEN.as_bytes()).unwrap(), handle);
         handle.recorded = false;
-        assert_eq!(Handle::parse(WRITTEN.replace("file-2", "file-1").as_bytes()).unwrap(), handle);
+        assert_eq!(
+            Handle::parse(WRITTEN.replace("file-2", "file-1").as_bytes()).unwrap(),
+            handle
+        );
     }
 
     #[test]

@@ -38,8 +38,14 @@ mod plugin {
             guarantee: Guarantee::ExactlyOnce,
             handle_formats: &handle::FORMATS,
             needs: &[
-                ("wasi:filesystem/preopens", "to find the folder that was granted"),
-                ("wasi:filesystem/types", "to write, sync and rename files in it"),
+                (
+                    "wasi:filesystem/preopens",
+                    "to find the folder that was granted",
+                ),
+                (
+                    "wasi:filesystem/types",
+                    "to write, sync and rename files in it",
+                ),
             ],
         };
         type Config = Raw;
@@ -54,7 +60,17 @@ mod plugin {
                 ..Profile::new(config.directory.target())
             };
             let instance = Instance::new(&setup.pipeline, &setup.sink, setup.call_limit_ms, random);
-            Ok((Self::new(config, setup.input.format, &setup.input.columns, setup.role, folder, instance)?, profile))
+            Ok((
+                Self::new(
+                    config,
+                    setup.input.format,
+                    &setup.input.columns,
+                    setup.role,
+                    folder,
+                    instance,
+                )?,
+                profile,
+            ))
         }
 
         fn read_config(json: &str) -> Result<Self::Config, Error> {
@@ -64,7 +80,10 @@ mod plugin {
 
     /// 16 random bytes from the host.
     fn random() -> [u8; 16] {
-        let (high, low) = (wasip2::random::random::get_random_u64(), wasip2::random::random::get_random_u64());
+        let (high, low) = (
+            wasip2::random::random::get_random_u64(),
+            wasip2::random::random::get_random_u64(),
+        );
         (u128::from(high) << 64 | u128::from(low)).to_be_bytes()
     }
 }

@@ -16,8 +16,8 @@ const UNFINISHED_SUFFIX: &str = ".new";
 /// Far more than a marker has.
 const LIMIT_BYTES: u64 = 4096;
 const FORMAT: &str = "weir-folder-1";
-const NOTE: &str =
-    "Made by a Weir file sink. It tells this folder from an empty mount point. Do not remove it, and do not copy it into another folder.";
+const NOTE: &str = "Made by a Weir file sink. It tells this folder from an empty mount point. Do \
+                    not remove it, and do not copy it into another folder.";
 
 /// Which folder this is: 16 random bytes as 32 lower-case hexadecimal digits.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -51,14 +51,19 @@ struct Content {
 
 /// Returns the folder's id, or none if the folder has no marker.
 pub fn read(folder: &impl Folder) -> Result<Option<FolderId>, Error> {
-    let Some(bytes) = folder.read(NAME, 0, LIMIT_BYTES).during(|| format!("read the folder's marker {NAME}"))? else {
+    let Some(bytes) = folder
+        .read(NAME, 0, LIMIT_BYTES)
+        .during(|| format!("read the folder's marker {NAME}"))?
+    else {
         return Ok(None);
     };
     let content: Content = serde_json::from_slice(&bytes).map_err(|_| Error::Marker(NAME))?;
     if content.format != FORMAT {
         return Err(Error::Marker(NAME));
     }
-    FolderId::parse(&content.id).map(Some).ok_or(Error::Marker(NAME))
+    FolderId::parse(&content.id)
+        .map(Some)
+        .ok_or(Error::Marker(NAME))
 }
 
 /// Returns the folder's id, and creates it from `random` if needed. Two writers that do this at
@@ -81,7 +86,11 @@ pub fn ensure(folder: &impl Folder, random: [u8; 16]) -> Result<FolderId, Error>
 /// another marker.
 fn make(folder: &impl Folder, id: &FolderId) -> Result<(), Error> {
     let unfinished = format!("{UNFINISHED_PREFIX}{}{UNFINISHED_SUFFIX}", id.as_str());
-    let content = Content { format: FORMAT.to_owned(), id: id.as_str().to_owned(), note: NOTE.to_owned() };
+    let content = Content {
+        format: FORMAT.to_owned(),
+        id: id.as_str().to_owned(),
+        note: NOTE.to_owned(),
+    };
     let mut bytes = serde_json::to_vec(&content).map_err(|_| Error::Marker(NAME))?;
     bytes.push(b'\n');
     let step = || format!("make the folder's marker {NAME}");
@@ -100,6 +109,8 @@ fn make(folder: &impl Folder, id: &FolderId) -> Result<(), Error> {
 
 /// Whether a name is an unfinished marker. It is safe to remove: a live writer retries.
 pub fn is_unfinished(name: &str) -> bool {
-    let id = name.strip_prefix(UNFINISHED_PREFIX).and_then(|rest| rest.strip_suffix(UNFINISHED_SUFFIX));
+    let id = name
+        .strip_prefix(UNFINISHED_PREFIX)
+        .and_then(|rest| rest.strip_suffix(UNFINISHED_SUFFIX));
     id.is_some_and(|id| FolderId::parse(id).is_some())
 }

@@ -44,7 +44,9 @@ impl Label {
     /// form, so exactly-once must not depend on it.
     pub fn around_epoch(&self) -> Option<(&str, u64, &str)> {
         let (before, rest) = self.0.rsplit_once("-e")?;
-        let (epoch, after) = rest.split_once('-').filter(|(epoch, _)| !epoch.starts_with('0'))?;
+        let (epoch, after) = rest
+            .split_once('-')
+            .filter(|(epoch, _)| !epoch.starts_with('0'))?;
         Some((before, epoch.parse().ok()?, after))
     }
 
@@ -55,8 +57,13 @@ impl Label {
 
     /// Whether a name is a temporary one of this label.
     pub fn owns_temporary(&self, name: &str) -> bool {
-        let number = name.strip_prefix('.').and_then(|rest| rest.strip_prefix(self.0.as_str())).and_then(|rest| rest.strip_prefix('.'));
-        number.and_then(|rest| rest.strip_suffix(".open")).is_some_and(is_number)
+        let number = name
+            .strip_prefix('.')
+            .and_then(|rest| rest.strip_prefix(self.0.as_str()))
+            .and_then(|rest| rest.strip_prefix('.'));
+        number
+            .and_then(|rest| rest.strip_suffix(".open"))
+            .is_some_and(is_number)
     }
 }
 
@@ -75,7 +82,9 @@ impl Prefix {
     pub fn parse(text: &str) -> Option<Self> {
         let inside = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'.' | b'-');
         let first = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_';
-        let fits = text.len() <= PREFIX_BYTES && text.bytes().next().is_some_and(first) && text.bytes().all(inside);
+        let fits = text.len() <= PREFIX_BYTES
+            && text.bytes().next().is_some_and(first)
+            && text.bytes().all(inside);
         fits.then(|| Self(text.to_owned()))
     }
 
@@ -86,8 +95,11 @@ impl Prefix {
 
     /// Whether a name is a published one of this label, numbered or not, whatever its extension.
     pub fn owns_published(&self, label: &Label, name: &str) -> bool {
-        let rest = name.strip_prefix(self.0.as_str()).and_then(|rest| rest.strip_prefix('-'));
-        rest.and_then(|rest| rest.strip_prefix(label.0.as_str())).is_some_and(|rest| rest.starts_with('.'))
+        let rest = name
+            .strip_prefix(self.0.as_str())
+            .and_then(|rest| rest.strip_prefix('-'));
+        rest.and_then(|rest| rest.strip_prefix(label.0.as_str()))
+            .is_some_and(|rest| rest.starts_with('.'))
     }
 }
 
@@ -106,13 +118,19 @@ pub struct Published {
 impl Published {
     /// The name of one file.
     pub fn name(&self, label: &Label, number: u32) -> String {
-        files::name(self.prefix.as_str(), label.as_str(), self.numbered.then_some(number), self.extension.as_str())
+        files::name(
+            self.prefix.as_str(),
+            label.as_str(),
+            self.numbered.then_some(number),
+            self.extension.as_str(),
+        )
     }
 }
 
 /// Whether a path stays inside the folder and has no hidden part.
 pub(crate) fn is_visible(path: &str) -> bool {
-    path.split('/').all(|name| !name.is_empty() && !name.starts_with('.'))
+    path.split('/')
+        .all(|name| !name.is_empty() && !name.starts_with('.'))
 }
 
 fn is_number(text: &str) -> bool {
@@ -127,14 +145,49 @@ mod tests {
     #[test]
     fn nothing_that_a_config_or_a_host_says_leads_out_of_the_folder() {
         let too_long = "a".repeat(101);
-        for text in ["", ".", "..", "../x", "a/b", "/etc/passwd", ".hidden", "a\0b", "a b", "ä", "a\nb", "-a", too_long.as_str()] {
+        for text in [
+            "",
+            ".",
+            "..",
+            "../x",
+            "a/b",
+            "/etc/passwd",
+            ".hidden",
+            "a\0b",
+            "a b",
+            "ä",
+            "a\nb",
+            "-a",
+            too_long.as_str(),
+        ] {
             assert_eq!(Prefix::parse(text), None, "{text:?}");
         }
-        for text in ["", ".", "a.", ".a", "a..b", "a.b.c", "../x", "a/b", "a\0", "seventeen_letters"] {
+        for text in [
+            "",
+            ".",
+            "a.",
+            ".a",
+            "a..b",
+            "a.b.c",
+            "../x",
+            "a/b",
+            "a\0",
+            "seventeen_letters",
+        ] {
             assert_eq!(Extension::parse(text), None, "{text:?}");
         }
         let too_long = "a".repeat(65);
-        for text in ["", ".", "..", "a/b", "A", "a.b", "a_b", "é", too_long.as_str()] {
+        for text in [
+            "",
+            ".",
+            "..",
+            "a/b",
+            "A",
+            "a.b",
+            "a_b",
+            "é",
+            too_long.as_str(),
+        ] {
             assert_eq!(Label::parse(text), None, "{text:?}");
         }
     }
@@ -143,18 +196,41 @@ mod tests {
     fn a_name_belongs_to_one_label() {
         let (short, long) = (Label::parse("a").unwrap(), Label::parse("a-1").unwrap());
         let prefix = Prefix::parse("p").unwrap();
-        let names = Published { prefix: prefix.clone(), extension: Extension::parse("csv.part").unwrap(), numbered: true };
+        let names = Published {
+            prefix: prefix.clone(),
+            extension: Extension::parse("csv.part").unwrap(),
+            numbered: true,
+        };
         assert_eq!(names.name(&short, 1), "p-a.00001.csv.part");
-        assert!(short.owns_temporary(&short.temporary(12)) && !short.owns_temporary(&long.temporary(12)));
-        assert!(long.owns_temporary(&long.temporary(0)) && !long.owns_temporary(&short.temporary(0)));
-        assert!(prefix.owns_published(&short, &names.name(&short, 1)) && !prefix.owns_published(&long, &names.name(&short, 1)));
-        assert!(prefix.owns_published(&long, "p-a-1.csv") && !prefix.owns_published(&short, "p-a-1.csv"));
+        assert!(
+            short.owns_temporary(&short.temporary(12))
+                && !short.owns_temporary(&long.temporary(12))
+        );
+        assert!(
+            long.owns_temporary(&long.temporary(0)) && !long.owns_temporary(&short.temporary(0))
+        );
+        assert!(
+            prefix.owns_published(&short, &names.name(&short, 1))
+                && !prefix.owns_published(&long, &names.name(&short, 1))
+        );
+        assert!(
+            prefix.owns_published(&long, "p-a-1.csv")
+                && !prefix.owns_published(&short, "p-a-1.csv")
+        );
     }
 
     #[test]
     fn names_that_only_look_like_temporary_ones_are_left_alone() {
         let label = Label::parse("a").unwrap();
-        for name in [".a.open", ".a..open", ".a.x.open", ".a.1.opened", "a.1.open", ".ab.1.open", ".weir-folder"] {
+        for name in [
+            ".a.open",
+            ".a..open",
+            ".a.x.open",
+            ".a.1.opened",
+            "a.1.open",
+            ".ab.1.open",
+            ".weir-folder",
+        ] {
             assert!(!label.owns_temporary(name), "{name}");
         }
     }

@@ -26,7 +26,11 @@ const NO_ENTRY: [u8; ENTRY_BYTES] = [b'-'; ENTRY_BYTES];
 /// Creates the file if it is missing. `begin` calls this, so the sync in `precommit` covers its
 /// name.
 pub fn ensure(folder: &impl Folder) -> Result<(), Error> {
-    if folder.size(NAME).during(|| format!("look at {NAME}"))?.is_some() {
+    if folder
+        .size(NAME)
+        .during(|| format!("look at {NAME}"))?
+        .is_some()
+    {
         return Ok(());
     }
     match folder.create(NAME) {
@@ -39,7 +43,9 @@ pub fn ensure(folder: &impl Folder) -> Result<(), Error> {
 /// gone.
 pub fn has(folder: &impl Folder, label: &Label) -> Result<bool, Error> {
     let (place, entry) = place(label);
-    let found = folder.read(NAME, place, ENTRY_BYTES as u64).during(|| format!("read {NAME}"))?;
+    let found = folder
+        .read(NAME, place, ENTRY_BYTES as u64)
+        .during(|| format!("read {NAME}"))?;
     Ok(found.is_some_and(|bytes| bytes == entry))
 }
 
@@ -72,8 +78,16 @@ fn write(folder: &impl Folder, place: u64, entry: &[u8]) -> Result<(), Error> {
 /// A label's offset and entry. The hash is FNV-1a, so labels that differ in one digit never share a
 /// place.
 fn place(label: &Label) -> (u64, Vec<u8>) {
-    let hash = label.as_str().bytes().fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3));
-    (hash % PLACES * ENTRY_BYTES as u64, format!("{hash:016x}").into_bytes())
+    let hash = label
+        .as_str()
+        .bytes()
+        .fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
+            (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
+        });
+    (
+        hash % PLACES * ENTRY_BYTES as u64,
+        format!("{hash:016x}").into_bytes(),
+    )
 }
 
 #[cfg(test)]
@@ -86,19 +100,31 @@ mod tests {
     #[test]
     fn an_entry_is_where_it_was_written_by_every_version() {
         let (at, entry) = place(&Label::parse("orders-g1-e1-l0-a0").unwrap());
-        assert_eq!((at, entry.as_slice()), (23856, b"b6ee6651dfdf55d3".as_slice()));
+        assert_eq!(
+            (at, entry.as_slice()),
+            (23856, b"b6ee6651dfdf55d3".as_slice())
+        );
     }
 
     #[test]
     fn the_transactions_that_are_under_way_at_one_time_have_places_of_their_own() {
-        let label = |epoch: u64, lane: u64| Label::parse(&format!("orders-abcdefgh23456-abcdefgh-g1-e{epoch}-l{lane}-a0")).unwrap();
+        let label = |epoch: u64, lane: u64| {
+            Label::parse(&format!(
+                "orders-abcdefgh23456-abcdefgh-g1-e{epoch}-l{lane}-a0"
+            ))
+            .unwrap()
+        };
         for epoch in [10, 70, 1234] {
             let places: BTreeSet<u64> = (epoch..epoch + 2)
                 .flat_map(|epoch| (0..10).map(move |lane| (epoch, lane)))
                 .map(|(epoch, lane)| place(&label(epoch, lane)).0)
                 .collect();
             assert_eq!(places.len(), 20);
-            assert!(places.iter().all(|place| place % 16 == 0 && *place < 1 << 16));
+            assert!(
+                places
+                    .iter()
+                    .all(|place| place % 16 == 0 && *place < 1 << 16)
+            );
         }
     }
 }

@@ -50,10 +50,19 @@ impl<F: Folder> Roller<F> {
     }
 
     /// Does the work that is due. Returns the milliseconds until the next call, if one is needed.
-    pub(crate) fn tick(&mut self, folder: &F, instance: &Instance, last: bool) -> Result<Option<u32>, Error> {
+    pub(crate) fn tick(
+        &mut self,
+        folder: &F,
+        instance: &Instance,
+        last: bool,
+    ) -> Result<Option<u32>, Error> {
         let (started_ms, slice_ms) = ((instance.clock)(), SLICE_MS.min(instance.call_limit_ms / 4));
-        let mut next_ms = self.interval_ms.map(|interval_ms| started_ms + i64::from(interval_ms));
-        let (own, others): (Vec<_>, Vec<_>) = Queue::all(folder)?.into_iter().partition(|queue| *queue == self.own);
+        let mut next_ms = self
+            .interval_ms
+            .map(|interval_ms| started_ms + i64::from(interval_ms));
+        let (own, others): (Vec<_>, Vec<_>) = Queue::all(folder)?
+            .into_iter()
+            .partition(|queue| *queue == self.own);
         if own.is_empty() && std::mem::take(&mut self.had_entries) {
             return Err(Error::QueueGone(self.own.path().to_owned()));
         }
@@ -62,7 +71,11 @@ impl<F: Folder> Roller<F> {
         for queue in own.iter().chain(&others) {
             let wait_ms = loop {
                 match self.step(folder, queue, instance.clock, last) {
-                    Ok(Outcome::Worked) if (instance.clock)().abs_diff(started_ms) >= slice_ms.into() => return Ok(Some(0)),
+                    Ok(Outcome::Worked)
+                        if (instance.clock)().abs_diff(started_ms) >= slice_ms.into() =>
+                    {
+                        return Ok(Some(0));
+                    }
                     Ok(Outcome::Worked) => {}
                     Ok(Outcome::Idle { wait_ms }) => break wait_ms,
                     Err(error) if *queue == self.own => {
@@ -70,19 +83,37 @@ impl<F: Folder> Roller<F> {
                         break None;
                     }
                     Err(error) => {
-                        weir_sdk::info!("cannot publish the records of another sink in {}: {error}", queue.path());
+                        weir_sdk::info!(
+                            "cannot publish the records of another sink in {}: {error}",
+                            queue.path()
+                        );
                         break Some(ADOPT_AFTER_MS);
                     }
                 }
             };
-            next_ms = next_ms.into_iter().chain(wait_ms.map(|wait_ms| (instance.clock)() + wait_ms)).min();
+            next_ms = next_ms
+                .into_iter()
+                .chain(wait_ms.map(|wait_ms| (instance.clock)() + wait_ms))
+                .min();
         }
         own_result?;
-        Ok(next_ms.filter(|_| !last).map(|next_ms| (next_ms - (instance.clock)()).clamp(0, u32::MAX.into()) as u32))
+        Ok(next_ms
+            .filter(|_| !last)
+            .map(|next_ms| (next_ms - (instance.clock)()).clamp(0, u32::MAX.into()) as u32))
     }
 
-    fn step(&mut self, folder: &F, queue: &Queue, clock: fn() -> i64, last: bool) -> Result<Outcome, Error> {
-        if let Some(index) = self.attempts.iter().position(|attempt| attempt.queue() == queue) {
+    fn step(
+        &mut self,
+        folder: &F,
+        queue: &Queue,
+        clock: fn() -> i64,
+        last: bool,
+    ) -> Result<Outcome, Error> {
+        if let Some(index) = self
+            .attempts
+            .iter()
+            .position(|attempt| attempt.queue() == queue)
+        {
             let unfinished = self.attempts.swap_remove(index).advance(folder)?;
             self.attempts.extend(unfinished);
             return Ok(Outcome::Worked);
@@ -96,7 +127,10 @@ impl<F: Folder> Roller<F> {
         if wait_ms.is_none_or(|wait_ms| wait_ms > 0) {
             // Damage is reported last, so that it holds up no other records.
             return match listing.damaged.first() {
-                Some(first) => Err(Error::Damaged { first: first.clone(), count: listing.damaged.len() }),
+                Some(first) => Err(Error::Damaged {
+                    first: first.clone(),
+                    count: listing.damaged.len(),
+                }),
                 None => Ok(Outcome::Idle { wait_ms }),
             };
         }
@@ -106,12 +140,30 @@ impl<F: Folder> Roller<F> {
         self.last_id = self.last_id.wrapping_add(1);
         match listing.rolls.first().map(|&roll| (roll, roll.state)) {
             None => {
-                let due_ms = listing.segments.iter().map(|segment| segment.due_ms).fold(now_ms, i64::min);
-                let path = queue.at(&Roll { id: self.last_id, due_ms, state: State::Joining });
-                folder.make_folder(&path).during(|| format!("create the folder {path}"))?;
+                let due_ms = listing
+                    .segments
+                    .iter()
+                    .map(|segment| segment.due_ms)
+                    .fold(now_ms, i64::min);
+                let path = queue.at(&Roll {
+                    id: self.last_id,
+                    due_ms,
+                    state: State::Joining,
+                });
+                folder
+                    .make_folder(&path)
+                    .during(|| format!("create the folder {path}"))?;
             }
-            Some((roll, State::Joining)) => self.attempts.push(Attempt::new(folder, queue, roll, self.last_id, listing.segments)?),
-            Some((roll, State::Joined { attempt })) => finish::publish(folder, queue, roll, attempt)?,
+            Some((roll, State::Joining)) => self.attempts.push(Attempt::new(
+                folder,
+                queue,
+                roll,
+                self.last_id,
+                listing.segments,
+            )?),
+            Some((roll, State::Joined { attempt })) => {
+                finish::publish(folder, queue, roll, attempt)?
+            }
             Some((roll, State::Done)) => finish::clear(folder, queue, roll)?,
         }
         Ok(Outcome::Worked)
@@ -119,14 +171,20 @@ impl<F: Folder> Roller<F> {
 
     /// The time until a queue has work for this instance, or none if the queue is empty.
     fn wait_ms(&self, queue: &Queue, listing: &Listing, now_ms: i64, last: bool) -> Option<i64> {
-        let due_ms = listing.segments.iter().map(|segment| segment.due_ms).chain(listing.rolls.iter().map(|roll| roll.due_ms)).min()?;
+        let due_ms = listing
+            .segments
+            .iter()
+            .map(|segment| segment.due_ms)
+            .chain(listing.rolls.iter().map(|roll| roll.due_ms))
+            .min()?;
         let wait_ms = due_ms - now_ms;
         if *queue != self.own {
             return Some(wait_ms + ADOPT_AFTER_MS);
         }
         // A longer wait means that the interval was shortened or removed, or the clock was set
         // back.
-        let at_once = last || !listing.rolls.is_empty() || wait_ms > self.interval_ms.unwrap_or(0).into();
+        let at_once =
+            last || !listing.rolls.is_empty() || wait_ms > self.interval_ms.unwrap_or(0).into();
         Some(if at_once { 0 } else { wait_ms })
     }
 }

@@ -28,9 +28,16 @@ enum Missing {
 
 /// Publishes the files of a prepared transaction that are not published yet.
 /// It can never be sure enough to answer `lost`.
-pub fn commit(folder: &impl Folder, directory: &Directory, label: &Label, handle: &Handle) -> Result<Verdict, Error> {
+pub fn commit(
+    folder: &impl Folder,
+    directory: &Directory,
+    label: &Label,
+    handle: &Handle,
+) -> Result<Verdict, Error> {
     let prepared = prepared(folder, label, handle)?;
-    if prepared.len() < handle.files as usize && missing(folder, directory, label, handle, &prepared)? == Missing::Unaccounted {
+    if prepared.len() < handle.files as usize
+        && missing(folder, directory, label, handle, &prepared)? == Missing::Unaccounted
+    {
         report_gone(directory, label, record::NAME);
         return Ok(Verdict::Unknown);
     }
@@ -62,28 +69,48 @@ fn prepared(folder: &impl Folder, label: &Label, handle: &Handle) -> Result<Vec<
     if numbers.len() < handle.files as usize || found == handle.bytes {
         return Ok(numbers);
     }
-    Err(Error::Changed { label: label.clone(), expected: handle.bytes, found })
+    Err(Error::Changed {
+        label: label.clone(),
+        expected: handle.bytes,
+        found,
+    })
 }
 
 /// Explains the files that are not in `prepared`. Fails if they may be in another folder.
-fn missing(folder: &impl Folder, directory: &Directory, label: &Label, handle: &Handle, prepared: &[u32]) -> Result<Missing, Error> {
+fn missing(
+    folder: &impl Folder,
+    directory: &Directory,
+    label: &Label,
+    handle: &Handle,
+    prepared: &[u32],
+) -> Result<Missing, Error> {
     // A committer writes its note before its first rename, so this holds during a race too.
     if record::has(folder, label)? || are_published(folder, label, handle, prepared)? {
         return Ok(Missing::Published);
     }
     check_folder(folder, directory, label, handle.folder.as_str())?;
-    Ok(if handle.recorded { Missing::Unaccounted } else { Missing::Published })
+    Ok(if handle.recorded {
+        Missing::Unaccounted
+    } else {
+        Missing::Published
+    })
 }
 
 /// Logs the likely cause of the verdict `unknown`.
 pub(crate) fn report_gone(directory: &Directory, label: &Label, notes: &str) {
     weir_sdk::info!(
-        "files of {label} are gone, and {notes} does not say that they were published: does a job delete old or hidden files in {directory}?"
+        "files of {label} are gone, and {notes} does not say that they were published: does a job \
+         delete old or hidden files in {directory}?"
     );
 }
 
 /// Fails unless the folder's marker has the id from the handle.
-pub(crate) fn check_folder(folder: &impl Folder, directory: &Directory, label: &Label, expected: &str) -> Result<(), Error> {
+pub(crate) fn check_folder(
+    folder: &impl Folder,
+    directory: &Directory,
+    label: &Label,
+    expected: &str,
+) -> Result<(), Error> {
     let found = marker::read(folder)?;
     if found.as_ref().is_none_or(|id| id.as_str() != expected) {
         return Err(Error::OtherFolder {
@@ -97,7 +124,12 @@ pub(crate) fn check_folder(folder: &impl Folder, directory: &Directory, label: &
     Ok(())
 }
 
-fn are_published(folder: &impl Folder, label: &Label, handle: &Handle, prepared: &[u32]) -> Result<bool, Error> {
+fn are_published(
+    folder: &impl Folder,
+    label: &Label,
+    handle: &Handle,
+    prepared: &[u32],
+) -> Result<bool, Error> {
     for number in (0..handle.files).filter(|number| prepared.binary_search(number).is_err()) {
         if size(folder, &handle.published.name(label, number))?.is_none() {
             return Ok(false);
@@ -107,16 +139,28 @@ fn are_published(folder: &impl Folder, label: &Label, handle: &Handle, prepared:
 }
 
 /// Whether this call published a file that had its temporary name a moment ago.
-fn publish(folder: &impl Folder, label: &Label, handle: &Handle, number: u32) -> Result<bool, Error> {
-    let (temporary, published) = (label.temporary(number), handle.published.name(label, number));
+fn publish(
+    folder: &impl Folder,
+    label: &Label,
+    handle: &Handle,
+    number: u32,
+) -> Result<bool, Error> {
+    let (temporary, published) = (
+        label.temporary(number),
+        handle.published.name(label, number),
+    );
     if size(folder, &published)?.is_none() {
         // Not there any more: another committer was faster, and a reader took the file.
-        return if_present(folder.rename(&temporary, &published)).during(|| format!("rename {temporary} to {published}"));
+        return if_present(folder.rename(&temporary, &published))
+            .during(|| format!("rename {temporary} to {published}"));
     }
     // Published by another committer a moment ago, unless the temporary name is there, too.
     match size(folder, &temporary)? {
         None => Ok(false),
-        Some(_) => Err(Error::Both { temporary, published }),
+        Some(_) => Err(Error::Both {
+            temporary,
+            published,
+        }),
     }
 }
 
@@ -129,15 +173,28 @@ pub fn abort(folder: &impl Folder, prefix: Option<&Prefix>, label: &Label) -> Re
     };
     let stage = label.stage();
     let is_staged = |name: &str| name == stage || name == history::NAME;
-    let wanted = |name: &str| is_published(name) || is_staged(name) || label.owns_temporary(name) || marker::is_unfinished(name);
-    let names = folder.names(&wanted).during(|| "read the folder".to_owned())?;
+    let wanted = |name: &str| {
+        is_published(name)
+            || is_staged(name)
+            || label.owns_temporary(name)
+            || marker::is_unfinished(name)
+    };
+    let names = folder
+        .names(&wanted)
+        .during(|| "read the folder".to_owned())?;
     if let Some(name) = names.iter().find(|name| is_published(name)) {
-        return Err(Error::Committed { label: label.clone(), name: name.clone() });
+        return Err(Error::Committed {
+            label: label.clone(),
+            name: name.clone(),
+        });
     }
     if record::has(folder, label)? {
         // The first file is published first. If it is still hidden, the commit published nothing.
         if !names.contains(&label.temporary(0)) {
-            return Err(Error::Committed { label: label.clone(), name: record::EVIDENCE.to_owned() });
+            return Err(Error::Committed {
+                label: label.clone(),
+                name: record::EVIDENCE.to_owned(),
+            });
         }
         record::take_back(folder, label)?;
     }

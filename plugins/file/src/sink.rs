@@ -3,7 +3,9 @@
 use std::time::SystemTime;
 
 use weir_sdk::files::{Compression, lines};
-use weir_sdk::{Batch, Format, Input, Prepared, Rejection, Role, Timer, Transaction, Verdict, Wishes};
+use weir_sdk::{
+    Batch, Format, Input, Prepared, Rejection, Role, Timer, Transaction, Verdict, Wishes,
+};
 
 use crate::config::Config;
 use crate::error::Error;
@@ -34,8 +36,18 @@ pub struct Instance {
 impl Instance {
     /// An instance on the system's clock.
     pub fn new(pipeline: &str, sink: &str, call_limit_ms: u32, draw: fn() -> [u8; 16]) -> Self {
-        let clock = || SystemTime::UNIX_EPOCH.elapsed().map_or(0, |since| since.as_millis() as i64);
-        Self { owner: format!("{pipeline}.{sink}"), call_limit_ms, random: draw(), draw, clock }
+        let clock = || {
+            SystemTime::UNIX_EPOCH
+                .elapsed()
+                .map_or(0, |since| since.as_millis() as i64)
+        };
+        Self {
+            owner: format!("{pipeline}.{sink}"),
+            call_limit_ms,
+            random: draw(),
+            draw,
+            clock,
+        }
     }
 }
 
@@ -61,12 +73,30 @@ enum Layout<F: Folder> {
 
 impl<F: Folder> Sink<F> {
     /// Checks the config against the input. Changes nothing in the folder.
-    pub fn new(config: Config, format: Format, columns: &[String], role: Role, folder: F, instance: Instance) -> Result<Self, Error> {
-        let input = Input { format, columns: columns.to_vec() };
+    pub fn new(
+        config: Config,
+        format: Format,
+        columns: &[String],
+        role: Role,
+        folder: F,
+        instance: Instance,
+    ) -> Result<Self, Error> {
+        let input = Input {
+            format,
+            columns: columns.to_vec(),
+        };
         config.files.ask_for_headers();
         config.files.check_input(&input, role)?;
         let roller = Roller::new(&instance, config.roll_interval_ms);
-        let sink = Self { config, input, role, folder, instance, roller, may_have_history: true };
+        let sink = Self {
+            config,
+            input,
+            role,
+            folder,
+            instance,
+            roller,
+            may_have_history: true,
+        };
         if role == Role::Probe {
             sink.probe()?;
         }
@@ -75,19 +105,33 @@ impl<F: Folder> Sink<F> {
 
     fn probe(&self) -> Result<(), Error> {
         let marker = marker::read(&self.folder)?.map(|_| marker::NAME);
-        let absent = format!("{}.{}.probe", marker::NAME, marker::FolderId::new(self.instance.random).as_str());
+        let absent = format!(
+            "{}.{}.probe",
+            marker::NAME,
+            marker::FolderId::new(self.instance.random).as_str()
+        );
         self.folder
             .check_changeable(&absent, marker)
-            .map_err(|fault| Error::NotWritable { directory: self.config.directory.clone(), fault })
+            .map_err(|fault| Error::NotWritable {
+                directory: self.config.directory.clone(),
+                fault,
+            })
     }
 
     /// Fails if the label was committed before, even if readers have taken its files.
     fn check_unused(&mut self, label: &Label) -> Result<(), Error> {
         if let Some(published) = self.published() {
             for numbered in [false, true] {
-                let name = Published { numbered, ..published.clone() }.name(label, 0);
+                let name = Published {
+                    numbered,
+                    ..published.clone()
+                }
+                .name(label, 0);
                 if steps::size(&self.folder, &name)?.is_some() {
-                    return Err(Error::Taken { label: label.clone(), name });
+                    return Err(Error::Taken {
+                        label: label.clone(),
+                        name,
+                    });
                 }
             }
         }
@@ -95,24 +139,42 @@ impl<F: Folder> Sink<F> {
             self.may_have_history = steps::size(&self.folder, history::NAME)?.is_some();
         }
         if self.may_have_history && history::has(&self.folder, label)? {
-            return Err(Error::Taken { label: label.clone(), name: history::EVIDENCE.to_owned() });
+            return Err(Error::Taken {
+                label: label.clone(),
+                name: history::EVIDENCE.to_owned(),
+            });
         }
         if record::has(&self.folder, label)? {
-            return Err(Error::Taken { label: label.clone(), name: record::EVIDENCE.to_owned() });
+            return Err(Error::Taken {
+                label: label.clone(),
+                name: record::EVIDENCE.to_owned(),
+            });
         }
         Ok(())
     }
 
     /// Whether transactions need no stage.
     fn is_plain(&self) -> bool {
-        let Config { prefix, files, roll_interval_ms, .. } = &self.config;
-        prefix.is_some() && files.compression == Compression::None && !files.is_parquet() && roll_interval_ms.is_none()
+        let Config {
+            prefix,
+            files,
+            roll_interval_ms,
+            ..
+        } = &self.config;
+        prefix.is_some()
+            && files.compression == Compression::None
+            && !files.is_parquet()
+            && roll_interval_ms.is_none()
     }
 
     /// The names of plain transactions with this prefix.
     fn published(&self) -> Option<Published> {
         let (prefix, files) = (self.config.prefix.clone()?, &self.config.files);
-        Some(Published { prefix, extension: files.plain_extension(self.input.format), numbered: files.roll_bytes.is_some() })
+        Some(Published {
+            prefix,
+            extension: files.plain_extension(self.input.format),
+            numbered: files.roll_bytes.is_some(),
+        })
     }
 }
 
@@ -132,17 +194,38 @@ impl<F: Folder> weir_sdk::Sink for Sink<F> {
             Some(published) => {
                 record::ensure(&self.folder)?;
                 let header = self.config.files.header_line(&self.input);
-                Layout::Plain(Box::new(Plain::begin(&self.folder, label, folder_id, published, header, self.config.files.roll_bytes)?))
+                Layout::Plain(Box::new(Plain::begin(
+                    &self.folder,
+                    label,
+                    folder_id,
+                    published,
+                    header,
+                    self.config.files.roll_bytes,
+                )?))
             }
-            None => Layout::Staged(Box::new(Staged::begin(&self.folder, label, folder_id, &self.config, &self.input)?)),
+            None => Layout::Staged(Box::new(Staged::begin(
+                &self.folder,
+                label,
+                folder_id,
+                &self.config,
+                &self.input,
+            )?)),
         }))
     }
 
-    fn invoke(&mut self, mut transaction: Self::Open, batch: Batch<'_>) -> Result<(Self::Open, Vec<Rejection>), Error> {
+    fn invoke(
+        &mut self,
+        mut transaction: Self::Open,
+        batch: Batch<'_>,
+    ) -> Result<(Self::Open, Vec<Rejection>), Error> {
         let rejections = match &mut transaction.0 {
             Layout::Plain(open) => {
-                let rejections =
-                    lines::write(batch, self.input.format, self.config.files.separator, |bytes| open.append(&self.folder, bytes))?;
+                let rejections = lines::write(
+                    batch,
+                    self.input.format,
+                    self.config.files.separator,
+                    |bytes| open.append(&self.folder, bytes),
+                )?;
                 open.end_batch(u64::from(batch.count).saturating_sub(rejections.len() as u64))?;
                 rejections
             }
@@ -153,23 +236,42 @@ impl<F: Folder> weir_sdk::Sink for Sink<F> {
 
     fn precommit(&mut self, transaction: Self::Open) -> Result<Prepared, Error> {
         let (handle, records) = match transaction.0 {
-            Layout::Plain(open) => open.precommit(&self.folder).and_then(|(handle, records)| Ok((handle.to_bytes()?, records)))?,
+            Layout::Plain(open) => open
+                .precommit(&self.folder)
+                .and_then(|(handle, records)| Ok((handle.to_bytes()?, records)))?,
             Layout::Staged(open) => open.precommit(&self.folder)?,
         };
-        Ok(Prepared { handle, records: u32::try_from(records).ok() })
+        Ok(Prepared {
+            handle,
+            records: u32::try_from(records).ok(),
+        })
     }
 
     /// Makes a prepared transaction visible. With `roll_interval`, it queues it for `tick`.
-    fn commit(&mut self, Transaction { label, .. }: &Transaction, handle: &[u8]) -> Result<Verdict, Error> {
+    fn commit(
+        &mut self,
+        Transaction { label, .. }: &Transaction,
+        handle: &[u8],
+    ) -> Result<Verdict, Error> {
         if self.role != Role::Committer {
-            return Err(Error::Contract(format!("commit in an instance with {:?}", self.role)));
+            return Err(Error::Contract(format!(
+                "commit in an instance with {:?}",
+                self.role
+            )));
         }
         let (label, directory) = (parse(label)?, &self.config.directory);
         match Handle::parse(handle) {
             Ok(handle) => settle::commit(&self.folder, directory, &label, &handle),
             Err(error) => {
                 let handle = StagedHandle::parse(handle).ok_or(error)?;
-                staged::settle::commit(&self.folder, directory, self.roller.queue(), &label, &handle, (self.instance.clock)())
+                staged::settle::commit(
+                    &self.folder,
+                    directory,
+                    self.roller.queue(),
+                    &label,
+                    &handle,
+                    (self.instance.clock)(),
+                )
             }
         }
     }

@@ -1,8 +1,8 @@
 //! A transaction with a template, compression, Parquet or `roll_interval`.
 //!
-//! It writes into a hidden folder of its own, the *stage*. The SDK's writer turns the records of each
-//! stem into compressed *chunks*. These go into the future visible files, or with `roll_interval` into
-//! one segment.
+//! It writes into a hidden folder of its own, the *stage*. The SDK's writer turns the records of
+//! each stem into compressed *chunks*. These go into the future visible files, or with
+//! `roll_interval` into one segment.
 
 pub(crate) mod files;
 pub(crate) mod handle;
@@ -42,36 +42,78 @@ pub(crate) struct Staged<F: Folder> {
 
 enum Output<F: Folder> {
     Files(Files<F>),
-    Segment { writer: segment::Writer<F>, interval_ms: u32 },
+    Segment {
+        writer: segment::Writer<F>,
+        interval_ms: u32,
+    },
 }
 
 impl<F: Folder> Staged<F> {
     /// Claims the label by making its stage.
-    pub(crate) fn begin(folder: &F, label: Label, folder_id: FolderId, config: &Config, input: &Input) -> Result<Self, Error> {
-        let Settings { compression, roll_bytes, .. } = config.files;
+    pub(crate) fn begin(
+        folder: &F,
+        label: Label,
+        folder_id: FolderId,
+        config: &Config,
+        input: &Input,
+    ) -> Result<Self, Error> {
+        let Settings {
+            compression,
+            roll_bytes,
+            ..
+        } = config.files;
         let (mut settings, mut header) = (config.files.clone(), Vec::new());
         if config.roll_interval_ms.is_some() {
             // The roll decides where files begin, and puts the header there.
-            header = compression.apply(settings.header_line(input)).map_err(|error| Error::Encode(error.to_string()))?;
+            header = compression
+                .apply(settings.header_line(input))
+                .map_err(|error| Error::Encode(error.to_string()))?;
             settings.header = false;
         }
         let writer = Writer::new(&settings, input)?;
-        let layout = Layout { extension: settings.extension(input.format), compression, header, roll_bytes };
+        let layout = Layout {
+            extension: settings.extension(input.format),
+            compression,
+            header,
+            roll_bytes,
+        };
         let stage = label.stage();
         match folder.make_folder(&stage) {
-            Err(fault) if fault.cause == Cause::Exists => return Err(Error::Taken { label, name: stage }),
+            Err(fault) if fault.cause == Cause::Exists => {
+                return Err(Error::Taken { label, name: stage });
+            }
             made => made.during(|| format!("create the folder {stage}"))?,
         }
         let output = match config.roll_interval_ms {
-            Some(interval_ms) => Output::Segment { writer: segment::Writer::create(folder, &stage, &layout)?, interval_ms },
+            Some(interval_ms) => Output::Segment {
+                writer: segment::Writer::create(folder, &stage, &layout)?,
+                interval_ms,
+            },
             None => Output::Files(Files::new(manifest::of_stage(&stage))),
         };
-        let buffers_bytes = if settings.is_parquet() { PARQUET_BUFFERS_BYTES } else { BUFFERS_BYTES };
-        Ok(Self { label, folder_id, layout, writer, buffers_bytes, output, stems: 0 })
+        let buffers_bytes = if settings.is_parquet() {
+            PARQUET_BUFFERS_BYTES
+        } else {
+            BUFFERS_BYTES
+        };
+        Ok(Self {
+            label,
+            folder_id,
+            layout,
+            writer,
+            buffers_bytes,
+            output,
+            stems: 0,
+        })
     }
 
     /// Takes a batch. `now_ms` is the time of records that have none.
-    pub(crate) fn invoke(&mut self, folder: &F, batch: Batch<'_>, now_ms: i64) -> Result<Vec<Rejection>, Error> {
+    pub(crate) fn invoke(
+        &mut self,
+        folder: &F,
+        batch: Batch<'_>,
+        now_ms: i64,
+    ) -> Result<Vec<Rejection>, Error> {
         let rejections = self.writer.write(batch, now_ms)?;
         check_files(self.writer.open_count() as u64)?;
         self.writer.shrink(self.buffers_bytes)?;
@@ -85,15 +127,32 @@ impl<F: Folder> Staged<F> {
         self.store(folder)?;
         let (bytes, interval_ms) = match self.output {
             Output::Files(files) => (files.finish(folder, Vec::new())?, None),
-            Output::Segment { writer, interval_ms } => (writer.finish(folder)?, Some(interval_ms)),
+            Output::Segment {
+                writer,
+                interval_ms,
+            } => (writer.finish(folder)?, Some(interval_ms)),
         };
         steps::sync(folder, steps::ROOT)?;
-        Ok((StagedHandle::new(&self.label, &self.folder_id, bytes, interval_ms).to_bytes()?, self.writer.records()))
+        Ok((
+            StagedHandle::new(&self.label, &self.folder_id, bytes, interval_ms).to_bytes()?,
+            self.writer.records(),
+        ))
     }
 
     /// Writes the chunks that are ready.
     fn store(&mut self, folder: &F) -> Result<(), Error> {
-        for Piece { stem, number, bytes, is_first, .. } in self.writer.take_pieces().into_iter().filter(|piece| !piece.bytes.is_empty()) {
+        for Piece {
+            stem,
+            number,
+            bytes,
+            is_first,
+            ..
+        } in self
+            .writer
+            .take_pieces()
+            .into_iter()
+            .filter(|piece| !piece.bytes.is_empty())
+        {
             self.stems += u64::from(is_first && number == 0);
             match &mut self.output {
                 Output::Files(files) => {
@@ -111,5 +170,9 @@ impl<F: Folder> Staged<F> {
 }
 
 fn check_files(count: u64) -> Result<(), Error> {
-    if count > FILES.into() { Err(Error::TooManyFiles { limit: FILES }) } else { Ok(()) }
+    if count > FILES.into() {
+        Err(Error::TooManyFiles { limit: FILES })
+    } else {
+        Ok(())
+    }
 }

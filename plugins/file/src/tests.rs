@@ -1,6 +1,11 @@
 //! Native tests of the sink, in a real folder and in a simulated one that crashes and fails.
 
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test may stop at the first surprise")]
+#![allow(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::panic,
+    reason = "a test may stop at the first surprise"
+)]
 
 mod memory;
 mod rig;
@@ -43,11 +48,23 @@ static ID: Cell<u8> = const { Cell::new(1) };
 fn instance() -> Instance {
     static COUNT: AtomicU64 = AtomicU64::new(1 << 60);
     let random = (u128::from(COUNT.fetch_add(1, Ordering::Relaxed)) << 64).to_be_bytes();
-    Instance { clock: || NOW_MS.get(), random, ..Instance::new("orders", "archive", 60_000, || [ID.replace(1); 16]) }
+    Instance {
+        clock: || NOW_MS.get(),
+        random,
+        ..Instance::new("orders", "archive", 60_000, || [ID.replace(1); 16])
+    }
 }
 
 fn open<F: Folder>(config: &str, role: Role, folder: F) -> Sink<F> {
-    open_with(Config::parse(config).unwrap(), Format::Json, &[], role, folder, instance()).unwrap()
+    open_with(
+        Config::parse(config).unwrap(),
+        Format::Json,
+        &[],
+        role,
+        folder,
+        instance(),
+    )
+    .unwrap()
 }
 
 fn open_with<F: Folder>(
@@ -58,7 +75,10 @@ fn open_with<F: Folder>(
     folder: F,
     facts: Instance,
 ) -> Result<Sink<F>, Error> {
-    Ok(Sink::new(crate::sink::Sink::new(config, format, columns, role, folder, facts)?, role))
+    Ok(Sink::new(
+        crate::sink::Sink::new(config, format, columns, role, folder, facts)?,
+        role,
+    ))
 }
 
 fn begin_with_id<F: Folder>(writer: &mut Sink<F>, label: &str, id: u8) -> Result<(), Error> {
@@ -68,11 +88,20 @@ fn begin_with_id<F: Folder>(writer: &mut Sink<F>, label: &str, id: u8) -> Result
 
 fn lines(text: &str) -> Batch<'_> {
     let count = text.lines().count() as u32;
-    Batch { framing: Framing::LineFeed, count, bytes: text.as_bytes(), ..Batch::EMPTY }
+    Batch {
+        framing: Framing::LineFeed,
+        count,
+        bytes: text.as_bytes(),
+        ..Batch::EMPTY
+    }
 }
 
 /// Everything up to a prepared transaction.
-fn prepare<F: Folder>(sink: &mut Sink<F>, label: &str, batches: &[&str]) -> Result<Prepared, Error> {
+fn prepare<F: Folder>(
+    sink: &mut Sink<F>,
+    label: &str,
+    batches: &[&str],
+) -> Result<Prepared, Error> {
     sink.begin(label)?;
     for batch in batches {
         assert_eq!(sink.invoke(label, lines(batch))?, []);
@@ -93,7 +122,9 @@ fn visible<F: Folder>(folder: &F) -> Vec<(String, String)> {
 
 /// The hidden names, except for the marker and the record.
 fn hidden<F: Folder>(folder: &F) -> Vec<String> {
-    folder.names(&|name| name.starts_with('.') && ![marker::NAME, record::NAME].contains(&name)).unwrap()
+    folder
+        .names(&|name| name.starts_with('.') && ![marker::NAME, record::NAME].contains(&name))
+        .unwrap()
 }
 
 fn contents(files: &[(String, String)]) -> Vec<&str> {

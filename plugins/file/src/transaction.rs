@@ -51,7 +51,16 @@ impl<F: Folder> Transaction<F> {
         header: Vec<u8>,
         roll_bytes: Option<u64>,
     ) -> Result<Self, Error> {
-        let mut transaction = Self { label, folder_id, published, header, roll_bytes, current: None, complete: Vec::new(), records: 0 };
+        let mut transaction = Self {
+            label,
+            folder_id,
+            published,
+            header,
+            roll_bytes,
+            current: None,
+            complete: Vec::new(),
+            records: 0,
+        };
         transaction.next_file(folder)?;
         Ok(transaction)
     }
@@ -84,7 +93,8 @@ impl<F: Folder> Transaction<F> {
             folder: self.folder_id,
             published: self.published,
             // `next_file` keeps the number within FILES.
-            files: u32::try_from(self.complete.len()).map_err(|_| Error::TooManyFiles { limit: FILES })?,
+            files: u32::try_from(self.complete.len())
+                .map_err(|_| Error::TooManyFiles { limit: FILES })?,
             bytes: self.complete.iter().sum(),
             recorded: true,
         };
@@ -105,11 +115,18 @@ impl<F: Folder> Transaction<F> {
     }
 
     fn next_file(&mut self, folder: &F) -> Result<&mut Output<F::File>, Error> {
-        let number = u32::try_from(self.complete.len()).ok().filter(|&number| number < FILES);
-        let name = self.label.temporary(number.ok_or(Error::TooManyFiles { limit: FILES })?);
+        let number = u32::try_from(self.complete.len())
+            .ok()
+            .filter(|&number| number < FILES);
+        let name = self
+            .label
+            .temporary(number.ok_or(Error::TooManyFiles { limit: FILES })?);
         let file = match folder.create(&name) {
             Err(fault) if fault.cause == crate::folder::Cause::Exists => {
-                return Err(Error::Taken { label: self.label.clone(), name });
+                return Err(Error::Taken {
+                    label: self.label.clone(),
+                    name,
+                });
             }
             created => created.during(|| format!("create {name}"))?,
         };
@@ -128,7 +145,12 @@ impl<F: Folder> Transaction<F> {
 
 impl<T: OutputFile> Output<T> {
     pub(crate) fn new(name: String, file: T) -> Self {
-        Self { name, file, written: 0, buffer: Vec::new() }
+        Self {
+            name,
+            file,
+            written: 0,
+            buffer: Vec::new(),
+        }
     }
 
     pub(crate) fn size(&self) -> u64 {

@@ -1,4 +1,5 @@
-//! The requests to a REST catalog, for one table. Only the caller repeats one that may have taken effect.
+//! The requests to a REST catalog, for one table. Only the caller repeats one that may have taken
+//! effect.
 
 use std::fmt;
 
@@ -13,9 +14,11 @@ use weir_sdk::{Error, ErrorKind};
 use crate::session::Session;
 use crate::table::{Properties, text};
 
-/// About 100,000 snapshots. Of a larger table, the sink loads only those that a branch or a tag names.
+/// About 100,000 snapshots. Of a larger table, the sink loads only those that a branch or a tag
+/// names.
 const TABLE_BYTES: usize = 64 << 20;
-const NO_URL: &str = "`catalog` takes the URL of a REST catalog, such as https://catalog.example:8181, without a login or a query";
+const NO_URL: &str = "`catalog` takes the URL of a REST catalog, such as https://catalog.example:8181, without a \
+     login or a query";
 
 pub(crate) struct Catalog {
     server: Server,
@@ -44,20 +47,47 @@ impl Catalog {
         mut namespace: Vec<String>,
         session: Session,
     ) -> Result<Self, Error> {
-        let (server, root) = Server::parse(url).filter(|(_, root)| !root.contains('?')).ok_or_else(|| refused(NO_URL))?;
-        let are_names =
-            namespace.len() > 1 && namespace.iter().all(|name| !matches!(&**name, "" | "." | "..") && !name.contains(char::is_control));
-        let name =
-            namespace.pop().filter(|_| are_names).ok_or_else(|| refused("`table` needs a namespace and a name, such as sales.orders"))?;
-        if prefix.as_ref().is_some_and(|prefix| !prefix.bytes().all(|byte| byte.is_ascii_graphic() && !b"?#".contains(&byte))) {
-            return Err(refused("`prefix` takes a part of a path, such as catalogs/shop; write a space as %20"));
+        let (server, root) = Server::parse(url)
+            .filter(|(_, root)| !root.contains('?'))
+            .ok_or_else(|| refused(NO_URL))?;
+        let are_names = namespace.len() > 1
+            && namespace.iter().all(|name| {
+                !matches!(&**name, "" | "." | "..") && !name.contains(char::is_control)
+            });
+        let name = namespace
+            .pop()
+            .filter(|_| are_names)
+            .ok_or_else(|| refused("`table` needs a namespace and a name, such as sales.orders"))?;
+        if prefix.as_ref().is_some_and(|prefix| {
+            !prefix
+                .bytes()
+                .all(|byte| byte.is_ascii_graphic() && !b"?#".contains(&byte))
+        }) {
+            return Err(refused(
+                "`prefix` takes a part of a path, such as catalogs/shop; write a space as %20",
+            ));
         }
-        Ok(Self { server, root: root.to_owned(), warehouse, prefix, namespace, name, session, settings: None })
+        Ok(Self {
+            server,
+            root: root.to_owned(),
+            warehouse,
+            prefix,
+            namespace,
+            name,
+            session,
+            settings: None,
+        })
     }
 
     pub(crate) fn target(&self) -> String {
-        let names: Vec<_> =
-            self.prefix.iter().chain(&self.warehouse).chain(&self.namespace).chain([&self.name]).map(|name| encode(name)).collect();
+        let names: Vec<_> = self
+            .prefix
+            .iter()
+            .chain(&self.warehouse)
+            .chain(&self.namespace)
+            .chain([&self.name])
+            .map(|name| encode(name))
+            .collect();
         format!("{}{}/{}", self.server, self.root, names.join("/"))
     }
 
@@ -76,17 +106,30 @@ impl Catalog {
                 answer => return answer.map(|answer| Some(answer.body)),
             }
         }
-        Err(refused(format!("the metadata of {self} has more than {} MiB; expire its snapshots", TABLE_BYTES >> 20)))
+        Err(refused(format!(
+            "the metadata of {self} has more than {} MiB; expire its snapshots",
+            TABLE_BYTES >> 20
+        )))
     }
 
-    /// False if another writer came first. A proxy may have sent the request twice, so that writer may be this one.
-    pub(crate) fn commit(&mut self, link: &Link<impl Platform>, requirements: Value, updates: Value) -> Result<bool, Error> {
+    /// False if another writer came first. A proxy may have sent the request twice, so that writer
+    /// may be this one.
+    pub(crate) fn commit(
+        &mut self,
+        link: &Link<impl Platform>,
+        requirements: Value,
+        updates: Value,
+    ) -> Result<bool, Error> {
         let url = format!("{}/{}", self.tables(link)?, encode(&self.name));
-        let body =
-            json!({ "identifier": { "namespace": self.namespace, "name": self.name }, "requirements": requirements, "updates": updates });
-        // A commit to another branch passes the requirements, but takes the sequence number and the ids of rows.
-        let is_outdated =
-            |error: &Error| error.code == "400" && ["sequence number", "first-row-id"].iter().any(|words| error.message.contains(words));
+        let body = json!({ "identifier": { "namespace": self.namespace, "name": self.name }, "requirements": requirements, "updates": updates });
+        // A commit to another branch passes the requirements, but takes the sequence number and the
+        // ids of rows.
+        let is_outdated = |error: &Error| {
+            error.code == "400"
+                && ["sequence number", "first-row-id"]
+                    .iter()
+                    .any(|words| error.message.contains(words))
+        };
         match self.ask(link, "commit to", &url, Some(&body)) {
             Err(error) if error.code == "409" || is_outdated(&error) => Ok(false),
             // A page for logins may answer 200, too.
@@ -96,23 +139,41 @@ impl Catalog {
     }
 
     /// False if it exists.
-    pub(crate) fn create(&mut self, link: &Link<impl Platform>, table: &Value) -> Result<bool, Error> {
+    pub(crate) fn create(
+        &mut self,
+        link: &Link<impl Platform>,
+        table: &Value,
+    ) -> Result<bool, Error> {
         let (namespaces, tables) = (self.namespaces(link)?, self.tables(link)?);
-        let exists = |error: Error| if error.code == "409" { Ok(false) } else { Err(error) };
+        let exists = |error: Error| {
+            if error.code == "409" {
+                Ok(false)
+            } else {
+                Err(error)
+            }
+        };
         match self.ask(link, "create", &tables, Some(table)) {
             Err(error) if error.code == "404" => {}
             answer => return answer.map_or_else(exists, |_| Ok(true)),
         }
         for depth in 1..=self.namespace.len() {
             let body = json!({ "namespace": self.namespace.get(..depth), "properties": {} });
-            self.ask(link, "create the namespace of", &namespaces, Some(&body)).map_or_else(exists, |_| Ok(true))?;
+            self.ask(link, "create the namespace of", &namespaces, Some(&body))
+                .map_or_else(exists, |_| Ok(true))?;
         }
-        self.ask(link, "create", &tables, Some(table)).map_or_else(exists, |_| Ok(true))
+        self.ask(link, "create", &tables, Some(table))
+            .map_or_else(exists, |_| Ok(true))
     }
 
     fn tables(&mut self, link: &Link<impl Platform>) -> Result<String, Error> {
-        let (namespaces, levels): (_, Vec<_>) = (self.namespaces(link)?, self.namespace.iter().map(|name| encode(name)).collect());
-        Ok(format!("{namespaces}/{}/tables", levels.join(self.setting("namespace-separator").unwrap_or("%1F"))))
+        let (namespaces, levels): (_, Vec<_>) = (
+            self.namespaces(link)?,
+            self.namespace.iter().map(|name| encode(name)).collect(),
+        );
+        Ok(format!(
+            "{namespaces}/{}/tables",
+            levels.join(self.setting("namespace-separator").unwrap_or("%1F"))
+        ))
     }
 
     fn namespaces(&mut self, link: &Link<impl Platform>) -> Result<String, Error> {
@@ -120,8 +181,11 @@ impl Catalog {
             self.settings = Some(self.ask_settings(link)?);
         }
         // Catalogs encode their prefix, but for Nessie's bar.
-        let prefix: String =
-            self.setting("prefix").iter().map(|prefix| format!("/{}", prefix.trim_matches('/').replace('|', "%7C"))).collect();
+        let prefix: String = self
+            .setting("prefix")
+            .iter()
+            .map(|prefix| format!("/{}", prefix.trim_matches('/').replace('|', "%7C")))
+            .collect();
         Ok(format!("{}/v1{prefix}/namespaces", self.url()))
     }
 
@@ -132,28 +196,43 @@ impl Catalog {
             defaults: Option<Properties>,
             overrides: Option<Properties>,
         }
-        let query: String = self.warehouse.iter().map(|name| format!("?warehouse={}", encode(name))).collect();
+        let query: String = self
+            .warehouse
+            .iter()
+            .map(|name| format!("?warehouse={}", encode(name)))
+            .collect();
         let url = format!("{}/v1/config{query}", self.url());
-        let answer = self.ask(link, "find the catalog of", &url, None).map_err(|error| match (&*error.code, error.kind) {
-            ("400" | "404", _) | ("", ErrorKind::Unavailable) => {
-                error.with_advice("check `warehouse`, and `catalog`, which ends before `/v1`")
-            }
-            _ => error,
-        })?;
-        let Settings { defaults, overrides } = serde_json::from_slice(&answer.body).map_err(|_| self.strange())?;
+        let answer =
+            self.ask(link, "find the catalog of", &url, None)
+                .map_err(|error| match (&*error.code, error.kind) {
+                    ("400" | "404", _) | ("", ErrorKind::Unavailable) => error
+                        .with_advice("check `warehouse`, and `catalog`, which ends before `/v1`"),
+                    _ => error,
+                })?;
+        let Settings {
+            defaults,
+            overrides,
+        } = serde_json::from_slice(&answer.body).map_err(|_| self.strange())?;
         let mut settings = defaults.unwrap_or_default();
         let overrides = overrides.unwrap_or_default();
         self.session.take_headers(&settings, false);
         self.session.take_headers(&overrides, true);
         settings.remove("uri");
-        settings.extend(self.prefix.clone().map(|prefix| ("prefix".to_owned(), prefix.into())));
+        settings.extend(
+            self.prefix
+                .clone()
+                .map(|prefix| ("prefix".to_owned(), prefix.into())),
+        );
         settings.extend(overrides);
         Ok(settings)
     }
 
     /// Without `/v1`.
     pub(crate) fn url(&self) -> String {
-        self.setting("uri").map_or_else(|| format!("{}{}", self.server, self.root), |uri| uri.trim_end_matches('/').to_owned())
+        self.setting("uri").map_or_else(
+            || format!("{}{}", self.server, self.root),
+            |uri| uri.trim_end_matches('/').to_owned(),
+        )
     }
 
     fn setting(&self, key: &str) -> Option<&str> {
@@ -161,14 +240,37 @@ impl Catalog {
     }
 
     pub(crate) fn strange(&self) -> Error {
-        Error::new(ErrorKind::Unavailable, format!("{} does not answer as a catalog of Iceberg does; check `catalog`", self.server))
+        Error::new(
+            ErrorKind::Unavailable,
+            format!(
+                "{} does not answer as a catalog of Iceberg does; check `catalog`",
+                self.server
+            ),
+        )
     }
 
     /// The code of an error is its status. `verb` continues "cannot ".
-    pub(crate) fn ask(&mut self, link: &Link<impl Platform>, verb: &str, url: &str, body: Option<&Value>) -> Result<Answer, Error> {
+    pub(crate) fn ask(
+        &mut self,
+        link: &Link<impl Platform>,
+        verb: &str,
+        url: &str,
+        body: Option<&Value>,
+    ) -> Result<Answer, Error> {
         let (server, path) = Server::parse(url).ok_or_else(|| self.strange())?;
-        let (method, limit) = if body.is_some() { (Method::Post, REPLY_LIMIT) } else { (Method::Get, TABLE_BYTES) };
-        let request = Request::new(method, &server, path.to_owned(), body.map(Value::to_string).unwrap_or_default().into());
-        self.session.send(link, &request, limit).map_err(|error| error.while_doing(&format!("cannot {verb} {self}")))
+        let (method, limit) = if body.is_some() {
+            (Method::Post, REPLY_LIMIT)
+        } else {
+            (Method::Get, TABLE_BYTES)
+        };
+        let request = Request::new(
+            method,
+            &server,
+            path.to_owned(),
+            body.map(Value::to_string).unwrap_or_default().into(),
+        );
+        self.session
+            .send(link, &request, limit)
+            .map_err(|error| error.while_doing(&format!("cannot {verb} {self}")))
     }
 }

@@ -40,7 +40,8 @@ pub(crate) struct Raw {
     /// The URL of the REST catalog, without `/v1`.
     #[schemars(extend("examples" = ["https://catalog.example:8181/api/catalog"]))]
     catalog: String,
-    /// The warehouse, if the catalog has several. For Glue it is the account's id, and for S3 Tables the bucket's ARN.
+    /// The warehouse, if the catalog has several. For Glue it is the account's id, and for S3
+    /// Tables the bucket's ARN.
     warehouse: Option<String>,
     /// The login at the catalog: a token, OAuth2's client credentials, or a signature of AWS.
     login: Option<RawLogin>,
@@ -52,13 +53,16 @@ pub(crate) struct Raw {
     /// `namespace.table`, or a list of these names if one has a dot.
     #[schemars(extend("examples" = ["sales.orders"]))]
     table: Name,
-    /// Create the table and its namespace if they are missing. It is on by default if `columns` is set.
+    /// Create the table and its namespace if they are missing. It is on by default if `columns` is
+    /// set.
     create: Option<bool>,
-    /// Add an optional column for each new field in the records' types. With `columns`, it is on by default for those alone.
+    /// Add an optional column for each new field in the records' types. With `columns`, it is on by
+    /// default for those alone.
     add_columns: Option<bool>,
     #[serde(flatten)]
     model: model::Keys,
-    /// For a new table: columns, or `year`, `month`, `day`, `hour`, `bucket` and `truncate` of them.
+    /// For a new table: columns, or `year`, `month`, `day`, `hour`, `bucket` and `truncate` of
+    /// them.
     #[schemars(extend("examples" = [["day(created)", "bucket(16, id)"]]))]
     partition_by: Option<Vec<String>>,
     /// For a new table: its properties.
@@ -72,16 +76,18 @@ pub(crate) struct Raw {
     endpoint: Option<String>,
     /// With `endpoint`: whether the store takes the bucket's name in the host, and not in the path.
     bucket_in_host: Option<bool>,
-    /// The keys for the store and for `login.aws`. Without them, the sink asks the catalog for keys.
+    /// The keys for the store and for `login.aws`. Without them, the sink asks the catalog for
+    /// keys.
     credentials: Option<Credentials>,
-    /// The server-side encryption to ask for. Without this key, the catalog's setting or the bucket's default applies.
+    /// The server-side encryption to ask for. Without this key, the catalog's setting or the
+    /// bucket's default applies.
     encryption: Option<Encryption>,
     /// The id or ARN of a KMS key, for `encryption: aws:kms` or `aws:kms:dsse`.
     kms_key: Option<String>,
     #[serde(flatten)]
     files: Keys,
-    /// The memory of a writer for open files. Above it, the largest end early. Keep the sink's `limits.memory` at twice this
-    /// size and 64 MiB more.
+    /// The memory of a writer for open files. Above it, the largest end early. Keep the sink's
+    /// `limits.memory` at twice this size and 64 MiB more.
     #[schemars(range(min = 1 << 20, max = 1 << 30), extend("default" = Limits::DEFAULT.buffer_bytes))]
     buffer_bytes: Option<usize>,
     /// The age from which the table's maintenance removes orphan files.
@@ -100,16 +106,38 @@ enum Name {
 }
 
 fn only_keys_of_tables(schema: &mut schemars::Schema) {
-    if let Some(keys) = schema.get_mut("properties").and_then(|keys| keys.as_object_mut()) {
+    if let Some(keys) = schema
+        .get_mut("properties")
+        .and_then(|keys| keys.as_object_mut())
+    {
         keys.retain(|key, _| !Keys::NOT_FOR_TABLES.contains(&key.as_str()));
     }
     for (key, text) in [
-        ("columns", "The name and the type of columns to create or add. By default, the records' types serve."),
-        ("roll_bytes", "Start a new file when a file has reached this many bytes. By default, the table's property says so."),
-        ("time_unit", "The unit of a number in a column for times, counted from 1970. Without it, such a column takes no number."),
-        ("time_zone", "The time zone of text that has no offset, in a `timestamptz` column. The default is UTC."),
+        (
+            "columns",
+            "The name and the type of columns to create or add. By default, the records' types \
+             serve.",
+        ),
+        (
+            "roll_bytes",
+            "Start a new file when a file has reached this many bytes. By default, the table's \
+             property says so.",
+        ),
+        (
+            "time_unit",
+            "The unit of a number in a column for times, counted from 1970. Without it, such a \
+             column takes no number.",
+        ),
+        (
+            "time_zone",
+            "The time zone of text that has no offset, in a `timestamptz` column. The default is \
+             UTC.",
+        ),
     ] {
-        schema.pointer_mut(&format!("/properties/{key}/description")).into_iter().for_each(|old| *old = text.into());
+        schema
+            .pointer_mut(&format!("/properties/{key}/description"))
+            .into_iter()
+            .for_each(|old| *old = text.into());
     }
 }
 
@@ -141,32 +169,66 @@ impl Raw {
         };
         let relation = Vec::from_iter(levels.iter().map(|name| quoted(name))).join(".");
         let url = self.catalog.trim_end_matches('/');
-        let login = Login::new(self.login.unwrap_or_default(), url, self.credentials.as_ref().zip(self.region.as_deref()))?;
+        let login = Login::new(
+            self.login.unwrap_or_default(),
+            url,
+            self.credentials.as_ref().zip(self.region.as_deref()),
+        )?;
         let session = Session::new(login, self.headers.unwrap_or_default())?;
         let catalog = Catalog::new(url, self.warehouse, self.prefix, levels, session)?;
-        let Self { region, endpoint, bucket_in_host, encryption, kms_key, .. } = self;
+        let Self {
+            region,
+            endpoint,
+            bucket_in_host,
+            encryption,
+            kms_key,
+            ..
+        } = self;
         let (url, credentials) = Default::default();
-        let keys =
-            weir_s3::Config { url, credentials, region, endpoint, bucket_in_host, encryption, kms_key, acl: None, expected_owner: None };
+        let keys = weir_s3::Config {
+            url,
+            credentials,
+            region,
+            endpoint,
+            bucket_in_host,
+            encryption,
+            kms_key,
+            acl: None,
+            expected_owner: None,
+        };
         let (files, declared) = self.files.check_for_table()?;
         let declared = Some(Rc::new(declared)).filter(|declared| declared.id() != 0);
         let ignores_unknown = files.options(&setup.input).rules.unknown_fields == Unknown::Ignore;
         let config = Config {
             input: setup.input.clone(),
             files: files.with_renamed(self.model.renamed.clone()),
-            limits: Limits { buffer_bytes: self.buffer_bytes.unwrap_or(Limits::DEFAULT.buffer_bytes), files: MAX_FILES, ..Limits::DEFAULT },
-            ddl: ddl::Keys::new(self.create.unwrap_or(declared.is_some()), self.add_columns.unwrap_or(declared.is_some())),
+            limits: Limits {
+                buffer_bytes: self.buffer_bytes.unwrap_or(Limits::DEFAULT.buffer_bytes),
+                files: MAX_FILES,
+                ..Limits::DEFAULT
+            },
+            ddl: ddl::Keys::new(
+                self.create.unwrap_or(declared.is_some()),
+                self.add_columns.unwrap_or(declared.is_some()),
+            ),
             // With `unknown_fields: ignore`, `columns` chooses some of the fields.
-            takes_own_types: declared.is_none() || self.add_columns == Some(true) && !ignores_unknown,
+            takes_own_types: declared.is_none()
+                || self.add_columns == Some(true) && !ignores_unknown,
             ignores_unknown,
             model: self.model,
             relation,
             declared,
-            partition_by: self.partition_by.iter().flatten().map(|text| Transform::parse_term(text)).collect::<Result<_, _>>()?,
+            partition_by: self
+                .partition_by
+                .iter()
+                .flatten()
+                .map(|text| Transform::parse_term(text))
+                .collect::<Result<_, _>>()?,
             properties: self.properties.unwrap_or_default(),
             location: self.location,
         };
-        // It needs no time to settle: an abort stops each late commit, and any other late request leaves an orphan.
+        // It needs no time to settle: an abort stops each late commit, and any other late request
+        // leaves an orphan.
         let profile = Profile {
             ends: true,
             max_batch_bytes: Settings::LARGE_BATCH_BYTES,
@@ -174,15 +236,31 @@ impl Raw {
             labels_kept_s: Some(seconds("labels_kept", self.labels_kept, "5d")?),
             ..Profile::new(catalog.target())
         };
-        Ok((config, catalog, Store::new(keys, self.credentials)?, profile))
+        Ok((
+            config,
+            catalog,
+            Store::new(keys, self.credentials)?,
+            profile,
+        ))
     }
 }
 
 impl Config {
     /// `roll_bytes` goes before the table's own size of files.
-    pub(crate) fn files_of(&self, table @ Table { options, .. }: &Table) -> Result<Settings, Error> {
-        let mut files = self.files.with_codec(options.codec)?.with_renamed(self.renamed(table));
-        files.roll_bytes = Some(files.roll_bytes.unwrap_or(options.file_bytes).min(self.limits.file_bytes));
+    pub(crate) fn files_of(
+        &self,
+        table @ Table { options, .. }: &Table,
+    ) -> Result<Settings, Error> {
+        let mut files = self
+            .files
+            .with_codec(options.codec)?
+            .with_renamed(self.renamed(table));
+        files.roll_bytes = Some(
+            files
+                .roll_bytes
+                .unwrap_or(options.file_bytes)
+                .min(self.limits.file_bytes),
+        );
         Ok(files)
     }
 
@@ -198,36 +276,78 @@ impl Config {
         if self.declared.is_some() || self.ddl.add_columns {
             options.rules.unknown_fields = Unknown::Ignore;
         }
-        options.declared.extend(self.declared.iter().flat_map(|declared| declared.columns()).map(|column| column.name.clone()));
-        let statements = Statements { shown: catalog.to_string(), relation: self.relation.clone() };
-        (Keeper::with_types(has_types, options, statements, setup), has_types)
+        options.declared.extend(
+            self.declared
+                .iter()
+                .flat_map(|declared| declared.columns())
+                .map(|column| column.name.clone()),
+        );
+        let statements = Statements {
+            shown: catalog.to_string(),
+            relation: self.relation.clone(),
+        };
+        (
+            Keeper::with_types(has_types, options, statements, setup),
+            has_types,
+        )
     }
 
     /// The schemas of the running call, with `columns`.
     pub(crate) fn in_hand(&self) -> Vec<Rc<Schema>> {
-        let own = if self.takes_own_types { schema::all_in_hand() } else { Vec::new() };
+        let own = if self.takes_own_types {
+            schema::all_in_hand()
+        } else {
+            Vec::new()
+        };
         match &self.declared {
             Some(declared) if own.is_empty() => vec![declared.clone()],
-            Some(declared) => own.iter().map(|own| own.with_declared(declared).into()).collect(),
+            Some(declared) => own
+                .iter()
+                .map(|own| own.with_declared(declared).into())
+                .collect(),
             None => own,
         }
     }
 
     /// The same types under the names of their columns.
     pub(crate) fn by_columns(&self, table: &Table, types: &Schema) -> Schema {
-        let columns: Vec<_> = crate::model::fields(&table.schema).filter_map(|field| field["name"].as_str()).collect();
+        let columns: Vec<_> = crate::model::fields(&table.schema)
+            .filter_map(|field| field["name"].as_str())
+            .collect();
         let matcher = Matcher::new(columns.iter().copied()).with_renamed(&self.renamed(table));
-        let places = matcher.pair(&Vec::from_iter(types.columns().iter().map(|field| &field.name)));
-        let rename = |(field, place): (&Column, Option<usize>)| Some(Column { name: (*columns.get(place?)?).to_owned(), ..field.clone() });
-        types.columns().iter().zip(places).filter_map(rename).collect()
+        let places = matcher.pair(&Vec::from_iter(
+            types.columns().iter().map(|field| &field.name),
+        ));
+        let rename = |(field, place): (&Column, Option<usize>)| {
+            Some(Column {
+                name: (*columns.get(place?)?).to_owned(),
+                ..field.clone()
+            })
+        };
+        types
+            .columns()
+            .iter()
+            .zip(places)
+            .filter_map(rename)
+            .collect()
     }
 
     fn renamed(&self, table: &Table) -> BTreeMap<String, String> {
-        table.renamed.clone().into_iter().chain(self.model.renamed.clone()).collect()
+        table
+            .renamed
+            .clone()
+            .into_iter()
+            .chain(self.model.renamed.clone())
+            .collect()
     }
 }
 
 fn seconds(key: &str, time: Option<Duration>, default: &str) -> Result<u32, Error> {
     let time = time.unwrap_or_else(|| Duration(default.into()));
-    time.seconds(1..).ok_or_else(|| refused(format!("{key} cannot be {:?}; write a time such as {default}", time.0)))
+    time.seconds(1..).ok_or_else(|| {
+        refused(format!(
+            "{key} cannot be {:?}; write a time such as {default}",
+            time.0
+        ))
+    })
 }

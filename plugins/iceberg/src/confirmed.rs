@@ -15,7 +15,8 @@ use crate::table::Table;
 const LOOKS: u32 = 6;
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// The labels whose commit the catalog has confirmed to this instance, each with the table just before.
+/// The labels whose commit the catalog has confirmed to this instance, each with the table just
+/// before.
 #[derive(Default)]
 pub(crate) struct Confirmed(Vec<(String, Birth)>);
 
@@ -26,7 +27,11 @@ impl Confirmed {
     }
 
     /// Loads the table, which must show them all. A rollback keeps the marks, so it is no loss.
-    pub(crate) fn load(&self, lake: &mut Lake<impl Platform>, labels: &[&str]) -> Result<Table, Error> {
+    pub(crate) fn load(
+        &self,
+        lake: &mut Lake<impl Platform>,
+        labels: &[&str],
+    ) -> Result<Table, Error> {
         let mut looks = 0;
         loop {
             let table = lake.load(labels)?;
@@ -36,16 +41,25 @@ impl Confirmed {
             }
             looks += 1;
             if looks == LOOKS || u128::from(lake.link.left_ms()) < 2 * PAUSE.as_millis() {
-                let lost = refused(format!("the catalog has confirmed the commit of {missing}, but {} lacks it", lake.catalog));
-                return Err(lost.with_cause(Cause::DataLost).with_advice("use a catalog that checks and commits in one step"));
+                let lost = refused(format!(
+                    "the catalog has confirmed the commit of {missing}, but {} lacks it",
+                    lake.catalog
+                ));
+                return Err(lost
+                    .with_cause(Cause::DataLost)
+                    .with_advice("use a catalog that checks and commits in one step"));
             }
             lake.link.pause(PAUSE);
         }
     }
 
     fn missing_in(&self, table: &Table) -> Vec<&str> {
-        let Some(marks) = &table.marks else { return Vec::new() };
-        let missing = self.0.iter().filter(|(label, before)| marks.reach_back_to(before) && marks.outcome(label).is_none());
+        let Some(marks) = &table.marks else {
+            return Vec::new();
+        };
+        let missing = self.0.iter().filter(|(label, before)| {
+            marks.reach_back_to(before) && marks.outcome(label).is_none()
+        });
         missing.map(|(label, _)| &**label).collect()
     }
 }

@@ -65,15 +65,31 @@ impl Entries {
     pub(crate) fn new(table: &Table, partitioning: Partitioning) -> Result<Self, Problem> {
         let writer = avro::Writer::new(&schema(table.version, &partitioning.parts))?;
         let extents = vec![Extent::default(); partitioning.parts.len()];
-        Ok(Self { partitioning, writer, files: 0, rows: 0, least_sequence: None, extents })
+        Ok(Self {
+            partitioning,
+            writer,
+            files: 0,
+            rows: 0,
+            least_sequence: None,
+            extents,
+        })
     }
 
     pub(crate) fn add(&mut self, entry: &Datum) -> Result<(), Problem> {
         self.writer.add(entry)?;
         let file = entry.get(id::FILE);
-        self.count(1, file.number(id::ROWS)?.try_into().or(Err("has a negative number of rows"))?, entry.get(id::SEQUENCE).long());
+        self.count(
+            1,
+            file.number(id::ROWS)?
+                .try_into()
+                .or(Err("has a negative number of rows"))?,
+            entry.get(id::SEQUENCE).long(),
+        );
         for (extent, part) in self.extents.iter_mut().zip(&self.partitioning.parts) {
-            match scalar(&part.result, file.get(id::PARTITION).get(part.field.field_id)) {
+            match scalar(
+                &part.result,
+                file.get(id::PARTITION).get(part.field.field_id),
+            ) {
                 Some(value) => extent.cover([value.clone(), value]),
                 None => extent.has_null = true,
             }
@@ -100,7 +116,12 @@ impl Entries {
     }
 
     /// `more` goes into the header.
-    pub(crate) fn finish(self, table: &Table, path: String, more: &[(&str, String)]) -> Result<(Vec<u8>, New), Problem> {
+    pub(crate) fn finish(
+        self,
+        table: &Table,
+        path: String,
+        more: &[(&str, String)],
+    ) -> Result<(Vec<u8>, New), Problem> {
         let Partitioning { spec, parts, .. } = &self.partitioning;
         let header = [
             ("schema", table.schema.to_string()),
@@ -111,9 +132,25 @@ impl Entries {
             ("content", "data".into()),
         ];
         let file = self.writer.finish(&[&header, more].concat())?;
-        let ranges = self.extents.iter().zip(parts).map(|(extent, part)| extent.range(&part.result)).collect();
+        let ranges = self
+            .extents
+            .iter()
+            .zip(parts)
+            .map(|(extent, part)| extent.range(&part.result))
+            .collect();
         let length = file.len() as u64;
-        Ok((file, New { path, length, spec: spec.id, files: self.files, rows: self.rows, ranges, existing_since: self.least_sequence }))
+        Ok((
+            file,
+            New {
+                path,
+                length,
+                spec: spec.id,
+                files: self.files,
+                rows: self.rows,
+                ranges,
+                existing_since: self.least_sequence,
+            },
+        ))
     }
 }
 
@@ -127,9 +164,17 @@ impl Extent {
 
     /// `None` if readers could disagree about it.
     fn range(&self, kind: &Type) -> Option<Range> {
-        let bounds = self.bounds.as_ref().map(|[least, most]| (least.serialized(kind), most.serialized(kind)));
-        let is_short = bounds.iter().all(|(least, most)| least.len() + most.len() <= RANGE_BYTES);
-        (is_short && !matches!(kind, Type::Float | Type::Double | Type::Uuid)).then_some(Range { has_null: self.has_null, bounds })
+        let bounds = self
+            .bounds
+            .as_ref()
+            .map(|[least, most]| (least.serialized(kind), most.serialized(kind)));
+        let is_short = bounds
+            .iter()
+            .all(|(least, most)| least.len() + most.len() <= RANGE_BYTES);
+        (is_short && !matches!(kind, Type::Float | Type::Double | Type::Uuid)).then_some(Range {
+            has_null: self.has_null,
+            bounds,
+        })
     }
 }
 
@@ -137,7 +182,9 @@ impl Extent {
 pub(crate) fn datum(kind: &Type, value: Option<Scalar>) -> Datum {
     match (value, kind) {
         (None, _) => Datum::Null,
-        (Some(Scalar::Number(units)), Type::Decimal(..)) => Datum::Bytes(big_endian(units, fewest_bytes(least(kind)))),
+        (Some(Scalar::Number(units)), Type::Decimal(..)) => {
+            Datum::Bytes(big_endian(units, fewest_bytes(least(kind))))
+        }
         (Some(Scalar::Number(number)), _) => Datum::Long(number as i64),
         (Some(Scalar::Bytes(bytes)), _) => Datum::Bytes(bytes),
     }
@@ -145,8 +192,14 @@ pub(crate) fn datum(kind: &Type, value: Option<Scalar>) -> Datum {
 
 /// The reverse. Avro stores every decimal as Parquet stores a wide one.
 fn scalar(kind: &Type, datum: &Datum) -> Option<Scalar> {
-    let Datum::Bytes(bytes) = datum else { return datum.long().map(|long| Scalar::Number(long.into())) };
-    let stored_as = if matches!(kind, Type::Decimal(..)) { Type::Decimal(WIDE_PRECISION, 0) } else { Type::Bytes };
+    let Datum::Bytes(bytes) = datum else {
+        return datum.long().map(|long| Scalar::Number(long.into()));
+    };
+    let stored_as = if matches!(kind, Type::Decimal(..)) {
+        Type::Decimal(WIDE_PRECISION, 0)
+    } else {
+        Type::Bytes
+    };
     Some(match Scalar::read(&stored_as, bytes) {
         Scalar::Number(units) => Scalar::Number(units),
         Scalar::Bytes(bytes) => Scalar::Bytes(bytes.to_vec()),
@@ -156,15 +209,32 @@ fn scalar(kind: &Type, datum: &Datum) -> Option<Scalar> {
 /// It also has the fields that only other writers fill, so that a merge can keep them.
 fn schema(version: u8, parts: &[Part]) -> Value {
     let by_column = |[id, key, value]: [i32; 3], name, kind: &str| {
-        let pair = record(&format!("k{key}_v{value}"), [field(key, "key", "int"), field(value, "value", kind)]);
-        optional(id, name, json!({ "type": "array", "logicalType": "map", "items": pair }))
+        let pair = record(
+            &format!("k{key}_v{value}"),
+            [field(key, "key", "int"), field(value, "value", kind)],
+        );
+        optional(
+            id,
+            name,
+            json!({ "type": "array", "logicalType": "map", "items": pair }),
+        )
     };
-    let list = |id, name, kind: &str| optional(id, name, json!({ "type": "array", "items": kind, "element-id": id + 1 }));
+    let list = |id, name, kind: &str| {
+        optional(
+            id,
+            name,
+            json!({ "type": "array", "items": kind, "element-id": id + 1 }),
+        )
+    };
     let mut file = vec![
         field(id::CONTENT, "content", "int"),
         field(id::PATH, "file_path", "string"),
         field(id::FORMAT, "file_format", "string"),
-        field(id::PARTITION, "partition", record("r102", parts.iter().map(partition_field))),
+        field(
+            id::PARTITION,
+            "partition",
+            record("r102", parts.iter().map(partition_field)),
+        ),
         field(id::ROWS, "record_count", "long"),
         field(id::BYTES, "file_size_in_bytes", "long"),
         by_column([108, 117, 118], "column_sizes", "long"),
@@ -194,7 +264,14 @@ fn schema(version: u8, parts: &[Part]) -> Value {
     record("manifest_entry", entry)
 }
 
-fn partition_field(Part { field, result, length, .. }: &Part) -> Value {
+fn partition_field(
+    Part {
+        field,
+        result,
+        length,
+        ..
+    }: &Part,
+) -> Value {
     let name = format!("fixed_{}", field.field_id);
     let kind = match result {
         Type::Decimal(precision, scale) => {
@@ -205,7 +282,9 @@ fn partition_field(Part { field, result, length, .. }: &Part) -> Value {
         Type::Bytes if length.is_some() => json!({ "type": "fixed", "name": name, "size": length }),
         Type::Time(Clock::Date, _) => json!({ "type": "int", "logicalType": "date" }),
         Type::Time(Clock::TimeOfDay, _) => json!({ "type": "long", "logicalType": "time-micros" }),
-        Type::Time(clock, _) => json!({ "type": "long", "logicalType": "timestamp-micros", "adjust-to-utc": *clock == Clock::Utc }),
+        Type::Time(clock, _) => {
+            json!({ "type": "long", "logicalType": "timestamp-micros", "adjust-to-utc": *clock == Clock::Utc })
+        }
         same_name => same_name.to_string().into(),
     };
     // Avro takes only letters, digits and `_` in a name.
@@ -214,5 +293,9 @@ fn partition_field(Part { field, result, length, .. }: &Part) -> Value {
         _ if letter.is_ascii_alphanumeric() || letter == '_' => letter.to_string(),
         _ => format!("_x{:X}", u32::from(letter)),
     };
-    optional(field.field_id, &field.name.char_indices().map(spell).collect::<String>(), kind)
+    optional(
+        field.field_id,
+        &field.name.char_indices().map(spell).collect::<String>(),
+        kind,
+    )
 }

@@ -1,4 +1,5 @@
-//! What a commit needs of a prepared transaction. It lists no files, and holds no secret. Its JSON is durable.
+//! What a commit needs of a prepared transaction. It lists no files, and holds no secret. Its JSON
+//! is durable.
 
 use serde::{Deserialize, Serialize};
 use weir_sdk::Error;
@@ -31,7 +32,9 @@ impl Handle {
     pub(crate) const FORMAT: &str = "iceberg/1";
 
     pub(crate) fn read(bytes: &[u8], label: &str) -> Result<Self, Error> {
-        let handle = serde_json::from_slice(bytes).ok().filter(|handle: &Self| handle.label == label);
+        let handle = serde_json::from_slice(bytes)
+            .ok()
+            .filter(|handle: &Self| handle.label == label);
         handle.ok_or_else(|| refused(format!("the handle is not that of {label}")))
     }
 }

@@ -27,17 +27,39 @@ pub(crate) struct Lake<P> {
 impl<P: Platform> Lake<P> {
     /// The table knows the outcomes of these labels.
     pub(crate) fn find(&mut self, labels: &[&str]) -> Result<Option<Table>, Error> {
-        let Some(body) = self.catalog.load(&self.link)? else { return Ok(None) };
+        let Some(body) = self.catalog.load(&self.link)? else {
+            return Ok(None);
+        };
         // The parser's words could quote a key.
-        let loaded: Loaded<'_> =
-            str::from_utf8(&body).ok().and_then(|text| serde_json::from_str(text).ok()).ok_or_else(|| self.catalog.strange())?;
-        self.catalog.session.take_table_config(&loaded.config.clone().unwrap_or_default());
-        let general = self.catalog.settings.clone().into_iter().chain(loaded.config).map(|config| Vended { prefix: String::new(), config });
-        self.store.take(general.chain(loaded.storage_credentials.into_iter().flatten()).collect(), self.wall_ms());
+        let loaded: Loaded<'_> = str::from_utf8(&body)
+            .ok()
+            .and_then(|text| serde_json::from_str(text).ok())
+            .ok_or_else(|| self.catalog.strange())?;
+        self.catalog
+            .session
+            .take_table_config(&loaded.config.clone().unwrap_or_default());
+        let general = self
+            .catalog
+            .settings
+            .clone()
+            .into_iter()
+            .chain(loaded.config)
+            .map(|config| Vended {
+                prefix: String::new(),
+                config,
+            });
+        self.store.take(
+            general
+                .chain(loaded.storage_credentials.into_iter().flatten())
+                .collect(),
+            self.wall_ms(),
+        );
         // Signatures cost a request each, so the sink asks for them only if it gets no keys.
         if self.catalog.session.delegation == Some(Delegation::Keys) && !self.store.has_access() {
             self.catalog.session.delegation = Some(Delegation::Signatures);
-            return self.find(labels).map_err(|error| error.while_doing("without `credentials`, and without keys from the catalog"));
+            return self.find(labels).map_err(|error| {
+                error.while_doing("without `credentials`, and without keys from the catalog")
+            });
         }
         Table::new(loaded.metadata, &self.marks_key, labels)
             .map(Some)
@@ -45,60 +67,111 @@ impl<P: Platform> Lake<P> {
     }
 
     pub(crate) fn load(&mut self, labels: &[&str]) -> Result<Table, Error> {
-        self.find(labels)?.ok_or_else(|| unavailable(format!("{} is gone; if it was renamed, rename it back", self.catalog)))
+        self.find(labels)?.ok_or_else(|| {
+            unavailable(format!(
+                "{} is gone; if it was renamed, rename it back",
+                self.catalog
+            ))
+        })
     }
 
     /// See [`Catalog::commit`].
-    pub(crate) fn commit(&mut self, table: &Table, mut requirements: Vec<Value>, updates: Value) -> Result<bool, Error> {
-        requirements.insert(0, serde_json::json!({ "type": "assert-table-uuid", "uuid": table.uuid }));
-        self.catalog.commit(&self.link, requirements.into(), updates)
+    pub(crate) fn commit(
+        &mut self,
+        table: &Table,
+        mut requirements: Vec<Value>,
+        updates: Value,
+    ) -> Result<bool, Error> {
+        requirements.insert(
+            0,
+            serde_json::json!({ "type": "assert-table-uuid", "uuid": table.uuid }),
+        );
+        self.catalog
+            .commit(&self.link, requirements.into(), updates)
     }
 
     /// Repeats a step with random pauses, while it gives `None` because another writer came first.
-    pub(crate) fn contend<T>(&mut self, mut step: impl FnMut(&mut Self) -> Result<Option<T>, Error>) -> Result<T, Error> {
+    pub(crate) fn contend<T>(
+        &mut self,
+        mut step: impl FnMut(&mut Self) -> Result<Option<T>, Error>,
+    ) -> Result<T, Error> {
         let (mut longest_ms, reserve_ms) = (FIRST_PAUSE_MS, self.link.left_ms() / 3);
         loop {
             match step(self)? {
                 Some(done) => return Ok(done),
-                None if self.link.left_ms() > reserve_ms => self.link.pause(Duration::from_millis(1 + self.random()? % longest_ms)),
-                None => return Err(unavailable(format!("other writers keep changing {}; let them commit less often", self.catalog))),
+                None if self.link.left_ms() > reserve_ms => self
+                    .link
+                    .pause(Duration::from_millis(1 + self.random()? % longest_ms)),
+                None => {
+                    return Err(unavailable(format!(
+                        "other writers keep changing {}; let them commit less often",
+                        self.catalog
+                    )));
+                }
             }
             longest_ms = LONGEST_PAUSE_MS.min(2 * longest_ms);
         }
     }
 
-    /// Sends a call for each item in parallel. Their locations lie in one folder. Each call must be safe to repeat.
-    pub(crate) fn each<I, T>(&mut self, items: &[(&str, I)], call: impl Fn(&str, &I) -> Call<T>) -> Result<Vec<T>, Error> {
-        let Some((first, _)) = items.first() else { return Ok(Vec::new()) };
+    /// Sends a call for each item in parallel. Their locations lie in one folder. Each call must be
+    /// safe to repeat.
+    pub(crate) fn each<I, T>(
+        &mut self,
+        items: &[(&str, I)],
+        call: impl Fn(&str, &I) -> Call<T>,
+    ) -> Result<Vec<T>, Error> {
+        let Some((first, _)) = items.first() else {
+            return Ok(Vec::new());
+        };
         let send = |lake: &mut Self| {
-            let calls = items.iter().map(|(location, item)| Ok(call(split(location)?.1, item))).collect::<Result<Vec<_>, Error>>()?;
+            let calls = items
+                .iter()
+                .map(|(location, item)| Ok(call(split(location)?.1, item)))
+                .collect::<Result<Vec<_>, Error>>()?;
             lake.send(first, calls)
         };
         if self.store.is_due(self.wall_ms()) {
             // If that fails, the old keys may still serve.
             drop(self.load(&[]));
         }
-        let may_have_ended = |error: &Error| error.kind == ErrorKind::Refused && !error.code.is_empty();
+        let may_have_ended =
+            |error: &Error| error.kind == ErrorKind::Refused && !error.code.is_empty();
         match send(self) {
             Err(error) if self.store.wants_keys() && may_have_ended(&error) => {
                 self.load(&[])?;
-                send(self).map_err(|error| error.while_doing("with the keys that the catalog gives out"))
+                send(self)
+                    .map_err(|error| error.while_doing("with the keys that the catalog gives out"))
             }
             answers => answers,
         }
     }
 
     fn send<T>(&mut self, location: &str, calls: Vec<Call<T>>) -> Result<Vec<T>, Error> {
-        let Self { link, catalog, store, .. } = self;
+        let Self {
+            link,
+            catalog,
+            store,
+            ..
+        } = self;
         let Access { client, signer } = store.access(location)?;
-        let Some(signer) = signer else { return Requests::all(client, link, calls.into_iter(), |answer| answer) };
+        let Some(signer) = signer else {
+            return Requests::all(client, link, calls.into_iter(), |answer| answer);
+        };
         let mut last = None;
-        let mut sign =
-            |call: &mut Call<T>| signer.sign(catalog, link, client.unsigned(link, call)?).inspect(|signed| last = Some(signed.clone()));
-        let answers = Requests::all_signed_by(client, link, calls.into_iter(), |answer| answer, &mut sign);
+        let mut sign = |call: &mut Call<T>| {
+            signer
+                .sign(catalog, link, client.unsigned(link, call)?)
+                .inspect(|signed| last = Some(signed.clone()))
+        };
+        let answers =
+            Requests::all_signed_by(client, link, calls.into_iter(), |answer| answer, &mut sign);
         // The client does not know the signer's token, which the store may quote.
-        answers
-            .map_err(|error| Error { message: last.iter().fold(error.message, |words, request| hide(words, request, |_| false)), ..error })
+        answers.map_err(|error| Error {
+            message: last.iter().fold(error.message, |words, request| {
+                hide(words, request, |_| false)
+            }),
+            ..error
+        })
     }
 
     /// The locations that begin with a prefix.
@@ -116,8 +189,14 @@ impl<P: Platform> Lake<P> {
         }
     }
 
-    pub(crate) fn one<T>(&mut self, location: &str, call: impl Fn(&str) -> Call<T>) -> Result<T, Error> {
-        self.each(&[(location, ())], |key, ()| call(key))?.pop().ok_or_else(|| broken("a request has no answer"))
+    pub(crate) fn one<T>(
+        &mut self,
+        location: &str,
+        call: impl Fn(&str) -> Call<T>,
+    ) -> Result<T, Error> {
+        self.each(&[(location, ())], |key, ()| call(key))?
+            .pop()
+            .ok_or_else(|| broken("a request has no answer"))
     }
 
     pub(crate) fn get(&mut self, location: &str) -> Result<Option<Vec<u8>>, Error> {
@@ -125,7 +204,10 @@ impl<P: Platform> Lake<P> {
     }
 
     pub(crate) fn wall_ms(&self) -> i64 {
-        self.link.now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as i64)
+        self.link
+            .now()
+            .duration_since(UNIX_EPOCH)
+            .map_or(0, |since| since.as_millis() as i64)
     }
 
     pub(crate) fn random(&self) -> Result<u64, Error> {

@@ -1,14 +1,16 @@
-//! Weir's sink for Apache Iceberg. A transaction is some Parquet files and their manifest, and a commit is one snapshot.
-//! Design note 37 has the protocol.
+//! Weir's sink for Apache Iceberg. A transaction is some Parquet files and their manifest, and a
+//! commit is one snapshot. Design note 37 has the protocol.
 //!
 //! Modules in reading order:
 //!
 //! * `sink` has the calls of the contract.
-//! * A `transaction` writes files by the table's `schema`, `partition` spec and `options`. `uploads` sends them, and its
-//!   `manifest` has their `entries`, in `avro`. `evolve` creates and changes the table, by the SDK's `model`.
-//! * `settle` commits and aborts by the `marks`, and checks what was `confirmed`. Each `snapshot` has a `list` of manifests,
-//!   which `merge` keeps short.
-//! * A `lake` joins the `catalog`, with its `session`, `login` and `table`, and the `store`, with its `signer`.
+//! * A `transaction` writes files by the table's `schema`, `partition` spec and `options`.
+//!   `uploads` sends them, and its `manifest` has their `entries`, in `avro`. `evolve` creates and
+//!   changes the table, by the SDK's `model`.
+//! * `settle` commits and aborts by the `marks`, and checks what was `confirmed`. Each `snapshot`
+//!   has a `list` of manifests, which `merge` keeps short.
+//! * A `lake` joins the `catalog`, with its `session`, `login` and `table`, and the `store`, with
+//!   its `signer`.
 
 mod avro;
 mod catalog;
@@ -54,7 +56,10 @@ impl Plugin for sink::Sink<WasiClient> {
         documentation: include_str!("../README.md"),
         guarantee: Guarantee::ExactlyOnce,
         handle_formats: &[handle::Handle::FORMAT],
-        needs: &[("wasi:http/outgoing-handler", "grant host:port of the catalog, the store, and any service for their logins")],
+        needs: &[(
+            "wasi:http/outgoing-handler",
+            "grant host:port of the catalog, the store, and any service for their logins",
+        )],
     };
     type Config = config::Raw;
 

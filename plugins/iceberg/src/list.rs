@@ -63,24 +63,57 @@ pub(crate) struct Written {
 
 impl New {
     pub(crate) fn of(handle: &Handle) -> Self {
-        let Handle { length, spec, files, rows, .. } = *handle;
-        Self { path: handle.manifest.clone(), length, spec, files, rows, ranges: handle.ranges.clone(), existing_since: None }
+        let Handle {
+            length,
+            spec,
+            files,
+            rows,
+            ..
+        } = *handle;
+        Self {
+            path: handle.manifest.clone(),
+            length,
+            spec,
+            files,
+            rows,
+            ranges: handle.ranges.clone(),
+            existing_since: None,
+        }
     }
 
     fn listed(self, snapshot: i64, sequence: i64) -> Datum {
-        let (files, rows) = if self.existing_since.is_some() { (EXISTING_FILES, EXISTING_ROWS) } else { (ADDED_FILES, ADDED_ROWS) };
+        let (files, rows) = if self.existing_since.is_some() {
+            (EXISTING_FILES, EXISTING_ROWS)
+        } else {
+            (ADDED_FILES, ADDED_ROWS)
+        };
         let mut listed = Datum::Record(vec![
             (PATH, Datum::Bytes(self.path.into())),
             (LENGTH, Datum::count(self.length)),
             (SPEC, Datum::Long(self.spec)),
             (SNAPSHOT, Datum::Long(snapshot)),
             (SEQUENCE, Datum::Long(sequence)),
-            (LEAST_SEQUENCE, Datum::Long(self.existing_since.unwrap_or(sequence))),
+            (
+                LEAST_SEQUENCE,
+                Datum::Long(self.existing_since.unwrap_or(sequence)),
+            ),
             (files, Datum::count(self.files)),
             (rows, Datum::count(self.rows)),
-            (RANGES, self.ranges.map_or(Datum::Null, |ranges| Datum::List(ranges.into_iter().map(summary).collect()))),
+            (
+                RANGES,
+                self.ranges.map_or(Datum::Null, |ranges| {
+                    Datum::List(ranges.into_iter().map(summary).collect())
+                }),
+            ),
         ]);
-        for count in [ADDED_FILES, EXISTING_FILES, DELETED_FILES, ADDED_ROWS, EXISTING_ROWS, DELETED_ROWS] {
+        for count in [
+            ADDED_FILES,
+            EXISTING_FILES,
+            DELETED_FILES,
+            ADDED_ROWS,
+            EXISTING_ROWS,
+            DELETED_ROWS,
+        ] {
             listed.fill(count, 0);
         }
         listed
@@ -88,7 +121,10 @@ impl New {
 }
 
 fn summary(Range { has_null, bounds }: Range) -> Datum {
-    let mut fields = vec![(HAS_NULL, Datum::Long(has_null.into())), (HAS_NAN, Datum::Long(0))];
+    let mut fields = vec![
+        (HAS_NULL, Datum::Long(has_null.into())),
+        (HAS_NAN, Datum::Long(0)),
+    ];
     if let Some((least, most)) = bounds {
         fields.extend([(LEAST, Datum::Bytes(least)), (MOST, Datum::Bytes(most))]);
     }
@@ -140,19 +176,36 @@ pub(crate) fn write(
         for id in [CONTENT, SEQUENCE, LEAST_SEQUENCE] {
             listed.fill(id, 0);
         }
-        if let (Some(used), Datum::Long(0), Datum::Null) = (&mut row_ids, listed.get(CONTENT), listed.get(FIRST_ROW_ID)) {
+        if let (Some(used), Datum::Long(0), Datum::Null) =
+            (&mut row_ids, listed.get(CONTENT), listed.get(FIRST_ROW_ID))
+        {
             listed.fill(FIRST_ROW_ID, table.next_row_id + *used);
             *used += listed.number(ADDED_ROWS)? + listed.number(EXISTING_ROWS)?;
         }
         manifests += 1;
         list.add(&listed)
     };
-    new.into_iter().try_for_each(|new| add(new.listed(snapshot, sequence)))?;
+    new.into_iter()
+        .try_for_each(|new| add(new.listed(snapshot, sequence)))?;
     if let Some(old) = old {
-        Reader::open(old)?.each(|listed| if Old::of(&listed).is_some_and(|old| is_replaced(&old)) { Ok(()) } else { add(listed) })?;
+        Reader::open(old)?.each(|listed| {
+            if Old::of(&listed).is_some_and(|old| is_replaced(&old)) {
+                Ok(())
+            } else {
+                add(listed)
+            }
+        })?;
     }
-    let header = [("snapshot-id", snapshot), ("sequence-number", sequence), ("format-version", table.version.into())];
-    Ok(Written { file: list.finish(&header.map(|(key, value)| (key, value.to_string())))?, manifests, row_ids })
+    let header = [
+        ("snapshot-id", snapshot),
+        ("sequence-number", sequence),
+        ("format-version", table.version.into()),
+    ];
+    Ok(Written {
+        file: list.finish(&header.map(|(key, value)| (key, value.to_string())))?,
+        manifests,
+        row_ids,
+    })
 }
 
 fn schema(version: u8) -> Value {
@@ -176,8 +229,17 @@ fn schema(version: u8) -> Value {
         field(ADDED_ROWS, "added_rows_count", "long"),
         field(EXISTING_ROWS, "existing_rows_count", "long"),
         field(DELETED_ROWS, "deleted_rows_count", "long"),
-        optional(RANGES, "partitions", json!({ "type": "array", "items": record("r508", summary), "element-id": 508 })),
+        optional(
+            RANGES,
+            "partitions",
+            json!({ "type": "array", "items": record("r508", summary), "element-id": 508 }),
+        ),
         optional(KEY, "key_metadata", "bytes"),
     ];
-    record("manifest_file", fields.into_iter().chain((version >= 3).then(|| optional(FIRST_ROW_ID, "first_row_id", "long"))))
+    record(
+        "manifest_file",
+        fields
+            .into_iter()
+            .chain((version >= 3).then(|| optional(FIRST_ROW_ID, "first_row_id", "long"))),
+    )
 }

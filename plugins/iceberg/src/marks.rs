@@ -1,5 +1,5 @@
-//! The table property that says how the latest transactions ended. It outlives expiry, compaction and rollback, and changes
-//! only together with a new snapshot. Its JSON is durable.
+//! The table property that says how the latest transactions ended. It outlives expiry, compaction
+//! and rollback, and changes only together with a new snapshot. Its JSON is durable.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -55,12 +55,19 @@ pub(crate) struct Birth {
 
 impl Marks {
     pub(crate) fn new(id: String) -> Self {
-        Self { id, floor: 0, marks: VecDeque::new() }
+        Self {
+            id,
+            floor: 0,
+            marks: VecDeque::new(),
+        }
     }
 
     pub(crate) fn outcome(&self, label: &str) -> Option<Outcome> {
         let wanted = short(label);
-        self.marks.iter().find(|mark| mark.label_hash == wanted).map(|mark| mark.outcome)
+        self.marks
+            .iter()
+            .find(|mark| mark.label_hash == wanted)
+            .map(|mark| mark.outcome)
     }
 
     pub(crate) fn reach_back_to(&self, birth: &Birth) -> bool {
@@ -69,9 +76,20 @@ impl Marks {
 
     /// Epochs only decide what is dropped. They need not rise.
     pub(crate) fn add(&mut self, label: &str, epoch: u64, sequence: i64, outcome: Outcome) {
-        self.marks.push_back(Mark { label_hash: short(label), epoch, sequence, outcome });
-        while self.marks.len() > MAX_MARKS || BTreeSet::from_iter(self.marks.iter().map(|mark| mark.epoch)).len() > EPOCHS_KEPT {
-            self.floor = self.marks.pop_front().map_or(0, |mark| mark.sequence).max(self.floor);
+        self.marks.push_back(Mark {
+            label_hash: short(label),
+            epoch,
+            sequence,
+            outcome,
+        });
+        while self.marks.len() > MAX_MARKS
+            || BTreeSet::from_iter(self.marks.iter().map(|mark| mark.epoch)).len() > EPOCHS_KEPT
+        {
+            self.floor = self
+                .marks
+                .pop_front()
+                .map_or(0, |mark| mark.sequence)
+                .max(self.floor);
         }
     }
 }

@@ -1,5 +1,5 @@
-//! Joins small manifests of earlier snapshots. Each live entry keeps its values, and gets those that it has inherited.
-//! A failure only leaves the manifests as they are.
+//! Joins small manifests of earlier snapshots. Each live entry keeps its values, and gets those
+//! that it has inherited. A failure only leaves the manifests as they are.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,7 +17,8 @@ use crate::partition::Partitioning;
 use crate::table::Table;
 
 const MAX_SOURCES: usize = 500;
-/// How often one commit merges. Later tries must be quick, or a busy writer would always come first.
+/// How often one commit merges. Later tries must be quick, or a busy writer would always come
+/// first.
 const TRIES: u32 = 2;
 
 #[derive(Default)]
@@ -42,11 +43,20 @@ impl Merger {
     }
 
     /// The merges for a snapshot that adds so many manifests to the `current` ones.
-    pub(crate) fn run(&mut self, lake: &mut Lake<impl Platform>, table: &Table, mut current: Vec<Old>, added: usize) -> &[Merge] {
+    pub(crate) fn run(
+        &mut self,
+        lake: &mut Lake<impl Platform>,
+        table: &Table,
+        mut current: Vec<Old>,
+        added: usize,
+    ) -> &[Merge] {
         // After a conflict, a merge holds only if the other writer has kept all its sources.
         let kept = BTreeSet::from_iter(&current);
-        self.merges.retain(|merge| merge.sources.iter().all(|source| kept.contains(source)));
-        let Some(least) = table.options.merge_from else { return &[] };
+        self.merges
+            .retain(|merge| merge.sources.iter().all(|source| kept.contains(source)));
+        let Some(least) = table.options.merge_from else {
+            return &[];
+        };
         // In format version 3, the rows of a manifest first need their ids.
         current.retain(|old| {
             old.length <= table.options.manifest_bytes / 2
@@ -61,7 +71,10 @@ impl Merger {
                 if lake.link.left_ms() > 0
                     && let Err(error) = self.merge(lake, table, &bin)
                 {
-                    warn!("cannot merge manifests of {}, so a later commit tries again: {}", lake.catalog, error.message);
+                    warn!(
+                        "cannot merge manifests of {}, so a later commit tries again: {}",
+                        lake.catalog, error.message
+                    );
                 }
             }
             lake.link.until_ms += reserve_ms;
@@ -69,19 +82,36 @@ impl Merger {
         &self.merges
     }
 
-    fn merge(&mut self, lake: &mut Lake<impl Platform>, table: &Table, bin: &[&Old]) -> Result<(), Error> {
+    fn merge(
+        &mut self,
+        lake: &mut Lake<impl Platform>,
+        table: &Table,
+        bin: &[&Old],
+    ) -> Result<(), Error> {
         let [first, _, ..] = bin else { return Ok(()) };
         let Ok(partitioning) = Partitioning::of(table, first.spec) else {
-            bin.iter().for_each(|old| self.leave_alone(old, "has a partition field that Weir does not know"));
+            bin.iter().for_each(|old| {
+                self.leave_alone(old, "has a partition field that Weir does not know")
+            });
             return Ok(());
         };
         let empty = Entries::new(table, partitioning).map_err(broken)?;
-        let files = lake.each(&Vec::from_iter(bin.iter().map(|old| (&*old.path, ()))), |key, ()| Call::get(key))?;
+        let files = lake.each(
+            &Vec::from_iter(bin.iter().map(|old| (&*old.path, ()))),
+            |key, ()| Call::get(key),
+        )?;
         let upload_ms = lake.link.left_ms() / 2;
         let mut all = empty.clone();
         let mut sources = BTreeSet::new();
-        for (&old, file) in bin.iter().zip(files).take_while(|_| lake.link.left_ms() >= upload_ms) {
-            match file.ok_or(MISSING).and_then(|file| live_entries(old, &file.body, empty.clone())) {
+        for (&old, file) in bin
+            .iter()
+            .zip(files)
+            .take_while(|_| lake.link.left_ms() >= upload_ms)
+        {
+            match file
+                .ok_or(MISSING)
+                .and_then(|file| live_entries(old, &file.body, empty.clone()))
+            {
                 Ok(entries) => {
                     all.absorb(entries).map_err(broken)?;
                     sources.insert(old.clone());
@@ -90,14 +120,20 @@ impl Merger {
             }
         }
         if sources.len() > 1 {
-            let result = (all.files > 0).then(|| store(lake, table, all)).transpose()?;
+            let result = (all.files > 0)
+                .then(|| store(lake, table, all))
+                .transpose()?;
             self.merges.push(Merge { sources, result });
         }
         Ok(())
     }
 
     fn leave_alone(&mut self, old: &Old, problem: Problem) {
-        warn!("the manifest {} {problem}, so it is not merged; let your engine rewrite the table's manifests", old.path);
+        warn!(
+            "the manifest {} {problem}, so it is not merged; let your engine rewrite the table's \
+             manifests",
+            old.path
+        );
         self.left_alone.insert(old.path.clone());
     }
 }
@@ -107,7 +143,12 @@ fn bins(all: &[Old], most_bytes: u64) -> Vec<Vec<&Old>> {
     let mut full = Vec::new();
     let mut open = BTreeMap::<_, (u64, Vec<&Old>)>::new();
     for old in all {
-        let (bytes, bin) = open.entry((old.spec, old.path.rsplit_once('/').map(|(folder, _)| folder))).or_default();
+        let (bytes, bin) = open
+            .entry((
+                old.spec,
+                old.path.rsplit_once('/').map(|(folder, _)| folder),
+            ))
+            .or_default();
         if *bytes + old.length > most_bytes || bin.len() == MAX_SOURCES {
             full.push(std::mem::take(bin));
             *bytes = 0;
@@ -146,7 +187,11 @@ fn live_entries(old: &Old, file: &[u8], mut entries: Entries) -> Result<Entries,
         entries.add(&entry)
     })?;
     // A file that is cut between two blocks is valid Avro.
-    if entries.files == old.live_files { Ok(entries) } else { Err("has another number of files than its list says") }
+    if entries.files == old.live_files {
+        Ok(entries)
+    } else {
+        Err("has another number of files than its list says")
+    }
 }
 
 fn store(lake: &mut Lake<impl Platform>, table: &Table, entries: Entries) -> Result<New, Error> {

@@ -12,7 +12,11 @@ use crate::schema::{SINGLES, single};
 use crate::table::Table;
 
 pub(crate) fn of(table: Option<&Table>) -> model::Table {
-    let known = |table: &Table| model::Table { columns: members(&table.schema), renamed: table.renamed.clone(), ..Default::default() };
+    let known = |table: &Table| model::Table {
+        columns: members(&table.schema),
+        renamed: table.renamed.clone(),
+        ..Default::default()
+    };
     table.map(known).unwrap_or_default()
 }
 
@@ -30,11 +34,25 @@ fn members(json: &Value) -> Vec<Column> {
 }
 
 fn column(name: &str, json: &Value) -> Column {
-    match json.get("type").unwrap_or(json).as_str().unwrap_or_default() {
-        "list" => nested(name, Domain::List(column("element", &json["element"]).into())),
+    match json
+        .get("type")
+        .unwrap_or(json)
+        .as_str()
+        .unwrap_or_default()
+    {
+        "list" => nested(
+            name,
+            Domain::List(column("element", &json["element"]).into()),
+        ),
         "map" => nested(name, Domain::Map(column("value", &json["value"]).into())),
         "struct" => nested(name, Domain::Struct(members(json))),
-        word => Column::new(name, word.replace(' ', ""), single(word).map(|(kind, _)| Column::of(name, &kind).domain).unwrap_or_default()),
+        word => Column::new(
+            name,
+            word.replace(' ', ""),
+            single(word)
+                .map(|(kind, _)| Column::of(name, &kind).domain)
+                .unwrap_or_default(),
+        ),
     }
 }
 
@@ -48,7 +66,14 @@ fn spark_type(column: &Column) -> String {
     match (&column.domain, &*column.sql) {
         (Domain::List(item), _) => format!("array<{}>", spark_type(item)),
         (Domain::Map(value), _) => format!("map<string, {}>", spark_type(value)),
-        (Domain::Struct(parts), _) => format!("struct<{}>", list(parts, |part| format!("{}: {}", quoted(&part.name), spark_type(part)))),
+        (Domain::Struct(parts), _) => format!(
+            "struct<{}>",
+            list(parts, |part| format!(
+                "{}: {}",
+                quoted(&part.name),
+                spark_type(part)
+            ))
+        ),
         (_, "long") => "bigint".into(),
         (_, "timestamp") => "timestamp_ntz".into(),
         (_, "timestamptz") => "timestamp".into(),
@@ -72,12 +97,19 @@ fn list<T>(all: &[T], spell: impl Fn(&T) -> String) -> String {
 pub(crate) fn renamed(schemas: &[Value], current: &Value) -> BTreeMap<String, String> {
     let present = paths(current, "");
     let earlier = schemas.iter().flat_map(|schema| paths(schema, ""));
-    earlier.filter_map(|(id, old)| Some((old, present.get(&id)?.clone()))).filter(|(old, new)| old != new).collect()
+    earlier
+        .filter_map(|(id, old)| Some((old, present.get(&id)?.clone())))
+        .filter(|(old, new)| old != new)
+        .collect()
 }
 
 /// By the ids of their fields.
 fn paths(json: &Value, outer: &str) -> BTreeMap<i64, String> {
-    let mut all = json.get("element").or(json.get("value")).map(|inner| paths(inner, outer)).unwrap_or_default();
+    let mut all = json
+        .get("element")
+        .or(json.get("value"))
+        .map(|inner| paths(inner, outer))
+        .unwrap_or_default();
     for field in fields(json) {
         let path = format!("{outer}{}", field["name"].as_str().unwrap_or_default());
         all.extend(paths(&field["type"], &format!("{path}.")));
@@ -97,7 +129,12 @@ impl Target for Statements {
     /// JSON and a decimal beyond 38 digits become strings, as in the other sinks of Parquet.
     fn column(&self, name: &str, kind: &Type, _: &[&Type]) -> Column {
         let domain = Domain::of(kind, &|name, kind| self.column(name, kind, &[]));
-        match (kind, SINGLES.iter().find(|(_, own)| Domain::of(own, &Column::of) == domain)) {
+        match (
+            kind,
+            SINGLES
+                .iter()
+                .find(|(_, own)| Domain::of(own, &Column::of) == domain),
+        ) {
             (_, Some((word, _))) => Column::new(name, *word, domain),
             (Type::Decimal(..=WIDE_PRECISION, _), _) => Column::of(name, kind),
             (Type::Json, _) => Column::new(name, "string", domain),
@@ -107,12 +144,25 @@ impl Target for Statements {
     }
 
     fn create(&self, table: &model::Table) -> Result<String, Error> {
-        Ok(format!("create {} ({})", self.shown, list(&table.columns, |column| format!("{} {}", column.name, column.sql))))
+        Ok(format!(
+            "create {} ({})",
+            self.shown,
+            list(&table.columns, |column| format!(
+                "{} {}",
+                column.name, column.sql
+            ))
+        ))
     }
 
     fn add(&self, columns: &[Change]) -> String {
-        let declare = |Change { outer, new, .. }: &Change| format!("{} {}", path(outer, &new.name), spark_type(new));
-        format!("ALTER TABLE {} ADD COLUMNS {}", self.relation, list(columns, declare))
+        let declare = |Change { outer, new, .. }: &Change| {
+            format!("{} {}", path(outer, &new.name), spark_type(new))
+        };
+        format!(
+            "ALTER TABLE {} ADD COLUMNS {}",
+            self.relation,
+            list(columns, declare)
+        )
     }
 
     /// Iceberg cannot give a column another kind of type, so a new one takes its place.
@@ -125,20 +175,31 @@ impl Target for Statements {
             return format!("ALTER TABLE {table} ALTER COLUMN {column} TYPE {kind}");
         }
         let former = format!("{}_before", new.name);
-        let replace =
-            format!("ALTER TABLE {table} RENAME COLUMN {column} TO {}; ALTER TABLE {table} ADD COLUMN {column} {kind}", quoted(&former));
+        let replace = format!(
+            "ALTER TABLE {table} RENAME COLUMN {column} TO {}; ALTER TABLE {table} ADD COLUMN \
+             {column} {kind}",
+            quoted(&former)
+        );
         // No UPDATE reaches into a list, so the older values of a part stay under the other name.
         if !outer.is_empty() {
             return replace;
         }
-        format!("{replace}; UPDATE {table} SET {column} = CAST({0} AS {kind}); ALTER TABLE {table} DROP COLUMN {0}", path(outer, &former))
+        format!(
+            "{replace}; UPDATE {table} SET {column} = CAST({0} AS {kind}); ALTER TABLE {table} \
+             DROP COLUMN {0}",
+            path(outer, &former)
+        )
     }
 
     fn widens(&self, Change { old, new, .. }: &Change) -> bool {
         let old = old.as_ref().unwrap_or(new);
         match old.domain.scalar().zip(new.domain.scalar()) {
-            Some((Scalar::Signed(32), Scalar::Signed(64)) | (Scalar::Float, Scalar::Double)) => true,
-            Some((Scalar::Decimal(fewer, before), Scalar::Decimal(digits, scale))) => before == scale && fewer <= digits,
+            Some((Scalar::Signed(32), Scalar::Signed(64)) | (Scalar::Float, Scalar::Double)) => {
+                true
+            }
+            Some((Scalar::Decimal(fewer, before), Scalar::Decimal(digits, scale))) => {
+                before == scale && fewer <= digits
+            }
             _ => old.sql == new.sql,
         }
     }

@@ -52,22 +52,53 @@ pub(crate) enum Metrics {
 impl Options {
     /// The defaults are Iceberg's, except for the codec and the length of bounds.
     pub(crate) fn of(properties: &Properties) -> Self {
-        let concerned = properties.iter().filter(|(key, _)| CONCERNS.iter().any(|start| key.starts_with(start)));
-        let mut unread = Unread(concerned.filter_map(|(key, value)| Some((&**key, value.as_str()?.trim().to_lowercase()))).collect());
-        unread.take("write.format.default", |format| (format == "parquet").then_some(()));
-        unread.take("write.object-storage.partitioned-paths", |flag| (flag == "false").then_some(()));
-        let least = unread.parse("commit.manifest.min-count-to-merge").unwrap_or(100);
-        let manifest_bytes =
-            unread.take("commit.manifest.target-size-bytes", |text| text.parse().ok().filter(|bytes| *bytes <= entries::MAX_BYTES));
-        let of_columns = properties.keys().filter_map(|key| Some((key.strip_prefix(OF_A_COLUMN)?.to_owned(), unread.metrics(key)?)));
+        let concerned = properties
+            .iter()
+            .filter(|(key, _)| CONCERNS.iter().any(|start| key.starts_with(start)));
+        let mut unread = Unread(
+            concerned
+                .filter_map(|(key, value)| Some((&**key, value.as_str()?.trim().to_lowercase())))
+                .collect(),
+        );
+        unread.take("write.format.default", |format| {
+            (format == "parquet").then_some(())
+        });
+        unread.take("write.object-storage.partitioned-paths", |flag| {
+            (flag == "false").then_some(())
+        });
+        let least = unread
+            .parse("commit.manifest.min-count-to-merge")
+            .unwrap_or(100);
+        let manifest_bytes = unread.take("commit.manifest.target-size-bytes", |text| {
+            text.parse()
+                .ok()
+                .filter(|bytes| *bytes <= entries::MAX_BYTES)
+        });
+        let of_columns = properties.keys().filter_map(|key| {
+            Some((
+                key.strip_prefix(OF_A_COLUMN)?.to_owned(),
+                unread.metrics(key)?,
+            ))
+        });
         Self {
             column_metrics: of_columns.collect(),
             default_metrics: unread.metrics("write.metadata.metrics.default"),
-            described_columns: unread.parse("write.metadata.metrics.max-inferred-column-defaults").unwrap_or(100),
-            codec: unread.take("write.parquet.compression-codec", codec).unwrap_or(Codec::Snappy),
-            file_bytes: unread.parse("write.target-file-size-bytes").map_or(512 << 20, NonZeroU64::get),
-            spreads_files: unread.parse("write.object-storage.enabled").unwrap_or(false),
-            merge_from: unread.parse("commit.manifest-merge.enabled").unwrap_or(true).then_some(least),
+            described_columns: unread
+                .parse("write.metadata.metrics.max-inferred-column-defaults")
+                .unwrap_or(100),
+            codec: unread
+                .take("write.parquet.compression-codec", codec)
+                .unwrap_or(Codec::Snappy),
+            file_bytes: unread
+                .parse("write.target-file-size-bytes")
+                .map_or(512 << 20, NonZeroU64::get),
+            spreads_files: unread
+                .parse("write.object-storage.enabled")
+                .unwrap_or(false),
+            merge_from: unread
+                .parse("commit.manifest-merge.enabled")
+                .unwrap_or(true)
+                .then_some(least),
             manifest_bytes: manifest_bytes.unwrap_or(8 << 20),
             ignored: unread.0.into_keys().map(str::to_owned).collect(),
         }
@@ -75,9 +106,18 @@ impl Options {
 
     /// A struct's setting also holds for its fields.
     pub(crate) fn metrics(&self, place: usize, path: &str) -> Metrics {
-        let mut outwards = std::iter::successors(Some(path), |path| path.rsplit_once('.').map(|(outer, _)| outer));
-        let inferred = if place < self.described_columns { USUAL_METRICS } else { Metrics::None };
-        outwards.find_map(|path| self.column_metrics.get(path).copied()).or(self.default_metrics).unwrap_or(inferred)
+        let mut outwards = std::iter::successors(Some(path), |path| {
+            path.rsplit_once('.').map(|(outer, _)| outer)
+        });
+        let inferred = if place < self.described_columns {
+            USUAL_METRICS
+        } else {
+            Metrics::None
+        };
+        outwards
+            .find_map(|path| self.column_metrics.get(path).copied())
+            .or(self.default_metrics)
+            .unwrap_or(inferred)
     }
 }
 
@@ -93,13 +133,23 @@ impl Unread<'_> {
         self.take(key, |text| text.parse().ok())
     }
 
-    /// `full` counts as ignored, because the writer cuts long bounds. A misspelled mode reveals nothing.
+    /// `full` counts as ignored, because the writer cuts long bounds. A misspelled mode reveals
+    /// nothing.
     fn metrics(&mut self, key: &str) -> Option<Metrics> {
-        let otherwise = if self.0.get(key)? == "full" { USUAL_METRICS } else { Metrics::None };
+        let otherwise = if self.0.get(key)? == "full" {
+            USUAL_METRICS
+        } else {
+            Metrics::None
+        };
         let read = |text: &str| match text {
             "none" => Some(Metrics::None),
             "counts" => Some(Metrics::Counts),
-            _ => text.strip_prefix("truncate(")?.strip_suffix(')')?.parse().ok().map(Metrics::Bounds),
+            _ => text
+                .strip_prefix("truncate(")?
+                .strip_suffix(')')?
+                .parse()
+                .ok()
+                .map(Metrics::Bounds),
         };
         Some(self.take(key, read).unwrap_or(otherwise))
     }

@@ -1,5 +1,5 @@
-//! The checks of `open`. A writer reaches the catalog and the store, so that a mistake shows before the ledger owes an abort.
-//! A probe also tries the rights, with requests that cannot take effect.
+//! The checks of `open`. A writer reaches the catalog and the store, so that a mistake shows before
+//! the ledger owes an abort. A probe also tries the rights, with requests that cannot take effect.
 
 use serde_json::json;
 use weir_s3::{Bytes, Call, Upload};
@@ -28,13 +28,18 @@ pub(crate) fn run(
     let role = setup.role;
     let ddl = keeper.options.ddl;
     if lake.catalog.is_exposed() {
-        warn!("the catalog's login or the store's keys travel unencrypted; use `https` in `catalog`");
+        warn!(
+            "the catalog's login or the store's keys travel unencrypted; use `https` in `catalog`"
+        );
     }
     let table = lake.find(&[])?;
     match &table {
         Some(table) => reach(lake, table, role)?,
         None if role == Role::Probe && ddl.create => {
-            warn!("{} does not exist yet, so its store and the rights were not tried", lake.catalog)
+            warn!(
+                "{} does not exist yet, so its store and the rights were not tried",
+                lake.catalog
+            )
         }
         None => {}
     }
@@ -47,12 +52,23 @@ pub(crate) fn run(
     let plan = Plan::new(keeper, &lake.catalog, table.as_ref(), &schemas)?;
     let is_ready = keeper.open(setup, &schemas)?;
     warnings::of_order(&plan.fields, &plan.types);
-    let files = table.as_ref().map_or_else(|| Ok(config.files.clone()), |table| config.files_of(table))?;
+    let files = table
+        .as_ref()
+        .map_or_else(|| Ok(config.files.clone()), |table| config.files_of(table))?;
     let declared = plan.partitioning(config);
-    match table.map(|table| Partitioning::of(&table, table.spec_id)).transpose()? {
+    match table
+        .map(|table| Partitioning::of(&table, table.spec_id))
+        .transpose()?
+    {
         None => drop(declared?),
-        Some(own) if config.partition_by.is_empty() || declared.is_ok_and(|declared| declared.is_like(&own)) => {}
-        Some(_) => warn!("{} has other partitions than `partition_by`, and keeps them; change the table, or remove the key", lake.catalog),
+        Some(own)
+            if config.partition_by.is_empty()
+                || declared.is_ok_and(|declared| declared.is_like(&own)) => {}
+        Some(_) => warn!(
+            "{} has other partitions than `partition_by`, and keeps them; change the table, or \
+             remove the key",
+            lake.catalog
+        ),
     }
     // An empty source has no CSV header yet.
     if config.input.format == Format::Csv && config.input.columns.is_empty() {
@@ -60,17 +76,28 @@ pub(crate) fn run(
     }
     files.check_fields(&config.input, &plan.fields, role)?;
     if is_ready && role == Role::Probe {
-        keeper.try_first_records(|_, batch| Writer::for_table(&files, &config.input, &plan.fields, None)?.write(batch, 0))?;
+        keeper.try_first_records(|_, batch| {
+            Writer::for_table(&files, &config.input, &plan.fields, None)?.write(batch, 0)
+        })?;
     }
     Ok(())
 }
 
 fn reach(lake: &mut Lake<impl Platform>, table: &Table, role: Role) -> Result<(), Error> {
-    let absent = [manifest::location(table, NO_LABEL), format!("{}/{NO_LABEL}.parquet", table.data_folder)];
+    let absent = [
+        manifest::location(table, NO_LABEL),
+        format!("{}/{NO_LABEL}.parquet", table.data_folder),
+    ];
     for location in &absent {
         lake.one(location, Call::exists)?;
         let client = &lake.store.access(location)?.client;
-        client.bucket().warnings().iter().map(String::as_str).chain(client.store_warning()).for_each(|warning| warn!("{warning}"));
+        client
+            .bucket()
+            .warnings()
+            .iter()
+            .map(String::as_str)
+            .chain(client.store_warning())
+            .for_each(|warning| warn!("{warning}"));
     }
     if role != Role::Probe {
         return Ok(());
@@ -79,13 +106,22 @@ fn reach(lake: &mut Lake<impl Platform>, table: &Table, role: Role) -> Result<()
     warnings::of_settings(lake, table);
     // Servers differ in their answers to these, so only a denial counts.
     let [_, file] = &absent;
-    let upload = lake.one(file, |name| Call::upload_part(Upload { name, id: "absent" }, 1, Bytes::new()).once());
+    let upload = lake.one(file, |name| {
+        Call::upload_part(Upload { name, id: "absent" }, 1, Bytes::new()).once()
+    });
     upload
         .err()
         .iter()
         .filter(|error| error.code == "AccessDenied")
         .for_each(|error| warn!("the sink may be unable to write: {}", error.message));
     let never = json!({ "type": "assert-current-schema-id", "current-schema-id": i32::MAX });
-    let commit = lake.commit(table, vec![never], json!([{ "action": "set-properties", "updates": {} }]));
-    commit.err().filter(|error| matches!(&*error.code, "401" | "403" | "405" | "406")).map_or(Ok(()), Err)
+    let commit = lake.commit(
+        table,
+        vec![never],
+        json!([{ "action": "set-properties", "updates": {} }]),
+    );
+    commit
+        .err()
+        .filter(|error| matches!(&*error.code, "401" | "403" | "405" | "406"))
+        .map_or(Ok(()), Err)
 }

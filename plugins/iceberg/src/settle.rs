@@ -40,7 +40,11 @@ fn verdict(table: &Table, Handle { label, birth, .. }: &Handle) -> Option<Verdic
 
 impl Committer {
     /// Settles all transactions in one snapshot, and gives their verdicts in order.
-    pub(crate) fn commit(&mut self, lake: &mut Lake<impl Platform>, all: &[(&Transaction, Handle)]) -> Result<Vec<Verdict>, Error> {
+    pub(crate) fn commit(
+        &mut self,
+        lake: &mut Lake<impl Platform>,
+        all: &[(&Transaction, Handle)],
+    ) -> Result<Vec<Verdict>, Error> {
         let labels: Vec<_> = all.iter().map(|(_, handle)| &*handle.label).collect();
         // Looking at many files in each try would let a busy writer always come first.
         let mut whole = BTreeMap::new();
@@ -57,20 +61,47 @@ impl Committer {
                 if !whole.contains_key(&handle.label) {
                     whole.insert(&handle.label, has_all_files(lake, handle)?);
                 }
-                let can_commit = whole.get(&handle.label) == Some(&true) && table.spec(handle.spec).is_some();
-                endings.push(Ending { transaction, born: handle.birth.born, handle: can_commit.then_some(handle) });
-                verdicts.push(if can_commit { Verdict::Committed } else { Verdict::Lost });
+                let can_commit =
+                    whole.get(&handle.label) == Some(&true) && table.spec(handle.spec).is_some();
+                endings.push(Ending {
+                    transaction,
+                    born: handle.birth.born,
+                    handle: can_commit.then_some(handle),
+                });
+                verdicts.push(if can_commit {
+                    Verdict::Committed
+                } else {
+                    Verdict::Lost
+                });
             }
             Ok((endings.is_empty() || self.append(lake, &table, &endings)?).then_some(verdicts))
         })
     }
 
     /// False if another writer came first.
-    fn append(&mut self, lake: &mut Lake<impl Platform>, table: &Table, endings: &[Ending<'_>]) -> Result<bool, Error> {
-        let Some(sequence) = snapshot::append(lake, table, endings, Some(&mut self.merger))? else { return Ok(false) };
+    fn append(
+        &mut self,
+        lake: &mut Lake<impl Platform>,
+        table: &Table,
+        endings: &[Ending<'_>],
+    ) -> Result<bool, Error> {
+        let Some(sequence) = snapshot::append(lake, table, endings, Some(&mut self.merger))? else {
+            return Ok(false);
+        };
         for Handle { label, birth, .. } in endings.iter().filter_map(|ending| ending.handle) {
-            let marks = table.marks.as_ref().map_or(&birth.marks, |marks| &marks.id).clone();
-            self.confirmed.add(label, Birth { born: sequence - 1, marks, ..birth.clone() });
+            let marks = table
+                .marks
+                .as_ref()
+                .map_or(&birth.marks, |marks| &marks.id)
+                .clone();
+            self.confirmed.add(
+                label,
+                Birth {
+                    born: sequence - 1,
+                    marks,
+                    ..birth.clone()
+                },
+            );
         }
         // This may be the last commit of a run.
         self.confirmed.load(lake, &[]).map(|_| true)
@@ -78,38 +109,76 @@ impl Committer {
 }
 
 fn has_all_files(lake: &mut Lake<impl Platform>, handle: &Handle) -> Result<bool, Error> {
-    let read = lake.get(&handle.manifest)?.ok_or(MISSING).and_then(|file| match manifest::read(&file)? {
-        (birth, files) if birth == handle.birth && file.len() as u64 == handle.length => Ok(files),
-        _ => Err("has changed"),
-    });
-    let Ok(mut files) = read.inspect_err(|problem| warn!("the manifest {} {problem}", handle.manifest)) else { return Ok(false) };
+    let read =
+        lake.get(&handle.manifest)?
+            .ok_or(MISSING)
+            .and_then(|file| match manifest::read(&file)? {
+                (birth, files) if birth == handle.birth && file.len() as u64 == handle.length => {
+                    Ok(files)
+                }
+                _ => Err("has changed"),
+            });
+    let Ok(mut files) =
+        read.inspect_err(|problem| warn!("the manifest {} {problem}", handle.manifest))
+    else {
+        return Ok(false);
+    };
     if let Some((prefix, _)) = files.get(FEW_FILES).and_then(|file| file.rsplit_once('-')) {
         // Some stores allow no listing.
         let listed = BTreeSet::from_iter(lake.list(prefix).unwrap_or_default());
         files.retain(|file| !listed.contains(file));
     }
-    Ok(!lake.each(&locations(&files), |key, ()| Call::exists(key))?.contains(&false))
+    Ok(!lake
+        .each(&locations(&files), |key, ()| Call::exists(key))?
+        .contains(&false))
 }
 
 /// Deletes files only once the table says that they are lost.
-pub(crate) fn abort(lake: &mut Lake<impl Platform>, transaction @ Transaction { label, .. }: &Transaction) -> Result<(), Error> {
+pub(crate) fn abort(
+    lake: &mut Lake<impl Platform>,
+    transaction @ Transaction { label, .. }: &Transaction,
+) -> Result<(), Error> {
     lake.contend(|lake| {
-        let Some(table) = lake.find(&[label])? else { return Ok(Some(())) };
+        let Some(table) = lake.find(&[label])? else {
+            return Ok(Some(()));
+        };
         let outcome = table.outcome(label);
         let location = manifest::location(&table, label);
         if outcome == Some(Outcome::Committed) {
-            return Err(conflict(format!("{label} is committed in {}", lake.catalog)));
+            return Err(conflict(format!(
+                "{label} is committed in {}",
+                lake.catalog
+            )));
         }
-        let manifest = lake.get(&location)?.and_then(|file| manifest::read(&file).ok());
+        let manifest = lake
+            .get(&location)?
+            .and_then(|file| manifest::read(&file).ok());
         // Without proof, the files may be part of the table.
-        let Some((birth, files)) = manifest.filter(|(birth, _)| outcome.is_some() || table.remembers_since(birth)) else {
+        let Some((birth, files)) =
+            manifest.filter(|(birth, _)| outcome.is_some() || table.remembers_since(birth))
+        else {
             return Ok(Some(()));
         };
-        if outcome.is_none() && snapshot::append(lake, &table, &[Ending { transaction, born: birth.born, handle: None }], None)?.is_none() {
+        if outcome.is_none()
+            && snapshot::append(
+                lake,
+                &table,
+                &[Ending {
+                    transaction,
+                    born: birth.born,
+                    handle: None,
+                }],
+                None,
+            )?
+            .is_none()
+        {
             return Ok(None);
         }
         // The login may lack this right.
-        if let Err(error) = lake.each(&locations(&files), |key, ()| Call::delete(key)).and_then(|_| lake.one(&location, Call::delete)) {
+        if let Err(error) = lake
+            .each(&locations(&files), |key, ()| Call::delete(key))
+            .and_then(|_| lake.one(&location, Call::delete))
+        {
             info!("the files of {label} stay as orphans: {}", error.message);
         }
         Ok(Some(()))

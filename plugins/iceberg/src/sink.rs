@@ -5,7 +5,9 @@ use weir_sdk::error::broken;
 use weir_sdk::schema::Schema;
 use weir_sdk::schema::table::Fit;
 use weir_sdk::table::model::Keeper;
-use weir_sdk::{Batch, Error, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict, Wishes};
+use weir_sdk::{
+    Batch, Error, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict, Wishes,
+};
 
 use crate::config::{Config, Raw};
 use crate::handle::Handle;
@@ -28,18 +30,34 @@ impl<P: Platform> Sink<P> {
         let (config, mut catalog, store, profile) = raw.check(setup)?;
         catalog.session.delegation = store.wants_keys().then_some(Delegation::Keys);
         let marks_key = format!("weir.marks.{}.{}", setup.pipeline, setup.sink);
-        let mut lake = Lake { link: Link::new(platform, setup.call_limit_ms), catalog, store, marks_key };
+        let mut lake = Lake {
+            link: Link::new(platform, setup.call_limit_ms),
+            catalog,
+            store,
+            marks_key,
+        };
         let (mut keeper, has_types) = config.keeper(&lake.catalog, setup);
         if setup.role != Role::Committer {
             probe::run(&mut lake, &config, &mut keeper, setup, has_types)?;
         }
-        Ok((Self { lake, config, keeper, committer: Committer::default() }, profile))
+        Ok((
+            Self {
+                lake,
+                config,
+                keeper,
+                committer: Committer::default(),
+            },
+            profile,
+        ))
     }
 }
 
 impl<P: Platform> weir_sdk::Look for Sink<P> {
     fn look(&self, _: &Schema) -> Fit {
-        self.config.in_hand().first().map_or(Fit::Fits, |schema| self.keeper.look(schema))
+        self.config
+            .in_hand()
+            .first()
+            .map_or(Fit::Fits, |schema| self.keeper.look(schema))
     }
 }
 
@@ -53,12 +71,22 @@ impl<P: Platform> weir_sdk::Sink for Sink<P> {
 
     fn begin(&mut self, transaction: &Transaction) -> Result<Open, Error> {
         self.lake.link.start_call();
-        Open::begin(&mut self.lake, &self.config, &mut self.keeper, &transaction.label)
+        Open::begin(
+            &mut self.lake,
+            &self.config,
+            &mut self.keeper,
+            &transaction.label,
+        )
     }
 
-    fn invoke(&mut self, mut open: Open, batch: Batch<'_>) -> Result<(Open, Vec<Rejection>), Error> {
+    fn invoke(
+        &mut self,
+        mut open: Open,
+        batch: Batch<'_>,
+    ) -> Result<(Open, Vec<Rejection>), Error> {
         self.lake.link.start_call();
-        open.invoke(&mut self.lake, &self.config, &mut self.keeper, batch).map(|rejections| (open, rejections))
+        open.invoke(&mut self.lake, &self.config, &mut self.keeper, batch)
+            .map(|rejections| (open, rejections))
     }
 
     fn precommit(&mut self, open: Open) -> Result<Prepared, Error> {
@@ -67,13 +95,18 @@ impl<P: Platform> weir_sdk::Sink for Sink<P> {
     }
 
     fn commit(&mut self, transaction: &Transaction, handle: &[u8]) -> Result<Verdict, Error> {
-        self.commit_all(&[(transaction.clone(), handle.to_vec())])?.pop().ok_or_else(|| broken("a commit has no verdict"))
+        self.commit_all(&[(transaction.clone(), handle.to_vec())])?
+            .pop()
+            .ok_or_else(|| broken("a commit has no verdict"))
     }
 
     fn commit_all(&mut self, all: &[(Transaction, Vec<u8>)]) -> Result<Vec<Verdict>, Error> {
         self.lake.link.start_call();
-        let read = all.iter().map(|(transaction, handle)| Ok((transaction, Handle::read(handle, &transaction.label)?)));
-        self.committer.commit(&mut self.lake, &read.collect::<Result<Vec<_>, Error>>()?)
+        let read = all.iter().map(|(transaction, handle)| {
+            Ok((transaction, Handle::read(handle, &transaction.label)?))
+        });
+        self.committer
+            .commit(&mut self.lake, &read.collect::<Result<Vec<_>, Error>>()?)
     }
 
     fn abort(&mut self, transaction: &Transaction) -> Result<(), Error> {

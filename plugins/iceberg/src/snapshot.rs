@@ -1,4 +1,5 @@
-//! Adds one snapshot, and changes the marks with it. Of all requests that were built on one state, at most one wins.
+//! Adds one snapshot, and changes the marks with it. Of all requests that were built on one state,
+//! at most one wins.
 
 use serde_json::json;
 use weir_s3::{Bytes, Call};
@@ -33,21 +34,49 @@ pub(crate) fn append(
 ) -> Result<Option<i64>, Error> {
     let id = (lake.random()? >> 1).cast_signed();
     let parent = table.head.as_ref().map(|head| head.id);
-    let sequence = endings.iter().map(|ending| ending.born).fold(table.sequence, i64::max) + 1;
-    let old = table.head.as_ref().map(|head| lake.get(&head.list)).transpose()?.flatten();
+    let sequence = endings
+        .iter()
+        .map(|ending| ending.born)
+        .fold(table.sequence, i64::max)
+        + 1;
+    let old = table
+        .head
+        .as_ref()
+        .map(|head| lake.get(&head.list))
+        .transpose()?
+        .flatten();
     if parent.is_some() && old.is_none() {
         // That snapshot may have expired since.
-        return if lake.load(&[])?.head.map(|head| head.id) == parent { Err(unreadable(table, MISSING)) } else { Ok(None) };
+        return if lake.load(&[])?.head.map(|head| head.id) == parent {
+            Err(unreadable(table, MISSING))
+        } else {
+            Ok(None)
+        };
     }
-    let mut new: Vec<_> = endings.iter().filter_map(|ending| ending.handle).filter(|handle| handle.files > 0).map(New::of).collect();
+    let mut new: Vec<_> = endings
+        .iter()
+        .filter_map(|ending| ending.handle)
+        .filter(|handle| handle.files > 0)
+        .map(New::of)
+        .collect();
     let merges = match merger.zip(old.as_ref()) {
-        Some((merger, old)) => merger.run(lake, table, Old::all(old).map_err(|problem| unreadable(table, problem))?, new.len()),
+        Some((merger, old)) => merger.run(
+            lake,
+            table,
+            Old::all(old).map_err(|problem| unreadable(table, problem))?,
+            new.len(),
+        ),
         None => &[],
     };
     new.extend(merges.iter().filter_map(|merge| merge.result.clone()));
     let is_replaced = |old: &Old| merges.iter().any(|merge| merge.sources.contains(old));
-    let list = list::write(table, id, sequence, new, old.as_deref(), is_replaced).map_err(|problem| unreadable(table, problem))?;
-    let location = format!("{}/snap-{id}-1-{}.avro", table.metadata_folder, uuid(&id.to_string()));
+    let list = list::write(table, id, sequence, new, old.as_deref(), is_replaced)
+        .map_err(|problem| unreadable(table, problem))?;
+    let location = format!(
+        "{}/snap-{id}-1-{}.avro",
+        table.metadata_folder,
+        uuid(&id.to_string())
+    );
     let file = Bytes::from(list.file);
     lake.one(&location, |key| Call::put(key, file.clone()))?;
     warnings::of_size(lake, table, list.manifests);
@@ -62,12 +91,31 @@ pub(crate) fn append(
     }
     // The branch keeps its rules of retention only if the update repeats them.
     let mut branch = table.main.clone();
-    branch
-        .extend([("action", "set-snapshot-ref"), ("ref-name", "main"), ("type", "branch")].map(|(key, value)| (key.into(), value.into())));
+    branch.extend(
+        [
+            ("action", "set-snapshot-ref"),
+            ("ref-name", "main"),
+            ("type", "branch"),
+        ]
+        .map(|(key, value)| (key.into(), value.into())),
+    );
     branch.insert("snapshot-id".into(), id.into());
-    let mut marks = table.marks.clone().unwrap_or_else(|| Marks::new(format!("{id:016x}")));
-    for Ending { transaction, handle, .. } in endings {
-        marks.add(&transaction.label, transaction.epoch, sequence, handle.map_or(Outcome::Lost, |_| Outcome::Committed));
+    let mut marks = table
+        .marks
+        .clone()
+        .unwrap_or_else(|| Marks::new(format!("{id:016x}")));
+    for Ending {
+        transaction,
+        handle,
+        ..
+    } in endings
+    {
+        marks.add(
+            &transaction.label,
+            transaction.epoch,
+            sequence,
+            handle.map_or(Outcome::Lost, |_| Outcome::Committed),
+        );
     }
     let updates = json!([
         { "action": "add-snapshot", "snapshot": snapshot },
@@ -75,27 +123,64 @@ pub(crate) fn append(
         { "action": "set-properties", "updates": { &lake.marks_key: json!(marks).to_string() } },
     ]);
     Ok(lake
-        .commit(table, vec![json!({ "type": "assert-ref-snapshot-id", "ref": "main", "snapshot-id": parent })], updates)?
+        .commit(
+            table,
+            vec![json!({ "type": "assert-ref-snapshot-id", "ref": "main", "snapshot-id": parent })],
+            updates,
+        )?
         .then_some(sequence))
 }
 
 fn unreadable(table: &Table, problem: Problem) -> Error {
     let list = table.head.as_ref().map_or("", |head| &head.list);
-    refused(format!("the manifest list {list} {problem}; roll the table back, or rewrite its manifests"))
+    refused(format!(
+        "the manifest list {list} {problem}; roll the table back, or rewrite its manifests"
+    ))
 }
 
 fn summary(table: &Table, endings: &[Ending<'_>]) -> Properties {
     let mut summary = vec![("operation".to_owned(), "append".to_owned())];
     if !endings.is_empty() {
-        let (labels, outcomes): (Vec<_>, Vec<_>) =
-            endings.iter().map(|one| (&*one.transaction.label, one.handle.map_or("lost", |_| "committed"))).unzip();
-        summary.extend([("weir.label".into(), labels.join(",")), ("weir.outcome".into(), outcomes.join(","))]);
+        let (labels, outcomes): (Vec<_>, Vec<_>) = endings
+            .iter()
+            .map(|one| {
+                (
+                    &*one.transaction.label,
+                    one.handle.map_or("lost", |_| "committed"),
+                )
+            })
+            .unzip();
+        summary.extend([
+            ("weir.label".into(), labels.join(",")),
+            ("weir.outcome".into(), outcomes.join(",")),
+        ]);
     }
-    let sum = |count: fn(&Handle) -> u64| endings.iter().filter_map(|ending| ending.handle).map(count).sum();
-    let added: [u64; 6] = [sum(|one| one.rows), sum(|one| one.files), sum(|one| one.bytes), 0, 0, 0];
-    for ((name, added), before) in TOTALS.iter().zip(added).zip(table.head.as_ref().map_or([Some(0); 6], |head| head.totals)) {
+    let sum = |count: fn(&Handle) -> u64| {
+        endings
+            .iter()
+            .filter_map(|ending| ending.handle)
+            .map(count)
+            .sum()
+    };
+    let added: [u64; 6] = [
+        sum(|one| one.rows),
+        sum(|one| one.files),
+        sum(|one| one.bytes),
+        0,
+        0,
+        0,
+    ];
+    for ((name, added), before) in TOTALS
+        .iter()
+        .zip(added)
+        .zip(table.head.as_ref().map_or([Some(0); 6], |head| head.totals))
+    {
         summary.extend((added > 0).then(|| (format!("added-{name}"), added.to_string())));
-        summary.extend(before.map(|before| (format!("total-{name}"), (before + added).to_string())));
+        summary
+            .extend(before.map(|before| (format!("total-{name}"), (before + added).to_string())));
     }
-    summary.into_iter().map(|(key, value)| (key, value.into())).collect()
+    summary
+        .into_iter()
+        .map(|(key, value)| (key, value.into()))
+        .collect()
 }

@@ -1,4 +1,5 @@
-//! What the sink needs of a table's metadata. Of all snapshots but the current one, it keeps only the numbers.
+//! What the sink needs of a table's metadata. Of all snapshots but the current one, it keeps only
+//! the numbers.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,7 +17,10 @@ pub(crate) type Properties = Map<String, Value>;
 
 /// An empty one counts as missing.
 pub(crate) fn text<'a>(properties: &'a Properties, key: &str) -> Option<&'a str> {
-    properties.get(key)?.as_str().filter(|text| !text.is_empty())
+    properties
+        .get(key)?
+        .as_str()
+        .filter(|text| !text.is_empty())
 }
 
 pub(crate) struct Table {
@@ -54,7 +58,14 @@ pub(crate) struct Head {
     pub(crate) totals: [Option<u64>; 6],
 }
 
-pub(crate) const TOTALS: [&str; 6] = ["records", "data-files", "files-size", "delete-files", "position-deletes", "equality-deletes"];
+pub(crate) const TOTALS: [&str; 6] = [
+    "records",
+    "data-files",
+    "files-size",
+    "delete-files",
+    "position-deletes",
+    "equality-deletes",
+];
 
 #[derive(Clone, PartialEq, Deserialize)]
 pub(crate) struct Spec {
@@ -121,32 +132,73 @@ struct Summary<'a> {
 }
 
 impl Table {
-    pub(crate) fn new(metadata: Metadata<'_>, marks_key: &str, labels: &[&str]) -> Result<Self, Error> {
-        let (properties, snapshots) = (metadata.properties.unwrap_or_default(), metadata.snapshots.unwrap_or_default());
+    pub(crate) fn new(
+        metadata: Metadata<'_>,
+        marks_key: &str,
+        labels: &[&str],
+    ) -> Result<Self, Error> {
+        let (properties, snapshots) = (
+            metadata.properties.unwrap_or_default(),
+            metadata.snapshots.unwrap_or_default(),
+        );
         match metadata.format_version {
-            1 => return Err(refused("it has format version 1; set its property `format-version` to 2")),
+            1 => {
+                return Err(refused(
+                    "it has format version 1; set its property `format-version` to 2",
+                ));
+            }
             2 | 3 if text(&properties, "encryption.key-id").is_some() => {
-                return Err(refused("it is encrypted; use the bucket's encryption instead"));
+                return Err(refused(
+                    "it is encrypted; use the bucket's encryption instead",
+                ));
             }
             2 | 3 => {}
-            other => return Err(refused(format!("it has format version {other}; use a table of version 2 or 3"))),
+            other => {
+                return Err(refused(format!(
+                    "it has format version {other}; use a table of version 2 or 3"
+                )));
+            }
         }
         let lacks = |what: &str| unavailable(format!("the catalog's answer lacks {what}"));
         let folder = |name: &str| match text(&properties, &format!("write.{name}.path")) {
             Some(path) => path.trim_end_matches('/').to_owned(),
             None => format!("{}/{name}", metadata.location.trim_end_matches('/')),
         };
-        let main = metadata.refs.unwrap_or_default().remove("main").unwrap_or_default();
-        let head = main.get("snapshot-id").and_then(Value::as_i64).or(metadata.current_snapshot_id.filter(|id| *id != -1));
-        let head = head.map(|id| snapshots.iter().find(|snapshot| snapshot.snapshot_id == id).ok_or_else(|| lacks("the current snapshot")));
-        let noted =
-            snapshots.iter().flat_map(|snapshot| &snapshot.summary).flat_map(|one| one.labels.split(',').zip(one.outcomes.split(',')));
-        let outcome = |(label, word): (&str, &str)| Some((label.to_owned(), Outcome::deserialize(Value::from(word)).ok()?));
-        let schema = metadata.schemas.iter().find(|schema| schema["schema-id"] == metadata.current_schema_id);
+        let main = metadata
+            .refs
+            .unwrap_or_default()
+            .remove("main")
+            .unwrap_or_default();
+        let head = main
+            .get("snapshot-id")
+            .and_then(Value::as_i64)
+            .or(metadata.current_snapshot_id.filter(|id| *id != -1));
+        let head = head.map(|id| {
+            snapshots
+                .iter()
+                .find(|snapshot| snapshot.snapshot_id == id)
+                .ok_or_else(|| lacks("the current snapshot"))
+        });
+        let noted = snapshots
+            .iter()
+            .flat_map(|snapshot| &snapshot.summary)
+            .flat_map(|one| one.labels.split(',').zip(one.outcomes.split(',')));
+        let outcome = |(label, word): (&str, &str)| {
+            Some((
+                label.to_owned(),
+                Outcome::deserialize(Value::from(word)).ok()?,
+            ))
+        };
+        let schema = metadata
+            .schemas
+            .iter()
+            .find(|schema| schema["schema-id"] == metadata.current_schema_id);
         let schema = schema.ok_or_else(|| lacks("the current schema"))?;
         Ok(Self {
             version: metadata.format_version,
-            sequence: metadata.last_sequence_number.ok_or_else(|| lacks("the last sequence number"))?,
+            sequence: metadata
+                .last_sequence_number
+                .ok_or_else(|| lacks("the last sequence number"))?,
             updated_ms: metadata.last_updated_ms,
             next_row_id: metadata.next_row_id.unwrap_or_default(),
             last_column_id: metadata.last_column_id,
@@ -163,8 +215,14 @@ impl Table {
             head: head.transpose()?.map(Snapshot::head),
             main,
             marks: text(&properties, marks_key).and_then(|marks| serde_json::from_str(marks).ok()),
-            sequences: snapshots.iter().filter_map(|snapshot| snapshot.sequence_number).collect(),
-            outcomes: noted.filter(|(label, _)| labels.contains(label)).filter_map(outcome).collect(),
+            sequences: snapshots
+                .iter()
+                .filter_map(|snapshot| snapshot.sequence_number)
+                .collect(),
+            outcomes: noted
+                .filter(|(label, _)| labels.contains(label))
+                .filter_map(outcome)
+                .collect(),
         })
     }
 
@@ -173,13 +231,21 @@ impl Table {
     }
 
     pub(crate) fn outcome(&self, label: &str) -> Option<Outcome> {
-        self.marks.as_ref().and_then(|marks| marks.outcome(label)).or_else(|| self.outcomes.get(label).copied())
+        self.marks
+            .as_ref()
+            .and_then(|marks| marks.outcome(label))
+            .or_else(|| self.outcomes.get(label).copied())
     }
 
     /// The proof: whether the table would still show the outcome of a transaction, if it had one.
     pub(crate) fn remembers_since(&self, birth: &Birth) -> bool {
-        let has_marks = self.marks.as_ref().is_some_and(|marks| marks.reach_back_to(birth));
-        self.uuid == birth.table && (has_marks || (birth.born + 1..=self.sequence).all(|number| self.sequences.contains(&number)))
+        let has_marks = self
+            .marks
+            .as_ref()
+            .is_some_and(|marks| marks.reach_back_to(birth));
+        self.uuid == birth.table
+            && (has_marks
+                || (birth.born + 1..=self.sequence).all(|number| self.sequences.contains(&number)))
     }
 }
 

@@ -22,7 +22,8 @@ use crate::table::Table;
 use crate::uploads::Uploads;
 use crate::{entries, evolve, schema, snapshot, warnings};
 
-/// The least time between two looks for columns that would take a rejected record or an ignored field.
+/// The least time between two looks for columns that would take a rejected record or an ignored
+/// field.
 const LOOK_MS: u64 = 1000;
 /// `precommit` must send them all within its call.
 const MAX_OPEN_FILES: usize = 10_000;
@@ -46,7 +47,12 @@ pub(crate) struct Open {
 }
 
 impl Open {
-    pub(crate) fn begin(lake: &mut Lake<impl Platform>, config: &Config, keeper: &mut Keeper, label: &str) -> Result<Self, Error> {
+    pub(crate) fn begin(
+        lake: &mut Lake<impl Platform>,
+        config: &Config,
+        keeper: &mut Keeper,
+        label: &str,
+    ) -> Result<Self, Error> {
         let schemas = config.in_hand();
         let types = schemas.first().cloned().unwrap_or_default();
         let mut has_marked = false;
@@ -55,19 +61,45 @@ impl Open {
             let table = evolve::table_for(lake, config, keeper, &schemas, label)?;
             match &table.marks {
                 Some(marks) => return Ok(Some((marks.id.clone(), table))),
-                None if has_marked => return Err(refused("the catalog does not keep table properties, which the sink needs; use another")),
+                None if has_marked => {
+                    return Err(refused(
+                        "the catalog does not keep table properties, which the sink needs; use \
+                         another",
+                    ));
+                }
                 None => has_marked = snapshot::append(lake, &table, &[], None)?.is_some(),
             }
             Ok(None)
         })?;
-        if table.outcome(label).is_some() || lake.one(&manifest::location(&table, label), Call::exists)? {
-            return Err(conflict(format!("{} knows the label {label} already", lake.catalog)));
+        if table.outcome(label).is_some()
+            || lake.one(&manifest::location(&table, label), Call::exists)?
+        {
+            return Err(conflict(format!(
+                "{} knows the label {label} already",
+                lake.catalog
+            )));
         }
-        let birth = Birth { table: table.uuid.clone(), born: table.sequence, marks, nonce: format!("{:016x}", lake.random()?) };
-        let (fields, partitioning) =
-            (schema::fields(&table.schema, &config.by_columns(&table, &types))?, Partitioning::of(&table, table.spec_id)?);
-        let partitioner = (!partitioning.parts.is_empty()).then(|| Box::new(partitioning.clone()) as Box<dyn Partitioner>);
-        let files = Files::new(Writer::for_table(&config.files_of(&table)?, &config.input, &fields, partitioner)?, config.limits);
+        let birth = Birth {
+            table: table.uuid.clone(),
+            born: table.sequence,
+            marks,
+            nonce: format!("{:016x}", lake.random()?),
+        };
+        let (fields, partitioning) = (
+            schema::fields(&table.schema, &config.by_columns(&table, &types))?,
+            Partitioning::of(&table, table.spec_id)?,
+        );
+        let partitioner = (!partitioning.parts.is_empty())
+            .then(|| Box::new(partitioning.clone()) as Box<dyn Partitioner>);
+        let files = Files::new(
+            Writer::for_table(
+                &config.files_of(&table)?,
+                &config.input,
+                &fields,
+                partitioner,
+            )?,
+            config.limits,
+        );
         let uploads = Uploads::new(&table, format!("{label}-{}", birth.nonce));
         let mut manifest = Manifest::new(&table, partitioning).map_err(misfit)?;
         manifest.set_fields(&fields, &table.options);
@@ -96,8 +128,12 @@ impl Open {
         batch: Batch<'_>,
     ) -> Result<Vec<Rejection>, Error> {
         let types = config.in_hand().pop();
-        let is_new = types.as_ref().is_some_and(|types| self.seen.insert(types.id()));
-        if is_new || config.ignores_unknown && lake.link.platform.now_ms() >= self.loaded_ms + LOOK_MS {
+        let is_new = types
+            .as_ref()
+            .is_some_and(|types| self.seen.insert(types.id()));
+        if is_new
+            || config.ignores_unknown && lake.link.platform.now_ms() >= self.loaded_ms + LOOK_MS
+        {
             self.follow(lake, config, keeper)?;
         }
         if let Some(types) = &types {
@@ -117,25 +153,46 @@ impl Open {
 
     pub(crate) fn precommit(mut self, lake: &mut Lake<impl Platform>) -> Result<Prepared, Error> {
         self.end_all(lake)?;
-        let (file, handle) = self.manifest.finish(&self.table, self.label, self.birth).map_err(misfit)?;
+        let (file, handle) = self
+            .manifest
+            .finish(&self.table, self.label, self.birth)
+            .map_err(misfit)?;
         let file = Bytes::from(file);
         lake.one(&handle.manifest, |key| Call::put(key, file.clone()))?;
-        Ok(Prepared { handle: serde_json::to_vec(&handle).map_err(broken)?, records: handle.rows.try_into().ok() })
+        Ok(Prepared {
+            handle: serde_json::to_vec(&handle).map_err(broken)?,
+            records: handle.rows.try_into().ok(),
+        })
     }
 
     /// Loads the table again. True if it has other fields, with which new files begin.
-    fn follow(&mut self, lake: &mut Lake<impl Platform>, config: &Config, keeper: &mut Keeper) -> Result<bool, Error> {
+    fn follow(
+        &mut self,
+        lake: &mut Lake<impl Platform>,
+        config: &Config,
+        keeper: &mut Keeper,
+    ) -> Result<bool, Error> {
         self.loaded_ms = lake.link.platform.now_ms();
-        let (table, own) = (evolve::table_for(lake, config, keeper, &config.in_hand(), &self.label)?, &self.manifest.entries.partitioning);
-        if table.uuid != self.birth.table || Partitioning::of(&table, own.spec.id).ok().as_ref() != Some(own) {
-            return Err(unavailable(format!("{} or its partitions have been replaced, so the epoch is written again", lake.catalog)));
+        let (table, own) = (
+            evolve::table_for(lake, config, keeper, &config.in_hand(), &self.label)?,
+            &self.manifest.entries.partitioning,
+        );
+        if table.uuid != self.birth.table
+            || Partitioning::of(&table, own.spec.id).ok().as_ref() != Some(own)
+        {
+            return Err(unavailable(format!(
+                "{} or its partitions have been replaced, so the epoch is written again",
+                lake.catalog
+            )));
         }
         let fields = schema::fields(&table.schema, &config.by_columns(&table, &self.types))?;
         if fields == self.fields {
             return Ok(false);
         }
         self.end_all(lake)?;
-        self.files.writer.set_fields(&config.files_of(&table)?, &config.input, &fields)?;
+        self.files
+            .writer
+            .set_fields(&config.files_of(&table)?, &config.input, &fields)?;
         self.manifest.set_fields(&fields, &table.options);
         (self.table, self.fields) = (table, fields);
         Ok(true)
@@ -143,18 +200,32 @@ impl Open {
 
     /// The same column can be text in one schema, and JSON in the next.
     fn spell_by(&mut self, config: &Config, types: &Rc<Schema>) -> Result<(), Error> {
-        if !types.columns().iter().all(|field| self.types.get(&field.name).is_some_and(|old| old.kind == field.kind)) {
+        if !types.columns().iter().all(|field| {
+            self.types
+                .get(&field.name)
+                .is_some_and(|old| old.kind == field.kind)
+        }) {
             self.types = types.clone();
-            let fields = schema::fields(&self.table.schema, &config.by_columns(&self.table, types))?;
+            let fields =
+                schema::fields(&self.table.schema, &config.by_columns(&self.table, types))?;
             if fields != self.fields {
-                self.files.writer.respell_fields(&config.files_of(&self.table)?, &config.input, &fields)?;
+                self.files.writer.respell_fields(
+                    &config.files_of(&self.table)?,
+                    &config.input,
+                    &fields,
+                )?;
                 self.fields = fields;
             }
         }
         Ok(())
     }
 
-    fn write(&mut self, keeper: &mut Keeper, types: Option<&Schema>, batch: Batch<'_>) -> Result<Vec<Rejection>, Error> {
+    fn write(
+        &mut self,
+        keeper: &mut Keeper,
+        types: Option<&Schema>,
+        batch: Batch<'_>,
+    ) -> Result<Vec<Rejection>, Error> {
         keeper.pass(types, batch, |batch| self.files.writer.write(batch, 0))
     }
 
@@ -172,15 +243,30 @@ impl Open {
                 left.push(rejection);
                 continue;
             };
-            let alone = Batch { count: 1, framing: Framing::Bare, bytes, ends: &[bytes.len() as u32], ..Batch::EMPTY };
-            left.extend(self.write(keeper, types, alone)?.pop().map(|again| Rejection { index, ..again }));
+            let alone = Batch {
+                count: 1,
+                framing: Framing::Bare,
+                bytes,
+                ends: &[bytes.len() as u32],
+                ..Batch::EMPTY
+            };
+            left.extend(
+                self.write(keeper, types, alone)?
+                    .pop()
+                    .map(|again| Rejection { index, ..again }),
+            );
         }
         Ok(left)
     }
 
-    /// With many open files, it frees their memory in steps. [`Files::collect`] would end thousands at once.
+    /// With many open files, it frees their memory in steps. [`Files::collect`] would end thousands
+    /// at once.
     fn thin_out(&mut self, lake: &mut Lake<impl Platform>, config: &Config) -> Result<(), Error> {
-        let wanted_bytes = if self.files.room_bytes() == 0 { config.limits.buffer_bytes / 2 } else { 0 };
+        let wanted_bytes = if self.files.room_bytes() == 0 {
+            config.limits.buffer_bytes / 2
+        } else {
+            0
+        };
         self.end_while(lake, |files| {
             let open = files.writer.open_count();
             open > MAX_OPEN_FILES || open > 2 * FILES_AT_ONCE && files.room_bytes() < wanted_bytes
@@ -194,13 +280,19 @@ impl Open {
         self.send(lake)
     }
 
-    fn end_while(&mut self, lake: &mut Lake<impl Platform>, is_due: impl Fn(&Files) -> bool) -> Result<(), Error> {
+    fn end_while(
+        &mut self,
+        lake: &mut Lake<impl Platform>,
+        is_due: impl Fn(&Files) -> bool,
+    ) -> Result<(), Error> {
         let mut has_sent = false;
         while is_due(&self.files) {
             self.files.end_largest(FILES_AT_ONCE)?;
             match self.send(lake) {
                 // The store works, but a call is too short for so many files.
-                Err(error) if has_sent && lake.link.left_ms() == 0 => return Err(error.with_cause(Cause::EpochTooLarge)),
+                Err(error) if has_sent && lake.link.left_ms() == 0 => {
+                    return Err(error.with_cause(Cause::EpochTooLarge));
+                }
                 sent => sent?,
             }
             has_sent = true;
@@ -210,13 +302,33 @@ impl Open {
 
     fn send(&mut self, lake: &mut Lake<impl Platform>) -> Result<(), Error> {
         for index in self.uploads.send(lake, &mut self.files)? {
-            let file = self.files.all.get(index).ok_or_else(|| misfit("would name an unknown file"))?;
-            let summary = self.files.writer.take_summary(&file.stem, file.number).ok_or_else(|| misfit("would lack statistics"))?;
-            self.manifest.add(&self.uploads.location(index), &file.stem, file.bytes, &summary).map_err(misfit)?;
+            let file = self
+                .files
+                .all
+                .get(index)
+                .ok_or_else(|| misfit("would name an unknown file"))?;
+            let summary = self
+                .files
+                .writer
+                .take_summary(&file.stem, file.number)
+                .ok_or_else(|| misfit("would lack statistics"))?;
+            self.manifest
+                .add(
+                    &self.uploads.location(index),
+                    &file.stem,
+                    file.bytes,
+                    &summary,
+                )
+                .map_err(misfit)?;
         }
         if self.manifest.entries.writer.bytes() as u64 > entries::MAX_BYTES {
-            let error = refused(format!("a transaction's manifest would have more than {} MiB", entries::MAX_BYTES >> 20));
-            return Err(error.with_cause(Cause::EpochTooLarge).with_advice("use fewer partitions, or lower `checkpoint.records`"));
+            let error = refused(format!(
+                "a transaction's manifest would have more than {} MiB",
+                entries::MAX_BYTES >> 20
+            ));
+            return Err(error
+                .with_cause(Cause::EpochTooLarge)
+                .with_advice("use fewer partitions, or lower `checkpoint.records`"));
         }
         Ok(())
     }

@@ -1,4 +1,5 @@
-//! Sends a transaction's files as ordinary objects. A file of several parts is complete as soon as it has ended.
+//! Sends a transaction's files as ordinary objects. A file of several parts is complete as soon as
+//! it has ended.
 
 use std::collections::BTreeMap;
 
@@ -22,7 +23,12 @@ pub(crate) struct Uploads {
 
 impl Uploads {
     pub(crate) fn new(table: &Table, prefix: String) -> Self {
-        Self { folder: table.data_folder.clone(), is_spread: table.options.spreads_files, prefix, open: BTreeMap::new() }
+        Self {
+            folder: table.data_folder.clone(),
+            is_spread: table.options.spreads_files,
+            prefix,
+            open: BTreeMap::new(),
+        }
     }
 
     pub(crate) fn location(&self, index: usize) -> String {
@@ -32,12 +38,27 @@ impl Uploads {
         }
         // Iceberg's layout for object stores: 20 bits of a hash, in four folders.
         let hash = murmur3(name.as_bytes());
-        format!("{}/{:04b}/{:04b}/{:04b}/{:08b}/{name}", self.folder, hash >> 16 & 15, hash >> 12 & 15, hash >> 8 & 15, hash & 255)
+        format!(
+            "{}/{:04b}/{:04b}/{:04b}/{:08b}/{name}",
+            self.folder,
+            hash >> 16 & 15,
+            hash >> 12 & 15,
+            hash >> 8 & 15,
+            hash & 255
+        )
     }
 
     /// Sends the ready parts. Returns the index of each file that has become an object.
-    pub(crate) fn send(&mut self, lake: &mut Lake<impl Platform>, files: &mut Files) -> Result<Vec<usize>, Error> {
-        let ready: Vec<_> = files.ready.drain(..).map(|part| (self.location(part.file), part)).collect();
+    pub(crate) fn send(
+        &mut self,
+        lake: &mut Lake<impl Platform>,
+        files: &mut Files,
+    ) -> Result<Vec<usize>, Error> {
+        let ready: Vec<_> = files
+            .ready
+            .drain(..)
+            .map(|part| (self.location(part.file), part))
+            .collect();
         let ended = |index: usize| files.all.get(index).filter(|file| file.has_ended);
         let (whole, parts): (Vec<_>, Vec<_>) = ready
             .iter()
@@ -45,25 +66,63 @@ impl Uploads {
             .partition(|(_, part)| ended(part.file).is_some_and(|file| file.parts == 1));
         lake.each(&whole, |key, part| Call::put(key, part.bytes.clone()))?;
 
-        let firsts: Vec<_> = parts.iter().copied().filter(|(_, part)| part.number == 1).collect();
+        let firsts: Vec<_> = parts
+            .iter()
+            .copied()
+            .filter(|(_, part)| part.number == 1)
+            .collect();
         let ids = lake.each(&firsts, |key, _| Call::create_upload(key))?;
-        self.open.extend(firsts.iter().zip(ids).map(|((_, part), id)| (part.file, (id, Vec::new()))));
+        self.open.extend(
+            firsts
+                .iter()
+                .zip(ids)
+                .map(|((_, part), id)| (part.file, (id, Vec::new()))),
+        );
         let id = |index: usize| self.open.get(&index).map_or("", |(id, _)| id);
-        let tags =
-            lake.each(&parts, |name, part| Call::upload_part(Upload { name, id: id(part.file) }, part.number, part.bytes.clone()))?;
+        let tags = lake.each(&parts, |name, part| {
+            Call::upload_part(
+                Upload {
+                    name,
+                    id: id(part.file),
+                },
+                part.number,
+                part.bytes.clone(),
+            )
+        })?;
         for ((location, part), tag) in parts.iter().zip(tags) {
-            let ((_, sent), etag) = self.open.get_mut(&part.file).zip(tag).ok_or_else(|| gone(location))?;
-            sent.push(weir_s3::Part { number: part.number, size: part.bytes.len() as u64, etag });
+            let ((_, sent), etag) = self
+                .open
+                .get_mut(&part.file)
+                .zip(tag)
+                .ok_or_else(|| gone(location))?;
+            sent.push(weir_s3::Part {
+                number: part.number,
+                size: part.bytes.len() as u64,
+                etag,
+            });
         }
 
-        let finished: Vec<_> = self.open.extract_if(.., |index, _| ended(*index).is_some()).collect();
-        for (location, (id, sent)) in finished.iter().map(|(index, upload)| (self.location(*index), upload)) {
+        let finished: Vec<_> = self
+            .open
+            .extract_if(.., |index, _| ended(*index).is_some())
+            .collect();
+        for (location, (id, sent)) in finished
+            .iter()
+            .map(|(index, upload)| (self.location(*index), upload))
+        {
             // After a lost answer, the upload is gone and the object is there.
-            if !lake.one(&location, |name| Call::complete_upload(Upload { name, id }, sent))? && !lake.one(&location, Call::exists)? {
+            if !lake.one(&location, |name| {
+                Call::complete_upload(Upload { name, id }, sent)
+            })? && !lake.one(&location, Call::exists)?
+            {
                 return Err(gone(&location));
             }
         }
-        Ok(whole.iter().map(|(_, part)| part.file).chain(finished.iter().map(|(index, _)| *index)).collect())
+        Ok(whole
+            .iter()
+            .map(|(_, part)| part.file)
+            .chain(finished.iter().map(|(index, _)| *index))
+            .collect())
     }
 }
 

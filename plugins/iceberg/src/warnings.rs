@@ -14,35 +14,63 @@ const MANY_MANIFESTS: usize = 1000;
 
 pub(crate) fn of_size(lake: &Lake<impl Platform>, table: &Table, manifests: usize) {
     for (is_many, what, remedy) in [
-        (table.sequences.len() > MANY_SNAPSHOTS, format!("{MANY_SNAPSHOTS} snapshots"), "expire old ones"),
-        (manifests > MANY_MANIFESTS, format!("{MANY_MANIFESTS} manifests"), "rewrite them"),
+        (
+            table.sequences.len() > MANY_SNAPSHOTS,
+            format!("{MANY_SNAPSHOTS} snapshots"),
+            "expire old ones",
+        ),
+        (
+            manifests > MANY_MANIFESTS,
+            format!("{MANY_MANIFESTS} manifests"),
+            "rewrite them",
+        ),
     ] {
         if is_many {
-            warn!("{} has more than {what}, which slows commits and queries; {remedy}, or lengthen `checkpoint.interval`", lake.catalog);
+            warn!(
+                "{} has more than {what}, which slows commits and queries; {remedy}, or lengthen \
+                 `checkpoint.interval`",
+                lake.catalog
+            );
         }
     }
 }
 
 pub(crate) fn of_settings(lake: &Lake<impl Platform>, table: &Table) {
     if !table.options.ignored.is_empty() {
-        warn!("the sink does not obey {:?} of {}; an engine's compaction can apply that", table.options.ignored, lake.catalog);
+        warn!(
+            "the sink does not obey {:?} of {}; an engine's compaction can apply that",
+            table.options.ignored, lake.catalog
+        );
     }
     if table.is_sorted {
-        warn!("the sink does not obey the sort order of {}; an engine's compaction can apply it", lake.catalog);
+        warn!(
+            "the sink does not obey the sort order of {}; an engine's compaction can apply it",
+            lake.catalog
+        );
     }
     let ignored = lake.store.ignored();
     if !ignored.is_empty() {
-        warn!("the sink does not obey the catalog's {ignored:?}; set `encryption`, or let the bucket's own rules do that");
+        warn!(
+            "the sink does not obey the catalog's {ignored:?}; set `encryption`, or let the \
+             bucket's own rules do that"
+        );
     }
 }
 
 /// A table keeps no order of rows, so a log of changes needs a column for it.
 pub(crate) fn of_order(fields: &[Field], types: &Schema) {
     let gives_order = |Field { name, .. }: &Field| {
-        ["version", "offset", "lsn"].iter().any(|word| name.to_lowercase().contains(word))
-            || types.get(name).is_some_and(|column| column.metadata && matches!(column.kind, Some(Type::Long | Type::Decimal(..))))
+        ["version", "offset", "lsn"]
+            .iter()
+            .any(|word| name.to_lowercase().contains(word))
+            || types.get(name).is_some_and(|column| {
+                column.metadata && matches!(column.kind, Some(Type::Long | Type::Decimal(..)))
+            })
     };
     if fields.iter().any(|field| field.name == DELETED) && !fields.iter().any(gives_order) {
-        warn!("no column tells which change of a key is the last; give the source `metadata: {{ version: version }}`, and keep that field");
+        warn!(
+            "no column tells which change of a key is the last; give the source `metadata: {{ \
+             version: version }}`, and keep that field"
+        );
     }
 }

@@ -49,13 +49,17 @@ pub(crate) struct Config {
     #[serde(default)]
     #[schemars(with = "String", extend("enum" = ["none", "gzip", "snappy", "lz4", "zstd"], "default" = "none"))]
     pub(crate) compression: Codec,
-    /// Join small batches, such as those of a compacted topic, into large requests. With false, each
-    /// batch waits for its own round trip.
+    /// Join small batches, such as those of a compacted topic, into large requests. With false,
+    /// each batch waits for its own round trip.
     #[serde(default = "yes")]
     pub(crate) join_batches: bool,
     /// The time from a transaction's first record until the broker aborts it. It must not exceed
     /// the brokers' transaction.max.timeout.ms.
-    #[serde(rename = "transaction_timeout", default = "default_timeout_ms", deserialize_with = "timeout_ms")]
+    #[serde(
+        rename = "transaction_timeout",
+        default = "default_timeout_ms",
+        deserialize_with = "timeout_ms"
+    )]
     #[schemars(with = "String", extend("default" = "15m"))]
     pub(crate) timeout_ms: i32,
     /// The client's name in the brokers' logs, metrics and quotas.
@@ -105,7 +109,11 @@ fn default_timeout_ms() -> i32 {
 
 fn timeout_ms<'de, D: Deserializer<'de>>(from: D) -> Result<i32, D::Error> {
     let millis = Duration::deserialize(from)?.ms(1000..);
-    millis.ok_or_else(|| serde::de::Error::custom("`transaction_timeout` takes a time from `1s` to `24d`, such as `15m`"))
+    millis.ok_or_else(|| {
+        serde::de::Error::custom(
+            "`transaction_timeout` takes a time from `1s` to `24d`, such as `15m`",
+        )
+    })
 }
 
 impl Config {
@@ -114,7 +122,9 @@ impl Config {
             return Err(refused("the sink needs either `topic` or `topic_field`"));
         }
         if self.partition_field.is_some() && self.partition_by == PartitionBy::Source {
-            return Err(refused("`partition_field` contradicts `partition_by: source`; remove one of them"));
+            return Err(refused(
+                "`partition_field` contradicts `partition_by: source`; remove one of them",
+            ));
         }
         self.sasl.iter().try_for_each(Login::check).map_err(refused)
     }

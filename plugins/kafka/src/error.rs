@@ -13,24 +13,35 @@ pub(crate) fn classify(from: weir_kafka::Error) -> Error {
     };
     let with = |remedy| format!("{from}. {remedy}");
     let error = match answer {
-        ResponseError::TopicAuthorizationFailed => refused(with("Give the user the rights Write, Read and Describe on the topic")),
-        ResponseError::TransactionalIdAuthorizationFailed => refused(with(
-            "Give the user the rights Write and Describe on transactional ids. Their prefix is the pipeline's name without `_`, cut to 15 characters",
+        ResponseError::TopicAuthorizationFailed => refused(with(
+            "Give the user the rights Write, Read and Describe on the topic",
         )),
-        ResponseError::InvalidTransactionTimeout => {
-            refused(with("Lower `transaction_timeout`, or raise the brokers' `transaction.max.timeout.ms`"))
-        }
-        ResponseError::InvalidProducerEpoch | ResponseError::ProducerFenced => {
-            unavailable(with("The transaction was aborted by `transaction_timeout`, by an operator or by another host"))
-        }
-        ResponseError::ClusterAuthorizationFailed => refused(with("Give the user the right IdempotentWrite on the cluster")),
-        ResponseError::UnsupportedForMessageFormat => refused(with("Transactions need a `message.format.version` of 0.11 or later")),
+        ResponseError::TransactionalIdAuthorizationFailed => refused(with(
+            "Give the user the rights Write and Describe on transactional ids. Their prefix is \
+             the pipeline's name without `_`, cut to 15 characters",
+        )),
+        ResponseError::InvalidTransactionTimeout => refused(with(
+            "Lower `transaction_timeout`, or raise the brokers' `transaction.max.timeout.ms`",
+        )),
+        ResponseError::InvalidProducerEpoch | ResponseError::ProducerFenced => unavailable(with(
+            "The transaction was aborted by `transaction_timeout`, by an operator or by another \
+             host",
+        )),
+        ResponseError::ClusterAuthorizationFailed => refused(with(
+            "Give the user the right IdempotentWrite on the cluster",
+        )),
+        ResponseError::UnsupportedForMessageFormat => refused(with(
+            "Transactions need a `message.format.version` of 0.11 or later",
+        )),
         ResponseError::UnsupportedCompressionType => refused(with("Choose another `compression`")),
         ResponseError::NotEnoughReplicas | ResponseError::NotEnoughReplicasAfterAppend => {
-            unavailable(with("Fewer replicas are in sync than the topic's `min.insync.replicas`"))
+            unavailable(with(
+                "Fewer replicas are in sync than the topic's `min.insync.replicas`",
+            ))
         }
         ResponseError::CoordinatorNotAvailable => unavailable(with(
-            "If this goes on, check that the cluster has the brokers for `transaction.state.log.replication.factor` and `transaction.state.log.min.isr`",
+            "If this goes on, check that the cluster has the brokers for \
+             `transaction.state.log.replication.factor` and `transaction.state.log.min.isr`",
         )),
         _ if from.is_lasting() => refused(from),
         _ => unavailable(from),

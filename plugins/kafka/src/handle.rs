@@ -35,18 +35,44 @@ pub(crate) struct Span {
 }
 
 impl Handle {
-    pub(crate) fn new(label: String, producer: Producer, v2: bool, spans: impl Iterator<Item = (Partition, Span)>) -> Self {
+    pub(crate) fn new(
+        label: String,
+        producer: Producer,
+        v2: bool,
+        spans: impl Iterator<Item = (Partition, Span)>,
+    ) -> Self {
         let mut topics = BTreeMap::new();
         for (Partition { topic, id, index }, Span { first, last, epoch }) in spans {
-            topics.entry(topic).or_insert((id, Vec::new())).1.push((index, first, last - first, epoch));
+            topics.entry(topic).or_insert((id, Vec::new())).1.push((
+                index,
+                first,
+                last - first,
+                epoch,
+            ));
         }
-        Self { label, producer, v2, topics }
+        Self {
+            label,
+            producer,
+            v2,
+            topics,
+        }
     }
 
     pub(crate) fn spans(&self) -> impl Iterator<Item = (Partition, Span)> {
         self.topics.iter().flat_map(|(topic, (id, rows))| {
             rows.iter().map(|&(index, first, more, epoch)| {
-                (Partition { topic: topic.clone(), id: *id, index }, Span { first, last: first + more, epoch })
+                (
+                    Partition {
+                        topic: topic.clone(),
+                        id: *id,
+                        index,
+                    },
+                    Span {
+                        first,
+                        last: first + more,
+                        epoch,
+                    },
+                )
             })
         })
     }
@@ -56,7 +82,10 @@ impl Handle {
     }
 
     pub(crate) fn decode(bytes: &[u8], label: &str) -> Result<Self, Error> {
-        serde_json::from_slice::<Self>(bytes).ok().filter(|handle| handle.label == label).ok_or_else(|| foreign(label))
+        serde_json::from_slice::<Self>(bytes)
+            .ok()
+            .filter(|handle| handle.label == label)
+            .ok_or_else(|| foreign(label))
     }
 }
 

@@ -35,8 +35,14 @@ impl Plugin for sink::Sink {
         guarantee: Guarantee::ExactlyOnce,
         handle_formats: &[handle::FORMAT],
         needs: &[
-            ("wasi:sockets/tcp", "grant host:port of every broker, as the cluster advertises it"),
-            ("weir:sink/ordered-epochs", "records that wait for a precommit must stay ahead of the next epoch"),
+            (
+                "wasi:sockets/tcp",
+                "grant host:port of every broker, as the cluster advertises it",
+            ),
+            (
+                "weir:sink/ordered-epochs",
+                "records that wait for a precommit must stay ahead of the next epoch",
+            ),
         ],
     };
     type Config = config::Config;

@@ -19,20 +19,33 @@ impl Network for Sockets {
         connect(address, self.tls, limit)
     }
 
-    fn connect_to_issuer(&self, address: &Address, tls: bool, limit: Duration) -> Result<Socket, Error> {
+    fn connect_to_issuer(
+        &self,
+        address: &Address,
+        tls: bool,
+        limit: Duration,
+    ) -> Result<Socket, Error> {
         connect(address, tls, limit)
     }
 
     fn nonce(&self) -> Result<[u8; 24], Error> {
-        wasip2::random::random::get_random_bytes(24).try_into().map_err(|_| Error::unavailable("the host gives no random bytes"))
+        wasip2::random::random::get_random_bytes(24)
+            .try_into()
+            .map_err(|_| Error::unavailable("the host gives no random bytes"))
     }
 }
 
 fn connect(address: &Address, tls: bool, limit: Duration) -> Result<Socket, Error> {
-    let socket = tcp::Socket::connect(&address.host, address.port, limit).map_err(|code| match code {
-        ErrorCode::AccessDenied => Error::refused(format!("the sink may not connect to {address}; add it to `grant.tcp`")),
-        _ => Error::unavailable(format!("cannot connect to {address}: {}", code.name().replace('-', " "))),
-    })?;
+    let socket =
+        tcp::Socket::connect(&address.host, address.port, limit).map_err(|code| match code {
+            ErrorCode::AccessDenied => Error::refused(format!(
+                "the sink may not connect to {address}; add it to `grant.tcp`"
+            )),
+            _ => Error::unavailable(format!(
+                "cannot connect to {address}: {}",
+                code.name().replace('-', " ")
+            )),
+        })?;
     if !tls {
         return Ok(Socket(socket));
     }

@@ -18,7 +18,11 @@ use crate::handle::{Handle, foreign};
 use crate::{Client, hanging};
 
 pub(crate) fn commit(client: &mut Client, handle: &Handle) -> Result<Verdict, Error> {
-    let Handle { label, producer: ours, .. } = handle;
+    let Handle {
+        label,
+        producer: ours,
+        ..
+    } = handle;
     if handle.spans().next().is_none() {
         return Ok(Verdict::AlreadyCommitted);
     }
@@ -30,20 +34,30 @@ pub(crate) fn commit(client: &mut Client, handle: &Handle) -> Result<Verdict, Er
             State::Ongoing(producer) if producer == *ours => {
                 // Kafka would report a successful commit of records that it no longer has.
                 let damage = audit::damage(client, handle, &mut seen)?;
-                damage.iter().for_each(|damage| weir_sdk::warn!("aborting {label}, so that the host writes it again: {damage}"));
-                let end = if damage.is_some() { End::Abort } else { End::Commit };
+                damage.iter().for_each(|damage| {
+                    weir_sdk::warn!("aborting {label}, so that the host writes it again: {damage}")
+                });
+                let end = if damage.is_some() {
+                    End::Abort
+                } else {
+                    End::Commit
+                };
                 let v2 = handle.v2 && coordinator.has_v2(client)?;
                 if coordinator.end(client, producer, end, v2)? && end == End::Commit {
                     success = Verdict::Committed;
                 }
             }
             // An earlier try was cut off in `mark_again`.
-            State::Ongoing(producer) if is_ours(producer) => drop(coordinator.end(client, producer, End::Commit, false)?),
+            State::Ongoing(producer) if is_ours(producer) => {
+                drop(coordinator.end(client, producer, End::Commit, false)?)
+            }
             State::Committed(producer) if is_ours(producer) => {
                 let endings = audit::endings(client, handle, &seen)?;
                 match endings.get(&Ending::Open) {
                     Some(open) => coordinator.mark_again(client, producer, End::Commit, open)?,
-                    None if endings.contains_key(&Ending::Marked(Marker::Abort)) => return Ok(Ok(Verdict::Unknown)),
+                    None if endings.contains_key(&Ending::Marked(Marker::Abort)) => {
+                        return Ok(Ok(Verdict::Unknown));
+                    }
                     None => return Ok(Ok(success)),
                 }
             }
@@ -52,9 +66,16 @@ pub(crate) fn commit(client: &mut Client, handle: &Handle) -> Result<Verdict, Er
             // Ending a transaction raises the producer epoch by at most one. A higher epoch belongs
             // to a later transaction.
             State::Aborted(producer) => {
-                return audit::verdict(client, handle, is_ours(producer) && producer.epoch - ours.epoch <= 1).map(Ok);
+                return audit::verdict(
+                    client,
+                    handle,
+                    is_ours(producer) && producer.epoch - ours.epoch <= 1,
+                )
+                .map(Ok);
             }
-            State::NotFound | State::Empty(_) => return audit::verdict(client, handle, false).map(Ok),
+            State::NotFound | State::Empty(_) => {
+                return audit::verdict(client, handle, false).map(Ok);
+            }
         }
         Err(coordinator.pending("open"))
     });
@@ -70,17 +91,33 @@ pub(crate) fn abort(client: &mut Client, label: &str, topic: Option<&String>) ->
             (State::NotFound, _) => return Ok(Ok(())),
             (State::Committed(producer), _) => (producer, End::Commit),
             // A writer always has epoch 0, so it is fenced.
-            (State::Empty(producer) | State::Aborted(producer), _) if producer.epoch > 0 => (producer, End::Abort),
-            (State::Ongoing(producer) | State::Doomed(producer), v2) | (State::Empty(producer), v2 @ true) => {
-                return coordinator.end(client, producer, End::Abort, v2).and(Err(coordinator.pending("open")));
+            (State::Empty(producer) | State::Aborted(producer), _) if producer.epoch > 0 => {
+                (producer, End::Abort)
+            }
+            (State::Ongoing(producer) | State::Doomed(producer), v2)
+            | (State::Empty(producer), v2 @ true) => {
+                return coordinator
+                    .end(client, producer, End::Abort, v2)
+                    .and(Err(coordinator.pending("open")));
             }
             // Below version 2 an abort does not fence. No commit can win any more.
-            (State::Empty(_) | State::Aborted(_), _) => return coordinator.fence(client).and(Err(coordinator.pending("being fenced"))),
+            (State::Empty(_) | State::Aborted(_), _) => {
+                return coordinator
+                    .fence(client)
+                    .and(Err(coordinator.pending("being fenced")));
+            }
         };
-        match (hanging::partitions(client, producer.id, topic)?.as_slice(), end) {
+        match (
+            hanging::partitions(client, producer.id, topic)?.as_slice(),
+            end,
+        ) {
             ([], End::Abort) => Ok(Ok(())),
-            ([], End::Commit) => Ok(Err(conflict(format!("Kafka has committed transaction {label}")))),
-            (open, _) => coordinator.mark_again(client, producer, end, open).and(Err(coordinator.pending("open"))),
+            ([], End::Commit) => Ok(Err(conflict(format!(
+                "Kafka has committed transaction {label}"
+            )))),
+            (open, _) => coordinator
+                .mark_again(client, producer, end, open)
+                .and(Err(coordinator.pending("open"))),
         }
     });
     ended.map_err(classify)?

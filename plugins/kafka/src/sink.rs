@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use weir_sdk::{Batch, Error, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict, Wishes};
+use weir_sdk::{
+    Batch, Error, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict, Wishes,
+};
 
 use crate::config::{Config, Timestamp};
 use crate::error::classify;
@@ -35,9 +37,19 @@ impl Sink {
     pub(crate) fn new(config: Config, setup: &Setup) -> Result<(Self, Profile), Error> {
         // A committer settles debts regardless of the pipeline's current input and the state of the
         // topic.
-        let fields = if setup.role == Role::Committer { None } else { Fields::new(&config, &setup.input)? };
-        let brokers = config.brokers.iter().map(|broker| broker.parse()).collect::<Result<_, _>>().map_err(classify)?;
-        let mut client = Client::new(Sockets { tls: config.tls }, brokers, config.sasl.clone()).with_client_id(&config.client_id);
+        let fields = if setup.role == Role::Committer {
+            None
+        } else {
+            Fields::new(&config, &setup.input)?
+        };
+        let brokers = config
+            .brokers
+            .iter()
+            .map(|broker| broker.parse())
+            .collect::<Result<_, _>>()
+            .map_err(classify)?;
+        let mut client = Client::new(Sockets { tls: config.tls }, brokers, config.sasl.clone())
+            .with_client_id(&config.client_id);
         let patience = Duration::from_millis(u64::from(setup.call_limit_ms) / 2);
         client.allow(patience.min(OPEN_LIMIT));
         let cluster = client.retry(Client::identify).map_err(classify)?;
@@ -50,7 +62,10 @@ impl Sink {
             }
         }
         let profile = Profile {
-            target: format!("kafka://{cluster}/{}", config.topic.as_deref().unwrap_or("*")),
+            target: format!(
+                "kafka://{cluster}/{}",
+                config.topic.as_deref().unwrap_or("*")
+            ),
             ends: true,
             keys: config.key_field.is_none(),
             timestamps: config.timestamp == Timestamp::Source,
@@ -62,7 +77,15 @@ impl Sink {
             also_known_as: Vec::new(),
             labels_kept_s: Some(LABELS_KEPT_S),
         };
-        Ok((Self { config, client, patience, fields }, profile))
+        Ok((
+            Self {
+                config,
+                client,
+                patience,
+                fields,
+            },
+            profile,
+        ))
     }
 }
 
@@ -79,13 +102,30 @@ impl weir_sdk::Sink for Sink {
         // Each transaction sees the topics as they are now, with new partitions.
         self.client.forget_topics();
         let router = Router::new(&transaction.label);
-        Ok((Open::begin(&mut self.client, transaction.label.clone(), self.config.timeout_ms)?.into(), router))
+        Ok((
+            Open::begin(
+                &mut self.client,
+                transaction.label.clone(),
+                self.config.timeout_ms,
+            )?
+            .into(),
+            router,
+        ))
     }
 
-    fn invoke(&mut self, (mut open, mut router): Self::Open, batch: Batch<'_>) -> Result<(Self::Open, Vec<Rejection>), Error> {
+    fn invoke(
+        &mut self,
+        (mut open, mut router): Self::Open,
+        batch: Batch<'_>,
+    ) -> Result<(Self::Open, Vec<Rejection>), Error> {
         self.client.allow(self.patience);
         let mut records = Records::new(batch, &self.config)?;
-        let routes = router.route(&mut self.client, &self.config, self.fields.as_mut(), &mut records)?;
+        let routes = router.route(
+            &mut self.client,
+            &self.config,
+            self.fields.as_mut(),
+            &mut records,
+        )?;
         open.write(&mut self.client, &self.config, &mut records, routes)?;
         Ok(((open, router), records.rejections))
     }
@@ -99,10 +139,17 @@ impl weir_sdk::Sink for Sink {
             // broker.
             settle::abort(&mut self.client, &handle.label, self.config.topic.as_ref())?;
         }
-        Ok(Prepared { handle: handle.encode()?, records: u32::try_from(records).ok() })
+        Ok(Prepared {
+            handle: handle.encode()?,
+            records: u32::try_from(records).ok(),
+        })
     }
 
-    fn commit(&mut self, Transaction { label, .. }: &Transaction, handle: &[u8]) -> Result<Verdict, Error> {
+    fn commit(
+        &mut self,
+        Transaction { label, .. }: &Transaction,
+        handle: &[u8],
+    ) -> Result<Verdict, Error> {
         self.client.allow(self.patience);
         settle::commit(&mut self.client, &Handle::decode(handle, label)?)
     }

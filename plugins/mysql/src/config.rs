@@ -11,7 +11,11 @@ use weir_sdk::table::{Keys, Missing, Mode, Product, Server, ddl, model};
 use crate::sql::name;
 
 /// A name has up to 64 characters of three bytes. The server refuses a longer one.
-pub(crate) const PRODUCT: Product = Product { name: "MySQL", schemes: &["mysql", "mariadb", "mysql2"], max_name_bytes: 192 };
+pub(crate) const PRODUCT: Product = Product {
+    name: "MySQL",
+    schemes: &["mysql", "mariadb", "mysql2"],
+    max_name_bytes: 192,
+};
 const DEFAULT_PORT: u16 = 3306;
 
 #[derive(Deserialize, JsonSchema)]
@@ -28,7 +32,8 @@ const DEFAULT_PORT: u16 = 3306;
 pub(crate) struct Config {
     #[serde(flatten)]
     pub(crate) server: Server<DEFAULT_PORT>,
-    /// Without TLS: encrypt the password with the key that the server sends. A false server could then read it.
+    /// Without TLS: encrypt the password with the key that the server sends. A false server could
+    /// then read it.
     #[schemars(extend("default" = false))]
     trust_server_key: Option<bool>,
     #[serde(flatten)]
@@ -37,14 +42,15 @@ pub(crate) struct Config {
     pub(crate) ddl: ddl::Keys,
     #[serde(flatten)]
     pub(crate) model: model::Keys,
-    /// How values of BINARY, VARBINARY and BLOB columns are spelled. text: they are the field's bytes. By
-    /// default base64 with `deleted`, `create` or `add_columns`, and else text.
+    /// How values of BINARY, VARBINARY and BLOB columns are spelled. text: they are the field's
+    /// bytes. By default base64 with `deleted`, `create` or `add_columns`, and else text.
     binary: Option<Spelling>,
-    /// Accept a server that confirms a commit before it is on disk. A crash of the server can then lose
-    /// records, unless its storage prevents that.
+    /// Accept a server that confirms a commit before it is on disk. A crash of the server can then
+    /// lose records, unless its storage prevents that.
     #[serde(default)]
     pub(crate) trust_durability: bool,
-    /// Write rows without a look at foreign keys, for copies whose tables do not arrive together. Deletes then do not cascade.
+    /// Write rows without a look at foreign keys, for copies whose tables do not arrive together.
+    /// Deletes then do not cascade.
     #[serde(default)]
     pub(crate) ignore_foreign_keys: bool,
     /// The time zone that defaults and triggers see.
@@ -69,8 +75,11 @@ impl Config {
         url::apply(&mut self)?;
         self.keys.check()?;
         self.ddl.adapt(&mut self.keys);
-        self.binary = self.binary.or(self.ddl.are_set().then_some(Spelling::Base64));
-        self.server.check(&PRODUCT, [("table", self.keys.table.as_str())])?;
+        self.binary = self
+            .binary
+            .or(self.ddl.are_set().then_some(Spelling::Base64));
+        self.server
+            .check(&PRODUCT, [("table", self.keys.table.as_str())])?;
         Ok(self)
     }
 
@@ -105,7 +114,13 @@ impl Config {
 
     /// Names the server by its address, because its own id changes in a fail-over.
     pub(crate) fn target(&self) -> String {
-        format!("mysql://{}:{}/{}/{}", self.server.host.to_lowercase(), self.server.port(), self.server.database, self.keys.table)
+        format!(
+            "mysql://{}:{}/{}/{}",
+            self.server.host.to_lowercase(),
+            self.server.port(),
+            self.server.database,
+            self.keys.table
+        )
     }
 }
 
@@ -119,6 +134,9 @@ pub(crate) mod tests {
 
     #[test]
     fn names_stay_text() {
-        assert_eq!(config(r#""url":"mysql://u@h/d%60""#).map(|config| config.relation()), Ok("`d```.`a``.b`".into()));
+        assert_eq!(
+            config(r#""url":"mysql://u@h/d%60""#).map(|config| config.relation()),
+            Ok("`d```.`a``.b`".into())
+        );
     }
 }

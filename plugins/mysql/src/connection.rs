@@ -40,12 +40,21 @@ pub(crate) struct Reply {
 
 impl Connection {
     pub(crate) fn new(socket: Socket) -> Self {
-        Self { socket: BufReader::new(socket), sequence: 0 }
+        Self {
+            socket: BufReader::new(socket),
+            sequence: 0,
+        }
     }
 
     /// Drops what has arrived, so that no plain text can pass for an encrypted message.
-    pub(crate) fn replace_socket(self, change: impl FnOnce(Socket) -> Result<Socket, Error>) -> Result<Self, Error> {
-        Ok(Self { socket: BufReader::new(change(self.socket.into_inner())?), ..self })
+    pub(crate) fn replace_socket(
+        self,
+        change: impl FnOnce(Socket) -> Result<Socket, Error>,
+    ) -> Result<Self, Error> {
+        Ok(Self {
+            socket: BufReader::new(change(self.socket.into_inner())?),
+            ..self
+        })
     }
 
     pub(crate) fn socket(&mut self) -> &mut Socket {
@@ -58,7 +67,11 @@ impl Connection {
     }
 
     /// `None` if the server answers with one of these errors.
-    pub(crate) fn run_unless(&mut self, numbers: &[u16], sql: &str) -> Result<Option<Reply>, Error> {
+    pub(crate) fn run_unless(
+        &mut self,
+        numbers: &[u16],
+        sql: &str,
+    ) -> Result<Option<Reply>, Error> {
         match self.attempt(&[sql.as_bytes()])? {
             Err(error) if numbers.contains(&error.number) => Ok(None),
             reply => Ok(Some(reply?)),
@@ -66,21 +79,39 @@ impl Connection {
     }
 
     pub(crate) fn rows<const N: usize>(&mut self, query: &str) -> Result<Vec<[String; N]>, Error> {
-        self.run(query)?.rows.into_iter().map(|row| row.try_into().map_err(|_| foreign())).collect()
+        self.run(query)?
+            .rows
+            .into_iter()
+            .map(|row| row.try_into().map_err(|_| foreign()))
+            .collect()
     }
 
     /// The first value of the first row. Without a row, it is read from an empty string.
     pub(crate) fn value<T: FromStr>(&mut self, query: &str) -> Result<T, Error> {
-        let value = self.run(query)?.rows.into_iter().flatten().next().unwrap_or_default();
-        value.parse().map_err(|_| broken(format!("the server answered {value:?} to {query}")))
+        let value = self
+            .run(query)?
+            .rows
+            .into_iter()
+            .flatten()
+            .next()
+            .unwrap_or_default();
+        value
+            .parse()
+            .map_err(|_| broken(format!("the server answered {value:?} to {query}")))
     }
 
     pub(crate) fn exists(&mut self, from: &str) -> Result<bool, Error> {
-        Ok(!self.run(&format!("select 1 from {from} limit 1"))?.rows.is_empty())
+        Ok(!self
+            .run(&format!("select 1 from {from} limit 1"))?
+            .rows
+            .is_empty())
     }
 
     /// Sends the pieces as one query. The connection survives an inner error that blames a row.
-    pub(crate) fn attempt(&mut self, pieces: &[&[u8]]) -> Result<Result<Reply, ServerError>, Error> {
+    pub(crate) fn attempt(
+        &mut self,
+        pieces: &[&[u8]],
+    ) -> Result<Result<Reply, ServerError>, Error> {
         self.sequence = 0;
         self.send(&[&[&[QUERY][..]], pieces].concat())?;
         let mut reply = Reply::default();
@@ -101,7 +132,10 @@ impl Connection {
     }
 
     /// Skips the descriptions of the columns, reads the rows, and returns the session's status.
-    fn read_rows(&mut self, rows: &mut Vec<Vec<String>>) -> Result<Result<u64, ServerError>, Error> {
+    fn read_rows(
+        &mut self,
+        rows: &mut Vec<Vec<String>>,
+    ) -> Result<Result<u64, ServerError>, Error> {
         let mut has_columns = false;
         loop {
             match *self.receive()?.as_slice() {
@@ -118,7 +152,10 @@ impl Connection {
     pub(crate) fn send(&mut self, pieces: &[&[u8]]) -> Result<(), Error> {
         let bytes = frame(pieces, &mut self.sequence);
         let socket = self.socket();
-        socket.write_all(&bytes).and_then(|()| socket.flush()).map_err(cut_off)
+        socket
+            .write_all(&bytes)
+            .and_then(|()| socket.flush())
+            .map_err(cut_off)
     }
 
     pub(crate) fn receive(&mut self) -> Result<Vec<u8>, Error> {
@@ -126,7 +163,8 @@ impl Connection {
         self.socket.read_exact(&mut header).map_err(cut_off)?;
         let [a, b, c, sequence] = header;
         let length = u32::from_le_bytes([a, b, c, 0]) as usize;
-        // A greeting is short. A server that ends the session may number its last packet in any way.
+        // A greeting is short. A server that ends the session may number its last packet in any
+        // way.
         if length == FULL_PACKET || (self.sequence == 0 && (sequence != 0 || c != 0)) {
             return Err(foreign());
         }
@@ -142,7 +180,9 @@ fn frame(pieces: &[&[u8]], sequence: &mut u8) -> Vec<u8> {
     let length: usize = pieces.iter().map(|piece| piece.len()).sum();
     let mut bytes = Vec::with_capacity(length + 4 * (length / FULL_PACKET + 1));
     bytes.extend([0; 4]);
-    pieces.iter().for_each(|piece| bytes.extend_from_slice(piece));
+    pieces
+        .iter()
+        .for_each(|piece| bytes.extend_from_slice(piece));
     for number in 0..=length / FULL_PACKET {
         let [a, b, c, _] = ((length - number * FULL_PACKET).min(FULL_PACKET) as u32).to_le_bytes();
         let start = number * (FULL_PACKET + 4);
@@ -155,10 +195,19 @@ fn frame(pieces: &[&[u8]], sequence: &mut u8) -> Vec<u8> {
 impl Reply {
     /// Returns the session's status.
     fn add_ok(&mut self, mut fields: Fields<'_>) -> Option<u64> {
-        let (affected, _id, status, warnings) = (fields.count()?, fields.count()?, fields.number(2)?, fields.number(2)?);
-        // An upsert counts a changed row twice. The summary of several rows begins with "Records: 3".
+        let (affected, _id, status, warnings) = (
+            fields.count()?,
+            fields.count()?,
+            fields.number(2)?,
+            fields.number(2)?,
+        );
+        // An upsert counts a changed row twice. The summary of several rows begins with "Records:
+        // 3".
         let summary = fields.text().unwrap_or_default();
-        self.records += summary.split(' ').find_map(|word| word.parse().ok()).unwrap_or(affected.min(1));
+        self.records += summary
+            .split(' ')
+            .find_map(|word| word.parse().ok())
+            .unwrap_or(affected.min(1));
         self.warnings += warnings;
         Some(status)
     }
@@ -173,7 +222,11 @@ impl<'a> Fields<'a> {
     }
 
     pub(crate) fn number(&mut self, length: usize) -> Option<u64> {
-        Some(self.bytes(length)?.iter().rfold(0, |number, byte| number << 8 | u64::from(*byte)))
+        Some(
+            self.bytes(length)?
+                .iter()
+                .rfold(0, |number, byte| number << 8 | u64::from(*byte)),
+        )
     }
 
     /// Up to a NUL, or to the end.
@@ -217,7 +270,11 @@ mod tests {
         assert_eq!(frame(&[b"a", b"bc"], &mut 2), b"\x03\0\0\x02abc");
         for (more, tail) in [(&b""[..], &b"x\0\0\0\x01"[..]), (b"y", b"x\x01\0\0\x01y")] {
             let bytes = frame(&[&vec![b'x'; FULL_PACKET], more], &mut 0);
-            assert!(bytes.starts_with(b"\xff\xff\xff\0x") && bytes.ends_with(tail) && bytes.len() == FULL_PACKET + 8 + more.len());
+            assert!(
+                bytes.starts_with(b"\xff\xff\xff\0x")
+                    && bytes.ends_with(tail)
+                    && bytes.len() == FULL_PACKET + 8 + more.len()
+            );
         }
     }
 }

@@ -5,7 +5,9 @@ use weir_sdk::schema::{self, Clock, Type};
 use weir_sdk::table::Fill;
 use weir_sdk::table::ddl::LOCK_WAIT;
 use weir_sdk::table::labels::hash;
-use weir_sdk::table::model::{Answer, Change, Column, Domain, Keeper, PLACEHOLDER, Scalar, Table, Target};
+use weir_sdk::table::model::{
+    Answer, Change, Column, Domain, Keeper, PLACEHOLDER, Scalar, Table, Target,
+};
 use weir_sdk::{Error, Setup};
 
 use crate::config::Config;
@@ -16,15 +18,17 @@ use crate::table::catalogue::{self, Definition, Kind, Unique};
 
 /// The column for a UUID, in which case does not count.
 pub(crate) const UUID: &str = "char(36) COLLATE ascii_general_ci";
-/// An index takes 3,072 bytes, and a character up to four. That of a staging table needs a few more.
+/// An index takes 3,072 bytes, and a character up to four. That of a staging table needs a few
+/// more.
 const KEY_CHARACTERS: usize = 750;
 /// No other type of a key takes more room than so many characters.
 const FIXED_CHARACTERS: usize = 9;
 /// The server cannot make the change without a copy of the table.
 const NEEDS_COPY: [u16; 4] = [1845, 1846, 4080, 4092];
 const ROW_TOO_LARGE: u16 = 1118;
-const FEWER_TEXTS: &str = "InnoDB promises room for about 190 columns of text. Put some fields in `omit`, or gather them in one of the type json. \
-                           An administrator can lift that limit with SET innodb_strict_mode = OFF before the statement";
+const FEWER_TEXTS: &str = "InnoDB promises room for about 190 columns of text. Put some fields in \
+                           `omit`, or gather them in one of the type json. An administrator can \
+                           lift that limit with SET innodb_strict_mode = OFF before the statement";
 
 struct Statements {
     relation: String,
@@ -32,12 +36,23 @@ struct Statements {
 }
 
 pub(crate) fn keeper(config: &Config, is_mariadb: bool, setup: &Setup) -> Keeper {
-    Keeper::new(config.options(setup), Statements { relation: config.relation(), collation: exact_collation(is_mariadb) }, setup)
+    Keeper::new(
+        config.options(setup),
+        Statements {
+            relation: config.relation(),
+            collation: exact_collation(is_mariadb),
+        },
+        setup,
+    )
 }
 
 /// It tells `a` from `A`, and from `a` with a space.
 pub(crate) fn exact_collation(is_mariadb: bool) -> &'static str {
-    if is_mariadb { "utf8mb4_nopad_bin" } else { "utf8mb4_0900_bin" }
+    if is_mariadb {
+        "utf8mb4_nopad_bin"
+    } else {
+        "utf8mb4_0900_bin"
+    }
 }
 
 pub(crate) fn read(db: &mut Session, config: &Config) -> Result<Table, Error> {
@@ -46,27 +61,61 @@ pub(crate) fn read(db: &mut Session, config: &Config) -> Result<Table, Error> {
         return Ok(Table::default());
     }
     let definition = Definition::read(db, table)?;
-    Ok(model(&catalogue::columns(db, table, &definition)?, &catalogue::uniques(db, table)?))
+    Ok(model(
+        &catalogue::columns(db, table, &definition)?,
+        &catalogue::uniques(db, table)?,
+    ))
 }
 
 pub(crate) fn model(columns: &[catalogue::Column], uniques: &[Unique]) -> Table {
-    let column = |catalogue::Column { name, kind, not_null, fill, .. }: &catalogue::Column| Column {
+    let column = |catalogue::Column {
+                      name,
+                      kind,
+                      not_null,
+                      fill,
+                      ..
+                  }: &catalogue::Column| Column {
         not_null: *not_null,
         has_default: *fill != Fill::Null,
         ..Column::new(name, kind.sql(), kind.scalar())
     };
     // Without a primary key, the server takes a unique index for it.
-    let primary: Vec<_> = columns.iter().filter(|column| column.is_primary).map(|column| &column.name).collect();
-    let is_key = |index: &&Unique| index.columns.len() == primary.len() && primary.iter().all(|name| index.columns.contains(name));
-    let key = uniques.iter().filter(is_key).max_by_key(|index| index.name == "PRIMARY");
-    let (key_name, key) = key.map(|index| (index.name.clone(), index.columns.clone())).unwrap_or_default();
-    Table { columns: columns.iter().map(column).collect(), key, key_name, ..Table::default() }
+    let primary: Vec<_> = columns
+        .iter()
+        .filter(|column| column.is_primary)
+        .map(|column| &column.name)
+        .collect();
+    let is_key = |index: &&Unique| {
+        index.columns.len() == primary.len()
+            && primary.iter().all(|name| index.columns.contains(name))
+    };
+    let key = uniques
+        .iter()
+        .filter(is_key)
+        .max_by_key(|index| index.name == "PRIMARY");
+    let (key_name, key) = key
+        .map(|index| (index.name.clone(), index.columns.clone()))
+        .unwrap_or_default();
+    Table {
+        columns: columns.iter().map(column).collect(),
+        key,
+        key_name,
+        ..Table::default()
+    }
 }
 
 impl Kind {
     pub(crate) fn scalar(&self) -> Scalar {
-        let integer = if self.full.contains("unsigned") { Scalar::Unsigned } else { Scalar::Signed };
-        let size = self.full.split(['(', ',', ')']).nth(1).and_then(|size| size.parse::<usize>().ok());
+        let integer = if self.full.contains("unsigned") {
+            Scalar::Unsigned
+        } else {
+            Scalar::Signed
+        };
+        let size = self
+            .full
+            .split(['(', ',', ')'])
+            .nth(1)
+            .and_then(|size| size.parse::<usize>().ok());
         let scale = self.scale.unwrap_or_default();
         match self.base.as_str() {
             "tinyint" => integer(8),
@@ -80,7 +129,9 @@ impl Kind {
             "char" | "varchar" => Scalar::Text(size),
             "tinytext" | "text" | "mediumtext" => Scalar::Text(self.max_bytes),
             "longtext" => Scalar::Text(None),
-            "binary" | "varbinary" | "tinyblob" | "blob" | "mediumblob" | "longblob" => Scalar::Bytes,
+            "binary" | "varbinary" | "tinyblob" | "blob" | "mediumblob" | "longblob" => {
+                Scalar::Bytes
+            }
             "uuid" => Scalar::Uuid,
             "json" => Scalar::Json,
             "date" => Scalar::Time(Clock::Date, 0),
@@ -94,29 +145,58 @@ impl Kind {
     pub(crate) fn sql(&self) -> String {
         match self {
             Self { base, .. } if base == "json" => base.clone(),
-            Self { full, collation, .. } if collation.is_empty() => full.clone(),
-            Self { full, collation, .. } => format!("{full} COLLATE {collation}"),
+            Self {
+                full, collation, ..
+            } if collation.is_empty() => full.clone(),
+            Self {
+                full, collation, ..
+            } => format!("{full} COLLATE {collation}"),
         }
     }
 }
 
-/// Only one session at a time looks at the table and changes it. The end of this one frees that lock.
+/// Only one session at a time looks at the table and changes it. The end of this one frees that
+/// lock.
 pub(crate) fn apply(mut db: Session, config: &Config, keeper: &mut Keeper) -> Result<(), Error> {
-    let lock = format!("select get_lock('weir ddl {:.32}', {})", hash(&config.relation()), db.patience.as_secs());
+    let lock = format!(
+        "select get_lock('weir ddl {:.32}', {})",
+        hash(&config.relation()),
+        db.patience.as_secs()
+    );
     if db.value::<String>(&lock)? != "1" {
-        return Err(unavailable(format!("another session is changing {}", config.relation())));
+        return Err(unavailable(format!(
+            "another session is changing {}",
+            config.relation()
+        )));
     }
     keeper.see(read(&mut db, config)?);
-    let Some(statement) = keeper.plan(&schema::all_in_hand())? else { return Ok(()) };
-    // A copy would hold a large table for hours. MariaDB's JSON has a check, which NULL always passes.
-    let unchecked = if db.server.is_mariadb() { "set check_constraint_checks = 0; " } else { "" };
-    let instant = if matches!(statement.answer, Answer::Create(_)) { "" } else { ", ALGORITHM = INSTANT" };
-    statement.run(|| db.run_within(LOCK_WAIT, &format!("{unchecked}{}{instant}", statement.sql)).map_err(explain))
+    let Some(statement) = keeper.plan(&schema::all_in_hand())? else {
+        return Ok(());
+    };
+    // A copy would hold a large table for hours. MariaDB's JSON has a check, which NULL always
+    // passes.
+    let unchecked = if db.server.is_mariadb() {
+        "set check_constraint_checks = 0; "
+    } else {
+        ""
+    };
+    let instant = if matches!(statement.answer, Answer::Create(_)) {
+        ""
+    } else {
+        ", ALGORITHM = INSTANT"
+    };
+    statement.run(|| {
+        db.run_within(LOCK_WAIT, &format!("{unchecked}{}{instant}", statement.sql))
+            .map_err(explain)
+    })
 }
 
 fn explain(error: Error) -> Error {
     if error::is(&error, &NEEDS_COPY) {
-        refused(format!("a new column would need a copy of the table: {}", error.message))
+        refused(format!(
+            "a new column would need a copy of the table: {}",
+            error.message
+        ))
     } else if error::is(&error, &[ROW_TOO_LARGE]) {
         refused(FEWER_TEXTS).with_code(ROW_TOO_LARGE)
     } else {
@@ -125,16 +205,31 @@ fn explain(error: Error) -> Error {
 }
 
 fn declare(column: &Column) -> String {
-    format!("{} {}{}", name(&column.name), column.sql, if column.not_null { " NOT NULL" } else { "" })
+    format!(
+        "{} {}{}",
+        name(&column.name),
+        column.sql,
+        if column.not_null { " NOT NULL" } else { "" }
+    )
 }
 
 /// The length of each text in a key.
 fn key_length(key: &[&Type]) -> Option<usize> {
-    let varies =
-        |kind: &&&Type| matches!(kind, Type::String | Type::Bytes | Type::HexBytes | Type::Decimal(66.., _) | Type::Decimal(_, 31..));
+    let varies = |kind: &&&Type| {
+        matches!(
+            kind,
+            Type::String
+                | Type::Bytes
+                | Type::HexBytes
+                | Type::Decimal(66.., _)
+                | Type::Decimal(_, 31..)
+        )
+    };
     let texts = key.iter().filter(varies).count();
     // The column at hand may be about to become text.
-    (!key.is_empty()).then(|| KEY_CHARACTERS.saturating_sub((key.len() - texts) * FIXED_CHARACTERS) / texts.max(1))
+    (!key.is_empty()).then(|| {
+        KEY_CHARACTERS.saturating_sub((key.len() - texts) * FIXED_CHARACTERS) / texts.max(1)
+    })
 }
 
 impl Target for Statements {
@@ -150,37 +245,65 @@ impl Target for Statements {
             (Type::Long, _) => exact("bigint"),
             (Type::Float, _) => exact("float"),
             (Type::Double, _) => exact("double"),
-            (Type::Decimal(digits @ ..=65, scale @ ..=30), _) => exact(&format!("decimal({digits},{scale})")),
-            (Type::AnyDecimal, _) => Column::new(name, "decimal(65,30)", Scalar::Decimal(65, 30)),
-            (Type::String | Type::Decimal(..), Some(length)) => {
-                Column::new(name, format!("varchar({length}) COLLATE {}", self.collation), Scalar::Text(Some(length)))
+            (Type::Decimal(digits @ ..=65, scale @ ..=30), _) => {
+                exact(&format!("decimal({digits},{scale})"))
             }
-            (Type::String | Type::Decimal(..), None) => Column::new(name, "longtext CHARACTER SET utf8mb4", Scalar::Text(None)),
+            (Type::AnyDecimal, _) => Column::new(name, "decimal(65,30)", Scalar::Decimal(65, 30)),
+            (Type::String | Type::Decimal(..), Some(length)) => Column::new(
+                name,
+                format!("varchar({length}) COLLATE {}", self.collation),
+                Scalar::Text(Some(length)),
+            ),
+            (Type::String | Type::Decimal(..), None) => {
+                Column::new(name, "longtext CHARACTER SET utf8mb4", Scalar::Text(None))
+            }
             (Type::Bytes | Type::HexBytes, Some(length)) => exact(&format!("varbinary({length})")),
             (Type::Bytes | Type::HexBytes, None) => exact("longblob"),
             (Type::Uuid, _) => Column::new(name, UUID, Scalar::UuidText),
             (Type::Time(Clock::Date, _), _) => exact("date"),
             (Type::Time(Clock::TimeOfDay, _), _) => exact("time(6)"),
             // A TIMESTAMP ends in 2038.
-            (Type::Time(Clock::Utc | Clock::Local, _), _) => Column::new(name, "datetime(6)", Scalar::Time(Clock::Utc, 6)),
-            (Type::Json | Type::List(_) | Type::Map(_) | Type::Struct(_), _) => Column::new(name, "json", Scalar::Json),
+            (Type::Time(Clock::Utc | Clock::Local, _), _) => {
+                Column::new(name, "datetime(6)", Scalar::Time(Clock::Utc, 6))
+            }
+            (Type::Json | Type::List(_) | Type::Map(_) | Type::Struct(_), _) => {
+                Column::new(name, "json", Scalar::Json)
+            }
         }
     }
 
     fn create(&self, Table { columns, key, .. }: &Table) -> Result<String, Error> {
-        let key = if key.is_empty() { String::new() } else { format!(",\n  PRIMARY KEY ({})", names(key)) };
-        Ok(format!("CREATE TABLE {} (\n  {}{key}\n) ENGINE = InnoDB ROW_FORMAT = DYNAMIC", self.relation, list(columns, ",\n  ", declare)))
+        let key = if key.is_empty() {
+            String::new()
+        } else {
+            format!(",\n  PRIMARY KEY ({})", names(key))
+        };
+        Ok(format!(
+            "CREATE TABLE {} (\n  {}{key}\n) ENGINE = InnoDB ROW_FORMAT = DYNAMIC",
+            self.relation,
+            list(columns, ",\n  ", declare)
+        ))
     }
 
     fn add(&self, columns: &[Change]) -> String {
-        format!("ALTER TABLE {} ADD COLUMN {}", self.relation, list(columns, ", ADD COLUMN ", |change| declare(&change.new)))
+        format!(
+            "ALTER TABLE {} ADD COLUMN {}",
+            self.relation,
+            list(columns, ", ADD COLUMN ", |change| declare(&change.new))
+        )
     }
 
     /// MODIFY drops what it does not repeat.
     fn alter(&self, _: &Table, Change { old, new, .. }: &Change) -> String {
-        let action = match (old.as_ref().is_some_and(|old| old.has_default), new.has_default) {
+        let action = match (
+            old.as_ref().is_some_and(|old| old.has_default),
+            new.has_default,
+        ) {
             (false, true) => format!("ALTER COLUMN {} SET DEFAULT {PLACEHOLDER}", name(&new.name)),
-            (true, _) => format!("MODIFY COLUMN {} /* repeat its DEFAULT here */", declare(new)),
+            (true, _) => format!(
+                "MODIFY COLUMN {} /* repeat its DEFAULT here */",
+                declare(new)
+            ),
             (false, false) => format!("MODIFY COLUMN {}", declare(new)),
         };
         format!("ALTER TABLE {} {action}", self.relation)
@@ -192,7 +315,8 @@ impl Target for Statements {
             // Its values must fit into the index.
             Some(old)
                 if new.domain.scalar() == Some(Scalar::Bytes)
-                    || matches!(old.domain.scalar(), Some(Scalar::Text(_))) && !new.domain.covers(&old.domain) =>
+                    || matches!(old.domain.scalar(), Some(Scalar::Text(_)))
+                        && !new.domain.covers(&old.domain) =>
             {
                 format!("MODIFY COLUMN {}, ", declare(new))
             }
@@ -209,6 +333,9 @@ impl Target for Statements {
 
     /// Its integers also take booleans, and its times durations.
     fn enforces(&self, kind: &Type) -> bool {
-        !matches!(kind, Type::Int | Type::Long | Type::Time(Clock::TimeOfDay, _))
+        !matches!(
+            kind,
+            Type::Int | Type::Long | Type::Time(Clock::TimeOfDay, _)
+        )
     }
 }

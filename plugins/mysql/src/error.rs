@@ -1,5 +1,5 @@
-//! Sorts the server's errors by SQLSTATE and number. The source is the "Server Error Message Reference"
-//! of MySQL.
+//! Sorts the server's errors by SQLSTATE and number. The source is the "Server Error Message
+//! Reference" of MySQL.
 
 use weir_sdk::error::Cause;
 use weir_sdk::{Error, ErrorKind};
@@ -22,23 +22,47 @@ pub(crate) const COUNTER_ENDED: u16 = 1467;
 pub(crate) const NEEDS_TLS: u16 = 3159;
 
 /// Their SQLSTATE is general: a row that is too large, a bad value or character, a row without a
-/// partition, a failed check, a cascade that goes too deep, a shape in another reference system, and a bad
-/// value for a functional index.
-const OF_A_ROW: [u16; 17] = [1118, 1300, 1301, 1366, 1411, 1525, 1526, 1591, 3008, 3548, 3643, 3819, 3854, 3903, 3905, 3906, 3907];
-/// The same, from MariaDB's JSON functions. MySQL has these numbers for other errors, which do not name JSON.
+/// partition, a failed check, a cascade that goes too deep, a shape in another reference system,
+/// and a bad value for a functional index.
+const OF_A_ROW: [u16; 17] = [
+    1118, 1300, 1301, 1366, 1411, 1525, 1526, 1591, 3008, 3548, 3643, 3819, 3854, 3903, 3905, 3906,
+    3907,
+];
+/// The same, from MariaDB's JSON functions. MySQL has these numbers for other errors, which do not
+/// name JSON.
 const OF_JSON: std::ops::RangeInclusive<u16> = 4035..=4044;
-/// The same: a host or a `KILL` that is not allowed, a column without a default, a table without a primary
-/// key, and a login that is expired, locked or insecure.
+/// The same: a host or a `KILL` that is not allowed, a column without a default, a table without a
+/// primary key, and a login that is expired, locked or insecure.
 const OF_THE_OPERATOR: [u16; 9] = [1130, 1095, 1364, 3750, 1820, 1862, 3118, 4151, NEEDS_TLS];
 /// A login has too many connections or queries. Their SQLSTATE says that it lacks a right.
 const OF_A_QUOTA: [u16; 2] = [1203, 1226];
 
 /// A transaction exceeds `max_binlog_cache_size`.
 pub(crate) const LOG_CACHE_FULL: u16 = 1197;
-/// A full disk, table, memory, cache or log, a damaged table, and a server that takes no writes. A large row may
-/// meet these alone.
-const OF_THE_SERVER: [u16; 20] =
-    [3, 5, 1021, 1026, 1030, 1034, 1041, 1114, 1194, LOG_CACHE_FULL, 1206, READ_ONLY, 1534, 1598, 1705, 1712, 1836, 3019, 3170, 3675];
+/// A full disk, table, memory, cache or log, a damaged table, and a server that takes no writes. A
+/// large row may meet these alone.
+const OF_THE_SERVER: [u16; 20] = [
+    3,
+    5,
+    1021,
+    1026,
+    1030,
+    1034,
+    1041,
+    1114,
+    1194,
+    LOG_CACHE_FULL,
+    1206,
+    READ_ONLY,
+    1534,
+    1598,
+    1705,
+    1712,
+    1836,
+    3019,
+    3170,
+    3675,
+];
 
 pub(crate) struct ServerError {
     pub(crate) number: u16,
@@ -51,9 +75,16 @@ impl ServerError {
     /// Reads an error packet behind its first byte.
     pub(crate) fn new(body: &[u8]) -> Self {
         let (number, rest) = body.split_first_chunk().unwrap_or((&[0; 2], &[]));
-        let (state, words) = rest.strip_prefix(b"#").and_then(|rest| rest.split_at_checked(5)).unwrap_or((&[], rest));
+        let (state, words) = rest
+            .strip_prefix(b"#")
+            .and_then(|rest| rest.split_at_checked(5))
+            .unwrap_or((&[], rest));
         let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
-        Self { number: u16::from_le_bytes(*number), state: text(state), words: text(words) }
+        Self {
+            number: u16::from_le_bytes(*number),
+            state: text(state),
+            words: text(words),
+        }
     }
 
     fn is_in(&self, classes: &[&str]) -> bool {
@@ -69,7 +100,10 @@ impl ServerError {
 
     /// Whether neither its state nor its number tells its cause.
     pub(crate) fn is_unknown(&self) -> bool {
-        self.state == "HY000" && ![&OF_THE_SERVER[..], &OF_THE_OPERATOR, &OF_A_QUOTA].concat().contains(&self.number)
+        self.state == "HY000"
+            && ![&OF_THE_SERVER[..], &OF_THE_OPERATOR, &OF_A_QUOTA]
+                .concat()
+                .contains(&self.number)
     }
 
     pub(crate) fn reason(&self) -> String {
@@ -79,21 +113,37 @@ impl ServerError {
 
 /// The words for a dead letter. They leave out the row's number, which means nothing to the user.
 pub(crate) fn reason(words: &str, number: &str) -> String {
-    format!("{} ({number})", words.strip_suffix(" at row 1").unwrap_or(words))
+    format!(
+        "{} ({number})",
+        words.strip_suffix(" at row 1").unwrap_or(words)
+    )
 }
 
 impl From<ServerError> for Error {
     fn from(error: ServerError) -> Self {
-        let is_final = error.blames_a_row() || error.is_in(&["28", "42"]) || OF_THE_OPERATOR.contains(&error.number);
-        let kind = if is_final && !OF_A_QUOTA.contains(&error.number) { ErrorKind::Refused } else { ErrorKind::Unavailable };
+        let is_final = error.blames_a_row()
+            || error.is_in(&["28", "42"])
+            || OF_THE_OPERATOR.contains(&error.number);
+        let kind = if is_final && !OF_A_QUOTA.contains(&error.number) {
+            ErrorKind::Refused
+        } else {
+            ErrorKind::Unavailable
+        };
         let converted = Self::new(kind, error.words).with_code(error.number);
-        if error.number == LOG_CACHE_FULL { converted.with_cause(Cause::EpochTooLarge) } else { converted }
+        if error.number == LOG_CACHE_FULL {
+            converted.with_cause(Cause::EpochTooLarge)
+        } else {
+            converted
+        }
     }
 }
 
 /// Whether the server answered with one of these errors.
 pub(crate) fn is(error: &Error, numbers: &[u16]) -> bool {
-    error.target_code().parse().is_ok_and(|number| numbers.contains(&number))
+    error
+        .target_code()
+        .parse()
+        .is_ok_and(|number| numbers.contains(&number))
 }
 
 #[cfg(test)]
@@ -103,12 +153,27 @@ mod tests {
     #[test]
     fn trouble_of_the_server_makes_no_dead_letter() {
         let sort = |number: u16, state: &str| {
-            let error = ServerError::new(&[&number.to_le_bytes()[..], b"#", state.as_bytes(), b"words"].concat());
+            let error = ServerError::new(
+                &[&number.to_le_bytes()[..], b"#", state.as_bytes(), b"words"].concat(),
+            );
             (error.blames_a_row(), Error::from(error).kind)
         };
-        for (number, state) in [(1114, "HY000"), (DEADLOCK, "40001"), (LOCK_TIMEOUT, "HY000"), (1317, "70100"), (1226, "42000")] {
-            assert_eq!(sort(number, state), (false, ErrorKind::Unavailable), "{number}");
+        for (number, state) in [
+            (1114, "HY000"),
+            (DEADLOCK, "40001"),
+            (LOCK_TIMEOUT, "HY000"),
+            (1317, "70100"),
+            (1226, "42000"),
+        ] {
+            assert_eq!(
+                sort(number, state),
+                (false, ErrorKind::Unavailable),
+                "{number}"
+            );
         }
-        assert_eq!([sort(NO_PRIVILEGE, "42000"), sort(1366, "HY000")], [(false, ErrorKind::Refused), (true, ErrorKind::Refused)]);
+        assert_eq!(
+            [sort(NO_PRIVILEGE, "42000"), sort(1366, "HY000")],
+            [(false, ErrorKind::Refused), (true, ErrorKind::Refused)]
+        );
     }
 }

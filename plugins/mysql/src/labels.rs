@@ -16,9 +16,10 @@ use crate::sql::{list, text};
 use crate::table::catalogue;
 
 pub(crate) const TABLE: &str = "weir_labels";
-pub(crate) const CREATE: &str = "CREATE TABLE IF NOT EXISTS weir_labels (label VARCHAR(64) CHARACTER SET ascii COLLATE ascii_bin \
-    PRIMARY KEY, state VARCHAR(16) NOT NULL, began_at DATETIME(6) NOT NULL, expires_at DATETIME(6) NOT NULL, \
-    KEY (expires_at)) ENGINE = InnoDB";
+pub(crate) const CREATE: &str = "CREATE TABLE IF NOT EXISTS weir_labels (label VARCHAR(64) \
+                                 CHARACTER SET ascii COLLATE ascii_bin PRIMARY KEY, state \
+                                 VARCHAR(16) NOT NULL, began_at DATETIME(6) NOT NULL, expires_at \
+                                 DATETIME(6) NOT NULL, KEY (expires_at)) ENGINE = InnoDB";
 /// How long `close` waits for a row that another transaction holds.
 const ROW_WAIT: Duration = Duration::from_secs(1);
 const ROWS_PER_DELETE: u32 = 500;
@@ -30,98 +31,169 @@ pub(crate) fn is_visible(db: &mut Connection) -> Result<bool, Error> {
 
 /// Runs outside the writer's transaction, because DDL commits.
 pub(crate) fn create_if_missing(db: &mut Connection) -> Result<(), Error> {
-    match db.run_unless(&[NO_SUCH_TABLE], &format!("select 1 from weir_labels where label = {HORIZON}"))? {
+    match db.run_unless(
+        &[NO_SUCH_TABLE],
+        &format!("select 1 from weir_labels where label = {HORIZON}"),
+    )? {
         Some(found) if !found.rows.is_empty() => return Ok(()),
         Some(_) => {}
         None => drop(db.run(CREATE)?),
     }
-    db.run_unless(&[DUPLICATE_KEY], &format!("insert into weir_labels values ({HORIZON}, '', utc_timestamp(6), '9999-01-01')")).map(drop)
+    db.run_unless(
+        &[DUPLICATE_KEY],
+        &format!("insert into weir_labels values ({HORIZON}, '', utc_timestamp(6), '9999-01-01')"),
+    )
+    .map(drop)
 }
 
-/// Moves the horizon past expired rows, and then deletes them. Each gets its own statement, because a
-/// range or a list would wait for the rows of open writers.
+/// Moves the horizon past expired rows, and then deletes them. Each gets its own statement, because
+/// a range or a list would wait for the rows of open writers.
 pub(crate) fn clean(db: &mut Connection) -> Result<(), Error> {
     for _ in 0..MAX_CLEANED_ROWS / ROWS_PER_DELETE {
         let mut expired = db.rows(&format!(
-            "select label, began_at from weir_labels where expires_at < utc_timestamp(6) and state in ('committed', 'aborted')
+            "select label, began_at from weir_labels where expires_at < utc_timestamp(6) and \
+             state in ('committed', 'aborted')
              limit {ROWS_PER_DELETE}"
         ))?;
         // Two lanes may clean at once.
         expired.sort();
-        let Some(latest) = expired.iter().map(|[_, began_at]| began_at).max() else { break };
+        let Some(latest) = expired.iter().map(|[_, began_at]| began_at).max() else {
+            break;
+        };
         let horizon = format!("{} + interval 1 microsecond", text(latest));
-        let deletes = list(&expired, "", |[label, _]| format!("delete from weir_labels where label = {};", text(label)));
+        let deletes = list(&expired, "", |[label, _]| {
+            format!("delete from weir_labels where label = {};", text(label))
+        });
         db.run(&format!(
-            "update weir_labels set began_at = {horizon} where label = {HORIZON} and began_at < {horizon}; begin; {deletes} commit"
+            "update weir_labels set began_at = {horizon} where label = {HORIZON} and began_at < \
+             {horizon}; begin; {deletes} commit"
         ))?;
     }
     Ok(())
 }
 
-/// Takes the label's lock, and writes its row. In `prepared`, that begins the XA transaction, and the row
-/// becomes visible only with its commit. Returns the server's time.
+/// Takes the label's lock, and writes its row. In `prepared`, that begins the XA transaction, and
+/// the row becomes visible only with its commit. Returns the server's time.
 pub(crate) fn begin(db: &mut Connection, config: &Config, label: &str) -> Result<String, Error> {
     if !try_lock(db, label, Duration::ZERO)? {
         return Err(taken(label));
     }
     let quoted = text(label);
-    let start =
-        if config.stages() { insert(config, label, "open") } else { format!("xa start {quoted}; {}", insert(config, label, "committed")) };
-    let reply =
-        db.run_unless(&[DUPLICATE_XID, DUPLICATE_KEY], &format!("{start}; select began_at from weir_labels where label = {quoted}"))?;
-    reply.and_then(|reply| reply.rows.concat().pop()).ok_or_else(|| taken(label))
+    let start = if config.stages() {
+        insert(config, label, "open")
+    } else {
+        format!("xa start {quoted}; {}", insert(config, label, "committed"))
+    };
+    let reply = db.run_unless(
+        &[DUPLICATE_XID, DUPLICATE_KEY],
+        &format!("{start}; select began_at from weir_labels where label = {quoted}"),
+    )?;
+    reply
+        .and_then(|reply| reply.rows.concat().pop())
+        .ok_or_else(|| taken(label))
 }
 
 /// Changes the state of a staged label in the open transaction. False if it had another state.
-pub(crate) fn advance(db: &mut Connection, label: &str, from: &str, to: &str) -> Result<bool, Error> {
-    let update = format!("update weir_labels set state = '{to}' where label = {} and state = '{from}'", text(label));
-    Ok(db.run_unless(&[NO_SUCH_TABLE], &update)?.is_some_and(|reply| reply.records == 1))
+pub(crate) fn advance(
+    db: &mut Connection,
+    label: &str,
+    from: &str,
+    to: &str,
+) -> Result<bool, Error> {
+    let update = format!(
+        "update weir_labels set state = '{to}' where label = {} and state = '{from}'",
+        text(label)
+    );
+    Ok(db
+        .run_unless(&[NO_SUCH_TABLE], &update)?
+        .is_some_and(|reply| reply.records == 1))
 }
 
-/// Makes a label final: unless it is committed, it becomes aborted. Fails with a lock time-out while
-/// another transaction holds the row.
+/// Makes a label final: unless it is committed, it becomes aborted. Fails with a lock time-out
+/// while another transaction holds the row.
 ///
 /// It always writes. So it waits until semi-synchronous replicas have this outcome.
 pub(crate) fn close(db: &mut Session, config: &Config, label: &str) -> Result<Outcome, Error> {
     let keep = "state = if(state in ('open', 'prepared'), 'aborted', state)";
     db.run_within(
         ROW_WAIT,
-        &format!("{} on duplicate key update {keep}, expires_at = {}", insert(config, label, "aborted"), expiry(config)),
+        &format!(
+            "{} on duplicate key update {keep}, expires_at = {}",
+            insert(config, label, "aborted"),
+            expiry(config)
+        ),
     )?;
-    let state: String = db.value(&format!("select state from weir_labels where label = {}", text(label)))?;
+    let state: String = db.value(&format!(
+        "select state from weir_labels where label = {}",
+        text(label)
+    ))?;
     Outcome::of(Some(&state), label, TABLE)
 }
 
-/// Whether every label since that time still has its row. Call it after [`close`], so that it sees each
-/// cleaning that `close` saw.
+/// Whether every label since that time still has its row. Call it after [`close`], so that it sees
+/// each cleaning that `close` saw.
 pub(crate) fn is_complete_since(db: &mut Connection, time: &str) -> Result<bool, Error> {
-    db.exists(&format!("weir_labels where label = {HORIZON} and began_at <= {}", text(time)))
+    db.exists(&format!(
+        "weir_labels where label = {HORIZON} and began_at <= {}",
+        text(time)
+    ))
 }
 
 /// Whether the label has no row, and may have had one.
-pub(crate) fn has_forgotten(db: &mut Connection, label: &str, began_at: &str) -> Result<bool, Error> {
-    match db.run_unless(&[NO_SUCH_TABLE], &format!("select 1 from weir_labels where label = {}", text(label)))? {
+pub(crate) fn has_forgotten(
+    db: &mut Connection,
+    label: &str,
+    began_at: &str,
+) -> Result<bool, Error> {
+    match db.run_unless(
+        &[NO_SUCH_TABLE],
+        &format!("select 1 from weir_labels where label = {}", text(label)),
+    )? {
         Some(found) => Ok(found.rows.is_empty() && !is_complete_since(db, began_at)?),
         None => Ok(true),
     }
 }
 
 /// Takes the label's lock. After each `wait`, it ends the session that holds the lock.
-pub(crate) fn seize(db: &mut Connection, label: &str, wait: Duration, deadline: Instant) -> Result<(), Error> {
+pub(crate) fn seize(
+    db: &mut Connection,
+    label: &str,
+    wait: Duration,
+    deadline: Instant,
+) -> Result<(), Error> {
     while !try_lock(db, label, wait)? {
-        let Ok(holder) = db.value::<String>(&format!("select is_used_lock({})", text(label)))?.parse::<u64>() else { continue };
-        let advice = format!("the session {holder} works on {label}; run KILL {holder}, or log in as its user");
-        db.run_unless(&[NO_SUCH_SESSION], &format!("kill {holder}")).map_err(|error| error.with_advice(&advice))?;
+        let Ok(holder) = db
+            .value::<String>(&format!("select is_used_lock({})", text(label)))?
+            .parse::<u64>()
+        else {
+            continue;
+        };
+        let advice = format!(
+            "the session {holder} works on {label}; run KILL {holder}, or log in as its user"
+        );
+        db.run_unless(&[NO_SUCH_SESSION], &format!("kill {holder}"))
+            .map_err(|error| error.with_advice(&advice))?;
         if Instant::now() >= deadline {
-            return Err(unavailable(format!("the session {holder} is still rolling back its work on {label}")));
+            return Err(unavailable(format!(
+                "the session {holder} is still rolling back its work on {label}"
+            )));
         }
     }
     Ok(())
 }
 
 fn try_lock(db: &mut Connection, label: &str, wait: Duration) -> Result<bool, Error> {
-    match db.value::<String>(&format!("select get_lock({}, {})", text(label), wait.as_secs()))?.as_str() {
-        "" => Err(unavailable(format!("the server interrupted the wait for the lock of {label}"))),
+    match db
+        .value::<String>(&format!(
+            "select get_lock({}, {})",
+            text(label),
+            wait.as_secs()
+        ))?
+        .as_str()
+    {
+        "" => Err(unavailable(format!(
+            "the server interrupted the wait for the lock of {label}"
+        ))),
         answer => Ok(answer == "1"),
     }
 }
@@ -131,15 +203,20 @@ pub(crate) fn release(label: &str) -> String {
     format!("do release_lock({})", text(label))
 }
 
-/// Whether the server has lately refused a statement of several batches, or too many rows of one, for this table.
+/// Whether the server has lately refused a statement of several batches, or too many rows of one,
+/// for this table.
 pub(crate) fn is_careful(db: &mut Connection, config: &Config) -> Result<bool, Error> {
-    db.exists(&format!("weir_labels where label = {} and expires_at > utc_timestamp(6)", careful_row(config)))
+    db.exists(&format!(
+        "weir_labels where label = {} and expires_at > utc_timestamp(6)",
+        careful_row(config)
+    ))
 }
 
 /// Notes such a refusal. The row has no state, so it is never cleaned and never moves the horizon.
 pub(crate) fn become_careful(db: &mut Connection, config: &Config) -> Result<(), Error> {
     db.run(&format!(
-        "replace into weir_labels values ({}, '', utc_timestamp(6), utc_timestamp(6) + interval {} minute)",
+        "replace into weir_labels values ({}, '', utc_timestamp(6), utc_timestamp(6) + interval \
+         {} minute)",
         careful_row(config),
         Gaps::CAREFUL_MINUTES
     ))
@@ -151,9 +228,16 @@ fn careful_row(config: &Config) -> String {
 }
 
 fn insert(config: &Config, label: &str, state: &str) -> String {
-    format!("insert into weir_labels values ({}, '{state}', utc_timestamp(6), {})", text(label), expiry(config))
+    format!(
+        "insert into weir_labels values ({}, '{state}', utc_timestamp(6), {})",
+        text(label),
+        expiry(config)
+    )
 }
 
 fn expiry(config: &Config) -> String {
-    format!("utc_timestamp(6) + interval {} second", config.keys.labels_kept_s)
+    format!(
+        "utc_timestamp(6) + interval {} second",
+        config.keys.labels_kept_s
+    )
 }

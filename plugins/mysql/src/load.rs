@@ -1,5 +1,5 @@
-//! Sends each batch as INSERTs of many rows, and finds the rows that the server refuses. Small batches
-//! between many gaps share a statement.
+//! Sends each batch as INSERTs of many rows, and finds the rows that the server refuses. Small
+//! batches between many gaps share a statement.
 //!
 //! `LOAD DATA LOCAL` is no option: MySQL disables it by default, and it turns errors into warnings.
 
@@ -24,8 +24,10 @@ use crate::table::Table;
 const STATEMENT_BYTES: usize = 128 << 10;
 const SAVEPOINT: &str = "savepoint weir";
 const NO_NUMBERS: &str = "the AUTO_INCREMENT column has passed its last number; make it a BIGINT";
-const LOCKED: &str = "another transaction holds a lock; if two lanes or epochs have the same unique key, use one lane or `mode: upsert`. \
-    A refused duplicate also locks its neighbours until the epoch ends. If a later epoch blocks a repair, end it with XA ROLLBACK";
+const LOCKED: &str = "another transaction holds a lock; if two lanes or epochs have the same \
+                      unique key, use one lane or `mode: upsert`. A refused duplicate also locks \
+                      its neighbours until the epoch ends. If a later epoch blocks a repair, end \
+                      it with XA ROLLBACK";
 
 /// Writes the rows of one transaction.
 pub(crate) struct Loader {
@@ -42,15 +44,47 @@ pub(crate) struct Loader {
 }
 
 impl Loader {
-    pub(crate) fn new(db: Session, target: Rc<Table>, config: &Config, stage: Option<Names>) -> Self {
+    pub(crate) fn new(
+        db: Session,
+        target: Rc<Table>,
+        config: &Config,
+        stage: Option<Names>,
+    ) -> Self {
         let (insert, delete) = match target.layout.as_ref().zip(stage.as_ref()) {
             Some((layout, stage)) => layout.inserts(stage, db.server.is_mariadb()),
-            None => (Insert::plain(&config.relation(), &target.mapping.columns().cloned().collect::<Vec<_>>()), None),
+            None => (
+                Insert::plain(
+                    &config.relation(),
+                    &target.mapping.columns().cloned().collect::<Vec<_>>(),
+                ),
+                None,
+            ),
         };
-        let overhead: usize = delete.iter().chain([&insert]).map(|one| one.head.len() + one.tail.len()).sum();
-        let max_bytes = db.server.max_packet().saturating_sub(overhead + SAVEPOINT.len() + 8);
-        let statements = Statements { db, insert, delete, max_bytes, unknown: None };
-        Self { target, stage, taken: 0, needs_care: false, statements, rows: Rows::default(), gaps: Gaps::default() }
+        let overhead: usize = delete
+            .iter()
+            .chain([&insert])
+            .map(|one| one.head.len() + one.tail.len())
+            .sum();
+        let max_bytes = db
+            .server
+            .max_packet()
+            .saturating_sub(overhead + SAVEPOINT.len() + 8);
+        let statements = Statements {
+            db,
+            insert,
+            delete,
+            max_bytes,
+            unknown: None,
+        };
+        Self {
+            target,
+            stage,
+            taken: 0,
+            needs_care: false,
+            statements,
+            rows: Rows::default(),
+            gaps: Gaps::default(),
+        }
     }
 
     pub(crate) fn into_session(self) -> Session {
@@ -64,22 +98,41 @@ impl Loader {
         schema: Option<&Schema>,
         deadline: Deadline,
     ) -> Result<Vec<Rejection>, Error> {
-        let waits = self.gaps.may_wait(batch, || labels::is_careful(&mut self.statements.db, config).map(|careful| !careful))?;
+        let waits = self.gaps.may_wait(batch, || {
+            labels::is_careful(&mut self.statements.db, config).map(|careful| !careful)
+        })?;
         if !waits || self.rows.text.len() >= STATEMENT_BYTES {
             self.flush()?;
         }
-        let mut rejections = self.rows.add(&self.target, batch, schema, self.statements.max_bytes)?;
+        let mut rejections =
+            self.rows
+                .add(&self.target, batch, schema, self.statements.max_bytes)?;
         if !waits {
             for rows in self.statements.cut(&self.rows.all) {
-                let Some(refusal) = self.statements.attempt(&self.rows.text, rows)? else { continue };
-                let bad = self.statements.search(&self.rows.text, rows, refusal, deadline)?;
-                rejections.extend(bad.into_iter().filter_map(|(row, reason)| Some(Rejection { index: rows.get(row)?.index, reason })));
+                let Some(refusal) = self.statements.attempt(&self.rows.text, rows)? else {
+                    continue;
+                };
+                let bad = self
+                    .statements
+                    .search(&self.rows.text, rows, refusal, deadline)?;
+                rejections.extend(bad.into_iter().filter_map(|(row, reason)| {
+                    Some(Rejection {
+                        index: rows.get(row)?.index,
+                        reason,
+                    })
+                }));
                 self.gaps.stop_sharing();
             }
             self.rows.clear();
         }
         if let Some(stage) = &self.stage {
-            stage::rename(&mut self.statements.db, config, &self.target, stage, &mut rejections)?;
+            stage::rename(
+                &mut self.statements.db,
+                config,
+                &self.target,
+                stage,
+                &mut rejections,
+            )?;
         }
         self.taken += u64::from(batch.count) - rejections.len() as u64;
         rejections.sort_by_key(|rejection| rejection.index);
@@ -92,7 +145,8 @@ impl Loader {
             if let Some(Refusal { reason, .. }) = self.statements.attempt(&self.rows.text, rows)? {
                 self.needs_care = true;
                 return Err(unavailable(format!(
-                    "the server refused a record of an earlier batch, so the epoch is written again to find it: {reason}"
+                    "the server refused a record of an earlier batch, so the epoch is written \
+                     again to find it: {reason}"
                 )));
             }
         }
@@ -121,11 +175,20 @@ impl Statements {
         })
     }
 
-    /// Writes the good rows, and returns the bad ones. An unknown error counts against a row only if the server
-    /// takes other rows, and then refuses that one again.
-    fn search(&mut self, text: &[u8], rows: &[Row], first: Refusal, deadline: Deadline) -> Result<Vec<(usize, String)>, Error> {
-        let attempt =
-            |own: &mut Self, part: Range<usize>| deadline.check().and_then(|()| own.attempt(text, rows.get(part).unwrap_or_default()));
+    /// Writes the good rows, and returns the bad ones. An unknown error counts against a row only
+    /// if the server takes other rows, and then refuses that one again.
+    fn search(
+        &mut self,
+        text: &[u8],
+        rows: &[Row],
+        first: Refusal,
+        deadline: Deadline,
+    ) -> Result<Vec<(usize, String)>, Error> {
+        let attempt = |own: &mut Self, part: Range<usize>| {
+            deadline
+                .check()
+                .and_then(|()| own.attempt(text, rows.get(part).unwrap_or_default()))
+        };
         let bad = search(rows.len(), first, |part| attempt(self, part))?;
         if let Some(error) = self.unknown.clone() {
             for (row, _) in &bad {
@@ -138,7 +201,8 @@ impl Statements {
         Ok(bad)
     }
 
-    /// Writes all rows or none. A warning or a note is a refusal, because it means that a value has changed.
+    /// Writes all rows or none. A warning or a note is a refusal, because it means that a value has
+    /// changed.
     fn attempt(&mut self, text: &[u8], rows: &[Row]) -> Result<Option<Refusal>, Error> {
         let mut pieces = vec![SAVEPOINT.as_bytes()];
         add_statement(&mut pieces, &self.insert, text, rows, false);
@@ -146,8 +210,14 @@ impl Statements {
             add_statement(&mut pieces, delete, text, rows, true);
         }
         let reason = match self.db.attempt(&pieces)? {
-            Ok(reply) if reply.warnings == 0 && reply.records == rows.len() as u64 => return Ok(None),
-            Ok(_) => match self.db.rows("show warnings limit 1; rollback to weir")?.first() {
+            Ok(reply) if reply.warnings == 0 && reply.records == rows.len() as u64 => {
+                return Ok(None);
+            }
+            Ok(_) => match self
+                .db
+                .rows("show warnings limit 1; rollback to weir")?
+                .first()
+            {
                 Some([_, number, words]) => error::reason(words, number),
                 None => "the server skipped the row, or warned without words".into(),
             },
@@ -159,9 +229,13 @@ impl Statements {
                 error.reason()
             }
             Err(error) if [LOCK_TIMEOUT, DEADLOCK].contains(&error.number) => {
-                return Err(Error::from(error).with_cause(Cause::LockConflict).with_advice(LOCKED));
+                return Err(Error::from(error)
+                    .with_cause(Cause::LockConflict)
+                    .with_advice(LOCKED));
             }
-            Err(error) if error.number == COUNTER_ENDED => return Err(refused(NO_NUMBERS).with_code(COUNTER_ENDED)),
+            Err(error) if error.number == COUNTER_ENDED => {
+                return Err(refused(NO_NUMBERS).with_code(COUNTER_ENDED));
+            }
             // The savepoint is gone if the error has ended the transaction.
             Err(error) if error.is_unknown() && self.db.run("rollback to weir").is_ok() => {
                 let reason = error.reason();
@@ -175,12 +249,23 @@ impl Statements {
 }
 
 /// Adds one statement with all hard deletes, or with all other rows.
-fn add_statement<'a>(pieces: &mut Vec<&'a [u8]>, insert: &'a Insert, text: &'a [u8], rows: &[Row], takes_deletes: bool) {
+fn add_statement<'a>(
+    pieces: &mut Vec<&'a [u8]>,
+    insert: &'a Insert,
+    text: &'a [u8],
+    rows: &[Row],
+    takes_deletes: bool,
+) {
     let runs = rows.chunk_by(|one, next| one.is_hard_delete == next.is_hard_delete);
-    let own = runs.filter_map(|run| run.first().zip(run.last())).filter(|(first, _)| first.is_hard_delete == takes_deletes);
+    let own = runs
+        .filter_map(|run| run.first().zip(run.last()))
+        .filter(|(first, _)| first.is_hard_delete == takes_deletes);
     let mut before = insert.head.as_bytes();
     for (first, last) in own {
-        pieces.extend([before, text.get(first.start..last.end - 1).unwrap_or_default()]);
+        pieces.extend([
+            before,
+            text.get(first.start..last.end - 1).unwrap_or_default(),
+        ]);
         before = b",";
     }
     pieces.extend((before == b",").then_some(insert.tail.as_bytes()));

@@ -12,8 +12,14 @@ use crate::table::catalogue::Definition;
 use crate::table::{self, Table, hazards};
 use crate::{ddl, labels, rights, stage};
 
-/// Returns the statement that grants the rights for lasting staging tables, if the login lacks them.
-pub(crate) fn check(db: &mut Session, config: &Config, keeper: &mut Keeper, setup: &Setup) -> Result<Option<String>, Error> {
+/// Returns the statement that grants the rights for lasting staging tables, if the login lacks
+/// them.
+pub(crate) fn check(
+    db: &mut Session,
+    config: &Config,
+    keeper: &mut Keeper,
+    setup: &Setup,
+) -> Result<Option<String>, Error> {
     db.server.check(config)?;
     let grant = rights::check(db, config)?;
     config.keys.warn_if_unordered(&config.relation());
@@ -37,7 +43,9 @@ pub(crate) fn check(db: &mut Session, config: &Config, keeper: &mut Keeper, setu
     if setup.lane == 0 {
         warn_of_collations(&table, ddl::exact_collation(db.server.is_mariadb()));
         if let Some(Deletes::Soft(mark)) = &table.mapping.deletes
-            && table.column(mark).is_some_and(|column| !column.kind.collation.is_empty())
+            && table
+                .column(mark)
+                .is_some_and(|column| !column.kind.collation.is_empty())
         {
             warn_of_text_mark(mark);
         }
@@ -46,7 +54,9 @@ pub(crate) fn check(db: &mut Session, config: &Config, keeper: &mut Keeper, setu
     }
     if setup.role == Role::Probe {
         table.mapping.warn_of_misfit(&setup.input.columns);
-        keeper.try_first_records(|schema, batch| Rows::default().add(&table, batch, schema, usize::MAX))?;
+        keeper.try_first_records(|schema, batch| {
+            Rows::default().add(&table, batch, schema, usize::MAX)
+        })?;
     }
     Ok(grant)
 }
@@ -62,13 +72,19 @@ fn warn_of_collations(table: &Table, exact: &str) {
     {
         let alike = match &column.kind.collation {
             collation if collation.ends_with("_ci") => "a and A",
-            collation if column.kind.base == "varchar" && !["_0900_", "_nopad_"].iter().any(|word| collation.contains(word)) => {
+            collation
+                if column.kind.base == "varchar"
+                    && !["_0900_", "_nopad_"]
+                        .iter()
+                        .any(|word| collation.contains(word)) =>
+            {
                 "'a' and 'a '"
             }
             _ => continue,
         };
         warn!(
-            "the key column {} has the collation {}, so the keys {alike} share one row; to keep them apart, give it {exact}",
+            "the key column {} has the collation {}, so the keys {alike} share one row; to keep \
+             them apart, give it {exact}",
             name(&column.name),
             column.kind.collation
         );

@@ -1,5 +1,5 @@
-//! Finds the rights that the login lacks, and gives the SQL that helps. It reads `SHOW GRANTS`, because
-//! the catalogue leaves out the rights of roles.
+//! Finds the rights that the login lacks, and gives the SQL that helps. It reads `SHOW GRANTS`,
+//! because the catalogue leaves out the rights of roles.
 
 use weir_sdk::Error;
 use weir_sdk::error::refused;
@@ -11,8 +11,8 @@ use crate::error::NO_PRIVILEGE;
 use crate::labels;
 use crate::sql::{name, text};
 
-const HIDDEN_TRIGGERS: &str =
-    ". TRIGGER only lets the sink see triggers, which could stop a staged commit; `trust_triggers: true` replaces it";
+const HIDDEN_TRIGGERS: &str = ". TRIGGER only lets the sink see triggers, which could stop a \
+                               staged commit; `trust_triggers: true` replaces it";
 
 /// A line of `SHOW GRANTS` about the target's database.
 struct Grant {
@@ -23,60 +23,143 @@ struct Grant {
     is_revoked: bool,
 }
 
-/// Staging can do without some rights, if it creates tables for each transaction. If only those are missing,
-/// this returns the statement that grants them.
+/// Staging can do without some rights, if it creates tables for each transaction. If only those are
+/// missing, this returns the statement that grants them.
 pub(crate) fn check(db: &mut Connection, config: &Config) -> Result<Option<String>, Error> {
     let (grants, keys) = (read(db, config)?, &config.keys);
-    let (stages, upserts, deletes) = (config.stages(), keys.mode == Mode::Upsert, keys.deleted.field().is_some());
+    let (stages, upserts, deletes) = (
+        config.stages(),
+        keys.mode == Mode::Upsert,
+        keys.deleted.field().is_some(),
+    );
     let lacks = |table: &str, needed: &[(&'static str, bool)]| -> Vec<_> {
-        needed.iter().filter(|(right, is_needed)| *is_needed && !allows(&grants, table, right)).map(|(right, _)| *right).collect()
+        needed
+            .iter()
+            .filter(|(right, is_needed)| *is_needed && !allows(&grants, table, right))
+            .map(|(right, _)| *right)
+            .collect()
     };
     let writing = [("SELECT", true), ("INSERT", true), ("UPDATE", upserts)];
-    let staging = [("CREATE", true), ("DROP", true), ("ALTER", deletes || config.keeps_missing())];
+    let staging = [
+        ("CREATE", true),
+        ("DROP", true),
+        ("ALTER", deletes || config.keeps_missing()),
+    ];
     let (target, own) = (name(&keys.table), name(labels::TABLE));
     let missing = [
-        ("*", if stages { lacks("*", &[writing, staging].concat()) } else { Vec::new() }),
-        (&target, lacks(&target, &[&writing[..], &[("DELETE", deletes), ("TRIGGER", stages && !keys.trust_triggers)]].concat())),
-        (&own, lacks(&own, &["SELECT", "INSERT", "UPDATE", "DELETE"].map(|right| (right, true)))),
+        (
+            "*",
+            if stages {
+                lacks("*", &[writing, staging].concat())
+            } else {
+                Vec::new()
+            },
+        ),
+        (
+            &target,
+            lacks(
+                &target,
+                &[
+                    &writing[..],
+                    &[
+                        ("DELETE", deletes),
+                        ("TRIGGER", stages && !keys.trust_triggers),
+                    ],
+                ]
+                .concat(),
+            ),
+        ),
+        (
+            &own,
+            lacks(
+                &own,
+                &["SELECT", "INSERT", "UPDATE", "DELETE"].map(|right| (right, true)),
+            ),
+        ),
     ];
     let mut sql = Vec::new();
     // A grant needs its table.
-    let needs_labels = missing.iter().any(|(table, rights)| *table == own && !rights.is_empty());
+    let needs_labels = missing
+        .iter()
+        .any(|(table, rights)| *table == own && !rights.is_empty());
     if (needs_labels || !allows(&grants, &own, "CREATE")) && !labels::is_visible(db)? {
-        sql.push(format!("USE {}; {};", name(&config.server.database), labels::CREATE));
+        sql.push(format!(
+            "USE {}; {};",
+            name(&config.server.database),
+            labels::CREATE
+        ));
     }
     let account: String = db.value("select current_user()")?;
     let (user, host) = account.rsplit_once('@').unwrap_or((&account, "%"));
     let grant = |table: &str, rights: &[&str]| {
-        (!rights.is_empty())
-            .then(|| format!("GRANT {} ON {}.{table} TO {}@{};", rights.join(", "), name(&config.server.database), text(user), text(host)))
+        (!rights.is_empty()).then(|| {
+            format!(
+                "GRANT {} ON {}.{table} TO {}@{};",
+                rights.join(", "),
+                name(&config.server.database),
+                text(user),
+                text(host)
+            )
+        })
     };
-    sql.extend(missing.iter().filter_map(|(table, rights)| grant(table, rights)));
-    let further = grant("*", &lacks("*", &["ALTER", "UPDATE", "DELETE"].map(|right| (right, stages))));
+    sql.extend(
+        missing
+            .iter()
+            .filter_map(|(table, rights)| grant(table, rights)),
+    );
+    let further = grant(
+        "*",
+        &lacks(
+            "*",
+            &["ALTER", "UPDATE", "DELETE"].map(|right| (right, stages)),
+        ),
+    );
     if sql.is_empty() {
         return Ok(further);
     }
     sql.extend(further);
-    let hint = if missing.iter().any(|(_, rights)| rights.contains(&"TRIGGER")) { HIDDEN_TRIGGERS } else { "" };
-    Err(refused(format!("{account} lacks rights{hint}; have an administrator run: {}", sql.join(" "))).with_code(NO_PRIVILEGE))
+    let hint = if missing
+        .iter()
+        .any(|(_, rights)| rights.contains(&"TRIGGER"))
+    {
+        HIDDEN_TRIGGERS
+    } else {
+        ""
+    };
+    Err(refused(format!(
+        "{account} lacks rights{hint}; have an administrator run: {}",
+        sql.join(" ")
+    ))
+    .with_code(NO_PRIVILEGE))
 }
 
 /// The lines come from the widest scope to the narrowest, so the last one about a right decides.
 fn allows(grants: &[Grant], table: &str, right: &str) -> bool {
     let covers = |grant: &&Grant| grant.table == "*" || grant.table.eq_ignore_ascii_case(table);
-    let last = grants.iter().filter(covers).rfind(|grant| grant.rights.iter().any(|one| one == right || one == "ALL PRIVILEGES"));
+    let last = grants.iter().filter(covers).rfind(|grant| {
+        grant
+            .rights
+            .iter()
+            .any(|one| one == right || one == "ALL PRIVILEGES")
+    });
     last.is_some_and(|grant| !grant.is_revoked)
 }
 
 fn read(db: &mut Connection, config: &Config) -> Result<Vec<Grant>, Error> {
     let mut grants = Vec::new();
     for [line] in db.rows("show grants")? {
-        let Some((database, grant)) = parse(&line) else { continue };
+        let Some((database, grant)) = parse(&line) else {
+            continue;
+        };
         // The name of a whole database is a pattern.
         let is_ours = database == "*"
             || database.eq_ignore_ascii_case(&name(&config.server.database))
             || (grant.table == "*"
-                && db.exists(&format!("dual where {} like {}", text(&name(&config.server.database)), text(database)))?);
+                && db.exists(&format!(
+                    "dual where {} like {}",
+                    text(&name(&config.server.database)),
+                    text(database)
+                ))?);
         grants.extend(is_ours.then_some(grant));
     }
     Ok(grants)
@@ -88,7 +171,14 @@ fn parse(line: &str) -> Option<(&str, Grant)> {
     let (rights, rest) = rest.split_once(" ON ")?;
     let (database, rest) = split_name(rest)?;
     let (table, _) = split_name(rest.strip_prefix('.')?)?;
-    Some((database, Grant { table: table.into(), rights: rights.split(", ").map(String::from).collect(), is_revoked: verb == "REVOKE" }))
+    Some((
+        database,
+        Grant {
+            table: table.into(),
+            rights: rights.split(", ").map(String::from).collect(),
+            is_revoked: verb == "REVOKE",
+        },
+    ))
 }
 
 /// Splits behind a quoted name or a `*`.
@@ -112,9 +202,15 @@ mod tests {
             "GRANT INSERT, UPDATE (`a`, `b`) ON `d`.`a``. b` TO `u`@`%`",
             "GRANT `role`@`%` TO `u`@`%`",
         ];
-        let grants: Vec<_> = lines.iter().filter_map(|line| Some(parse(line)?.1)).collect();
+        let grants: Vec<_> = lines
+            .iter()
+            .filter_map(|line| Some(parse(line)?.1))
+            .collect();
         let all = ["SELECT", "DROP", "CREATE", "INSERT", "UPDATE"];
-        assert_eq!(all.map(|right| allows(&grants, &name("a`. b"), right)), [true, false, false, true, false]);
+        assert_eq!(
+            all.map(|right| allows(&grants, &name("a`. b"), right)),
+            [true, false, false, true, false]
+        );
         assert!(!allows(&grants, "*", "INSERT"));
     }
 }

@@ -39,12 +39,33 @@ impl Rows {
         schema: Option<&Schema>,
         max_bytes: usize,
     ) -> Result<Vec<Rejection>, Error> {
-        let (has_order, keeps_all) = table.layout.as_ref().map_or((false, false), |layout: &Layout| (layout.has_order(), layout.keeps_all));
+        let (has_order, keeps_all) = table
+            .layout
+            .as_ref()
+            .map_or((false, false), |layout: &Layout| {
+                (layout.has_order(), layout.keeps_all)
+            });
         let has_hard_deletes = table.mapping.deletes == Some(Deletes::Hard);
-        let lacks = vec![Cell::new(b'0'); if keeps_all { table.mapping.written.len() } else { 0 }];
-        let values = Values { has_hard_deletes, is_delete: Cell::new(false), lacks };
-        let (mut converter, mut rejections, text) =
-            (Converter::new(&values, &table.mapping).with_schema(schema).with_own_header()?, Vec::new(), &mut self.text);
+        let lacks = vec![
+            Cell::new(b'0');
+            if keeps_all {
+                table.mapping.written.len()
+            } else {
+                0
+            }
+        ];
+        let values = Values {
+            has_hard_deletes,
+            is_delete: Cell::new(false),
+            lacks,
+        };
+        let (mut converter, mut rejections, text) = (
+            Converter::new(&values, &table.mapping)
+                .with_schema(schema)
+                .with_own_header()?,
+            Vec::new(),
+            &mut self.text,
+        );
         for (index, record) in batch.values()? {
             let start = text.len();
             text.push(b'(');
@@ -61,7 +82,12 @@ impl Rows {
             text.pop();
             text.extend_from_slice(b"),");
             match converted.and_then(|()| check_length(text.len() - start, max_bytes)) {
-                Ok(()) => self.all.push(Row { index, start, end: text.len(), is_hard_delete }),
+                Ok(()) => self.all.push(Row {
+                    index,
+                    start,
+                    end: text.len(),
+                    is_hard_delete,
+                }),
                 Err(reason) => {
                     text.truncate(start);
                     rejections.push(Rejection { index, reason });
@@ -82,14 +108,18 @@ fn check_length(length: usize, max_bytes: usize) -> Result<(), String> {
     if length <= max_bytes {
         return Ok(());
     }
-    Err(format!("the row has {length} bytes in SQL, and the server takes {max_bytes}; raise its max_allowed_packet"))
+    Err(format!(
+        "the row has {length} bytes in SQL, and the server takes {max_bytes}; raise its \
+         max_allowed_packet"
+    ))
 }
 
 /// Spells values, and notes what else the last record said.
 struct Values {
     has_hard_deletes: bool,
     is_delete: Cell<bool>,
-    /// For each column, the digit 1 if the record has no value. Empty unless the staging table keeps that.
+    /// For each column, the digit 1 if the record has no value. Empty unless the staging table
+    /// keeps that.
     lacks: Vec<Cell<u8>>,
 }
 
@@ -107,8 +137,12 @@ impl Dialect for &Values {
         }
         match value {
             Value::Cell([]) if !to.has_empty() => word("null", to.no_null, out),
-            Value::PlainText(text) | Value::Text(text) if to.has_encoded_bits => write_bits(text, out),
-            Value::PlainText(text) | Value::Cell(text) | Value::Text(text) => to.write_string(text, out),
+            Value::PlainText(text) | Value::Text(text) if to.has_encoded_bits => {
+                write_bits(text, out)
+            }
+            Value::PlainText(text) | Value::Cell(text) | Value::Text(text) => {
+                to.write_string(text, out)
+            }
             Value::Literal(text) => to.write(text, out),
             Value::Json(text) if to.is_json() => to.write(text.as_bytes(), out),
             Value::Json(_) => Err("an object or a list needs a JSON column"),
@@ -116,7 +150,11 @@ impl Dialect for &Values {
             Value::Null => word("null", to.no_null, out),
             Value::Default => word(to.default(), to.no_default, out),
             Value::Unused if self.has_hard_deletes => return Ok(()),
-            Value::Unused => word(to.zero().filter(|_| to.is_required).unwrap_or("default"), None, out),
+            Value::Unused => word(
+                to.zero().filter(|_| to.is_required).unwrap_or("default"),
+                None,
+                out,
+            ),
         }?;
         out.push(b',');
         Ok(())
@@ -129,7 +167,11 @@ impl Dialect for &Values {
     fn end_row(&self, _: &mut Vec<u8>) {}
 }
 
-fn word(word: &str, objection: Option<&'static str>, out: &mut Vec<u8>) -> Result<(), &'static str> {
+fn word(
+    word: &str,
+    objection: Option<&'static str>,
+    out: &mut Vec<u8>,
+) -> Result<(), &'static str> {
     out.extend_from_slice(word.as_bytes());
     objection.map_or(Ok(()), Err)
 }

@@ -8,9 +8,10 @@ use weir_sdk::{Error, warn};
 use crate::config::Config;
 
 /// The variables that the checks read. Some servers lack some of them.
-pub(crate) const VARIABLES: &str = "version log_bin binlog_format sync_binlog innodb_flush_log_at_trx_commit wsrep_on aurora_version \
-    max_allowed_packet sql_require_primary_key xa_detach_on_prepare max_error_count sql_generate_invisible_primary_key \
-    group_replication_group_name group_replication_single_primary_mode";
+pub(crate) const VARIABLES: &str = "version log_bin binlog_format sync_binlog innodb_flush_log_at_trx_commit wsrep_on \
+     aurora_version max_allowed_packet sql_require_primary_key xa_detach_on_prepare \
+     max_error_count sql_generate_invisible_primary_key group_replication_group_name \
+     group_replication_single_primary_mode";
 const USE_STAGING: &str = "set `mode: upsert` for a table with a key, or else `mode: staged`";
 
 pub(crate) struct Server {
@@ -38,17 +39,26 @@ impl Server {
     }
 
     fn is_before(&self, oldest: [u32; 3]) -> bool {
-        self.get("version").split(['.', '-']).map(|number| number.parse().unwrap_or(0)).lt(oldest)
+        self.get("version")
+            .split(['.', '-'])
+            .map(|number| number.parse().unwrap_or(0))
+            .lt(oldest)
     }
 
     /// Why `mode: prepared` is unsafe here, with the start of a remedy.
     pub(crate) fn against_xa(&self) -> Option<String> {
         Some(match self.is_mariadb() {
-            true if self.is_on("log_bin") => "after a crash, MariaDB's binary log can repeat or lose XA transactions;".into(),
-            false if self.is_before([8, 0, 30]) => format!("XA is not crash-safe in MySQL {}; upgrade to 8.0.30, or", self.get("version")),
-            _ if self.get("xa_detach_on_prepare") == "OFF" => {
-                "the server's xa_detach_on_prepare is OFF, so only the writer could commit; turn it on, or".into()
+            true if self.is_on("log_bin") => {
+                "after a crash, MariaDB's binary log can repeat or lose XA transactions;".into()
             }
+            false if self.is_before([8, 0, 30]) => format!(
+                "XA is not crash-safe in MySQL {}; upgrade to 8.0.30, or",
+                self.get("version")
+            ),
+            _ if self.get("xa_detach_on_prepare") == "OFF" => "the server's xa_detach_on_prepare \
+                                                               is OFF, so only the writer could \
+                                                               commit; turn it on, or"
+                .into(),
             _ => return None,
         })
     }
@@ -56,50 +66,89 @@ impl Server {
     /// Warns of what the sink cannot rule out.
     pub(crate) fn warn(&self, config: &Config) {
         if !config.stages() && self.variables.contains_key("aurora_version") {
-            warn!("AWS advises against XA transactions on Aurora; consider `mode: staged` or `mode: upsert`");
+            warn!(
+                "AWS advises against XA transactions on Aurora; consider `mode: staged` or `mode: \
+                 upsert`"
+            );
         }
         if !config.stages() && self.is_on("log_bin") {
-            warn!("XA transactions stop a replica whose filter leaves out this database. If the server has such a replica, {USE_STAGING}");
-        }
-        if !self.get("group_replication_group_name").is_empty() && self.get("group_replication_single_primary_mode") == "OFF" {
             warn!(
-                "the server is one of several primaries, and its locks do not reach the others; make sure that `host` always names this one"
+                "XA transactions stop a replica whose filter leaves out this database. If the \
+                 server has such a replica, {USE_STAGING}"
+            );
+        }
+        if !self.get("group_replication_group_name").is_empty()
+            && self.get("group_replication_single_primary_mode") == "OFF"
+        {
+            warn!(
+                "the server is one of several primaries, and its locks do not reach the others; \
+                 make sure that `host` always names this one"
             );
         }
     }
 
     /// For writers and probes. A committer must still settle after a setting has changed.
     pub(crate) fn check(&self, config: &Config) -> Result<(), Error> {
-        let (version, has_log, is_mariadb) = (self.get("version"), self.is_on("log_bin"), self.is_mariadb());
+        let (version, has_log, is_mariadb) = (
+            self.get("version"),
+            self.is_on("log_bin"),
+            self.is_mariadb(),
+        );
         let lazy = |setting: &str| {
             let value = self.get(setting);
-            let why =
-                format!("the server's {setting} is {value}, so a crash can lose commits; set it to 1, or set `trust_durability: true`");
+            let why = format!(
+                "the server's {setting} is {value}, so a crash can lose commits; set it to 1, or \
+                 set `trust_durability: true`"
+            );
             // MariaDB's 3 flushes even more.
-            (!config.trust_durability && value != "1" && (value != "3" || setting == "sync_binlog"), why)
+            (
+                !config.trust_durability
+                    && value != "1"
+                    && (value != "3" || setting == "sync_binlog"),
+                why,
+            )
         };
         let (lazy_data, lazy_log) = (lazy("innodb_flush_log_at_trx_commit"), lazy("sync_binlog"));
         let faults = [
             (
                 self.is_before(if is_mariadb { [10, 5, 2] } else { [8, 0, 19] })
                     || ["TiDB", "Vitess"].iter().any(|name| version.contains(name)),
-                format!("the server is {version}; the sink needs MySQL 8.0.19 or later, or MariaDB 10.5.2 or later"),
+                format!(
+                    "the server is {version}; the sink needs MySQL 8.0.19 or later, or MariaDB \
+                     10.5.2 or later"
+                ),
             ),
             (
                 self.is_behind_proxy,
-                "the server is a proxy that shares sessions, which breaks locks and KILL; connect to the primary directly".into(),
+                "the server is a proxy that shares sessions, which breaks locks and KILL; connect \
+                 to the primary directly"
+                    .into(),
             ),
             (
                 self.is_on("wsrep_on"),
-                "the server is a Galera node, whose locks do not reach the other nodes; use a server with a single primary".into(),
+                "the server is a Galera node, whose locks do not reach the other nodes; use a \
+                 server with a single primary"
+                    .into(),
             ),
-            (has_log && self.get("binlog_format") == "STATEMENT", "the server's binlog_format is STATEMENT; set it to ROW".into()),
-            self.against_xa().map(|why| (!config.stages(), format!("{why} {USE_STAGING}"))).unwrap_or_default(),
+            (
+                has_log && self.get("binlog_format") == "STATEMENT",
+                "the server's binlog_format is STATEMENT; set it to ROW".into(),
+            ),
+            self.against_xa()
+                .map(|why| (!config.stages(), format!("{why} {USE_STAGING}")))
+                .unwrap_or_default(),
             lazy_data,
             (has_log && lazy_log.0, lazy_log.1),
         ];
-        let found: Vec<_> = faults.into_iter().filter_map(|(is_found, why)| is_found.then_some(why)).collect();
-        if found.is_empty() { Ok(()) } else { Err(refused(found.join(". Also, "))) }
+        let found: Vec<_> = faults
+            .into_iter()
+            .filter_map(|(is_found, why)| is_found.then_some(why))
+            .collect();
+        if found.is_empty() {
+            Ok(())
+        } else {
+            Err(refused(found.join(". Also, ")))
+        }
     }
 }
 
@@ -117,14 +166,33 @@ mod tests {
             ("version=5.7.44", "staged", "8.0.19"),
             ("version=8.0.30-Vitess", "staged", "8.0.19"),
             ("version=10.4.34-MariaDB", "staged", "10.5.2"),
-            ("version=11.4.2-MariaDB innodb_flush_log_at_trx_commit=3", "prepared", ""),
+            (
+                "version=11.4.2-MariaDB innodb_flush_log_at_trx_commit=3",
+                "prepared",
+                "",
+            ),
             ("version=11.4.2-MariaDB wsrep_on=ON", "staged", "Galera"),
         ] {
-            let pairs = ["innodb_flush_log_at_trx_commit=1"].into_iter().chain(settings.split(' ')).filter_map(|pair| pair.split_once('='));
-            let server = Server { variables: pairs.map(|(name, value)| (name.into(), value.into())).collect(), is_behind_proxy: false };
-            let said = server.check(&config(&format!(r#""url":"mysql://u@h/d","mode":"{mode}""#))?).err().map(|error| error.message);
+            let pairs = ["innodb_flush_log_at_trx_commit=1"]
+                .into_iter()
+                .chain(settings.split(' '))
+                .filter_map(|pair| pair.split_once('='));
+            let server = Server {
+                variables: pairs
+                    .map(|(name, value)| (name.into(), value.into()))
+                    .collect(),
+                is_behind_proxy: false,
+            };
+            let said = server
+                .check(&config(&format!(
+                    r#""url":"mysql://u@h/d","mode":"{mode}""#
+                ))?)
+                .err()
+                .map(|error| error.message);
             assert!(
-                said.as_ref().map_or(expected.is_empty(), |said| !expected.is_empty() && said.contains(expected)),
+                said.as_ref()
+                    .map_or(expected.is_empty(), |said| !expected.is_empty()
+                        && said.contains(expected)),
                 "{settings}: {said:?}"
             );
         }

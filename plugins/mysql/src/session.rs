@@ -15,10 +15,14 @@ use crate::sql::{list, text};
 
 const MAX_LOCK_WAIT: Duration = Duration::from_secs(20);
 
-/// The server's defaults must not change values, hide a warning, skip a check, or end a long epoch. The
-/// sink sets those that the server has.
+/// The server's defaults must not change values, hide a warning, skip a check, or end a long epoch.
+/// The sink sets those that the server has.
 const SETTINGS: [(&str, &str); 19] = [
-    ("sql_mode", "'STRICT_ALL_TABLES,ERROR_FOR_DIVISION_BY_ZERO,NO_AUTO_VALUE_ON_ZERO,NO_ENGINE_SUBSTITUTION'"),
+    (
+        "sql_mode",
+        "'STRICT_ALL_TABLES,ERROR_FOR_DIVISION_BY_ZERO,NO_AUTO_VALUE_ON_ZERO,\
+         NO_ENGINE_SUBSTITUTION'",
+    ),
     ("sql_notes", "1"),
     ("lc_messages", "'en_US'"),
     ("note_verbosity", "'basic'"),
@@ -41,7 +45,8 @@ const SETTINGS: [(&str, &str); 19] = [
 ];
 
 /// The connections that the login can have. It may not see those of other logins.
-const FREE: &str = "select if(@@max_user_connections > 0, least(@@max_user_connections, @@max_connections), @@max_connections)";
+const FREE: &str = "select if(@@max_user_connections > 0, least(@@max_user_connections, \
+                    @@max_connections), @@max_connections)";
 
 /// A connection, and the server at its end. That can change with each connection.
 pub(crate) struct Session {
@@ -56,15 +61,37 @@ pub(crate) struct Session {
 impl Session {
     fn start(config: &Config, call_limit: Duration) -> Result<Self, Error> {
         let (mut db, announced) = log_in(config, call_limit)?;
-        let wanted = list(VARIABLES.split(' ').chain(SETTINGS.map(|(name, _)| name)), ",", text);
-        let variables = db.rows(&format!("set sql_select_limit = 1000; show variables where variable_name in ({wanted})"))?;
+        let wanted = list(
+            VARIABLES.split(' ').chain(SETTINGS.map(|(name, _)| name)),
+            ",",
+            text,
+        );
+        let variables = db.rows(&format!(
+            "set sql_select_limit = 1000; show variables where variable_name in ({wanted})"
+        ))?;
         let is_behind_proxy = db.value::<u64>("select connection_id()")? as u32 != announced;
-        let server = Server { variables: variables.into_iter().map(|[name, value]| (name, value)).collect(), is_behind_proxy };
-        let known = SETTINGS.iter().filter(|(name, _)| server.variables.contains_key(*name));
-        let (settings, patience) = (list(known, ", ", |(name, value)| format!("{name} = {value}")), MAX_LOCK_WAIT.min(call_limit / 2));
-        let no_time_limit = if server.is_mariadb() { "" } else { ", max_execution_time = 0" };
+        let server = Server {
+            variables: variables
+                .into_iter()
+                .map(|[name, value]| (name, value))
+                .collect(),
+            is_behind_proxy,
+        };
+        let known = SETTINGS
+            .iter()
+            .filter(|(name, _)| server.variables.contains_key(*name));
+        let (settings, patience) = (
+            list(known, ", ", |(name, value)| format!("{name} = {value}")),
+            MAX_LOCK_WAIT.min(call_limit / 2),
+        );
+        let no_time_limit = if server.is_mariadb() {
+            ""
+        } else {
+            ", max_execution_time = 0"
+        };
         db.run(&format!(
-            "set names utf8mb4; set {settings}{no_time_limit}; {}; set session transaction isolation level read committed",
+            "set names utf8mb4; set {settings}{no_time_limit}; {}; set session transaction \
+             isolation level read committed",
             lock_waits(patience)
         ))?;
         if config.ignore_foreign_keys {
@@ -73,15 +100,30 @@ impl Session {
         if server.get("max_error_count") == "0" {
             db.run_unless(&[RESTRICTED], "set max_error_count = 64")?;
         }
-        Ok(Self { db, server, patience, offset: 0 })
+        Ok(Self {
+            db,
+            server,
+            patience,
+            offset: 0,
+        })
     }
 
-    /// Takes the server's present offset, for defaults and triggers. In its zone itself, a TIMESTAMP would be
-    /// ambiguous for an hour each year.
+    /// Takes the server's present offset, for defaults and triggers. In its zone itself, a
+    /// TIMESTAMP would be ambiguous for an hour each year.
     fn follow_zone(mut self, config: &Config) -> Result<Self, Error> {
-        let query = "select timestampdiff(minute, utc_timestamp(), convert_tz(utc_timestamp(), '+00:00', @@global.time_zone))";
-        let offset: i32 = if config.defaults_zone == Zone::Server { self.db.value(query)? } else { 0 };
-        let set = format!("set time_zone = '{}{}:{:02}'", if offset < 0 { '-' } else { '+' }, offset.abs() / 60, offset.abs() % 60);
+        let query = "select timestampdiff(minute, utc_timestamp(), convert_tz(utc_timestamp(), \
+                     '+00:00', @@global.time_zone))";
+        let offset: i32 = if config.defaults_zone == Zone::Server {
+            self.db.value(query)?
+        } else {
+            0
+        };
+        let set = format!(
+            "set time_zone = '{}{}:{:02}'",
+            if offset < 0 { '-' } else { '+' },
+            offset.abs() / 60,
+            offset.abs() % 60
+        );
         if offset != self.offset && self.db.run_unless(&[NO_SUCH_ZONE], &set)?.is_some() {
             self.offset = offset;
         }
@@ -91,21 +133,35 @@ impl Session {
     /// Runs statements that wait only so long for a lock.
     pub(crate) fn run_within(&mut self, wait: Duration, sql: &str) -> Result<(), Error> {
         let usual = lock_waits(self.patience);
-        match self.db.attempt(&[format!("{}; {sql}; {usual}", lock_waits(wait.min(self.patience))).as_bytes()])? {
+        match self.db.attempt(&[format!(
+            "{}; {sql}; {usual}",
+            lock_waits(wait.min(self.patience))
+        )
+        .as_bytes()])?
+        {
             Ok(_) => Ok(()),
             Err(error) => self.db.run(&usual).and(Err(error.into())),
         }
     }
 
-    /// MySQL obeys `XA COMMIT` on a replica, which breaks its replication. Aurora marks its readers with the
-    /// second variable.
+    /// MySQL obeys `XA COMMIT` on a replica, which breaks its replication. Aurora marks its readers
+    /// with the second variable.
     fn is_read_only(&mut self) -> Result<bool, Error> {
-        Ok(self.db.run("select @@read_only, @@innodb_read_only")?.rows.concat().iter().any(|value| !["0", "OFF"].contains(&value.as_str())))
+        Ok(self
+            .db
+            .run("select @@read_only, @@innodb_read_only")?
+            .rows
+            .concat()
+            .iter()
+            .any(|value| !["0", "OFF"].contains(&value.as_str())))
     }
 }
 
 fn lock_waits(wait: Duration) -> String {
-    format!("set lock_wait_timeout = {0}, innodb_lock_wait_timeout = {0}", wait.as_secs().max(1))
+    format!(
+        "set lock_wait_timeout = {0}, innodb_lock_wait_timeout = {0}",
+        wait.as_secs().max(1)
+    )
 }
 
 impl Deref for Session {
@@ -122,8 +178,8 @@ impl DerefMut for Session {
     }
 }
 
-/// Keeps a session between calls. It never resets one: MariaDB then confirms an `XA COMMIT` that it does
-/// not make.
+/// Keeps a session between calls. It never resets one: MariaDB then confirms an `XA COMMIT` that it
+/// does not make.
 pub(crate) struct Sessions {
     pub(crate) call_limit: Duration,
     pub(crate) is_mariadb: bool,
@@ -134,7 +190,12 @@ pub(crate) struct Sessions {
 impl Sessions {
     pub(crate) fn open(config: &Config, call_limit: Duration) -> Result<Self, Error> {
         let db = Session::start(config, call_limit)?;
-        Ok(Self { call_limit, is_mariadb: db.server.is_mariadb(), keeps_idle: true, idle: Some(db) })
+        Ok(Self {
+            call_limit,
+            is_mariadb: db.server.is_mariadb(),
+            keeps_idle: true,
+            idle: Some(db),
+        })
     }
 
     /// Reconnects if the idle session has died, or if its server is no longer the primary.
@@ -146,18 +207,23 @@ impl Sessions {
         }
         let mut db = Session::start(config, self.call_limit)?;
         if db.is_read_only()? {
-            let why = format!("{} is read-only, as a replica is; point `host` at the primary", config.server.host);
+            let why = format!(
+                "{} is read-only, as a replica is; point `host` at the primary",
+                config.server.host
+            );
             return Err(unavailable(why).with_code(READ_ONLY));
         }
         db.follow_zone(config)
     }
 
-    /// Only for a session without a transaction or a lock. After an error, drop the session instead.
+    /// Only for a session without a transaction or a lock. After an error, drop the session
+    /// instead.
     pub(crate) fn put_back(&mut self, db: Session) {
         self.idle = Some(db).filter(|_| self.keeps_idle);
     }
 
-    /// Call it at the end of `open`. If the host has many sinks at this server, no idle session stays.
+    /// Call it at the end of `open`. If the host has many sinks at this server, no idle session
+    /// stays.
     pub(crate) fn share(&mut self) {
         let free = self.idle.as_mut().and_then(|db| db.value(FREE).ok());
         self.keeps_idle = free.is_none_or(weir_sdk::schema::table::limit_connections);

@@ -1,7 +1,7 @@
 //! Commits and aborts, from any process and any number of times.
 //!
-//! The server answers "unknown XID" for a transaction that is committed, rolled back, or still attached to
-//! its session. So only the label's row gives the verdict.
+//! The server answers "unknown XID" for a transaction that is committed, rolled back, or still
+//! attached to its session. So only the label's row gives the verdict.
 
 use std::time::{Duration, Instant};
 
@@ -18,18 +18,29 @@ use crate::{labels, stage};
 const COMMIT_WAIT: Duration = Duration::from_secs(5);
 const ABORT_WAIT: Duration = Duration::from_secs(1);
 
-pub(crate) fn commit(db: &mut Session, config: &Config, Handle { label, began_at, staged }: &Handle) -> Result<Verdict, Error> {
+pub(crate) fn commit(
+    db: &mut Session,
+    config: &Config,
+    Handle {
+        label,
+        began_at,
+        staged,
+    }: &Handle,
+) -> Result<Verdict, Error> {
     let mut has_committed = false;
     exclusively(db, label, COMMIT_WAIT, |db| {
         has_committed |= match staged {
-            None => db.run_unless(&[UNKNOWN_XID], &format!("xa commit {}", text(label)))?.is_some(),
+            None => db
+                .run_unless(&[UNKNOWN_XID], &format!("xa commit {}", text(label)))?
+                .is_some(),
             Some(staged) => stage::commit(db, config, label, staged)?,
         };
         // A staging table may then be the only copy of the records. It stays for the operator.
         if labels::has_forgotten(db, label, began_at)? {
             return Ok(Verdict::Unknown);
         }
-        let verdict = labels::close(db, config, label)?.verdict(has_committed, || labels::is_complete_since(db, began_at))?;
+        let verdict = labels::close(db, config, label)?
+            .verdict(has_committed, || labels::is_complete_since(db, began_at))?;
         if staged.is_some() {
             stage::remove(db, label)?;
         }
@@ -41,26 +52,36 @@ pub(crate) fn commit(db: &mut Session, config: &Config, Handle { label, began_at
 pub(crate) fn abort(db: &mut Session, config: &Config, label: &str) -> Result<(), Error> {
     labels::create_if_missing(db)?;
     exclusively(db, label, ABORT_WAIT, |db| {
-        db.run_unless(&[UNKNOWN_XID, XA_ROLLED_BACK], &format!("xa rollback {}", text(label)))?;
+        db.run_unless(
+            &[UNKNOWN_XID, XA_ROLLED_BACK],
+            &format!("xa rollback {}", text(label)),
+        )?;
         let outcome = labels::close(db, config, label)?;
         stage::remove(db, label).map(|()| outcome)
     })?
     .confirm_abort(label)
 }
 
-/// Holds the label's lock, and repeats the work while it meets other locks. A killed writer may have
-/// prepared its transaction, and may give it up only after the label's lock.
+/// Holds the label's lock, and repeats the work while it meets other locks. A killed writer may
+/// have prepared its transaction, and may give it up only after the label's lock.
 fn exclusively<T>(
     db: &mut Session,
     label: &str,
     wait: Duration,
     mut work: impl FnMut(&mut Session) -> Result<T, Error>,
 ) -> Result<T, Error> {
-    let (deadline, wait) = (Instant::now() + db.patience, wait.min(db.patience / 2).max(ABORT_WAIT));
+    let (deadline, wait) = (
+        Instant::now() + db.patience,
+        wait.min(db.patience / 2).max(ABORT_WAIT),
+    );
     labels::seize(db, label, wait, deadline)?;
     loop {
         match work(db) {
-            Err(error) if error::is(&error, &[LOCK_TIMEOUT, DEADLOCK]) && Instant::now() < deadline => drop(db.run("rollback")?),
+            Err(error)
+                if error::is(&error, &[LOCK_TIMEOUT, DEADLOCK]) && Instant::now() < deadline =>
+            {
+                drop(db.run("rollback")?)
+            }
             done => return done.and_then(|done| db.run(&labels::release(label)).map(|_| done)),
         }
     }

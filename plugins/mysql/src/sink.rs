@@ -9,7 +9,10 @@ use weir_sdk::schema::{self, Schema};
 use weir_sdk::table::labels::{Cleaning, read_handle};
 use weir_sdk::table::model::Keeper;
 use weir_sdk::table::search::{Deadline, careful_ms};
-use weir_sdk::{Batch, Error, ErrorKind, Input, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict, Wishes};
+use weir_sdk::{
+    Batch, Error, ErrorKind, Input, Prepared, Profile, Rejection, Role, Setup, Transaction,
+    Verdict, Wishes,
+};
 
 use crate::config::Config;
 use crate::error::{self, LOCK_TIMEOUT, READ_ONLY};
@@ -22,12 +25,15 @@ use crate::table::{Table, hazards};
 use crate::{ddl, labels, probe, settle, stage};
 
 const BATCH_BYTES: u32 = 1 << 20;
-/// Two round trips or more, because the server names no row, and a warning needs a query of its own.
+/// Two round trips or more, because the server names no row, and a warning needs a query of its
+/// own.
 const MS_PER_BAD_RECORD: u32 = 30;
-/// `ALTER TABLE` waits for a lane that has begun the epoch. Another lane then waits behind it, and the
-/// epoch waits for that lane. The server cannot see this deadlock, so the second lane gives up soon.
+/// `ALTER TABLE` waits for a lane that has begun the epoch. Another lane then waits behind it, and
+/// the epoch waits for that lane. The server cannot see this deadlock, so the second lane gives up
+/// soon.
 const MIGRATION_WAIT: Duration = Duration::from_secs(2);
-const MIGRATION: &str = "another session, such as a migration, waits to lock the table; the sink makes way and writes the epoch again";
+const MIGRATION: &str = "another session, such as a migration, waits to lock the table; the sink \
+                         makes way and writes the epoch again";
 
 pub(crate) struct Sink {
     config: Config,
@@ -59,43 +65,92 @@ impl Sink {
             cleaning: Cleaning::default(),
             table: None,
         };
-        // A committer settles debts regardless of the input, the settings and the state of the table.
+        // A committer settles debts regardless of the input, the settings and the state of the
+        // table.
         if setup.role != Role::Committer {
             if let Some(why) = sink.in_session(|db, _| Ok(db.server.against_xa()))? {
-                sink.config.keys.stage_by_default(setup, why.split(';').next().unwrap_or_default());
+                sink.config
+                    .keys
+                    .stage_by_default(setup, why.split(';').next().unwrap_or_default());
             }
             // A running pipeline waits at a read-only server, because a fail-over may be under way.
-            let is_final = |error: &Error| setup.role == Role::Probe && error::is(error, &[READ_ONLY]);
-            let made_final = |error| if is_final(&error) { Error { kind: ErrorKind::Refused, ..error } } else { error };
+            let is_final =
+                |error: &Error| setup.role == Role::Probe && error::is(error, &[READ_ONLY]);
+            let made_final = |error| {
+                if is_final(&error) {
+                    Error {
+                        kind: ErrorKind::Refused,
+                        ..error
+                    }
+                } else {
+                    error
+                }
+            };
             let mut db = sink.sessions.take(&sink.config).map_err(made_final)?;
-            sink.missing_grant = probe::check(&mut db, &sink.config, &mut sink.keeper, setup).map_err(made_final)?;
+            sink.missing_grant =
+                probe::check(&mut db, &sink.config, &mut sink.keeper, setup).map_err(made_final)?;
             sink.sessions.put_back(db);
         }
         // The host takes the limits from a committer, which must open in any case.
-        let ms_per_bad_record = sink.in_session(ms_per_bad_record).unwrap_or(MS_PER_BAD_RECORD);
-        let profile = sink.config.keys.profile(sink.config.target(), BATCH_BYTES, ms_per_bad_record, setup);
+        let ms_per_bad_record = sink
+            .in_session(ms_per_bad_record)
+            .unwrap_or(MS_PER_BAD_RECORD);
+        let profile =
+            sink.config
+                .keys
+                .profile(sink.config.target(), BATCH_BYTES, ms_per_bad_record, setup);
         sink.sessions.share();
         Ok((sink, profile))
     }
 
-    fn in_session<T>(&mut self, work: impl FnOnce(&mut Session, &Config) -> Result<T, Error>) -> Result<T, Error> {
+    fn in_session<T>(
+        &mut self,
+        work: impl FnOnce(&mut Session, &Config) -> Result<T, Error>,
+    ) -> Result<T, Error> {
         let mut db = self.sessions.take(&self.config)?;
         work(&mut db, &self.config).inspect(|_| self.sessions.put_back(db))
     }
 
     /// Prepares the target, or its staging tables, for the rows of a label that has begun.
-    fn open_table(&mut self, db: &mut Session, label: &str) -> Result<(Rc<Table>, Option<stage::Names>), Error> {
+    fn open_table(
+        &mut self,
+        db: &mut Session,
+        label: &str,
+    ) -> Result<(Rc<Table>, Option<stage::Names>), Error> {
         let config = &self.config;
         if !config.stages() {
             // This keeps the definition as it is until the transaction ends.
-            db.run_within(MIGRATION_WAIT, &format!("select 1 from {} limit 0", config.relation()))
-                .map_err(|error| if error::is(&error, &[LOCK_TIMEOUT]) { unavailable(MIGRATION).with_code(LOCK_TIMEOUT) } else { error })?;
+            db.run_within(
+                MIGRATION_WAIT,
+                &format!("select 1 from {} limit 0", config.relation()),
+            )
+            .map_err(|error| {
+                if error::is(&error, &[LOCK_TIMEOUT]) {
+                    unavailable(MIGRATION).with_code(LOCK_TIMEOUT)
+                } else {
+                    error
+                }
+            })?;
         }
         let definition = Definition::read(db, &config.keys.table)?;
-        let known = self.table.take().filter(|table| table.definition.text == definition.text && table.offset == db.offset);
+        let known = self
+            .table
+            .take()
+            .filter(|table| table.definition.text == definition.text && table.offset == db.offset);
         let is_new = known.is_none();
-        let table =
-            known.map_or_else(|| Table::inspect(db, config, &self.input, definition, self.missing_grant.as_deref()).map(Rc::new), Ok)?;
+        let table = known.map_or_else(
+            || {
+                Table::inspect(
+                    db,
+                    config,
+                    &self.input,
+                    definition,
+                    self.missing_grant.as_deref(),
+                )
+                .map(Rc::new)
+            },
+            Ok,
+        )?;
         hazards::check_triggers(db, config, &table)?;
         let stage = stage::begin(db, config, &table, label, self.lane, is_new)?;
         Ok((self.table.insert(table).clone(), stage))
@@ -105,24 +160,43 @@ impl Sink {
     fn give_up(&mut self, loader: Loader, error: Error) -> Error {
         let needs_care = loader.needs_care || Deadline::has_caused(&error);
         drop(loader);
-        if needs_care { self.in_session(|db, config| labels::become_careful(db, config)).err().unwrap_or(error) } else { error }
+        if needs_care {
+            self.in_session(|db, config| labels::become_careful(db, config))
+                .err()
+                .unwrap_or(error)
+        } else {
+            error
+        }
     }
 }
 
 fn ms_per_bad_record(db: &mut Session, config: &Config) -> Result<u32, Error> {
     let is_careful = labels::is_visible(db)? && labels::is_careful(db, config)?;
-    if is_careful { careful_ms(MS_PER_BAD_RECORD, || db.run("do 0").map(drop)) } else { Ok(MS_PER_BAD_RECORD) }
+    if is_careful {
+        careful_ms(MS_PER_BAD_RECORD, || db.run("do 0").map(drop))
+    } else {
+        Ok(MS_PER_BAD_RECORD)
+    }
 }
 
-/// Other sessions can end only a transaction that is detached from its session. MySQL detaches it by
-/// default. MariaDB does that for the session of a replica, and needs no right for it.
+/// Other sessions can end only a transaction that is detached from its session. MySQL detaches it
+/// by default. MariaDB does that for the session of a replica, and needs no right for it.
 fn prepare_xa(db: &mut Session, config: &Config, table: &Table, label: &str) -> Result<(), Error> {
     if let Some(counter) = &table.counter {
         counter.check(&Definition::read(db, &config.keys.table)?, 0)?;
     }
     let prepare = format!("xa prepare {}", text(label));
-    let prepare = if db.server.is_mariadb() { format!("set pseudo_slave_mode = 1; {prepare}; set pseudo_slave_mode = 0") } else { prepare };
-    db.run(&format!("xa end {}; {prepare}; {}", text(label), labels::release(label))).map(drop)
+    let prepare = if db.server.is_mariadb() {
+        format!("set pseudo_slave_mode = 1; {prepare}; set pseudo_slave_mode = 0")
+    } else {
+        prepare
+    };
+    db.run(&format!(
+        "xa end {}; {prepare}; {}",
+        text(label),
+        labels::release(label)
+    ))
+    .map(drop)
 }
 
 impl weir_sdk::Look for Sink {
@@ -141,22 +215,40 @@ impl weir_sdk::Sink for Sink {
 
     fn begin(&mut self, Transaction { label, .. }: &Transaction) -> Result<Self::Open, Error> {
         if !self.keeper.is_ready(&schema::all_in_hand()) {
-            ddl::apply(self.sessions.take(&self.config)?, &self.config, &mut self.keeper)?;
+            ddl::apply(
+                self.sessions.take(&self.config)?,
+                &self.config,
+                &mut self.keeper,
+            )?;
         }
         let mut db = self.sessions.take(&self.config)?;
         db.server.check(&self.config)?;
         labels::create_if_missing(&mut db)?;
-        self.cleaning.run(self.config.keys.labels_kept_s, || labels::clean(&mut db))?;
+        self.cleaning
+            .run(self.config.keys.labels_kept_s, || labels::clean(&mut db))?;
         let began_at = labels::begin(&mut db, &self.config, label)?;
         let (table, stage) = self.open_table(&mut db, label)?;
         self.keeper.see(ddl::model(&table.columns, &table.uniques));
-        Ok((Loader::new(db, table, &self.config, stage), Handle { label: label.clone(), began_at, staged: None }))
+        Ok((
+            Loader::new(db, table, &self.config, stage),
+            Handle {
+                label: label.clone(),
+                began_at,
+                staged: None,
+            },
+        ))
     }
 
-    fn invoke(&mut self, (mut loader, handle): Self::Open, batch: Batch<'_>) -> Result<(Self::Open, Vec<Rejection>), Error> {
+    fn invoke(
+        &mut self,
+        (mut loader, handle): Self::Open,
+        batch: Batch<'_>,
+    ) -> Result<(Self::Open, Vec<Rejection>), Error> {
         let schema = schema::of_batch();
         let deadline = Deadline::of_call(self.sessions.call_limit);
-        match self.keeper.pass(schema.as_deref(), batch, |batch| loader.write(&self.config, batch, schema.as_deref(), deadline)) {
+        match self.keeper.pass(schema.as_deref(), batch, |batch| {
+            loader.write(&self.config, batch, schema.as_deref(), deadline)
+        }) {
             Ok(rejections) => Ok(((loader, handle), rejections)),
             Err(error) => Err(self.give_up(loader, error)),
         }
@@ -166,20 +258,39 @@ impl weir_sdk::Sink for Sink {
         if let Err(error) = loader.flush() {
             return Err(self.give_up(loader, error));
         }
-        let (table, names, taken, mut db) = (loader.target.clone(), loader.stage.take(), loader.taken, loader.into_session());
+        let (table, names, taken, mut db) = (
+            loader.target.clone(),
+            loader.stage.take(),
+            loader.taken,
+            loader.into_session(),
+        );
         match table.layout.as_ref().zip(names) {
             // Each lane can have two epochs in flight.
             Some((layout, names)) => {
-                handle.staged =
-                    Some(stage::precommit(&mut db, &self.config, &table, layout, &names, &handle.label, taken * 2 * u64::from(self.lanes))?)
+                handle.staged = Some(stage::precommit(
+                    &mut db,
+                    &self.config,
+                    &table,
+                    layout,
+                    &names,
+                    &handle.label,
+                    taken * 2 * u64::from(self.lanes),
+                )?)
             }
             None => prepare_xa(&mut db, &self.config, &table, &handle.label)?,
         }
         self.sessions.put_back(db);
-        Ok(Prepared { handle: serde_json::to_vec(&handle).map_err(broken)?, records: u32::try_from(taken).ok() })
+        Ok(Prepared {
+            handle: serde_json::to_vec(&handle).map_err(broken)?,
+            records: u32::try_from(taken).ok(),
+        })
     }
 
-    fn commit(&mut self, Transaction { label, .. }: &Transaction, handle: &[u8]) -> Result<Verdict, Error> {
+    fn commit(
+        &mut self,
+        Transaction { label, .. }: &Transaction,
+        handle: &[u8],
+    ) -> Result<Verdict, Error> {
         let handle = read_handle(handle, label, |handle: &Handle| &handle.label)?;
         self.in_session(|db, config| settle::commit(db, config, &handle))
     }

@@ -9,7 +9,11 @@ pub(crate) fn names<'a>(all: impl IntoIterator<Item = &'a String>) -> String {
     list(all, ", ", |one| name(one))
 }
 
-pub(crate) fn list<T>(all: impl IntoIterator<Item = T>, between: &str, spell: impl FnMut(T) -> String) -> String {
+pub(crate) fn list<T>(
+    all: impl IntoIterator<Item = T>,
+    between: &str,
+    spell: impl FnMut(T) -> String,
+) -> String {
     all.into_iter().map(spell).collect::<Vec<_>>().join(between)
 }
 
@@ -23,10 +27,18 @@ pub(crate) fn text(text: &str) -> String {
 #[inline]
 pub(crate) fn write_text(text: &[u8], out: &mut Vec<u8>) -> Result<(), &'static str> {
     out.push(b'\'');
-    if text.iter().all(|byte| matches!(byte, 1..=0x7f) && !matches!(byte, b'\'' | b'\\')) {
+    if text
+        .iter()
+        .all(|byte| matches!(byte, 1..=0x7f) && !matches!(byte, b'\'' | b'\\'))
+    {
         out.extend_from_slice(text);
     } else {
-        escape(str::from_utf8(text).map_err(|_| "the text is not valid UTF-8")?.as_bytes(), out);
+        escape(
+            str::from_utf8(text)
+                .map_err(|_| "the text is not valid UTF-8")?
+                .as_bytes(),
+            out,
+        );
     }
     out.push(b'\'');
     Ok(())

@@ -1,9 +1,9 @@
 //! Staging tables. They hold a transaction's rows from precommit to commit.
 //!
-//! No record can be rejected after the decision. So a staging table is a copy of the target's definition,
-//! and refuses every row that the target would refuse. `table::hazards` finds the exceptions.
-//! `sift` finds the rows that a constraint refuses, and `refused` keeps them. `layout` and `moves` have the SQL,
-//! and `pool` lends the tables.
+//! No record can be rejected after the decision. So a staging table is a copy of the target's
+//! definition, and refuses every row that the target would refuse. `table::hazards` finds the
+//! exceptions. `sift` finds the rows that a constraint refuses, and `refused` keeps them. `layout`
+//! and `moves` have the SQL, and `pool` lends the tables.
 
 mod fit;
 mod layout;
@@ -40,7 +40,10 @@ pub(crate) struct Names {
 
 impl Names {
     fn new(rows: String) -> Self {
-        Self { deletes: format!("{rows}_deletes"), rows }
+        Self {
+            deletes: format!("{rows}_deletes"),
+            rows,
+        }
     }
 
     /// Tables for this label alone.
@@ -51,12 +54,20 @@ impl Names {
     /// `None` unless the name is one of the pool's.
     fn lasting(rows: String) -> Option<Self> {
         let parts: Vec<_> = rows.strip_prefix("weir_stage_")?.split('_').collect();
-        (parts.len() == 4 && parts.concat().bytes().all(|digit| digit.is_ascii_hexdigit())).then(|| Self::new(rows))
+        (parts.len() == 4
+            && parts
+                .concat()
+                .bytes()
+                .all(|digit| digit.is_ascii_hexdigit()))
+        .then(|| Self::new(rows))
     }
 
     fn dropping(&self) -> String {
         // A replica stops at a statement that its filter would divide.
-        format!("drop table if exists {}; drop table if exists {}", self.deletes, self.rows)
+        format!(
+            "drop table if exists {}; drop table if exists {}",
+            self.deletes, self.rows
+        )
     }
 }
 
@@ -75,8 +86,8 @@ pub(crate) struct Staged {
     lasting: Option<String>,
 }
 
-/// Finds empty tables, and begins the transaction that fills them. For a writer's first one, it moves the
-/// empty tables, so the server makes all checks of the commit that need no row.
+/// Finds empty tables, and begins the transaction that fills them. For a writer's first one, it
+/// moves the empty tables, so the server makes all checks of the commit that need no row.
 pub(crate) fn begin(
     db: &mut Session,
     config: &Config,
@@ -85,10 +96,21 @@ pub(crate) fn begin(
     lane: u32,
     is_first: bool,
 ) -> Result<Option<Names>, Error> {
-    let Some(layout) = &target.layout else { return Ok(None) };
+    let Some(layout) = &target.layout else {
+        return Ok(None);
+    };
     let names = match target.reuses_staging {
-        true => Pool { config, target, layout, label, lane }.take(db, is_first)?,
-        false => create(db, config, target, layout, &Names::of(label)).map(|()| Names::of(label))?,
+        true => Pool {
+            config,
+            target,
+            layout,
+            label,
+            lane,
+        }
+        .take(db, is_first)?,
+        false => {
+            create(db, config, target, layout, &Names::of(label)).map(|()| Names::of(label))?
+        }
     };
     if is_first {
         refused::create_if_missing(db, layout, &names)?;
@@ -97,14 +119,38 @@ pub(crate) fn begin(
     db.run("begin").map(|_| Some(names))
 }
 
-fn create(db: &mut Session, config: &Config, target: &Table, layout: &Layout, names: &Names) -> Result<(), Error> {
-    let gains_key = db.server.is_on("sql_generate_invisible_primary_key") && !target.definition.text.contains("\n  PRIMARY KEY ");
-    let copy = target.definition.copy(&names.rows, db.server.is_mariadb()).filter(|_| !gains_key);
-    let copy = copy.unwrap_or_else(|| format!("create table {} like {}", names.rows, config.relation()));
+fn create(
+    db: &mut Session,
+    config: &Config,
+    target: &Table,
+    layout: &Layout,
+    names: &Names,
+) -> Result<(), Error> {
+    let gains_key = db.server.is_on("sql_generate_invisible_primary_key")
+        && !target.definition.text.contains("\n  PRIMARY KEY ");
+    let copy = target
+        .definition
+        .copy(&names.rows, db.server.is_mariadb())
+        .filter(|_| !gains_key);
+    let copy =
+        copy.unwrap_or_else(|| format!("create table {} like {}", names.rows, config.relation()));
     let advise = |error: Error| {
-        if error::is(&error, &[LOCK_TIMEOUT]) { error.with_advice("a backup may hold back the creation of a staging table") } else { error }
+        if error::is(&error, &[LOCK_TIMEOUT]) {
+            error.with_advice("a backup may hold back the creation of a staging table")
+        } else {
+            error
+        }
     };
-    db.run(&[vec![names.dropping(), copy], layout.completion(names, target)].concat().join(";")).map(drop).map_err(advise)
+    db.run(
+        &[
+            vec![names.dropping(), copy],
+            layout.completion(names, target),
+        ]
+        .concat()
+        .join(";"),
+    )
+    .map(drop)
+    .map_err(advise)
 }
 
 /// Puts the target's names into the reasons.
@@ -117,26 +163,44 @@ pub(crate) fn rename(
 ) -> Result<(), Error> {
     name_checks(db, target, &names.rows, rejections)?;
     for Rejection { reason, .. } in rejections {
-        *reason = reason.replace(&names.deletes, &names.rows).replace(&names.rows, &config.keys.table);
+        *reason = reason
+            .replace(&names.deletes, &names.rows)
+            .replace(&names.rows, &config.keys.table);
     }
     Ok(())
 }
 
 /// MySQL renames the checks in a copy of a table.
-fn name_checks(db: &mut Connection, target: &Table, stage: &str, rejections: &mut [Rejection]) -> Result<(), Error> {
-    if !rejections.iter().any(|rejection| rejection.reason.contains(&format!("'{stage}_chk_"))) {
+fn name_checks(
+    db: &mut Connection,
+    target: &Table,
+    stage: &str,
+    rejections: &mut [Rejection],
+) -> Result<(), Error> {
+    if !rejections
+        .iter()
+        .any(|rejection| rejection.reason.contains(&format!("'{stage}_chk_")))
+    {
         return Ok(());
     }
     for (copy, condition) in Definition::read(db, stage)?.checks() {
-        let Some((own, _)) = target.definition.checks().find(|(_, other)| *other == condition) else { continue };
+        let Some((own, _)) = target
+            .definition
+            .checks()
+            .find(|(_, other)| *other == condition)
+        else {
+            continue;
+        };
         let (copy, own) = (format!("'{copy}'"), format!("'{own}'"));
-        rejections.iter_mut().for_each(|rejection| rejection.reason = rejection.reason.replace(&copy, &own));
+        rejections
+            .iter_mut()
+            .for_each(|rejection| rejection.reason = rejection.reason.replace(&copy, &own));
     }
     Ok(())
 }
 
-/// Commits the writer's transaction, and marks the label as waiting for its commit. `coming` is the number
-/// of rows that may reach the target up to that commit.
+/// Commits the writer's transaction, and marks the label as waiting for its commit. `coming` is the
+/// number of rows that may reach the target up to that commit.
 pub(crate) fn precommit(
     db: &mut Connection,
     config: &Config,
@@ -153,42 +217,84 @@ pub(crate) fn precommit(
     }
     let rows = db.value(&layout.count(names))?;
     if !labels::advance(db, label, "open", "prepared")? {
-        return Err(unavailable(format!("{label} is no longer open in {}, so the epoch is written again", labels::TABLE)));
+        return Err(unavailable(format!(
+            "{label} is no longer open in {}, so the epoch is written again",
+            labels::TABLE
+        )));
     }
     db.run(&format!("commit; {}", labels::release(label)))?;
     let lasting = target.reuses_staging.then(|| names.rows.clone());
-    Ok(Staged { layout: layout.clone(), rows, definition: hash(&now.text), has_counter: target.counter.is_some(), lasting })
+    Ok(Staged {
+        layout: layout.clone(),
+        rows,
+        definition: hash(&now.text),
+        has_counter: target.counter.is_some(),
+        lasting,
+    })
 }
 
 fn unchanged(db: &mut Connection, config: &Config, target: &Table) -> Result<Definition, Error> {
     let now = Definition::read(db, &config.keys.table)?;
-    if now.text == target.definition.text { Ok(now) } else { Err(unavailable("the table has changed, so the epoch is written again")) }
+    if now.text == target.definition.text {
+        Ok(now)
+    } else {
+        Err(unavailable(
+            "the table has changed, so the epoch is written again",
+        ))
+    }
 }
 
-/// Moves the rows and marks the label as committed, in one transaction. False if the label does not wait
-/// for its commit, or if its rows are not all there.
-pub(crate) fn commit(db: &mut Session, config: &Config, label: &str, staged: &Staged) -> Result<bool, Error> {
-    let names = staged.lasting.clone().and_then(Names::lasting).unwrap_or_else(|| Names::of(label));
+/// Moves the rows and marks the label as committed, in one transaction. False if the label does not
+/// wait for its commit, or if its rows are not all there.
+pub(crate) fn commit(
+    db: &mut Session,
+    config: &Config,
+    label: &str,
+    staged: &Staged,
+) -> Result<bool, Error> {
+    let names = staged
+        .lasting
+        .clone()
+        .and_then(Names::lasting)
+        .unwrap_or_else(|| Names::of(label));
     refused::create_if_missing(db, &staged.layout, &names)?;
     db.run("begin")?;
-    if !labels::advance(db, label, "prepared", "committed")? || !is_whole(db, &names, staged, label)? {
+    if !labels::advance(db, label, "prepared", "committed")?
+        || !is_whole(db, &names, staged, label)?
+    {
         return db.run("rollback").map(|_| false);
     }
     let advice = format!(
-        "the decided rows wait in {} until you change the table or its rights to take them. If you drop that staging table, Weir reads \
-         its records again",
+        "the decided rows wait in {} until you change the table or its rights to take them. If \
+         you drop that staging table, Weir reads its records again",
         names.rows
     );
-    let (effects, refusals) = move_rows(db, config, &names, staged, label)
-        .map_err(|error| if error.kind == ErrorKind::Refused { error.with_advice(&advice) } else { error })?;
+    let (effects, refusals) = move_rows(db, config, &names, staged, label).map_err(|error| {
+        if error.kind == ErrorKind::Refused {
+            error.with_advice(&advice)
+        } else {
+            error
+        }
+    })?;
     db.run("commit")?;
     effects.report(&config.relation());
-    refusals.iter().for_each(|refusals| warn!("{} {refusals}", config.relation()));
+    refusals
+        .iter()
+        .for_each(|refusals| warn!("{} {refusals}", config.relation()));
     Ok(true)
 }
 
-fn is_whole(db: &mut Connection, names: &Names, staged: &Staged, label: &str) -> Result<bool, Error> {
-    if staged.lasting.is_some() && pool::claimed(db, label)?.iter().all(|claimed| claimed.rows != names.rows) {
+fn is_whole(
+    db: &mut Connection,
+    names: &Names,
+    staged: &Staged,
+    label: &str,
+) -> Result<bool, Error> {
+    if staged.lasting.is_some()
+        && pool::claimed(db, label)?
+            .iter()
+            .all(|claimed| claimed.rows != names.rows)
+    {
         return Ok(false);
     }
     let count = db.run_unless(&[NO_SUCH_TABLE], &staged.layout.count(names))?;
@@ -196,7 +302,13 @@ fn is_whole(db: &mut Connection, names: &Names, staged: &Staged, label: &str) ->
 }
 
 /// Also returns a warning, if it has set rows aside.
-fn move_rows(db: &mut Session, config: &Config, names: &Names, staged: &Staged, label: &str) -> Result<(Effects, Option<String>), Error> {
+fn move_rows(
+    db: &mut Session,
+    config: &Config,
+    names: &Names,
+    staged: &Staged,
+    label: &str,
+) -> Result<(Effects, Option<String>), Error> {
     let (table, layout) = (&config.keys.table, &staged.layout);
     // This keeps the definition as it is until the commit.
     db.run(&format!("select 1 from {} limit 0", config.relation()))?;
@@ -207,23 +319,42 @@ fn move_rows(db: &mut Session, config: &Config, names: &Names, staged: &Staged, 
         if has_changed {
             fit::check(db, config, names, layout, &columns)?;
         }
-        Counter::of(&columns, |column| !layout.writes(column)).map_or(Ok(()), |counter| counter.check(&now, staged.rows))?;
+        Counter::of(&columns, |column| !layout.writes(column))
+            .map_or(Ok(()), |counter| counter.check(&now, staged.rows))?;
     }
-    let counts = layout.effects(names, &config.relation()).map(|queries| db.run(&queries)).transpose()?;
+    let counts = layout
+        .effects(names, &config.relation())
+        .map(|queries| db.run(&queries))
+        .transpose()?;
     let effects = Effects::of(counts.unwrap_or_default().rows.concat());
     if let Some(guard) = &layout.guard {
-        let has_marks = Sifter::new(db, layout, names, config.relation(), has_changed).run(guard)?;
-        return Ok((effects, if has_marks { refused::set_aside(db, layout, &guard.refused, names, label)? } else { None }));
+        let has_marks =
+            Sifter::new(db, layout, names, config.relation(), has_changed).run(guard)?;
+        return Ok((
+            effects,
+            if has_marks {
+                refused::set_aside(db, layout, &guard.refused, names, label)?
+            } else {
+                None
+            },
+        ));
     }
-    if db.run(&layout.moves(names, &config.relation(), None))?.warnings > 0 && has_changed {
+    if db
+        .run(&layout.moves(names, &config.relation(), None))?
+        .warnings
+        > 0
+        && has_changed
+    {
         let words = list(db.rows("show warnings limit 1")?, "", |[_, _, words]| words);
-        return Err(refused(format!("the table has changed, and would change a value: {words}")));
+        return Err(refused(format!(
+            "the table has changed, and would change a value: {words}"
+        )));
     }
     Ok((effects, None))
 }
 
-/// Call it only after the label is final, because DDL commits. It asks first: a login that only uses
-/// `prepared` may not drop tables.
+/// Call it only after the label is final, because DDL commits. It asks first: a login that only
+/// uses `prepared` may not drop tables.
 pub(crate) fn remove(db: &mut Connection, label: &str) -> Result<(), Error> {
     let Names { rows, deletes } = Names::of(label);
     for table in [deletes, rows] {

@@ -43,23 +43,52 @@ impl Table {
     ) -> Result<Self, Error> {
         let table = &config.keys.table;
         let columns = catalogue::columns(db, table, &definition)?;
-        let copy = columns.iter().map(|column| Column { name: column.name.clone(), kind: column.kind.clone(), ..*column }).collect();
+        let copy = columns
+            .iter()
+            .map(|column| Column {
+                name: column.name.clone(),
+                kind: column.kind.clone(),
+                ..*column
+            })
+            .collect();
         let type_of = |column: &Column| Type::of(column, config, db);
-        let mut mapping = Mapping::with_model(config.ddl, &config.model, copy, type_of, &config.keys, &config.relation(), input)?;
+        let mut mapping = Mapping::with_model(
+            config.ddl,
+            &config.model,
+            copy,
+            type_of,
+            &config.keys,
+            &config.relation(),
+            input,
+        )?;
         for (place, written) in mapping.written.iter_mut().enumerate() {
             written.kind.assign(place, written.part);
         }
         let counter = Counter::of(&columns, |column| mapping.defaulted.contains(column));
         let (uniques, offset) = (catalogue::uniques(db, table)?, db.offset);
-        let mut found =
-            Self { definition, columns, mapping, layout: None, counter, uniques, reuses_staging: false, offset, warnings: Vec::new() };
+        let mut found = Self {
+            definition,
+            columns,
+            mapping,
+            layout: None,
+            counter,
+            uniques,
+            reuses_staging: false,
+            offset,
+            warnings: Vec::new(),
+        };
         if config.stages() {
             found.plan_staging(db, config, grant)?;
         }
         Ok(found)
     }
 
-    fn plan_staging(&mut self, db: &mut Session, config: &Config, grant: Option<&str>) -> Result<(), Error> {
+    fn plan_staging(
+        &mut self,
+        db: &mut Session,
+        config: &Config,
+        grant: Option<&str>,
+    ) -> Result<(), Error> {
         hazards::check(db, config, self)?;
         let constraints = hazards::constraints(db, config, self)?;
         // A copy of such a table would keep each deleted row.
@@ -67,16 +96,28 @@ impl Table {
         self.reuses_staging = grant.is_none() && !keeps_history;
         let layout = Layout::new(config, self, !constraints.is_empty());
         let remedy = grant.map(|grant| format!("have an administrator run: {grant}"));
-        if let Some(remedy) = remedy.as_ref().filter(|remedy| layout.guard.is_some() || layout.drops_marks() && remedy.contains("DELETE")) {
-            return Err(refused(format!("the login lacks rights for staging this table; {remedy}")).with_code(NO_PRIVILEGE));
+        if let Some(remedy) = remedy.as_ref().filter(|remedy| {
+            layout.guard.is_some() || layout.drops_marks() && remedy.contains("DELETE")
+        }) {
+            return Err(refused(format!(
+                "the login lacks rights for staging this table; {remedy}"
+            ))
+            .with_code(NO_PRIVILEGE));
         }
         if !self.reuses_staging {
             let why = remedy.unwrap_or_else(|| "the cause is the table's system versioning".into());
-            self.warnings
-                .push(format!("each transaction creates and drops a staging table, which breaks dumps and waits for backups; {why}"));
+            self.warnings.push(format!(
+                "each transaction creates and drops a staging table, which breaks dumps and waits \
+                 for backups; {why}"
+            ));
         }
         self.warnings.extend(layout.guard.as_ref().map(|guard| {
-            format!("a commit sets the rows that {} refuses aside in {}: {}", config.relation(), guard.refused, constraints.join("; "))
+            format!(
+                "a commit sets the rows that {} refuses aside in {}: {}",
+                config.relation(),
+                guard.refused,
+                constraints.join("; ")
+            )
         }));
         self.layout = Some(layout);
         Ok(())
@@ -87,8 +128,8 @@ impl Table {
     }
 }
 
-/// An `AUTO_INCREMENT` column that the server fills. At its end, MySQL repeats the last number. An insert
-/// then blames its row, and an upsert changes the wrong row.
+/// An `AUTO_INCREMENT` column that the server fills. At its end, MySQL repeats the last number. An
+/// insert then blames its row, and an upsert changes the wrong row.
 pub(crate) struct Counter {
     column: String,
     last: u128,
@@ -96,8 +137,17 @@ pub(crate) struct Counter {
 
 impl Counter {
     pub(crate) fn of(columns: &[Column], is_omitted: impl Fn(&String) -> bool) -> Option<Self> {
-        let Column { name, kind, .. } = columns.iter().find(|column| column.fill == Fill::Sequence && is_omitted(&column.name))?;
-        Some(Self { column: name.clone(), last: kind.scalar().range().map_or(i64::MAX.into(), |range| *range.end()).unsigned_abs() })
+        let Column { name, kind, .. } = columns
+            .iter()
+            .find(|column| column.fill == Fill::Sequence && is_omitted(&column.name))?;
+        Some(Self {
+            column: name.clone(),
+            last: kind
+                .scalar()
+                .range()
+                .map_or(i64::MAX.into(), |range| *range.end())
+                .unsigned_abs(),
+        })
     }
 
     pub(crate) fn is_half_used(&self, definition: &Definition) -> bool {
@@ -109,7 +159,11 @@ impl Counter {
         if definition.next_number + u128::from(rows) < self.last {
             return Ok(());
         }
-        Err(refused(format!("the AUTO_INCREMENT column {} is near its last number, {}; make it a BIGINT", name(&self.column), self.last)))
+        Err(refused(format!(
+            "the AUTO_INCREMENT column {} is near its last number, {}; make it a BIGINT",
+            name(&self.column),
+            self.last
+        )))
     }
 }
 
@@ -120,13 +174,25 @@ pub(crate) fn check_name(db: &mut Session, config: &Config) -> Result<(), Error>
         return Ok(());
     }
     let similar = db.rows(&format!(
-        "select table_name from information_schema.tables where table_schema = database() and lower(table_name) = lower({}) limit 3",
+        "select table_name from information_schema.tables where table_schema = database() and \
+         lower(table_name) = lower({}) limit 3",
         text(table)
     ))?;
     let advice = match table.split_once('.') {
-        Some((database, table)) => format!("`table` takes no database, so write `database: {database}, table: {table}`"),
-        None if similar.is_empty() => "create it or set `create: true`, or correct `database` and `table`".into(),
-        None => format!("names are exact, so write {}", list(similar, " or ", |[table]| format!("`table: {table}`"))),
+        Some((database, table)) => {
+            format!("`table` takes no database, so write `database: {database}, table: {table}`")
+        }
+        None if similar.is_empty() => {
+            "create it or set `create: true`, or correct `database` and `table`".into()
+        }
+        None => format!(
+            "names are exact, so write {}",
+            list(similar, " or ", |[table]| format!("`table: {table}`"))
+        ),
     };
-    Err(refused(format!("the table {table:?} does not exist in database {:?}; {advice}", config.server.database)).with_code(NO_SUCH_TABLE))
+    Err(refused(format!(
+        "the table {table:?} does not exist in database {:?}; {advice}",
+        config.server.database
+    ))
+    .with_code(NO_SUCH_TABLE))
 }

@@ -21,12 +21,24 @@ pub(crate) use number::write_bits;
 
 type Checked = Result<(), &'static str>;
 
-const SHAPES: [&str; 9] =
-    ["geometry", "point", "linestring", "polygon", "multipoint", "multilinestring", "multipolygon", "geomcollection", "geometrycollection"];
-const TRIMMED: &str = "a CHAR column would drop the spaces at the end; use VARCHAR, or trim them in a `map` step";
+const SHAPES: [&str; 9] = [
+    "geometry",
+    "point",
+    "linestring",
+    "polygon",
+    "multipoint",
+    "multilinestring",
+    "multipolygon",
+    "geomcollection",
+    "geometrycollection",
+];
+const TRIMMED: &str =
+    "a CHAR column would drop the spaces at the end; use VARCHAR, or trim them in a `map` step";
 const NO_MEMBER: &str = "the value is not spelled exactly like a member of the ENUM";
-const NO_MEMBERS: &str = "the value is not a list of the SET's members, spelled exactly and separated by commas";
-const NO_SHAPE: &str = "a spatial column takes an object with `wkb` in base64 and `srid`, as Debezium writes";
+const NO_MEMBERS: &str =
+    "the value is not a list of the SET's members, spelled exactly and separated by commas";
+const NO_SHAPE: &str =
+    "a spatial column takes an object with `wkb` in base64 and `srid`, as Debezium writes";
 const PADDED: &str = "a BINARY column would pad a shorter value with zeros; use VARBINARY";
 const NO_KEY: &str = "the value is missing or null, but every record needs its key and its version";
 
@@ -76,26 +88,47 @@ enum Rule {
 
 impl Type {
     pub(crate) fn of(column: &Column, config: &Config, db: &Session) -> Result<Self, Error> {
-        let Column { fill, not_null, kind, .. } = column;
+        let Column {
+            fill,
+            not_null,
+            kind,
+            ..
+        } = column;
         let no_null = match () {
-            () if *fill == Fill::Sequence => {
-                Some("NULL would become a new number; to let the server number all rows, remove the column from `columns`")
-            }
+            () if *fill == Fill::Sequence => Some(
+                "NULL would become a new number; to let the server number all rows, remove the \
+                 column from `columns`",
+            ),
             () if *not_null && kind.base == "timestamp" => Some("the column is NOT NULL"),
             () => None,
         };
         let is_required = *not_null && *fill == Fill::Null;
         let no_default = match () {
             () if is_required => Some("the field is missing, and the column has no default"),
-            () if *fill == Fill::Sequence && config.stages() => Some("the field is missing, and a staging table cannot number the row"),
+            () if *fill == Fill::Sequence && config.stages() => {
+                Some("the field is missing, and a staging table cannot number the row")
+            }
             () => None,
         };
         let rule = Rule::of(column, config, db)?;
-        if config.keys.version.as_ref() == Some(&column.name) && !matches!(rule, Rule::Number { .. } | Rule::Time(..)) {
-            return Err(refused(format!("column {} is a {}; `version` needs a number or a time", name(&column.name), kind.full)));
+        if config.keys.version.as_ref() == Some(&column.name)
+            && !matches!(rule, Rule::Number { .. } | Rule::Time(..))
+        {
+            return Err(refused(format!(
+                "column {} is a {}; `version` needs a number or a time",
+                name(&column.name),
+                kind.full
+            )));
         }
-        let has_null_document = *not_null && kind.base == "json" && config.keys.takes_null_as_json();
-        let has_encoded_bits = matches!(rule, Rule::Number { kind: Numeric::Bits, .. }) && config.bytes().is_some();
+        let has_null_document =
+            *not_null && kind.base == "json" && config.keys.takes_null_as_json();
+        let has_encoded_bits = matches!(
+            rule,
+            Rule::Number {
+                kind: Numeric::Bits,
+                ..
+            }
+        ) && config.bytes().is_some();
         Ok(Self {
             rule,
             place: 0,
@@ -133,7 +166,11 @@ impl Type {
 
     /// The session keeps a 0 in an `AUTO_INCREMENT` column, and so `DEFAULT` would be 0.
     pub(crate) fn default(&self) -> &'static str {
-        if self.fill == Fill::Sequence { "null" } else { "default" }
+        if self.fill == Fill::Sequence {
+            "null"
+        } else {
+            "default"
+        }
     }
 
     /// A value for a required column in the row of a soft delete.
@@ -155,8 +192,13 @@ impl Type {
     /// Appends a string or a CSV field.
     #[inline]
     pub(crate) fn write_string(&self, value: &[u8], out: &mut Vec<u8>) -> Checked {
-        if matches!(self.rule, Rule::Number { .. }) && (self.decimal_mark.is_some() || value.contains(&b',')) {
-            return self.write(weir_sdk::table::number::with_point(value, self.decimal_mark)?.as_bytes(), out);
+        if matches!(self.rule, Rule::Number { .. })
+            && (self.decimal_mark.is_some() || value.contains(&b','))
+        {
+            return self.write(
+                weir_sdk::table::number::with_point(value, self.decimal_mark)?.as_bytes(),
+                out,
+            );
         }
         self.write(value, out)
     }
@@ -168,23 +210,44 @@ impl Type {
             Rule::Number { kind, round } => kind.write(value, *round, out),
             Rule::Time(shape, offset) => time::write(*shape, *offset, value, out),
             Rule::Geometry => write_geometry(value, out),
-            Rule::Set(members) if !value.is_empty() && !value.split(|byte| *byte == b',').all(|one| is_member(one, members)) => {
+            Rule::Set(members)
+                if !value.is_empty()
+                    && !value
+                        .split(|byte| *byte == b',')
+                        .all(|one| is_member(one, members)) =>
+            {
                 Err(NO_MEMBERS)
             }
             Rule::Bytes { decoder, length } => write_bytes(value, *decoder, *length, out),
             Rule::Char if value.ends_with(b" ") => Err(TRIMMED),
             Rule::Enum(members) if !is_member(value, members) => Err(NO_MEMBER),
-            Rule::Year if !matches!(value, [b'1' | b'2', b'0'..=b'9', b'0'..=b'9', b'0'..=b'9']) => Err("a year needs its four digits"),
-            Rule::Json { checks_numbers: true } => json::write(value, out),
-            Rule::Text | Rule::Char | Rule::Parsed | Rule::Enum(_) | Rule::Set(_) | Rule::Year | Rule::Json { .. } => {
-                write_text(value, out)
+            Rule::Year
+                if !matches!(value, [b'1' | b'2', b'0'..=b'9', b'0'..=b'9', b'0'..=b'9']) =>
+            {
+                Err("a year needs its four digits")
             }
+            Rule::Json {
+                checks_numbers: true,
+            } => json::write(value, out),
+            Rule::Text
+            | Rule::Char
+            | Rule::Parsed
+            | Rule::Enum(_)
+            | Rule::Set(_)
+            | Rule::Year
+            | Rule::Json { .. } => write_text(value, out),
         }
     }
 }
 
 impl Rule {
-    fn of(Column { name: column, kind, .. }: &Column, config: &Config, db: &Session) -> Result<Self, Error> {
+    fn of(
+        Column {
+            name: column, kind, ..
+        }: &Column,
+        config: &Config,
+        db: &Session,
+    ) -> Result<Self, Error> {
         let (keys, decoder, scale) = (&config.keys, config.bytes(), kind.scale);
         let round = keys.round.contains(column);
         let number = |kind| Self::Number { kind, round };
@@ -192,12 +255,20 @@ impl Rule {
             (Scalar::Text(_), "char") => Self::Char,
             (Scalar::Text(_), _) => Self::Text,
             (Scalar::Uuid, _) | (_, "inet4" | "inet6") => Self::Parsed,
-            (Scalar::Json, _) => Self::Json { checks_numbers: !db.server.is_mariadb() && !round },
-            (Scalar::Bytes, base) => Self::Bytes { decoder, length: kind.max_bytes.filter(|_| base == "binary") },
+            (Scalar::Json, _) => Self::Json {
+                checks_numbers: !db.server.is_mariadb() && !round,
+            },
+            (Scalar::Bytes, base) => Self::Bytes {
+                decoder,
+                length: kind.max_bytes.filter(|_| base == "binary"),
+            },
             (Scalar::Signed(_) | Scalar::Unsigned(_), _) => number(Numeric::Integer),
             (Scalar::Decimal(..), _) => number(Numeric::Decimal(scale.unwrap_or_default())),
             (Scalar::Time(clock, decimals), base) => {
-                let shape = Shape { zone: false, ..Shape::of(clock, decimals, round, keys.spelling()) };
+                let shape = Shape {
+                    zone: false,
+                    ..Shape::of(clock, decimals, round, keys.spelling())
+                };
                 Self::Time(shape, if base == "timestamp" { db.offset } else { 0 })
             }
             (_, "float") => number(Numeric::Float(scale)),
@@ -210,7 +281,8 @@ impl Rule {
             (_, "year") => Self::Year,
             _ => {
                 return Err(refused(format!(
-                    "column {} is a {}, which may change values unseen; use another type, or `omit`",
+                    "column {} is a {}, which may change values unseen; use another type, or \
+                     `omit`",
                     name(column),
                     kind.full
                 )));
@@ -219,12 +291,18 @@ impl Rule {
     }
 }
 
-fn write_bytes(value: &[u8], decoder: Option<bytes::Decoder>, length: Option<usize>, out: &mut Vec<u8>) -> Checked {
+fn write_bytes(
+    value: &[u8],
+    decoder: Option<bytes::Decoder>,
+    length: Option<usize>,
+    out: &mut Vec<u8>,
+) -> Checked {
     let decoded = decoder
         .map(|decoder| {
-            decoder
-                .decode(value)
-                .ok_or("the value is not base64, or not hexadecimal with `binary: hex`; to store its own bytes, set `binary: text`")
+            decoder.decode(value).ok_or(
+                "the value is not base64, or not hexadecimal with `binary: hex`; to store its own \
+                 bytes, set `binary: text`",
+            )
         })
         .transpose()?;
     let value = decoded.as_deref().unwrap_or(value);
@@ -239,7 +317,10 @@ fn write_bytes(value: &[u8], decoder: Option<bytes::Decoder>, length: Option<usi
 
 /// The server's own format is the reference system, and then the well-known binary.
 fn write_geometry(value: &[u8], out: &mut Vec<u8>) -> Checked {
-    let Geometry { wkb, srid } = str::from_utf8(value).ok().and_then(Geometry::of).ok_or(NO_SHAPE)?;
+    let Geometry { wkb, srid } = str::from_utf8(value)
+        .ok()
+        .and_then(Geometry::of)
+        .ok_or(NO_SHAPE)?;
     write_bytes(&[&srid.to_le_bytes()[..], &wkb].concat(), None, None, out)
 }
 

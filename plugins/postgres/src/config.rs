@@ -10,7 +10,11 @@ use weir_sdk::table::{Keys, Product, Server, ddl, model};
 
 use crate::sql::{MAX_NAME_BYTES, name};
 
-const PRODUCT: Product = Product { name: "PostgreSQL", schemes: &["postgres", "postgresql"], max_name_bytes: MAX_NAME_BYTES };
+const PRODUCT: Product = Product {
+    name: "PostgreSQL",
+    schemes: &["postgres", "postgresql"],
+    max_name_bytes: MAX_NAME_BYTES,
+};
 const DEFAULT_PORT: u16 = 5432;
 const DEFAULT_SCHEMA: &str = "public";
 
@@ -40,8 +44,8 @@ pub(crate) struct Config {
     pub(crate) ddl: ddl::Keys,
     #[serde(flatten)]
     pub(crate) model: model::Keys,
-    /// How values of bytea columns are spelled. text: in PostgreSQL's syntax, such as \x00ff. By default
-    /// base64 with `deleted`, `create` or `add_columns`, and else text.
+    /// How values of bytea columns are spelled. text: in PostgreSQL's syntax, such as \x00ff. By
+    /// default base64 with `deleted`, `create` or `add_columns`, and else text.
     bytea: Option<Spelling>,
     /// The `options` of the URL.
     #[serde(skip)]
@@ -54,9 +58,16 @@ impl Config {
         url::apply(&mut self)?;
         self.keys.check()?;
         self.ddl.adapt(&mut self.keys);
-        self.bytea = self.bytea.or(self.ddl.are_set().then_some(Spelling::Base64));
+        self.bytea = self
+            .bytea
+            .or(self.ddl.are_set().then_some(Spelling::Base64));
         let role = self.role.as_deref().map(|role| ("role", role));
-        self.server.check(&PRODUCT, [("schema", self.schema()), ("table", &self.keys.table)].into_iter().chain(role))?;
+        self.server.check(
+            &PRODUCT,
+            [("schema", self.schema()), ("table", &self.keys.table)]
+                .into_iter()
+                .chain(role),
+        )?;
         Ok(self)
     }
 
@@ -86,13 +97,18 @@ pub(crate) mod tests {
     use super::*;
 
     pub(crate) fn config(more: &str) -> Result<Config, Error> {
-        let config: Config = weir_sdk::config::parse(&format!(r#"{{{more} "host":"h","database":"d","user":"u","table":"a\".b"}}"#))?;
+        let config: Config = weir_sdk::config::parse(&format!(
+            r#"{{{more} "host":"h","database":"d","user":"u","table":"a\".b"}}"#
+        ))?;
         config.complete()
     }
 
     #[test]
     fn names_stay_text_and_contradictions_are_refused() {
-        assert_eq!(config("").map(|config| config.relation()), Ok(r#""public"."a"".b""#.into()));
+        assert_eq!(
+            config("").map(|config| config.relation()),
+            Ok(r#""public"."a"".b""#.into())
+        );
         assert!(config(r#""deleted":false,"#).is_ok());
         for bad in [
             r#""key":["a"],"#,

@@ -37,13 +37,22 @@ pub(crate) struct Reply {
 impl Reply {
     /// The number of rows that the last statement wrote.
     pub(crate) fn count(&self) -> Result<u64, Error> {
-        self.tag.rsplit(' ').next().and_then(|count| count.parse().ok()).ok_or_else(|| broken(format!("{:?} has no count", self.tag)))
+        self.tag
+            .rsplit(' ')
+            .next()
+            .and_then(|count| count.parse().ok())
+            .ok_or_else(|| broken(format!("{:?} has no count", self.tag)))
     }
 }
 
 impl Connection {
     pub(crate) fn new(socket: Socket) -> Self {
-        Self { socket, received: BytesMut::new(), early: VecDeque::new(), queued: BytesMut::new() }
+        Self {
+            socket,
+            received: BytesMut::new(),
+            early: VecDeque::new(),
+            queued: BytesMut::new(),
+        }
     }
 
     /// Takes one round trip. Outside a transaction block, the statements form one transaction.
@@ -58,13 +67,23 @@ impl Connection {
 
     pub(crate) fn rows<T: DeserializeOwned>(&mut self, query: &str) -> Result<Vec<T>, Error> {
         let reply = self.run(&format!("select to_json(answer) from ({query}) answer"))?;
-        reply.values.iter().map(|row| serde_json::from_str(row).map_err(broken)).collect()
+        reply
+            .values
+            .iter()
+            .map(|row| serde_json::from_str(row).map_err(broken))
+            .collect()
     }
 
     /// The values of a query with one column. `query` is the text after `select`.
     pub(crate) fn list<T: DeserializeOwned>(&mut self, query: &str) -> Result<Vec<T>, Error> {
-        let reply = self.run(&format!("select coalesce(to_json(value), 'null') from (select {query}) answer(value)"))?;
-        reply.values.iter().map(|value| serde_json::from_str(value).map_err(broken)).collect()
+        let reply = self.run(&format!(
+            "select coalesce(to_json(value), 'null') from (select {query}) answer(value)"
+        ))?;
+        reply
+            .values
+            .iter()
+            .map(|value| serde_json::from_str(value).map_err(broken))
+            .collect()
     }
 
     pub(crate) fn value<T: DeserializeOwned>(&mut self, expression: &str) -> Result<T, Error> {
@@ -73,14 +92,22 @@ impl Connection {
     }
 
     /// Queued messages leave in one write, because WASI cannot turn off Nagle's algorithm.
-    pub(crate) fn queue(&mut self, encode: impl FnOnce(&mut BytesMut) -> io::Result<()>) -> Result<(), Error> {
+    pub(crate) fn queue(
+        &mut self,
+        encode: impl FnOnce(&mut BytesMut) -> io::Result<()>,
+    ) -> Result<(), Error> {
         encode(&mut self.queued).map_err(refused)
     }
 
-    /// Drops the notices that arrive meanwhile. A trigger can send one for each row of a COPY, and no
-    /// setting turns off `RAISE INFO`.
+    /// Drops the notices that arrive meanwhile. A trigger can send one for each row of a COPY, and
+    /// no setting turns off `RAISE INFO`.
     pub(crate) fn flush(&mut self) -> Result<(), Error> {
-        let Self { socket, received, early, queued } = self;
+        let Self {
+            socket,
+            received,
+            early,
+            queued,
+        } = self;
         let take = |bytes: &[u8]| {
             received.extend_from_slice(bytes);
             while !is_foreign(received)
@@ -103,11 +130,22 @@ impl Connection {
         loop {
             match self.receive()? {
                 Message::DataRow(row) => {
-                    let value = row.ranges().next().map_err(cut_off)?.flatten().and_then(|range| row.buffer().get(range));
-                    reply.values.extend(value.map(|value| String::from_utf8_lossy(value).into_owned()));
+                    let value = row
+                        .ranges()
+                        .next()
+                        .map_err(cut_off)?
+                        .flatten()
+                        .and_then(|range| row.buffer().get(range));
+                    reply
+                        .values
+                        .extend(value.map(|value| String::from_utf8_lossy(value).into_owned()));
                 }
-                Message::CommandComplete(done) => reply.tag = done.tag().map_err(cut_off)?.to_owned(),
-                Message::NoticeResponse(notice) => reply.warned |= ServerError::new(notice.fields()).code.starts_with("01"),
+                Message::CommandComplete(done) => {
+                    reply.tag = done.tag().map_err(cut_off)?.to_owned()
+                }
+                Message::NoticeResponse(notice) => {
+                    reply.warned |= ServerError::new(notice.fields()).code.starts_with("01")
+                }
                 Message::ErrorResponse(body) => match ServerError::new(body.fields()) {
                     error if error.fatal => return Err(error.into()),
                     error => failure = Some(error),
@@ -126,7 +164,9 @@ impl Connection {
         }
         loop {
             if is_foreign(&self.received) {
-                return Err(refused("the server does not speak PostgreSQL's protocol; check `host` and `port`"));
+                return Err(refused(
+                    "the server does not speak PostgreSQL's protocol; check `host` and `port`",
+                ));
             }
             if let Some(message) = Message::parse(&mut self.received).map_err(cut_off)? {
                 return Ok(message);

@@ -33,8 +33,9 @@ const START: &str = "set constraints all immediate; savepoint weir;";
 const KEEP: &str = "release weir; savepoint weir;";
 const UNDO: &str = "rollback to weir;";
 
-const LOCKED: &str = "another transaction holds a lock; if two lanes or epochs have the same unique key, use one lane or `mode: upsert`. \
-    If a later epoch blocks a repair, end it with ROLLBACK PREPARED";
+const LOCKED: &str = "another transaction holds a lock; if two lanes or epochs have the same \
+                      unique key, use one lane or `mode: upsert`. If a later epoch blocks a \
+                      repair, end it with ROLLBACK PREPARED";
 
 /// A record's index in its batch, and the start of its row in the loader's text.
 type Row = (u32, usize);
@@ -58,20 +59,63 @@ pub(crate) struct Loader {
 
 impl Loader {
     pub(crate) fn new(db: Connection, target: Table, config: &Config, label: &str) -> Self {
-        let (schema, table) =
-            if config.keys.mode == Mode::Prepared { (config.schema(), config.keys.table.clone()) } else { ("weir", stage::table(label)) };
+        let (schema, table) = if config.keys.mode == Mode::Prepared {
+            (config.schema(), config.keys.table.clone())
+        } else {
+            ("weir", stage::table(label))
+        };
         let defaults = Defaults::new(&target, config);
-        let missing = defaults.as_ref().is_some_and(Defaults::lists_missing_columns).then(|| stage::MISSING.to_owned());
-        let mark = target.mapping.deletes.is_some().then(|| stage::MARK.to_owned());
+        let missing = defaults
+            .as_ref()
+            .is_some_and(Defaults::lists_missing_columns)
+            .then(|| stage::MISSING.to_owned());
+        let mark = target
+            .mapping
+            .deletes
+            .is_some()
+            .then(|| stage::MARK.to_owned());
         let columns = names(target.mapping.columns().chain(&mark).chain(&missing));
-        let statement = format!("copy {}.{} ({columns}) from stdin", name(schema), name(&table));
-        let (stream, relation) = (Stream { db, statement, table, prefix: START }, config.relation());
-        Self { stream, target, relation, defaults, gaps: Gaps::default(), text: Vec::new(), unsaved: 0, waiting: None, taken: 0 }
+        let statement = format!(
+            "copy {}.{} ({columns}) from stdin",
+            name(schema),
+            name(&table)
+        );
+        let (stream, relation) = (
+            Stream {
+                db,
+                statement,
+                table,
+                prefix: START,
+            },
+            config.relation(),
+        );
+        Self {
+            stream,
+            target,
+            relation,
+            defaults,
+            gaps: Gaps::default(),
+            text: Vec::new(),
+            unsaved: 0,
+            waiting: None,
+            taken: 0,
+        }
     }
 
-    pub(crate) fn write(&mut self, batch: Batch<'_>, schema: Option<&Schema>, deadline: Deadline) -> Result<Vec<Rejection>, Error> {
-        let waits = self.gaps.may_wait(batch, || labels::is_careful(self.stream.idle()?, &self.relation).map(|careful| !careful))?;
-        if !waits || self.waiting.is_some_and(|(start, _)| self.text.len() - start >= SHARED_BYTES) {
+    pub(crate) fn write(
+        &mut self,
+        batch: Batch<'_>,
+        schema: Option<&Schema>,
+        deadline: Deadline,
+    ) -> Result<Vec<Rejection>, Error> {
+        let waits = self.gaps.may_wait(batch, || {
+            labels::is_careful(self.stream.idle()?, &self.relation).map(|careful| !careful)
+        })?;
+        if !waits
+            || self
+                .waiting
+                .is_some_and(|(start, _)| self.text.len() - start >= SHARED_BYTES)
+        {
             self.send_waiting()?;
         }
         let (first, streams) = (self.text.len(), !waits && self.defaults.is_none());
@@ -81,8 +125,16 @@ impl Loader {
         } else {
             if !streams {
                 self.send_filled(first)?;
-                let ends = self.text.iter().enumerate().skip(first).filter(|(_, byte)| **byte == b'\n');
-                rows.iter_mut().skip(1).zip(ends).for_each(|((_, start), (end, _))| *start = end + 1);
+                let ends = self
+                    .text
+                    .iter()
+                    .enumerate()
+                    .skip(first)
+                    .filter(|(_, byte)| **byte == b'\n');
+                rows.iter_mut()
+                    .skip(1)
+                    .zip(ends)
+                    .for_each(|((_, start), (end, _))| *start = end + 1);
             }
             if let Some(refusal) = self.finish(rows.len())? {
                 rejections.extend(self.recover(&rows, refusal, deadline)?);
@@ -96,12 +148,27 @@ impl Loader {
         Ok(rejections)
     }
 
-    /// Appends the batch's rows to `text`. With `streams`, it starts a COPY and sends them meanwhile.
-    fn convert(&mut self, batch: Batch<'_>, schema: Option<&Schema>, streams: bool) -> Result<(Vec<Row>, Vec<Rejection>), Error> {
-        let mut converter = Converter::new(CopyText, &self.target.mapping).with_schema(schema).with_own_header()?;
+    /// Appends the batch's rows to `text`. With `streams`, it starts a COPY and sends them
+    /// meanwhile.
+    fn convert(
+        &mut self,
+        batch: Batch<'_>,
+        schema: Option<&Schema>,
+        streams: bool,
+    ) -> Result<(Vec<Row>, Vec<Rejection>), Error> {
+        let mut converter = Converter::new(CopyText, &self.target.mapping)
+            .with_schema(schema)
+            .with_own_header()?;
         let (mut rows, mut rejections) = (Vec::with_capacity(batch.count as usize), Vec::new());
         let first = self.text.len();
-        let (mut sent, mut piece) = (first, if streams { FIRST_PIECE_BYTES } else { usize::MAX });
+        let (mut sent, mut piece) = (
+            first,
+            if streams {
+                FIRST_PIECE_BYTES
+            } else {
+                usize::MAX
+            },
+        );
         if streams {
             self.stream.start()?;
         }
@@ -111,7 +178,10 @@ impl Loader {
                 Ok(()) => rows.push((index, start)),
                 Err(reason) => rejections.push(Rejection { index, reason }),
             }
-            let to_come = || ((self.text.len() - first) / (index as usize + 1)).saturating_mul((batch.count - index - 1) as usize);
+            let to_come = || {
+                ((self.text.len() - first) / (index as usize + 1))
+                    .saturating_mul((batch.count - index - 1) as usize)
+            };
             if self.text.len() - sent >= piece && to_come() >= PIECE_BYTES {
                 self.stream.data(self.text.split_at(sent).1)?;
                 self.stream.db.flush()?;
@@ -147,29 +217,55 @@ impl Loader {
     }
 
     fn send_waiting(&mut self) -> Result<(), Error> {
-        let Some((start, rows)) = self.waiting.take() else { return Ok(()) };
+        let Some((start, rows)) = self.waiting.take() else {
+            return Ok(());
+        };
         self.send_filled(start)?;
-        let Some(Refusal { reason, .. }) = self.finish(rows)? else { return Ok(()) };
+        let Some(Refusal { reason, .. }) = self.finish(rows)? else {
+            return Ok(());
+        };
         labels::become_careful(&mut self.stream.db, &self.relation)?;
-        Err(unavailable(format!("the server refused a record of an earlier batch, so the epoch is written again to find it: {reason}")))
+        Err(unavailable(format!(
+            "the server refused a record of an earlier batch, so the epoch is written again to \
+             find it: {reason}"
+        )))
     }
 
     /// Resends the earlier batches of the savepoint, and then the good rows of this one.
-    fn recover(&mut self, rows: &[Row], refusal: Refusal, deadline: Deadline) -> Result<Vec<Rejection>, Error> {
+    fn recover(
+        &mut self,
+        rows: &[Row],
+        refusal: Refusal,
+        deadline: Deadline,
+    ) -> Result<Vec<Rejection>, Error> {
         let start = |row: usize| rows.get(row).map_or(self.text.len(), |(_, start)| *start);
         let text = |from: usize, to: usize| self.text.split_at(to).0.split_at(from).1;
         if self.unsaved > 0
             && let Some(refusal) = self.stream.attempt(text(0, start(0)), self.unsaved)?
         {
-            return Err(unavailable(format!("the table now refuses a row that it took before: {}", refusal.reason)));
+            return Err(unavailable(format!(
+                "the table now refuses a row that it took before: {}",
+                refusal.reason
+            )));
         }
         let bad = search(rows.len(), refusal, |rows| {
-            deadline.check().and_then(|()| self.stream.attempt(text(start(rows.start), start(rows.end)), rows.len()))
+            deadline.check().and_then(|()| {
+                self.stream
+                    .attempt(text(start(rows.start), start(rows.end)), rows.len())
+            })
         });
         if bad.as_ref().is_err_and(Deadline::has_caused) {
             labels::become_careful(&mut self.stream.db, &self.relation)?;
         }
-        Ok(bad?.into_iter().filter_map(|(row, reason)| Some(Rejection { index: rows.get(row)?.0, reason })).collect())
+        Ok(bad?
+            .into_iter()
+            .filter_map(|(row, reason)| {
+                Some(Rejection {
+                    index: rows.get(row)?.0,
+                    reason,
+                })
+            })
+            .collect())
     }
 
     /// Sends the last rows, and returns the number of all.
@@ -223,7 +319,8 @@ impl Stream {
             if number > 0 {
                 self.db.flush()?;
             }
-            self.db.queue(|out| frontend::CopyData::new(piece).map(|data| data.write(out)))?;
+            self.db
+                .queue(|out| frontend::CopyData::new(piece).map(|data| data.write(out)))?;
         }
         Ok(())
     }
@@ -236,10 +333,18 @@ impl Stream {
         })?;
         let refusal = match self.db.reply()? {
             Ok(reply) if reply.count()? == rows as u64 => return Ok(None),
-            Ok(_) => Refusal { line: None, reason: "a trigger of the table skipped the row".into() },
-            Err(error) if error.blames_a_row() => Refusal { line: error.line(&self.table), reason: error.reason(&self.table) },
+            Ok(_) => Refusal {
+                line: None,
+                reason: "a trigger of the table skipped the row".into(),
+            },
+            Err(error) if error.blames_a_row() => Refusal {
+                line: error.line(&self.table),
+                reason: error.reason(&self.table),
+            },
             Err(error) if [LOCK_TIMEOUT, DEADLOCK].contains(&&*error.code) => {
-                return Err(Error::from(error).with_cause(Cause::LockConflict).with_advice(LOCKED));
+                return Err(Error::from(error)
+                    .with_cause(Cause::LockConflict)
+                    .with_advice(LOCKED));
             }
             Err(error) => return Err(error.into()),
         };

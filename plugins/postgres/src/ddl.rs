@@ -23,20 +23,48 @@ pub(crate) fn keeper(config: &Config, setup: &Setup) -> Keeper {
 }
 
 pub(crate) fn read(db: &mut Connection, config: &Config) -> Result<Table, Error> {
-    Ok(if table::exists(db, config)? { model(&table::columns(db, config)?) } else { Table::default() })
+    Ok(if table::exists(db, config)? {
+        model(&table::columns(db, config)?)
+    } else {
+        Table::default()
+    })
 }
 
 pub(crate) fn model(columns: &[table::Column]) -> Table {
-    let column = |table::Column { name, fill, not_null, kind, .. }: &table::Column| {
-        let single = if kind.is_range { Scalar::Other } else { kind.scalar() };
-        let domain = if kind.is_array { Domain::List(Column::new("element", "", single).into()) } else { single.into() };
-        Column { not_null: *not_null, has_default: *fill != Fill::Null, ..Column::new(name, &kind.declared, domain) }
+    let column = |table::Column {
+                      name,
+                      fill,
+                      not_null,
+                      kind,
+                      ..
+                  }: &table::Column| {
+        let single = if kind.is_range {
+            Scalar::Other
+        } else {
+            kind.scalar()
+        };
+        let domain = if kind.is_array {
+            Domain::List(Column::new("element", "", single).into())
+        } else {
+            single.into()
+        };
+        Column {
+            not_null: *not_null,
+            has_default: *fill != Fill::Null,
+            ..Column::new(name, &kind.declared, domain)
+        }
     };
-    let mut key: Vec<_> = columns.iter().filter_map(|column| Some((column.kind.key.as_ref()?, &column.name))).collect();
+    let mut key: Vec<_> = columns
+        .iter()
+        .filter_map(|column| Some((column.kind.key.as_ref()?, &column.name)))
+        .collect();
     key.sort();
     Table {
         columns: columns.iter().map(column).collect(),
-        key_name: key.first().map(|((_, name), _)| name.clone()).unwrap_or_default(),
+        key_name: key
+            .first()
+            .map(|((_, name), _)| name.clone())
+            .unwrap_or_default(),
         key: key.into_iter().map(|(_, column)| column.clone()).collect(),
         ..Table::default()
     }
@@ -52,7 +80,9 @@ impl Kind {
             "int4" => Scalar::Signed(32),
             "int8" => Scalar::Signed(64),
             // The scale is a signed number in the lowest 11 bits.
-            "numeric" => size.map_or(Scalar::AnyDecimal, |size| Scalar::Decimal((size >> 16).into(), (size << 21 >> 21).into())),
+            "numeric" => size.map_or(Scalar::AnyDecimal, |size| {
+                Scalar::Decimal((size >> 16).into(), (size << 21 >> 21).into())
+            }),
             "float4" => Scalar::Float,
             "float8" => Scalar::Double,
             "text" | "varchar" | "bpchar" => Scalar::Text(size.map(|size| size as usize)),
@@ -73,16 +103,32 @@ impl Kind {
     }
 }
 
-/// Only one session at a time looks at the table and changes it. The end of this one frees that lock.
+/// Only one session at a time looks at the table and changes it. The end of this one frees that
+/// lock.
 pub(crate) fn apply(mut db: Connection, config: &Config, keeper: &mut Keeper) -> Result<(), Error> {
-    let lock = format!("hashtextextended({}, 0)", text(&format!("weir ddl {}", config.relation())));
-    db.run(&format!("select pg_advisory_lock({lock}); set lock_timeout = {}", LOCK_WAIT.as_millis()))?;
+    let lock = format!(
+        "hashtextextended({}, 0)",
+        text(&format!("weir ddl {}", config.relation()))
+    );
+    db.run(&format!(
+        "select pg_advisory_lock({lock}); set lock_timeout = {}",
+        LOCK_WAIT.as_millis()
+    ))?;
     keeper.see(read(&mut db, config)?);
-    keeper.plan(&schema::all_in_hand())?.map_or(Ok(()), |statement| statement.run(|| db.run(&statement.sql).map(drop)))
+    keeper
+        .plan(&schema::all_in_hand())?
+        .map_or(Ok(()), |statement| {
+            statement.run(|| db.run(&statement.sql).map(drop))
+        })
 }
 
 fn declare(column: &Column) -> String {
-    format!("{} {}{}", name(&column.name), column.sql, if column.not_null { " NOT NULL" } else { "" })
+    format!(
+        "{} {}{}",
+        name(&column.name),
+        column.sql,
+        if column.not_null { " NOT NULL" } else { "" }
+    )
 }
 
 fn sql_type(kind: &Type) -> String {
@@ -113,13 +159,24 @@ impl Target for Statements {
 
     fn column(&self, name: &str, kind: &Type, _: &[&Type]) -> Column {
         let sql = sql_type(kind);
-        let domain = if sql == "jsonb" { Scalar::Json.into() } else { Column::of(name, kind).domain };
+        let domain = if sql == "jsonb" {
+            Scalar::Json.into()
+        } else {
+            Column::of(name, kind).domain
+        };
         Column::new(name, sql, domain)
     }
 
     fn create(&self, Table { columns, key, .. }: &Table) -> Result<String, Error> {
-        let lines = columns.iter().map(declare).chain((!key.is_empty()).then(|| format!("PRIMARY KEY ({})", names(key))));
-        Ok(format!("CREATE TABLE {} (\n  {}\n)", self.0, Vec::from_iter(lines).join(",\n  ")))
+        let lines = columns
+            .iter()
+            .map(declare)
+            .chain((!key.is_empty()).then(|| format!("PRIMARY KEY ({})", names(key))));
+        Ok(format!(
+            "CREATE TABLE {} (\n  {}\n)",
+            self.0,
+            Vec::from_iter(lines).join(",\n  ")
+        ))
     }
 
     fn add(&self, columns: &[Change]) -> String {
@@ -139,8 +196,12 @@ impl Target for Statements {
             _ if self.widens(change) => format!("TYPE {kind}"),
             (Some(Scalar::Text(_)), _) => format!("TYPE {kind} USING {column}::{kind}"),
             (_, Domain::Single(Scalar::Json)) => format!("TYPE {kind} USING to_jsonb({column})"),
-            (Some(_), Domain::List(_)) => format!("TYPE {kind} USING CASE WHEN {column} IS NOT NULL THEN ARRAY[{column}]::{kind} END"),
-            (Some(Scalar::Boolean), Domain::Single(Scalar::Signed(_))) => format!("TYPE {kind} USING {column}::integer"),
+            (Some(_), Domain::List(_)) => format!(
+                "TYPE {kind} USING CASE WHEN {column} IS NOT NULL THEN ARRAY[{column}]::{kind} END"
+            ),
+            (Some(Scalar::Boolean), Domain::Single(Scalar::Signed(_))) => {
+                format!("TYPE {kind} USING {column}::integer")
+            }
             _ => format!("TYPE {kind} USING {column}::{kind}"),
         };
         format!("ALTER TABLE {} ALTER COLUMN {column} {action}", self.0)
@@ -150,7 +211,12 @@ impl Target for Statements {
         let new = key
             .iter()
             .filter(|change| change.old.is_none())
-            .map(|change| format!("ADD COLUMN {} DEFAULT {PLACEHOLDER}, ", declare(&change.new)));
+            .map(|change| {
+                format!(
+                    "ADD COLUMN {} DEFAULT {PLACEHOLDER}, ",
+                    declare(&change.new)
+                )
+            });
         let columns = names(key.iter().map(|change| &change.new.name));
         Some(format!(
             "ALTER TABLE {} {}DROP CONSTRAINT {}, ADD PRIMARY KEY ({columns})",
@@ -163,8 +229,15 @@ impl Target for Statements {
     /// A column of a domain has another name, and would lose its checks.
     fn widens(&self, Change { old, new, .. }: &Change) -> bool {
         let old = old.as_ref().unwrap_or(new);
-        let is_plain = ["character varying(", "numeric(", "time(", "timestamp("].iter().any(|start| old.sql.starts_with(start));
-        match old.domain.scalar().zip(new.domain.scalar()).filter(|_| is_plain && new.domain.covers(&old.domain)) {
+        let is_plain = ["character varying(", "numeric(", "time(", "timestamp("]
+            .iter()
+            .any(|start| old.sql.starts_with(start));
+        match old
+            .domain
+            .scalar()
+            .zip(new.domain.scalar())
+            .filter(|_| is_plain && new.domain.covers(&old.domain))
+        {
             _ if old.sql == new.sql => true,
             Some((Scalar::Decimal(_, before), Scalar::Decimal(_, after))) => before == after,
             others => others.is_some(),

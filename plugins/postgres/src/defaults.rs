@@ -1,6 +1,6 @@
 //! Fills in the defaults of missing fields. COPY can ask for a default only since PostgreSQL 16, so
-//! the sink has the server compute the values first. A default such as a random UUID is computed for
-//! each row.
+//! the sink has the server compute the values first. A default such as a random UUID is computed
+//! for each row.
 
 use weir_sdk::Error;
 use weir_sdk::error::broken;
@@ -22,11 +22,19 @@ pub(crate) struct Defaults {
 impl Defaults {
     /// `None` if rows have no gaps.
     pub(crate) fn new(table: &Table, config: &Config) -> Option<Self> {
-        let element = |column: &String| format!("\"{}\"", column.replace('\\', "\\\\").replace('"', "\\\""));
-        let (defaults, mark) = (table.mapping.columns().map(|column| table.kinds.get(column)?.default.clone()), &table.mapping.deletes);
+        let element =
+            |column: &String| format!("\"{}\"", column.replace('\\', "\\\\").replace('"', "\\\""));
+        let (defaults, mark) = (
+            table
+                .mapping
+                .columns()
+                .map(|column| table.kinds.get(column)?.default.clone()),
+            &table.mapping.deletes,
+        );
         (config.keys.missing_fields == Missing::Default).then(|| Self {
             expressions: defaults.chain(mark.iter().map(|_| None)).collect(),
-            elements: (config.keys.mode == Mode::Upsert).then(|| table.mapping.columns().map(element).collect()),
+            elements: (config.keys.mode == Mode::Upsert)
+                .then(|| table.mapping.columns().map(element).collect()),
         })
     }
 
@@ -34,8 +42,14 @@ impl Defaults {
         self.elements.is_some()
     }
 
-    /// Completes the rows from `start` on. Takes a round trip for each column that needs its default.
-    pub(crate) fn fill(&self, db: &mut Connection, text: &mut Vec<u8>, start: usize) -> Result<(), Error> {
+    /// Completes the rows from `start` on. Takes a round trip for each column that needs its
+    /// default.
+    pub(crate) fn fill(
+        &self,
+        db: &mut Connection,
+        text: &mut Vec<u8>,
+        start: usize,
+    ) -> Result<(), Error> {
         if self.elements.is_none() && !text.split_at(start).1.contains(&0) {
             return Ok(());
         }
@@ -49,7 +63,12 @@ impl Defaults {
                     text.extend_from_slice(cell);
                     continue;
                 }
-                missing.extend(self.elements.as_ref().and_then(|all| all.get(place)).map(String::as_str));
+                missing.extend(
+                    self.elements
+                        .as_ref()
+                        .and_then(|all| all.get(place))
+                        .map(String::as_str),
+                );
                 match values.next().flatten() {
                     Some(value) => append(&value, text)?,
                     None => text.extend_from_slice(NULL),
@@ -65,21 +84,36 @@ impl Defaults {
     }
 
     /// For each column, a value for each of its gaps. A column without a default gets none.
-    fn compute(&self, db: &mut Connection, rows: &[u8]) -> Result<Vec<std::vec::IntoIter<Option<String>>>, Error> {
+    fn compute(
+        &self,
+        db: &mut Connection,
+        rows: &[u8],
+    ) -> Result<Vec<std::vec::IntoIter<Option<String>>>, Error> {
         let mut gaps = vec![0; self.expressions.len()];
-        cells(rows).for_each(|row| row.zip(&mut gaps).for_each(|(cell, gaps)| *gaps += usize::from(cell == GAP)));
-        let values = self.expressions.iter().zip(gaps).map(|column| match column {
-            (Some(sql), gaps @ 1..) => {
-                db.list(&format!("({sql})::text from generate_series(1, {gaps})")).map_err(|error| error.while_doing("compute a default"))
-            }
-            _ => Ok(Vec::new()),
+        cells(rows).for_each(|row| {
+            row.zip(&mut gaps)
+                .for_each(|(cell, gaps)| *gaps += usize::from(cell == GAP))
         });
+        let values = self
+            .expressions
+            .iter()
+            .zip(gaps)
+            .map(|column| match column {
+                (Some(sql), gaps @ 1..) => db
+                    .list(&format!("({sql})::text from generate_series(1, {gaps})"))
+                    .map_err(|error| error.while_doing("compute a default")),
+                _ => Ok(Vec::new()),
+            });
         values.map(|values| values.map(Vec::into_iter)).collect()
     }
 }
 
 fn cells(rows: &[u8]) -> impl Iterator<Item = impl Iterator<Item = &[u8]>> {
-    rows.split_inclusive(|byte| *byte == b'\n').map(|row| row.strip_suffix(b"\n").unwrap_or(row).split(|byte| *byte == b'\t'))
+    rows.split_inclusive(|byte| *byte == b'\n').map(|row| {
+        row.strip_suffix(b"\n")
+            .unwrap_or(row)
+            .split(|byte| *byte == b'\t')
+    })
 }
 
 fn append(value: &str, text: &mut Vec<u8>) -> Result<(), Error> {

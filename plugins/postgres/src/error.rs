@@ -19,7 +19,8 @@ pub(crate) const BUSY: &str = "55000";
 pub(crate) const LOCK_TIMEOUT: &str = "55P03";
 pub(crate) const DEADLOCK: &str = "40P01";
 
-const RESPELL: &str = "; a `map` step can convert another spelling, and a CSV source's `null` names a word for NULL";
+const RESPELL: &str =
+    "; a `map` step can convert another spelling, and a CSV source's `null` names a word for NULL";
 
 #[derive(Default)]
 pub(crate) struct ServerError {
@@ -60,8 +61,8 @@ impl ServerError {
         self.is_in(&["08", "25006", "25P03", "40", "53", "55", "57", "58", "XX"])
     }
 
-    /// Whether the server would refuse the same statement again. Class 55 also has a table without a
-    /// replica identity.
+    /// Whether the server would refuse the same statement again. Class 55 also has a table without
+    /// a replica identity.
     pub(crate) fn is_about_the_statement(&self) -> bool {
         self.code == BUSY || !self.is_temporary()
     }
@@ -98,15 +99,34 @@ impl ServerError {
 
     /// The words for a dead letter. They leave out the line, which means nothing to the user.
     pub(crate) fn reason(&self, table: &str) -> String {
-        let column = self.place(table).and_then(|(_, rest)| rest.strip_prefix(", ")?.split_inclusive(": ").next());
-        let advice = if self.code == BAD_SPELLING { RESPELL } else { "" };
-        format!("{}{} ({}){advice}", column.unwrap_or_default(), self.words, self.code)
+        let column = self
+            .place(table)
+            .and_then(|(_, rest)| rest.strip_prefix(", ")?.split_inclusive(": ").next());
+        let advice = if self.code == BAD_SPELLING {
+            RESPELL
+        } else {
+            ""
+        };
+        format!(
+            "{}{} ({}){advice}",
+            column.unwrap_or_default(),
+            self.words,
+            self.code
+        )
     }
 }
 
 impl From<ServerError> for Error {
     fn from(error: ServerError) -> Self {
-        Self::new(if error.is_temporary() { ErrorKind::Unavailable } else { ErrorKind::Refused }, error.words).with_code(error.code)
+        Self::new(
+            if error.is_temporary() {
+                ErrorKind::Unavailable
+            } else {
+                ErrorKind::Refused
+            },
+            error.words,
+        )
+        .with_code(error.code)
     }
 }
 
@@ -115,15 +135,26 @@ mod tests {
     use super::*;
 
     fn error(code: &str, context: &str) -> ServerError {
-        ServerError { code: code.into(), context: context.into(), words: "bad".into(), ..ServerError::default() }
+        ServerError {
+            code: code.into(),
+            context: context.into(),
+            words: "bad".into(),
+            ..ServerError::default()
+        }
     }
 
     #[test]
     fn the_line_is_that_of_the_copy() {
-        assert_eq!(error("", "function f() line 3 at RAISE\nCOPY t2, Zeile 17: »9«").line("t2"), Some(17));
+        assert_eq!(
+            error("", "function f() line 3 at RAISE\nCOPY t2, Zeile 17: »9«").line("t2"),
+            Some(17)
+        );
         assert_eq!(error("", "function f() line 3 at RAISE").line("t2"), None);
         assert!(error(BAD_SPELLING, "").reason("t").contains("`map` step"));
-        assert_eq!(error("22003", "COPY t, line 1, column c: \"9\"").reason("t"), "column c: bad (22003)");
+        assert_eq!(
+            error("22003", "COPY t, line 1, column c: \"9\"").reason("t"),
+            "column c: bad (22003)"
+        );
     }
 
     #[test]

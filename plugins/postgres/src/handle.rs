@@ -7,7 +7,8 @@ use weir_sdk::table::Mode;
 use weir_sdk::table::changes::Deletes;
 use weir_sdk::table::labels::read_handle;
 
-/// The second format adds `deletes` and `version`. A build without them must not commit such a handle.
+/// The second format adds `deletes` and `version`. A build without them must not commit such a
+/// handle.
 pub(crate) const FORMATS: &[&str] = &["postgres-2", "postgres-1"];
 
 #[derive(Serialize, Deserialize)]

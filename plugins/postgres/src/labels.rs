@@ -14,11 +14,12 @@ use crate::stage;
 /// The first number of the sink's advisory locks: "weir" in ASCII.
 pub(crate) const LOCK_CLASS: u32 = 0x7765_6972;
 const CREATE_SCHEMA: &str = "CREATE SCHEMA IF NOT EXISTS weir;";
-const CREATE_TABLE: &str = "CREATE TABLE weir.labels (label text PRIMARY KEY, state text NOT NULL, began_at timestamptz NOT NULL, \
-                            expires_at timestamptz NOT NULL); CREATE INDEX ON weir.labels (expires_at);";
+const CREATE_TABLE: &str = "CREATE TABLE weir.labels (label text PRIMARY KEY, state text NOT \
+                            NULL, began_at timestamptz NOT NULL, expires_at timestamptz NOT \
+                            NULL); CREATE INDEX ON weir.labels (expires_at);";
 /// Unlike `to_regclass`, this needs no right and uses no cache.
-const OID: &str =
-    "(select c.oid from pg_class c join pg_namespace n on n.oid = relnamespace where nspname = 'weir' and relname = 'labels')";
+const OID: &str = "(select c.oid from pg_class c join pg_namespace n on n.oid = relnamespace \
+                   where nspname = 'weir' and relname = 'labels')";
 
 pub(crate) fn exists(db: &mut Connection) -> Result<bool, Error> {
     db.value(&format!("{OID} is not null"))
@@ -33,18 +34,31 @@ pub(crate) fn are_beside_a_ledger(db: &mut Connection) -> Result<bool, Error> {
 pub(crate) fn check_rights(db: &mut Connection, config: &Config) -> Result<(), Error> {
     let (exists, stages) = (exists(db)?, config.keys.mode != Mode::Prepared);
     let allowed = db.value(&format!(
-        "coalesce((select has_schema_privilege(oid, 'usage') and (has_schema_privilege(oid, 'create') or ({exists} and not {stages}))
-                   from pg_namespace where nspname = 'weir'), has_database_privilege(current_database(), 'create'))
-         and (select bool_and(has_table_privilege({OID}, p)) from unnest(array['select', 'insert', 'update', 'delete']) p) is not false"
+        "coalesce((select has_schema_privilege(oid, 'usage') and (has_schema_privilege(oid, \
+         'create') or ({exists} and not {stages}))
+                   from pg_namespace where nspname = 'weir'), \
+         has_database_privilege(current_database(), 'create'))
+         and (select bool_and(has_table_privilege({OID}, p)) from unnest(array['select', 'insert', \
+         'update', 'delete']) p) is not false"
     ))?;
     if allowed {
         return Ok(());
     }
     let role: String = db.value("quote_ident(current_user)")?;
-    let create = if exists { String::new() } else { format!("{CREATE_SCHEMA} {CREATE_TABLE} ") };
+    let create = if exists {
+        String::new()
+    } else {
+        format!("{CREATE_SCHEMA} {CREATE_TABLE} ")
+    };
     let rights = if stages { "USAGE, CREATE" } else { "USAGE" };
-    let grant = format!("GRANT {rights} ON SCHEMA weir TO {role}; GRANT SELECT, INSERT, UPDATE, DELETE ON weir.labels TO {role};");
-    Err(refused(format!("{role} lacks rights for weir.labels; have an administrator run: {create}{grant}")).with_code(NO_PRIVILEGE))
+    let grant = format!(
+        "GRANT {rights} ON SCHEMA weir TO {role}; GRANT SELECT, INSERT, UPDATE, DELETE ON \
+         weir.labels TO {role};"
+    );
+    Err(refused(format!(
+        "{role} lacks rights for weir.labels; have an administrator run: {create}{grant}"
+    ))
+    .with_code(NO_PRIVILEGE))
 }
 
 /// Uses its own transactions: inside a writer's, it would block the other lanes until the decision.
@@ -55,12 +69,17 @@ pub(crate) fn create_if_missing(db: &mut Connection, config: &Config) -> Result<
         // `create schema if not exists` needs the right to create, even if the schema exists.
         db.run(&format!(
             "select pg_advisory_xact_lock({LOCK_CLASS}); do $$ begin
-               if not exists (select from pg_namespace where nspname = 'weir') then {CREATE_SCHEMA} end if;
+               if not exists (select from pg_namespace where nspname = 'weir') then \
+             {CREATE_SCHEMA} end if;
                if {OID} is null then {CREATE_TABLE} end if;
              end $$"
         ))?;
     }
-    db.run(&format!("insert into weir.labels values ({HORIZON}, '', clock_timestamp(), 'infinity') on conflict do nothing")).map(drop)
+    db.run(&format!(
+        "insert into weir.labels values ({HORIZON}, '', clock_timestamp(), 'infinity') on \
+         conflict do nothing"
+    ))
+    .map(drop)
 }
 
 /// Deletes expired rows, and moves the horizon past them in the same statement.
@@ -68,10 +87,12 @@ pub(crate) fn clean(db: &mut Connection) -> Result<(), Error> {
     db.run(&format!(
         "with gone as (
            delete from weir.labels where label = any(array(
-             select label from weir.labels where expires_at < now() and state in ('committed', 'aborted')
+             select label from weir.labels where expires_at < now() and state in ('committed', \
+         'aborted')
              limit {MAX_CLEANED_ROWS} for update skip locked))
            returning began_at)
-         update weir.labels set began_at = greatest(began_at, (select max(began_at) from gone) + interval '1 microsecond')
+         update weir.labels set began_at = greatest(began_at, (select max(began_at) from gone) + \
+         interval '1 microsecond')
          where label = {HORIZON} and exists (select from gone)"
     ))
     .map(drop)
@@ -82,17 +103,32 @@ pub(crate) fn begin(db: &mut Connection, config: &Config, label: &str) -> Result
     let writer = writer_name(label);
     // The insert would only wait for these.
     let prepared = format!("select from pg_prepared_xacts where gid = {}", text(label));
-    if db.value(&format!("exists ({prepared}) or exists (select from pg_stat_activity where application_name = {writer})"))? {
+    if db.value(&format!(
+        "exists ({prepared}) or exists (select from pg_stat_activity where application_name = \
+         {writer})"
+    ))? {
         return Err(taken(label));
     }
     // The row of a prepared transaction becomes visible only with its commit.
-    let insert = insert(config, label, if config.keys.mode == Mode::Prepared { "committed" } else { "prepared" });
+    let insert = insert(
+        config,
+        label,
+        if config.keys.mode == Mode::Prepared {
+            "committed"
+        } else {
+            "prepared"
+        },
+    );
     // The warnings of triggers would only be dropped.
-    match db
-        .run(&format!("begin; set local application_name = {writer}; set local client_min_messages = error; {insert} returning began_at"))
-    {
+    match db.run(&format!(
+        "begin; set local application_name = {writer}; set local client_min_messages = error; \
+         {insert} returning began_at"
+    )) {
         Err(error) if error.code == UNIQUE_VIOLATION => Err(taken(label)),
-        reply => reply?.values.pop().ok_or_else(|| broken("weir.labels did not take the label")),
+        reply => reply?
+            .values
+            .pop()
+            .ok_or_else(|| broken("weir.labels did not take the label")),
     }
 }
 
@@ -109,35 +145,57 @@ pub(crate) fn writer_name(label: &str) -> String {
 pub(crate) fn close(db: &mut Connection, config: &Config, label: &str) -> Result<Outcome, Error> {
     let reply = db.run(&format!(
         "set local lock_timeout = '200ms'; {} on conflict (label) do update
-         set state = case labels.state when 'prepared' then 'aborted' else labels.state end, expires_at = excluded.expires_at
+         set state = case labels.state when 'prepared' then 'aborted' else labels.state end, \
+         expires_at = excluded.expires_at
          returning state; drop table if exists weir.{}",
         insert(config, label, "aborted"),
         stage::table(label),
     ))?;
     if reply.warned {
-        return Err(unavailable("the wait for a synchronous standby was cancelled"));
+        return Err(unavailable(
+            "the wait for a synchronous standby was cancelled",
+        ));
     }
-    Outcome::of(reply.values.first().map(String::as_str), label, "weir.labels")
+    Outcome::of(
+        reply.values.first().map(String::as_str),
+        label,
+        "weir.labels",
+    )
 }
 
 /// Whether every label since that time still has its row. Call it after [`close`], so that it sees
 /// each cleaning that `close` saw.
 pub(crate) fn is_complete_since(db: &mut Connection, time: &str) -> Result<bool, Error> {
-    db.value(&format!("exists (select from weir.labels where label = {HORIZON} and began_at <= {})", text(time)))
+    db.value(&format!(
+        "exists (select from weir.labels where label = {HORIZON} and began_at <= {})",
+        text(time)
+    ))
 }
 
 /// Whether the label has no row, and may have had one.
-pub(crate) fn has_forgotten(db: &mut Connection, label: &str, began_at: &str) -> Result<bool, Error> {
-    Ok(db.value(&format!("not exists (select from weir.labels where label = {})", text(label)))? && !is_complete_since(db, began_at)?)
+pub(crate) fn has_forgotten(
+    db: &mut Connection,
+    label: &str,
+    began_at: &str,
+) -> Result<bool, Error> {
+    Ok(db.value(&format!(
+        "not exists (select from weir.labels where label = {})",
+        text(label)
+    ))? && !is_complete_since(db, began_at)?)
 }
 
 /// Begins a transaction that marks a staged label as committed. If the label is not waiting for its
 /// commit, the transaction stays empty and the answer is false.
-pub(crate) fn begin_commit(db: &mut Connection, config: &Config, label: &str) -> Result<bool, Error> {
+pub(crate) fn begin_commit(
+    db: &mut Connection,
+    config: &Config,
+    label: &str,
+) -> Result<bool, Error> {
     // The time-out frees the row if this host freezes.
     let reply = db.run(&format!(
         "begin; set local idle_in_transaction_session_timeout = '10s';
-         update weir.labels set state = 'committed', expires_at = {} where label = {} and state = 'prepared'",
+         update weir.labels set state = 'committed', expires_at = {} where label = {} and state = \
+         'prepared'",
         expiry(config),
         text(label),
     ))?;
@@ -146,19 +204,27 @@ pub(crate) fn begin_commit(db: &mut Connection, config: &Config, label: &str) ->
 
 /// Ends the transaction of [`begin_commit`], and leaves the label waiting for its commit.
 pub(crate) fn postpone_commit(db: &mut Connection, label: &str) -> Result<(), Error> {
-    db.run(&format!("update weir.labels set state = 'prepared' where label = {}; commit", text(label))).map(drop)
+    db.run(&format!(
+        "update weir.labels set state = 'prepared' where label = {}; commit",
+        text(label)
+    ))
+    .map(drop)
 }
 
 /// Whether the server has lately refused a COPY of several batches for this table.
 pub(crate) fn is_careful(db: &mut Connection, table: &str) -> Result<bool, Error> {
-    db.value(&format!("exists (select from weir.labels where label = {} and expires_at > clock_timestamp())", careful_row(table)))
+    db.value(&format!(
+        "exists (select from weir.labels where label = {} and expires_at > clock_timestamp())",
+        careful_row(table)
+    ))
 }
 
-/// Rolls the writer's transaction back, and notes such a refusal. The row has no state, so it is never
-/// cleaned and never moves the horizon.
+/// Rolls the writer's transaction back, and notes such a refusal. The row has no state, so it is
+/// never cleaned and never moves the horizon.
 pub(crate) fn become_careful(db: &mut Connection, table: &str) -> Result<(), Error> {
     db.run(&format!(
-        "rollback; insert into weir.labels values ({}, '', now(), now() + make_interval(mins => {}))
+        "rollback; insert into weir.labels values ({}, '', now(), now() + make_interval(mins => \
+         {}))
          on conflict (label) do update set expires_at = excluded.expires_at",
         careful_row(table),
         Gaps::CAREFUL_MINUTES,
@@ -171,9 +237,16 @@ fn careful_row(table: &str) -> String {
 }
 
 fn insert(config: &Config, label: &str, state: &str) -> String {
-    format!("insert into weir.labels values ({}, '{state}', now(), {})", text(label), expiry(config))
+    format!(
+        "insert into weir.labels values ({}, '{state}', now(), {})",
+        text(label),
+        expiry(config)
+    )
 }
 
 fn expiry(config: &Config) -> String {
-    format!("now() + make_interval(secs => {})", config.keys.labels_kept_s)
+    format!(
+        "now() + make_interval(secs => {})",
+        config.keys.labels_kept_s
+    )
 }

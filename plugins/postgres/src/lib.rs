@@ -2,10 +2,11 @@
 //! can find out how it ended.
 //!
 //! Modules in reading order: `sink` is the lifecycle of an instance, and `probe` has its checks.
-//! `table` reads the catalogue, and the SDK's `table` matches fields with columns. `rows` and `value`
-//! convert values, `defaults` fills in missing ones, and `copy` sends them. `settle` commits and
-//! aborts, using `labels` and `stage`. `locks` makes way for migrations. `session`, `login` and
-//! `connection` talk to the server. `ddl` maps the table to the SDK's model, and changes it.
+//! `table` reads the catalogue, and the SDK's `table` matches fields with columns. `rows` and
+//! `value` convert values, `defaults` fills in missing ones, and `copy` sends them. `settle`
+//! commits and aborts, using `labels` and `stage`. `locks` makes way for migrations. `session`,
+//! `login` and `connection` talk to the server. `ddl` maps the table to the SDK's model, and
+//! changes it.
 
 mod config;
 mod connection;
@@ -34,7 +35,8 @@ weir_sdk::export!(sink::Sink, look);
 impl Plugin for sink::Sink {
     const ABOUT: About = About {
         name: "postgres",
-        summary: "Exactly-once writes to a PostgreSQL table, by COPY in prepared or staged transactions",
+        summary: "Exactly-once writes to a PostgreSQL table, by COPY in prepared or staged \
+                  transactions",
         documentation: include_str!("../README.md"),
         guarantee: Guarantee::ExactlyOnce,
         handle_formats: handle::FORMATS,

@@ -24,9 +24,16 @@ pub(crate) fn log_in(config: &Config, call_limit: Duration) -> Result<(Connectio
     let mut socket = connect(config, CONNECT_LIMIT.min(call_limit / 4))?;
     socket.set_timeout(call_limit * 9 / 10);
     let mut db = Connection::new(socket);
-    let keys =
-        [("user", &*config.server.user), ("database", &config.server.database), ("client_encoding", "UTF8"), ("application_name", "weir")];
-    let options = config.server_options.as_deref().map(|options| ("options", options));
+    let keys = [
+        ("user", &*config.server.user),
+        ("database", &config.server.database),
+        ("client_encoding", "UTF8"),
+        ("application_name", "weir"),
+    ];
+    let options = config
+        .server_options
+        .as_deref()
+        .map(|options| ("options", options));
     db.queue(|out| frontend::startup_message(keys.into_iter().chain(options), out))?;
     let password = || config.server.password();
     let mut pid = 0;
@@ -41,9 +48,15 @@ pub(crate) fn log_in(config: &Config, call_limit: Duration) -> Result<(Connectio
                 let password = password()?;
                 db.queue(|out| frontend::password_message(password, out))?;
             }
-            Message::AuthenticationCleartextPassword => return Err(refused("the server asks for a plain-text password; set `tls: true`")),
+            Message::AuthenticationCleartextPassword => {
+                return Err(refused(
+                    "the server asks for a plain-text password; set `tls: true`",
+                ));
+            }
             Message::BackendKeyData(key) => pid = key.process_id(),
-            Message::AuthenticationOk | Message::ParameterStatus(_) | Message::NoticeResponse(_) => {}
+            Message::AuthenticationOk
+            | Message::ParameterStatus(_)
+            | Message::NoticeResponse(_) => {}
             Message::ReadyForQuery(_) => return Ok((db, pid)),
             _ => return Err(unsupported()),
         }
@@ -52,7 +65,9 @@ pub(crate) fn log_in(config: &Config, call_limit: Duration) -> Result<(Connectio
 
 /// PostgreSQL finds no rule for the login. Poolers and managed services have their own words.
 fn suggest_tls(error: Error, config: &Config) -> Error {
-    let may_demand_tls = ["pg_hba.conf", "SSL", "TLS", "sslmode"].iter().any(|word| error.message.contains(word));
+    let may_demand_tls = ["pg_hba.conf", "SSL", "TLS", "sslmode"]
+        .iter()
+        .any(|word| error.message.contains(word));
     if config.server.tls() || !may_demand_tls {
         return error;
     }
@@ -68,9 +83,15 @@ fn connect(config: &Config, limit: Duration) -> Result<Socket, Error> {
     // Read one byte only, so that no plain text can pass for an encrypted message.
     let (mut request, mut answer) = (BytesMut::new(), [0]);
     frontend::ssl_request(&mut request);
-    socket.write_all(&request).and_then(|()| socket.flush()).and_then(|()| socket.read_exact(&mut answer)).map_err(cut_off)?;
+    socket
+        .write_all(&request)
+        .and_then(|()| socket.flush())
+        .and_then(|()| socket.read_exact(&mut answer))
+        .map_err(cut_off)?;
     if answer != *b"S" {
-        return Err(refused(format!("{host}:{port} does not offer TLS; turn on its `ssl` setting, or remove `tls`")));
+        return Err(refused(format!(
+            "{host}:{port} does not offer TLS; turn on its `ssl` setting, or remove `tls`"
+        )));
     }
     config.server.start_tls(socket, limit)
 }
@@ -79,10 +100,14 @@ fn connect(config: &Config, limit: Duration) -> Result<Socket, Error> {
 fn scram(db: &mut Connection, password: &[u8]) -> Result<(), Error> {
     let mut scram = ScramSha256::new(password, ChannelBinding::unsupported());
     db.queue(|out| frontend::sasl_initial_response(SCRAM_SHA_256, scram.message(), out))?;
-    let Message::AuthenticationSaslContinue(challenge) = next(db)? else { return Err(unsupported()) };
+    let Message::AuthenticationSaslContinue(challenge) = next(db)? else {
+        return Err(unsupported());
+    };
     scram.update(challenge.data()).map_err(refused)?;
     db.queue(|out| frontend::sasl_response(scram.message(), out))?;
-    let Message::AuthenticationSaslFinal(proof) = next(db)? else { return Err(unsupported()) };
+    let Message::AuthenticationSaslFinal(proof) = next(db)? else {
+        return Err(unsupported());
+    };
     scram.finish(proof.data()).map_err(refused)
 }
 
@@ -94,5 +119,8 @@ fn next(db: &mut Connection) -> Result<Message, Error> {
 }
 
 fn unsupported() -> Error {
-    refused("the server asks for an unsupported kind of login; use scram-sha-256 or cert in pg_hba.conf")
+    refused(
+        "the server asks for an unsupported kind of login; use scram-sha-256 or cert in \
+         pg_hba.conf",
+    )
 }

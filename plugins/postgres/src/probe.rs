@@ -16,36 +16,61 @@ use crate::{ddl, labels, locks, table};
 
 /// Two epochs can be in flight.
 const SLOTS_PER_LANE: u32 = 2;
-const READ_ONLY: &str = "the login's transactions are read-only; turn off default_transaction_read_only for its role, its database \
-                         and the server. A managed server may turn it on when its disk is full";
+const READ_ONLY: &str = "the login's transactions are read-only; turn off \
+                         default_transaction_read_only for its role, its database and the server. \
+                         A managed server may turn it on when its disk is full";
 
-pub(crate) fn check(db: &mut Connection, config: &Config, keeper: &mut Keeper, setup: &Setup, patience: Duration) -> Result<(), Error> {
-    let (slots, needed) = (db.value::<u32>("current_setting('max_prepared_transactions')::int")?, SLOTS_PER_LANE * setup.lanes);
-    let (stages, is_probe) = (config.keys.mode != Mode::Prepared, setup.role == Role::Probe);
+pub(crate) fn check(
+    db: &mut Connection,
+    config: &Config,
+    keeper: &mut Keeper,
+    setup: &Setup,
+    patience: Duration,
+) -> Result<(), Error> {
+    let (slots, needed) = (
+        db.value::<u32>("current_setting('max_prepared_transactions')::int")?,
+        SLOTS_PER_LANE * setup.lanes,
+    );
+    let (stages, is_probe) = (
+        config.keys.mode != Mode::Prepared,
+        setup.role == Role::Probe,
+    );
     if !stages && slots < needed {
         return Err(refused(format!(
-            "the server's max_prepared_transactions is {slots}, and this sink needs {needed}; raise it and restart the server, \
-             or set `mode: staged`"
+            "the server's max_prepared_transactions is {slots}, and this sink needs {needed}; \
+             raise it and restart the server, or set `mode: staged`"
         )));
     }
     if db.value("current_setting('transaction_read_only')::bool")? {
         // A running pipeline waits, because the cause may pass.
-        return Err(if is_probe { refused(READ_ONLY) } else { unavailable(READ_ONLY) }.with_code("25006"));
+        return Err(if is_probe {
+            refused(READ_ONLY)
+        } else {
+            unavailable(READ_ONLY)
+        }
+        .with_code("25006"));
     }
     db.run("begin")?;
-    keeper.see(locks::behind_migration(db, config, patience, |db| ddl::read(db, config))?);
+    keeper.see(locks::behind_migration(db, config, patience, |db| {
+        ddl::read(db, config)
+    })?);
     if !keeper.open(setup, &schema::all_in_hand())? {
         db.run("rollback")?;
         return check_server(db, config, setup);
     }
     table::check_name(db, config)?;
-    let table = locks::behind_migration(db, config, patience, |db| table::inspect(db, config, &setup.input))?;
+    let table = locks::behind_migration(db, config, patience, |db| {
+        table::inspect(db, config, &setup.input)
+    })?;
     if stages && is_probe {
         sequences::check(db, config, &table, 1)?;
     }
     if let Some(Deletes::Soft(column)) = &table.mapping.deletes
         && setup.lane == 0
-        && table.kinds.get(column).is_some_and(|kind| ["text", "varchar", "bpchar"].contains(&&*kind.base))
+        && table
+            .kinds
+            .get(column)
+            .is_some_and(|kind| ["text", "varchar", "bpchar"].contains(&&*kind.base))
     {
         warn_of_text_mark(column);
     }
@@ -56,20 +81,28 @@ pub(crate) fn check(db: &mut Connection, config: &Config, keeper: &mut Keeper, s
     }
     if is_probe {
         table.mapping.warn_of_misfit(&setup.input.columns);
-        keeper.try_first_records(|schema, batch| Converter::new(CopyText, &table.mapping).with_schema(schema).rejections(batch))?;
+        keeper.try_first_records(|schema, batch| {
+            Converter::new(CopyText, &table.mapping)
+                .with_schema(schema)
+                .rejections(batch)
+        })?;
     }
     Ok(())
 }
 
 /// The checks that need no table.
 fn check_server(db: &mut Connection, config: &Config, setup: &Setup) -> Result<(), Error> {
-    let (stages, is_probe) = (config.keys.mode != Mode::Prepared, setup.role == Role::Probe);
+    let (stages, is_probe) = (
+        config.keys.mode != Mode::Prepared,
+        setup.role == Role::Probe,
+    );
     labels::check_rights(db, config)?;
     config.keys.warn_if_unordered(&config.relation());
     if setup.lane == 0 && labels::are_beside_a_ledger(db)? {
         warn!(
-            "the schema weir holds both a ledger and the sink's labels. If you restore that schema from a backup, Weir cannot notice \
-             it, and writes the later records twice. Give the ledger its own schema, as docs/ledger.md shows"
+            "the schema weir holds both a ledger and the sink's labels. If you restore that \
+             schema from a backup, Weir cannot notice it, and writes the later records twice. \
+             Give the ledger its own schema, as docs/ledger.md shows"
         );
     }
     if is_probe || (stages && setup.lane == 0) {
@@ -84,13 +117,19 @@ fn check_server(db: &mut Connection, config: &Config, setup: &Setup) -> Result<(
 fn warn_of_refused_rows(db: &mut Connection, config: &Config) -> Result<(), Error> {
     let (tables, target) = (sift::tables(db, config)?.join(", "), config.relation());
     if !tables.is_empty() {
-        warn!("rows that {target} refused after their decision are in {tables}; correct and insert them, and drop those tables");
+        warn!(
+            "rows that {target} refused after their decision are in {tables}; correct and insert \
+             them, and drop those tables"
+        );
     }
     Ok(())
 }
 
 pub(crate) fn can_only_stage(db: &mut Connection) -> Result<bool, Error> {
-    Ok(db.value("current_setting('max_prepared_transactions') = '0'")? && publications(db)?.is_empty())
+    Ok(
+        db.value("current_setting('max_prepared_transactions') = '0'")?
+            && publications(db)?.is_empty(),
+    )
 }
 
 /// Those that cover the sink's schema.
@@ -98,7 +137,8 @@ fn publications(db: &mut Connection) -> Result<Vec<String>, Error> {
     let mut query = "select pubname from pg_publication p where puballtables".to_owned();
     // Since version 15.
     if db.value("to_regclass('pg_publication_namespace') is not null")? {
-        query += " or exists (select from pg_publication_namespace where pnpubid = p.oid and pnnspid = to_regnamespace('weir'))";
+        query += " or exists (select from pg_publication_namespace where pnpubid = p.oid and \
+                  pnnspid = to_regnamespace('weir'))";
     }
     Ok(db.run(&query)?.values)
 }
@@ -107,10 +147,18 @@ fn publications(db: &mut Connection) -> Result<Vec<String>, Error> {
 fn warn_of_publications(db: &mut Connection, stages: bool) -> Result<(), Error> {
     for publication in publications(db)? {
         let remedy = match stages {
-            true => "Each transaction has a new staging table there. Let the publication list its tables, or use `mode: prepared`",
-            false => "Create weir.labels at each subscriber, or let the publication list its tables",
+            true => {
+                "Each transaction has a new staging table there. Let the publication list its \
+                 tables, or use `mode: prepared`"
+            }
+            false => {
+                "Create weir.labels at each subscriber, or let the publication list its tables"
+            }
         };
-        warn!("the publication {publication} covers the schema weir, and a logical subscriber stops at a table that it lacks. {remedy}");
+        warn!(
+            "the publication {publication} covers the schema weir, and a logical subscriber stops \
+             at a table that it lacks. {remedy}"
+        );
     }
     Ok(())
 }
@@ -119,21 +167,25 @@ fn warn_of_server(db: &mut Connection, config: &Config) -> Result<(), Error> {
     if db.value("current_setting('fsync') = 'off'")? {
         warn!("the server's fsync is off, so a power failure can lose committed records");
     }
-    let is_hiding = "current_user = 'weir' and (select reset_val from pg_settings where name = 'search_path') like '\"$user\",%'";
+    let is_hiding = "current_user = 'weir' and (select reset_val from pg_settings where name = \
+                     'search_path') like '\"$user\",%'";
     if config.schema() != "weir" && db.value(is_hiding)? {
         warn!(
-            "the role weir has the name of the sink's schema, so its other sessions look for tables and create them there; \
-             run ALTER ROLE weir SET search_path = public"
+            "the role weir has the name of the sink's schema, so its other sessions look for \
+             tables and create them there; run ALTER ROLE weir SET search_path = public"
         );
     }
     let others = db.run(
-        "select rolname from pg_roles where rolcanlogin and not rolsuper and pg_has_role(oid, current_user, 'member')
-         and not pg_has_role(session_user, oid, 'usage') and not pg_has_role(session_user, 'pg_signal_backend', 'usage')",
+        "select rolname from pg_roles where rolcanlogin and not rolsuper and pg_has_role(oid, \
+         current_user, 'member')
+         and not pg_has_role(session_user, oid, 'usage') and not pg_has_role(session_user, \
+         'pg_signal_backend', 'usage')",
     )?;
     if !others.values.is_empty() {
         let (user, others) = (&config.server.user, others.values.join(", "));
         warn!(
-            "{user} cannot end a frozen session of {others}; if logins rotate, make it a member of the old login or of pg_signal_backend"
+            "{user} cannot end a frozen session of {others}; if logins rotate, make it a member \
+             of the old login or of pg_signal_backend"
         );
     }
     Ok(())

@@ -31,10 +31,16 @@ impl Dialect for CopyText {
             Value::Null if to.has_null_document => out.extend_from_slice(b"null"),
             Value::Null | Value::Unused => out.extend_from_slice(NULL),
             Value::Default => out.extend_from_slice(GAP),
-            Value::PlainText(text) | Value::Cell(text) | Value::Text(text) if to.has_marks(text) => {
-                to.write_marked(text, out).and_then(|()| escape(out, start))?;
+            Value::PlainText(text) | Value::Cell(text) | Value::Text(text)
+                if to.has_marks(text) =>
+            {
+                to.write_marked(text, out)
+                    .and_then(|()| escape(out, start))?;
             }
-            Value::PlainText(text) | Value::Literal(text) | Value::Cell(text) | Value::Text(text) => {
+            Value::PlainText(text)
+            | Value::Literal(text)
+            | Value::Cell(text)
+            | Value::Text(text) => {
                 to.write(text, out)?;
                 if matches!(value, Value::Cell(_) | Value::Text(_)) || to.adds_backslashes() {
                     escape(out, start)?;
@@ -60,7 +66,14 @@ impl Dialect for CopyText {
 #[inline]
 pub(crate) fn escape(out: &mut Vec<u8>, start: usize) -> Result<(), &'static str> {
     let start = plain_text(out, start);
-    let Some(plain) = out.split_at(start).1.iter().position(|byte| *byte <= b'\r' || *byte == b'\\') else { return Ok(()) };
+    let Some(plain) = out
+        .split_at(start)
+        .1
+        .iter()
+        .position(|byte| *byte <= b'\r' || *byte == b'\\')
+    else {
+        return Ok(());
+    };
     for byte in out.split_off(start + plain) {
         match byte {
             0 => return Err("PostgreSQL cannot store NUL"),

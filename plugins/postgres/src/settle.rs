@@ -15,7 +15,12 @@ use crate::stage;
 
 const RETRY_PAUSE: Duration = Duration::from_millis(10);
 
-pub(crate) fn commit(db: &mut Connection, config: &Config, handle: &Handle, patience: Duration) -> Result<Verdict, Error> {
+pub(crate) fn commit(
+    db: &mut Connection,
+    config: &Config,
+    handle: &Handle,
+    patience: Duration,
+) -> Result<Verdict, Error> {
     let (label, deadline) = (&handle.label, Instant::now() + patience);
     let committed = match handle.mode {
         Mode::Prepared => retry(deadline, || end_prepared(db, "commit", label))?,
@@ -30,17 +35,27 @@ pub(crate) fn commit(db: &mut Connection, config: &Config, handle: &Handle, pati
         return Ok(Verdict::Unknown);
     }
     let outcome = retry(deadline, || labels::close(db, config, label))?;
-    outcome.verdict(committed.is_some(), || labels::is_complete_since(db, &handle.began_at))
+    outcome.verdict(committed.is_some(), || {
+        labels::is_complete_since(db, &handle.began_at)
+    })
 }
 
 /// Covers all modes, because the label may come from an earlier config.
-pub(crate) fn abort(db: &mut Connection, config: &Config, label: &str, patience: Duration) -> Result<(), Error> {
+pub(crate) fn abort(
+    db: &mut Connection,
+    config: &Config,
+    label: &str,
+    patience: Duration,
+) -> Result<(), Error> {
     labels::create_if_missing(db, config)?;
     // A writer may prepare just after the rollback. It then still holds the row, and `close` fails.
     let outcome = retry(Instant::now() + patience, || {
         end_prepared(db, "rollback", label)?;
         let outcome = labels::close(db, config, label);
-        if outcome.as_ref().is_err_and(|error| error.code == LOCK_TIMEOUT) {
+        if outcome
+            .as_ref()
+            .is_err_and(|error| error.code == LOCK_TIMEOUT)
+        {
             end_writer(db, label)?;
         }
         outcome
@@ -52,13 +67,20 @@ pub(crate) fn abort(db: &mut Connection, config: &Config, label: &str, patience:
 fn end_prepared(db: &mut Connection, verb: &str, label: &str) -> Result<Option<Reply>, Error> {
     match db.run(&format!("{verb} prepared {}", text(label))) {
         Err(error) if error.code == UNDEFINED_OBJECT => Ok(None),
-        Err(error) if error.code == NO_PRIVILEGE => Err(error.with_advice("set `role` to the owner that pg_prepared_xacts shows")),
+        Err(error) if error.code == NO_PRIVILEGE => {
+            Err(error.with_advice("set `role` to the owner that pg_prepared_xacts shows"))
+        }
         reply => reply.map(Some),
     }
 }
 
 /// `None` if there is nothing to move.
-fn commit_staged(db: &mut Connection, config: &Config, handle: &Handle, deadline: Instant) -> Result<Option<Reply>, Error> {
+fn commit_staged(
+    db: &mut Connection,
+    config: &Config,
+    handle: &Handle,
+    deadline: Instant,
+) -> Result<Option<Reply>, Error> {
     if !labels::exists(db)? {
         return Ok(None);
     }
@@ -72,16 +94,27 @@ fn commit_staged(db: &mut Connection, config: &Config, handle: &Handle, deadline
 /// acts as the login and not as `role`.
 fn end_writer(db: &mut Connection, label: &str) -> Result<(), Error> {
     let writer = labels::writer_name(label);
-    db.run(&format!("set local role none; select pg_terminate_backend(pid) from pg_stat_activity where application_name = {writer}"))
-        .map(drop)
-        .map_err(|error| error.with_advice(&format!("end the session whose application_name is {writer}")))
+    db.run(&format!(
+        "set local role none; select pg_terminate_backend(pid) from pg_stat_activity where \
+         application_name = {writer}"
+    ))
+    .map(drop)
+    .map_err(|error| {
+        error.with_advice(&format!(
+            "end the session whose application_name is {writer}"
+        ))
+    })
 }
 
 /// Repeats while another session is working on the label.
 fn retry<T>(deadline: Instant, mut attempt: impl FnMut() -> Result<T, Error>) -> Result<T, Error> {
     loop {
         match attempt() {
-            Err(error) if [BUSY, LOCK_TIMEOUT].contains(&&*error.code) && Instant::now() < deadline => std::thread::sleep(RETRY_PAUSE),
+            Err(error)
+                if [BUSY, LOCK_TIMEOUT].contains(&&*error.code) && Instant::now() < deadline =>
+            {
+                std::thread::sleep(RETRY_PAUSE)
+            }
             result => return result,
         }
     }

@@ -8,7 +8,9 @@ use weir_sdk::table::Mode;
 use weir_sdk::table::labels::Cleaning;
 use weir_sdk::table::model::Keeper;
 use weir_sdk::table::search::{Deadline, careful_ms};
-use weir_sdk::{Batch, Error, Input, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict, Wishes};
+use weir_sdk::{
+    Batch, Error, Input, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict, Wishes,
+};
 
 use crate::config::Config;
 use crate::connection::Connection;
@@ -36,27 +38,62 @@ pub(crate) struct Sink {
 impl Sink {
     pub(crate) fn new(config: Config, setup: &Setup) -> Result<(Self, Profile), Error> {
         let sessions = Sessions::open(&config, Duration::from_millis(setup.call_limit_ms.into()))?;
-        let at = |server: &str| format!("postgres://{server}/{}/{}.{}", config.server.database, config.schema(), config.keys.table);
+        let at = |server: &str| {
+            format!(
+                "postgres://{server}/{}/{}.{}",
+                config.server.database,
+                config.schema(),
+                config.keys.table
+            )
+        };
         let target = at(&sessions.cluster);
-        schema::table::show_as(&at(&format!("{}:{}", config.server.host, config.server.port())));
+        schema::table::show_as(&at(&format!(
+            "{}:{}",
+            config.server.host,
+            config.server.port()
+        )));
         schema::table::ask_for_headers();
         let keeper = ddl::keeper(&config, setup);
-        let mut sink = Self { config, input: setup.input.clone(), lanes: setup.lanes, sessions, keeper, cleaning: Cleaning::default() };
+        let mut sink = Self {
+            config,
+            input: setup.input.clone(),
+            lanes: setup.lanes,
+            sessions,
+            keeper,
+            cleaning: Cleaning::default(),
+        };
         // A committer settles debts regardless of the input and the state of the table.
         if setup.role != Role::Committer {
             if sink.in_session(|db, _| probe::can_only_stage(db))? {
-                sink.config.keys.stage_by_default(setup, "the server's max_prepared_transactions is 0");
+                sink.config
+                    .keys
+                    .stage_by_default(setup, "the server's max_prepared_transactions is 0");
             }
             let mut db = sink.sessions.take(&sink.config)?;
-            probe::check(&mut db, &sink.config, &mut sink.keeper, setup, sink.sessions.patience())?;
+            probe::check(
+                &mut db,
+                &sink.config,
+                &mut sink.keeper,
+                setup,
+                sink.sessions.patience(),
+            )?;
             sink.sessions.put_back(db);
         }
         let ms_per_bad_record = sink.in_session(|db, config| {
             let is_careful = labels::exists(db)? && labels::is_careful(db, &config.relation())?;
-            if is_careful { careful_ms(MS_PER_BAD_RECORD, || db.run("").map(drop)) } else { Ok(MS_PER_BAD_RECORD) }
+            if is_careful {
+                careful_ms(MS_PER_BAD_RECORD, || db.run("").map(drop))
+            } else {
+                Ok(MS_PER_BAD_RECORD)
+            }
         });
         // The host takes the limits from a committer, which must open in any case.
-        let profile = sink.config.keys.profile(target, BATCH_BYTES, ms_per_bad_record.unwrap_or(MS_PER_BAD_RECORD), setup);
+        let profile = sink.config.keys.profile(
+            target,
+            BATCH_BYTES,
+            ms_per_bad_record.unwrap_or(MS_PER_BAD_RECORD),
+            setup,
+        );
         sink.sessions.share();
         Ok((sink, profile))
     }
@@ -64,8 +101,16 @@ impl Sink {
     fn end_staging(&self, mut loader: Loader, handle: &Handle) -> Result<Connection, Error> {
         let (db, target) = loader.session()?;
         // Each lane can have two epochs in flight, which take their numbers first.
-        sequences::check(db, &self.config, target, handle.rows * 2 * u64::from(self.lanes))?;
-        let (closing, may_change) = (stage::closing(target, &handle.label), locks::is_awaited(db, &self.config)?);
+        sequences::check(
+            db,
+            &self.config,
+            target,
+            handle.rows * 2 * u64::from(self.lanes),
+        )?;
+        let (closing, may_change) = (
+            stage::closing(target, &handle.label),
+            locks::is_awaited(db, &self.config)?,
+        );
         let mut db = loader.end(&closing)?;
         if may_change {
             stage::rehearse(&mut db, &self.config, handle, self.sessions.patience())?;
@@ -73,7 +118,10 @@ impl Sink {
         Ok(db)
     }
 
-    fn in_session<T>(&mut self, work: impl FnOnce(&mut Connection, &Config) -> Result<T, Error>) -> Result<T, Error> {
+    fn in_session<T>(
+        &mut self,
+        work: impl FnOnce(&mut Connection, &Config) -> Result<T, Error>,
+    ) -> Result<T, Error> {
         let mut db = self.sessions.take(&self.config)?;
         work(&mut db, &self.config).inspect(|_| self.sessions.put_back(db))
     }
@@ -95,12 +143,17 @@ impl weir_sdk::Sink for Sink {
 
     fn begin(&mut self, Transaction { label, .. }: &Transaction) -> Result<Self::Open, Error> {
         if !self.keeper.is_ready(&schema::all_in_hand()) {
-            ddl::apply(self.sessions.take(&self.config)?, &self.config, &mut self.keeper)?;
+            ddl::apply(
+                self.sessions.take(&self.config)?,
+                &self.config,
+                &mut self.keeper,
+            )?;
         }
         let config = &self.config;
         let mut db = self.sessions.take(config)?;
         labels::create_if_missing(&mut db, config)?;
-        self.cleaning.run(config.keys.labels_kept_s, || labels::clean(&mut db))?;
+        self.cleaning
+            .run(config.keys.labels_kept_s, || labels::clean(&mut db))?;
         let began_at = labels::begin(&mut db, config, label)?;
         locks::hold(&mut db, config, self.sessions.patience())?;
         let target = table::inspect(&mut db, config, &self.input)?;
@@ -108,29 +161,59 @@ impl weir_sdk::Sink for Sink {
         if config.keys.mode != Mode::Prepared {
             stage::create(&mut db, config, &target, label)?;
         }
-        let (key, deletes, version) = (target.mapping.key.clone(), target.mapping.deletes.clone(), config.keys.version.clone());
-        let handle = Handle { label: label.clone(), began_at, rows: 0, mode: config.keys.mode, key, deletes, version };
+        let (key, deletes, version) = (
+            target.mapping.key.clone(),
+            target.mapping.deletes.clone(),
+            config.keys.version.clone(),
+        );
+        let handle = Handle {
+            label: label.clone(),
+            began_at,
+            rows: 0,
+            mode: config.keys.mode,
+            key,
+            deletes,
+            version,
+        };
         Ok((Loader::new(db, target, config, label), handle))
     }
 
-    fn invoke(&mut self, (mut loader, handle): Self::Open, batch: Batch<'_>) -> Result<(Self::Open, Vec<Rejection>), Error> {
+    fn invoke(
+        &mut self,
+        (mut loader, handle): Self::Open,
+        batch: Batch<'_>,
+    ) -> Result<(Self::Open, Vec<Rejection>), Error> {
         let schema = schema::of_batch();
         let deadline = Deadline::of_call(self.sessions.call_limit);
-        let rejections = self.keeper.pass(schema.as_deref(), batch, |batch| loader.write(batch, schema.as_deref(), deadline))?;
+        let rejections = self.keeper.pass(schema.as_deref(), batch, |batch| {
+            loader.write(batch, schema.as_deref(), deadline)
+        })?;
         Ok(((loader, handle), rejections))
     }
 
     fn precommit(&mut self, (mut loader, handle): Self::Open) -> Result<Prepared, Error> {
-        let handle = Handle { rows: loader.flush()?, ..handle };
+        let handle = Handle {
+            rows: loader.flush()?,
+            ..handle
+        };
         let db = match handle.mode {
-            Mode::Prepared => loader.end(&format!("prepare transaction {}", text(&handle.label)))?,
+            Mode::Prepared => {
+                loader.end(&format!("prepare transaction {}", text(&handle.label)))?
+            }
             Mode::Staged | Mode::Upsert => self.end_staging(loader, &handle)?,
         };
         self.sessions.put_back(db);
-        Ok(Prepared { handle: handle.encode()?, records: u32::try_from(handle.rows).ok() })
+        Ok(Prepared {
+            handle: handle.encode()?,
+            records: u32::try_from(handle.rows).ok(),
+        })
     }
 
-    fn commit(&mut self, Transaction { label, .. }: &Transaction, handle: &[u8]) -> Result<Verdict, Error> {
+    fn commit(
+        &mut self,
+        Transaction { label, .. }: &Transaction,
+        handle: &[u8],
+    ) -> Result<Verdict, Error> {
         let (handle, patience) = (Handle::decode(handle, label)?, self.sessions.patience());
         self.in_session(|db, config| settle::commit(db, config, &handle, patience))
     }

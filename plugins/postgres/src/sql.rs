@@ -7,9 +7,18 @@ pub(crate) use weir_sdk::table::labels::hash;
 pub(crate) const MAX_NAME_BYTES: usize = 63;
 
 pub(crate) fn names<'a>(all: impl IntoIterator<Item = &'a String>) -> String {
-    all.into_iter().map(|one| name(one)).collect::<Vec<_>>().join(", ")
+    all.into_iter()
+        .map(|one| name(one))
+        .collect::<Vec<_>>()
+        .join(", ")
 }
 
 pub(crate) fn name_array<'a>(all: impl IntoIterator<Item = &'a String>) -> String {
-    format!("array[{}]::name[]", all.into_iter().map(|one| text(one)).collect::<Vec<_>>().join(", "))
+    format!(
+        "array[{}]::name[]",
+        all.into_iter()
+            .map(|one| text(one))
+            .collect::<Vec<_>>()
+            .join(", ")
+    )
 }

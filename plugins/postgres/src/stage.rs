@@ -1,8 +1,8 @@
 //! Staging tables. One holds a transaction's rows from precommit to commit.
 //!
-//! No record can be rejected after the decision. So a staging table refuses every row that the target
-//! would refuse, and `precommit` looks for what else could stop the commit. If the target refuses rows
-//! all the same, `sift` sets them aside.
+//! No record can be rejected after the decision. So a staging table refuses every row that the
+//! target would refuse, and `precommit` looks for what else could stop the commit. If the target
+//! refuses rows all the same, `sift` sets them aside.
 
 mod changes;
 mod fit;
@@ -44,67 +44,153 @@ fn relation(label: &str) -> String {
     format!("weir.{}", table(label))
 }
 
-/// The staging table has the target's checks, its generated columns, and the indexes in which an entry
-/// can fail. Until the precommit it also has the omitted columns, because a default can fail, too.
-pub(crate) fn create(db: &mut Connection, config: &Config, target: &Table, label: &str) -> Result<(), Error> {
+/// The staging table has the target's checks, its generated columns, and the indexes in which an
+/// entry can fail. Until the precommit it also has the omitted columns, because a default can fail,
+/// too.
+pub(crate) fn create(
+    db: &mut Connection,
+    config: &Config,
+    target: &Table,
+    label: &str,
+) -> Result<(), Error> {
     let stage = relation(label);
     let (key, has_deletes) = (&target.mapping.key, target.mapping.deletes.is_some());
-    let checks = if has_deletes { "" } else { "including constraints" };
-    let mut sql = vec![format!("create table {stage} (like {} {checks} including generated including storage)", config.relation())];
+    let checks = if has_deletes {
+        ""
+    } else {
+        "including constraints"
+    };
+    let mut sql = vec![format!(
+        "create table {stage} (like {} {checks} including generated including storage)",
+        config.relation()
+    )];
     if has_deletes {
-        sql.push(format!("alter table {stage} {}", sparing_deletes(db, config, target)?.join(", ")));
+        sql.push(format!(
+            "alter table {stage} {}",
+            sparing_deletes(db, config, target)?.join(", ")
+        ));
     }
-    sql.extend(table::fallible_indexes(db, config)?.iter().map(|index| format!("create index on {stage} {index}")));
-    for (column, kind) in target.kinds.iter().filter(|(column, _)| target.mapping.defaulted.contains(column)) {
+    sql.extend(
+        table::fallible_indexes(db, config)?
+            .iter()
+            .map(|index| format!("create index on {stage} {index}")),
+    );
+    for (column, kind) in target
+        .kinds
+        .iter()
+        .filter(|(column, _)| target.mapping.defaulted.contains(column))
+    {
         match &kind.default {
-            Some(_) if kind.default_has_effects => sql.push(format!("alter table {stage} drop {} cascade", name(column))),
-            Some(default) => sql.push(format!("alter table {stage} alter {} set default {default}", name(column))),
+            Some(_) if kind.default_has_effects => {
+                sql.push(format!("alter table {stage} drop {} cascade", name(column)))
+            }
+            Some(default) => sql.push(format!(
+                "alter table {stage} alter {} set default {default}",
+                name(column)
+            )),
             None => {}
         }
     }
-    sql.extend(key.iter().chain(&config.keys.version).map(|column| format!("alter table {stage} alter {} set not null", name(column))));
+    sql.extend(
+        key.iter()
+            .chain(&config.keys.version)
+            .map(|column| format!("alter table {stage} alter {} set not null", name(column))),
+    );
     if !key.is_empty() {
-        sql.push(format!("alter table {stage} add {ORDER} bigint generated always as identity (cache 10000)"));
-        sql.extend((config.keys.missing_fields == Missing::Default).then(|| format!("alter table {stage} add {MISSING} text[]")));
+        sql.push(format!(
+            "alter table {stage} add {ORDER} bigint generated always as identity (cache 10000)"
+        ));
+        sql.extend(
+            (config.keys.missing_fields == Missing::Default)
+                .then(|| format!("alter table {stage} add {MISSING} text[]")),
+        );
     }
-    let numbers = target.kinds.iter().map(|(column, kind)| (column.clone(), kind.number)).collect();
-    let note = serde_json::to_string(&Note { table: fit::id(db, &config.relation())?, numbers }).map_err(broken)?;
+    let numbers = target
+        .kinds
+        .iter()
+        .map(|(column, kind)| (column.clone(), kind.number))
+        .collect();
+    let note = serde_json::to_string(&Note {
+        table: fit::id(db, &config.relation())?,
+        numbers,
+    })
+    .map_err(broken)?;
     sql.push(format!("comment on table {stage} is {}", text(&note)));
     db.run(&sql.join(";")).map(drop)
 }
 
 /// A delete has only its key. These changes give the staging table the target's checks, and its NOT
 /// NULL, for the other rows alone.
-fn sparing_deletes(db: &mut Connection, config: &Config, target: &Table) -> Result<Vec<String>, Error> {
+fn sparing_deletes(
+    db: &mut Connection,
+    config: &Config,
+    target: &Table,
+) -> Result<Vec<String>, Error> {
     let mut checks: Vec<(String, String)> = db.list(&format!(
         "json_build_array(conname, pg_get_expr(conbin, conrelid)) from pg_constraint c
-         where conrelid = {}::regclass and contype = 'c' and to_json(c) ->> 'conenforced' is distinct from 'false'",
+         where conrelid = {}::regclass and contype = 'c' and to_json(c) ->> 'conenforced' is \
+         distinct from 'false'",
         text(&config.relation())
     ))?;
     let mut changes = vec![format!("add {MARK} boolean not null")];
-    let is_given = |column: &String| target.mapping.written.iter().any(|one| one.column == *column && one.part != Part::Value);
-    for column in target.not_null.iter().filter(|column| !is_given(column) && !target.mapping.defaulted.contains(column)) {
+    let is_given = |column: &String| {
+        target
+            .mapping
+            .written
+            .iter()
+            .any(|one| one.column == *column && one.part != Part::Value)
+    };
+    for column in target
+        .not_null
+        .iter()
+        .filter(|column| !is_given(column) && !target.mapping.defaulted.contains(column))
+    {
         changes.push(format!("alter {} drop not null", name(column)));
-        checks.push((format!("{column} is not null"), format!("{} is not null", name(column))));
+        checks.push((
+            format!("{column} is not null"),
+            format!("{} is not null", name(column)),
+        ));
     }
-    changes.extend(checks.iter().map(|(check, holds)| format!("add constraint {} check ({MARK} or ({holds}))", name(check))));
+    changes.extend(checks.iter().map(|(check, holds)| {
+        format!("add constraint {} check ({MARK} or ({holds}))", name(check))
+    }));
     Ok(changes)
 }
 
 /// The statements that end the writer's transaction. They leave only the written columns.
 pub(crate) fn closing(target: &Table, label: &str) -> String {
-    let drop = |column: &String| format!("alter table {} drop if exists {} cascade;", relation(label), name(column));
-    target.mapping.defaulted.iter().map(drop).collect::<String>() + "commit"
+    let drop = |column: &String| {
+        format!(
+            "alter table {} drop if exists {} cascade;",
+            relation(label),
+            name(column)
+        )
+    };
+    target
+        .mapping
+        .defaulted
+        .iter()
+        .map(drop)
+        .collect::<String>()
+        + "commit"
 }
 
-/// A migration that waited for the writer runs between precommit and commit. This waits for it, tries
-/// the commit, and rolls that back. After an error, the records are read again for the changed table.
-pub(crate) fn rehearse(db: &mut Connection, config: &Config, handle: &Handle, patience: Duration) -> Result<(), Error> {
+/// A migration that waited for the writer runs between precommit and commit. This waits for it,
+/// tries the commit, and rolls that back. After an error, the records are read again for the
+/// changed table.
+pub(crate) fn rehearse(
+    db: &mut Connection,
+    config: &Config,
+    handle: &Handle,
+    patience: Duration,
+) -> Result<(), Error> {
     let (stage, target) = (relation(&handle.label), config.relation());
     db.run("begin")?;
     locks::hold(db, config, patience)?;
     let tried = Fit::find(db, &stage, &target).and_then(|fit| match fit.dropped.first() {
-        Some(column) if config.keys.unknown_fields == Unknown::Reject => Err(unavailable(format!("column {column:?} was dropped"))),
+        Some(column) if config.keys.unknown_fields == Unknown::Reject => {
+            Err(unavailable(format!("column {column:?} was dropped")))
+        }
         _ => Mover::new(db, config, handle, &fit)?.run(db, None)?,
     });
     tried.map_err(|error| Error {
@@ -120,30 +206,53 @@ pub(crate) fn is_whole(db: &mut Connection, handle: &Handle) -> Result<bool, Err
     if db.value(&format!("to_regclass('{stage}') is null"))? {
         return Ok(false);
     }
-    Ok(db.run(&format!("lock {stage}; select count(*) from {stage}"))?.values == [handle.rows.to_string()])
+    Ok(db
+        .run(&format!("lock {stage}; select count(*) from {stage}"))?
+        .values
+        == [handle.rows.to_string()])
 }
 
 /// Ends the transaction that has marked the label as committed.
-pub(crate) fn move_and_commit(db: &mut Connection, config: &Config, handle: &Handle, deadline: Instant) -> Result<Reply, Error> {
+pub(crate) fn move_and_commit(
+    db: &mut Connection,
+    config: &Config,
+    handle: &Handle,
+    deadline: Instant,
+) -> Result<Reply, Error> {
     let (stage, target) = (relation(&handle.label), config.relation());
     let mut commit = || {
         db.run(&format!("lock only {target} in row exclusive mode"))?;
         let fit = Fit::find(db, &stage, &target)?;
         let takes_changes = handle.deletes.is_some() || handle.version.is_some();
-        let effects = takes_changes.then(|| changes::Changes::new(db, config, handle, &fit)?.effects(db, &stage)).transpose()?;
+        let effects = takes_changes
+            .then(|| changes::Changes::new(db, config, handle, &fit)?.effects(db, &stage))
+            .transpose()?;
         let refusals = sift::move_fitting(db, config, handle, &fit, deadline)?;
         let reply = db.run(&format!("drop table {stage}; commit"))?;
-        effects.into_iter().for_each(|effects| effects.report(&target));
+        effects
+            .into_iter()
+            .for_each(|effects| effects.report(&target));
         if let Some(refusals) = refusals {
             warn!("{refusals}");
         }
         for column in fit.dropped {
-            warn!("column {column:?} of {target} was dropped, so the rows of {} are committed without it", handle.label);
+            warn!(
+                "column {column:?} of {target} was dropped, so the rows of {} are committed \
+                 without it",
+                handle.label
+            );
         }
         Ok(reply)
     };
     commit().map_err(|error: Error| {
-        let advice = format!("the decided rows wait in {stage} until you change them, or the table or its rights to take them");
-        if error.kind == ErrorKind::Refused { error.with_advice(&advice) } else { error }
+        let advice = format!(
+            "the decided rows wait in {stage} until you change them, or the table or its rights \
+             to take them"
+        );
+        if error.kind == ErrorKind::Refused {
+            error.with_advice(&advice)
+        } else {
+            error
+        }
     })
 }

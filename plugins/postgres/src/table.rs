@@ -63,11 +63,24 @@ pub(crate) struct Kind {
 pub(crate) fn inspect(db: &mut Connection, config: &Config, input: &Input) -> Result<Table, Error> {
     db.run("savepoint inspect")?;
     let mut columns = columns(db, config)?;
-    for Column { kind, .. } in columns.iter_mut().filter(|column| input.format == Format::Csv && !column.kind.has_empty) {
-        kind.has_empty = kind.extension.as_ref().map_or(Ok(false), |name| takes_empty(db, name))?;
+    for Column { kind, .. } in columns
+        .iter_mut()
+        .filter(|column| input.format == Format::Csv && !column.kind.has_empty)
+    {
+        kind.has_empty = kind
+            .extension
+            .as_ref()
+            .map_or(Ok(false), |name| takes_empty(db, name))?;
     }
-    let kinds = columns.iter().map(|column| (column.name.clone(), column.kind.clone())).collect();
-    let not_null = columns.iter().filter(|column| column.not_null).map(|column| column.name.clone()).collect();
+    let kinds = columns
+        .iter()
+        .map(|column| (column.name.clone(), column.kind.clone()))
+        .collect();
+    let not_null = columns
+        .iter()
+        .filter(|column| column.not_null)
+        .map(|column| column.name.clone())
+        .collect();
     let mapping = Mapping::with_model(
         config.ddl,
         &config.model,
@@ -79,9 +92,13 @@ pub(crate) fn inspect(db: &mut Connection, config: &Config, input: &Input) -> Re
     )?;
     check_changes(db, config, &columns, &mapping)?;
     let is_soft = matches!(mapping.deletes, Some(Deletes::Soft(_)));
-    let marked = mapping.written.iter().filter(|one| is_soft && matches!(one.part, Part::Mark | Part::Version));
+    let marked = mapping
+        .written
+        .iter()
+        .filter(|one| is_soft && matches!(one.part, Part::Mark | Part::Version));
     let scope = format!(
-        "{}, sink as (select {} as written, {} as key, {} as deletes_rows, {} as marked, {} as stages, {} as trusts_triggers, {} as keeps_missing)",
+        "{}, sink as (select {} as written, {} as key, {} as deletes_rows, {} as marked, {} as \
+         stages, {} as trusts_triggers, {} as keeps_missing)",
         scope(config),
         name_array(mapping.columns()),
         name_array(&mapping.key),
@@ -91,45 +108,95 @@ pub(crate) fn inspect(db: &mut Connection, config: &Config, input: &Input) -> Re
         config.keys.trust_triggers,
         config.keys.mode == Mode::Upsert && config.keys.missing_fields == Missing::Default,
     );
-    let mut refuse = |query: &str, why: &str| match db.run(&format!("{scope}\n{query} limit 5"))?.values.join("; ") {
+    let mut refuse = |query: &str, why: &str| match db
+        .run(&format!("{scope}\n{query} limit 5"))?
+        .values
+        .join("; ")
+    {
         found if found.is_empty() => Ok(()),
         found => Err(refused(format!("{why} {}: {found}", config.relation()))),
     };
-    refuse(include_str!("table/hazards.sql"), "the sink cannot write to")?;
+    refuse(
+        include_str!("table/hazards.sql"),
+        "the sink cannot write to",
+    )?;
     if config.keys.mode != Mode::Prepared {
-        refuse(include_str!("table/staged_hazards.sql"), &staged_hazard(config))?;
+        refuse(
+            include_str!("table/staged_hazards.sql"),
+            &staged_hazard(config),
+        )?;
         plan_commit(db, config, &mapping)?;
     }
     db.run("rollback to inspect; release inspect")?;
-    Ok(Table { mapping, kinds, not_null, model: crate::ddl::model(&columns) })
+    Ok(Table {
+        mapping,
+        kinds,
+        not_null,
+        model: crate::ddl::model(&columns),
+    })
 }
 
 /// `prepared` takes neither deletes nor versions.
 fn staged_hazard(config: &Config) -> String {
     let takes_changes = config.keys.deleted.field().is_some() || config.keys.version.is_some();
-    format!("change the table{}; a staged commit could fail for ever in", if takes_changes { "" } else { " or use `mode: prepared`" })
+    format!(
+        "change the table{}; a staged commit could fail for ever in",
+        if takes_changes {
+            ""
+        } else {
+            " or use `mode: prepared`"
+        }
+    )
 }
 
 pub(crate) fn columns(db: &mut Connection, config: &Config) -> Result<Vec<Column>, Error> {
-    db.rows(&format!("{}, {}", scope(config), include_str!("table/columns.sql")))
+    db.rows(&format!(
+        "{}, {}",
+        scope(config),
+        include_str!("table/columns.sql")
+    ))
 }
 
 /// Checks the columns of `version` and `deleted`.
-fn check_changes(db: &mut Connection, config: &Config, columns: &[Column], mapping: &Mapping) -> Result<(), Error> {
-    let part = |name: &str| mapping.written.iter().find(|one| one.column == name).map_or(Part::Value, |one| one.part);
+fn check_changes(
+    db: &mut Connection,
+    config: &Config,
+    columns: &[Column],
+    mapping: &Mapping,
+) -> Result<(), Error> {
+    let part = |name: &str| {
+        mapping
+            .written
+            .iter()
+            .find(|one| one.column == name)
+            .map_or(Part::Value, |one| one.part)
+    };
     for Column { name, kind, .. } in columns {
-        let is_one_of = |others: &[&str]| !kind.is_array && !kind.is_range && NUMBERS.iter().chain(others).any(|base| *base == kind.base);
+        let is_one_of = |others: &[&str]| {
+            !kind.is_array
+                && !kind.is_range
+                && NUMBERS.iter().chain(others).any(|base| *base == kind.base)
+        };
         let why = match part(name) {
-            Part::Version if !is_one_of(&["date", "timestamp", "timestamptz"]) => "is the `version`, so it must be a number or a timestamp",
+            Part::Version if !is_one_of(&["date", "timestamp", "timestamptz"]) => {
+                "is the `version`, so it must be a number or a timestamp"
+            }
             Part::Mark if !is_one_of(&["bool", "bit", "text", "varchar", "bpchar"]) => {
                 "marks deleted rows, so it must be a boolean or a number"
             }
             _ => continue,
         };
-        return Err(refused(format!("column {name:?} {why}, and not {}", kind.declared)));
+        return Err(refused(format!(
+            "column {name:?} {why}, and not {}",
+            kind.declared
+        )));
     }
     if matches!(mapping.deletes, Some(Deletes::Soft(_))) && config.keys.version.is_some() {
-        tombstone::check(db, config, &tombstone::zeros(columns, |name| part(name) != Part::Value)?)?;
+        tombstone::check(
+            db,
+            config,
+            &tombstone::zeros(columns, |name| part(name) != Part::Value)?,
+        )?;
     }
     Ok(())
 }
@@ -141,15 +208,25 @@ fn takes_empty(db: &mut Connection, name: &str) -> Result<bool, Error> {
          exception when insufficient_privilege then perform set_config('weir.empty', 'yes', true);
                    when others then perform set_config('weir.empty', 'no', true); end"
     );
-    Ok(db.run(&format!("do {}; show weir.empty", text(&block)))?.values == ["yes"])
+    Ok(db
+        .run(&format!("do {}; show weir.empty", text(&block)))?
+        .values
+        == ["yes"])
 }
 
-/// Has the server prepare the statements of a staged commit, without running them. It then makes all
-/// checks that need no row, such as those of rights and of the replica identity.
+/// Has the server prepare the statements of a staged commit, without running them. It then makes
+/// all checks that need no row, such as those of rights and of the replica identity.
 fn plan_commit(db: &mut Connection, config: &Config, mapping: &Mapping) -> Result<(), Error> {
     let (table, list) = (config.relation(), names(mapping.columns()));
-    let mut sql = format!("explain insert into {table} ({list}) overriding system value select {list} from {table} where false");
-    let set: Vec<_> = mapping.columns().filter(|one| !mapping.key.contains(one)).map(|one| format!("{0} = t.{0}", name(one))).collect();
+    let mut sql = format!(
+        "explain insert into {table} ({list}) overriding system value select {list} from {table} \
+         where false"
+    );
+    let set: Vec<_> = mapping
+        .columns()
+        .filter(|one| !mapping.key.contains(one))
+        .map(|one| format!("{0} = t.{0}", name(one)))
+        .collect();
     if !mapping.key.is_empty() {
         sql += &format!(" on conflict ({}) do nothing", names(&mapping.key));
     }
@@ -160,14 +237,24 @@ fn plan_commit(db: &mut Connection, config: &Config, mapping: &Mapping) -> Resul
         sql += &format!("; explain delete from {table}");
     }
     db.queue_query(&sql)?;
-    db.reply()?.map(drop).map_err(|error| match error.is_about_the_statement() {
-        true => refused(format!("{} {table}: {}", staged_hazard(config), error.words)).with_code(error.code),
-        false => error.into(),
-    })
+    db.reply()?
+        .map(drop)
+        .map_err(|error| match error.is_about_the_statement() {
+            true => refused(format!(
+                "{} {table}: {}",
+                staged_hazard(config),
+                error.words
+            ))
+            .with_code(error.code),
+            false => error.into(),
+        })
 }
 
 pub(crate) fn exists(db: &mut Connection, config: &Config) -> Result<bool, Error> {
-    db.value(&format!("to_regclass({}) is not null", text(&config.relation())))
+    db.value(&format!(
+        "to_regclass({}) is not null",
+        text(&config.relation())
+    ))
 }
 
 /// Refuses a name that is no table, with its likely cause.
@@ -176,27 +263,48 @@ pub(crate) fn check_name(db: &mut Connection, config: &Config) -> Result<(), Err
     if exists(db, config)? {
         return Ok(());
     }
-    let similar = format!("select relnamespace::regnamespace::text, relname from pg_class where lower(relname) = lower({})", text(table));
-    let similar: Vec<String> = db.list(&format!("format('`schema: %s, table: %s`', a, b) from ({similar} limit 3) similar_names(a, b)"))?;
+    let similar = format!(
+        "select relnamespace::regnamespace::text, relname from pg_class where lower(relname) = \
+         lower({})",
+        text(table)
+    );
+    let similar: Vec<String> = db.list(&format!(
+        "format('`schema: %s, table: %s`', a, b) from ({similar} limit 3) similar_names(a, b)"
+    ))?;
     let advice = match table.split_once('.') {
-        Some((schema, table)) => format!("`table` takes no schema, so write `schema: {schema}, table: {table}`"),
-        None if similar.is_empty() => "create it or set `create: true`, or correct `database`, `schema` and `table`".into(),
+        Some((schema, table)) => {
+            format!("`table` takes no schema, so write `schema: {schema}, table: {table}`")
+        }
+        None if similar.is_empty() => {
+            "create it or set `create: true`, or correct `database`, `schema` and `table`".into()
+        }
         None => format!("names are exact, so write {}", similar.join(" or ")),
     };
-    Err(refused(format!("the table {table:?} does not exist in schema {schema:?}")).with_code("42P01").with_advice(&advice))
+    Err(refused(format!(
+        "the table {table:?} does not exist in schema {schema:?}"
+    ))
+    .with_code("42P01")
+    .with_advice(&advice))
 }
 
 /// The definition of each index that can refuse a single row, from `USING` or the columns on.
 pub(crate) fn fallible_indexes(db: &mut Connection, config: &Config) -> Result<Vec<String>, Error> {
-    Ok(db.run(&format!("{}\n{}", scope(config), include_str!("table/fallible_indexes.sql")))?.values)
+    Ok(db
+        .run(&format!(
+            "{}\n{}",
+            scope(config),
+            include_str!("table/fallible_indexes.sql")
+        ))?
+        .values)
 }
 
-/// Defines `root`, the table, and `tree`, the table with all its partitions. `pg_partition_tree` would
-/// lock each of them until the commit.
+/// Defines `root`, the table, and `tree`, the table with all its partitions. `pg_partition_tree`
+/// would lock each of them until the commit.
 fn scope(config: &Config) -> String {
     format!(
         "with recursive root as (select * from pg_class where oid = {}::regclass),
-         parts(id) as (select oid from root union all select inhrelid from parts join pg_inherits on inhparent = id
+         parts(id) as (select oid from root union all select inhrelid from parts join pg_inherits \
+         on inhparent = id
                        where (select relkind = 'p' from root)),
          tree as (select * from pg_class where oid = any(array(select id from parts)))",
         text(&config.relation())

@@ -22,7 +22,9 @@ type Checked = Result<(), &'static str>;
 
 /// The bit in the modifier of an interval that keeps its seconds, and so all greater fields.
 const SECONDS: i32 = 1 << 28;
-pub(crate) const NUMBERS: [&str; 7] = ["int2", "int4", "int8", "numeric", "float4", "float8", "money"];
+pub(crate) const NUMBERS: [&str; 7] = [
+    "int2", "int4", "int8", "numeric", "float4", "float8", "money",
+];
 
 pub(crate) struct Type {
     rule: Rule,
@@ -80,7 +82,15 @@ enum Float {
 }
 
 impl Type {
-    pub(crate) fn of(Column { name, kind, not_null, .. }: &Column, config: &Config) -> Result<Self, Error> {
+    pub(crate) fn of(
+        Column {
+            name,
+            kind,
+            not_null,
+            ..
+        }: &Column,
+        config: &Config,
+    ) -> Result<Self, Error> {
         let (modifier, round) = (kind.modifier, config.keys.round.contains(name));
         let takes_changes = config.keys.deleted.field().is_some();
         let shape = |clock| time::Shape::of(clock, kind.decimals(), round, config.keys.spelling());
@@ -95,16 +105,30 @@ impl Type {
             (Scalar::Float, _) => Rule::Float(Float::Real),
             (Scalar::Double, _) => Rule::Float(Float::Double),
             (Scalar::Time(clock, _), _) => Rule::Time(shape(clock)),
-            (_, "timetz") => Rule::Time(time::Shape { zone: true, ..shape(Clock::TimeOfDay) }),
-            (_, base @ ("bit" | "varbit")) if takes_changes => Rule::Bits((base == "bit").then_some(modifier.max(1) as usize)),
+            (_, "timetz") => Rule::Time(time::Shape {
+                zone: true,
+                ..shape(Clock::TimeOfDay)
+            }),
+            (_, base @ ("bit" | "varbit")) if takes_changes => {
+                Rule::Bits((base == "bit").then_some(modifier.max(1) as usize))
+            }
             (_, "name") => Rule::Bytes(MAX_NAME_BYTES),
             (_, "char") => Rule::Bytes(1),
-            (_, "money") => Rule::Money { scale: modifier.max(0) as usize, point: kind.point.unwrap_or('.'), round },
+            (_, "money") => Rule::Money {
+                scale: modifier.max(0) as usize,
+                point: kind.point.unwrap_or('.'),
+                round,
+            },
             (_, "vector") => Rule::Vector((!round).then_some(Float::Real)),
             (_, "halfvec") => Rule::Vector((!round).then_some(Float::Half)),
-            (_, "interval") if modifier < 0 || modifier & SECONDS != 0 => Rule::Interval { decimals: kind.decimals() },
+            (_, "interval") if modifier < 0 || modifier & SECONDS != 0 => Rule::Interval {
+                decimals: kind.decimals(),
+            },
             (_, "interval" | "record") => {
-                return Err(refused(format!("the type of column {name:?} may change values unseen; use another type, or `omit`")));
+                return Err(refused(format!(
+                    "the type of column {name:?} may change values unseen; use another type, or \
+                     `omit`"
+                )));
             }
             (_, base) => changes::Object::of(base).map_or(Rule::Any, Rule::Object),
         };
@@ -116,9 +140,16 @@ impl Type {
             is_range: kind.is_range,
             empty_is_null,
             is_number,
-            unknown: config.bytes().filter(|_| takes_changes).and_then(|bytes| changes::Unknown::of(kind, bytes)),
-            has_null_document: *not_null && matches!(rule, Rule::Json) && !kind.is_array && config.keys.takes_null_as_json(),
-            loss: changes::Loss::of(kind).filter(|_| !round && config.keys.deleted.field() == Some("__deleted")),
+            unknown: config
+                .bytes()
+                .filter(|_| takes_changes)
+                .and_then(|bytes| changes::Unknown::of(kind, bytes)),
+            has_null_document: *not_null
+                && matches!(rule, Rule::Json)
+                && !kind.is_array
+                && config.keys.takes_null_as_json(),
+            loss: changes::Loss::of(kind)
+                .filter(|_| !round && config.keys.deleted.field() == Some("__deleted")),
             decimal_mark: config.keys.decimal_mark,
         })
     }
@@ -142,13 +173,18 @@ impl Type {
     /// Like [`Type::write`], for such a number.
     #[inline(never)]
     pub(crate) fn write_marked(&self, text: &[u8], out: &mut Vec<u8>) -> Checked {
-        self.rule.write(number::with_point(text, self.decimal_mark)?.as_bytes(), out)
+        self.rule
+            .write(number::with_point(text, self.decimal_mark)?.as_bytes(), out)
     }
 
     /// Appends a string, a number or a boolean, without COPY's escapes.
     #[inline(always)]
     pub(crate) fn write(&self, value: &[u8], out: &mut Vec<u8>) -> Checked {
-        if self.is_array || self.is_range || self.unknown.is_some() { self.write_list(value, out) } else { self.rule.write(value, out) }
+        if self.is_array || self.is_range || self.unknown.is_some() {
+            self.write_list(value, out)
+        } else {
+            self.rule.write(value, out)
+        }
     }
 }
 
@@ -169,21 +205,40 @@ impl Rule {
     fn write_checked(self, value: &[u8], out: &mut Vec<u8>) -> Checked {
         match self {
             // The server itself refuses any excess but spaces.
-            Self::Characters(most) if value.ends_with(b" ") && String::from_utf8_lossy(value).chars().count() > most => Err(TOO_LONG),
-            Self::Bytes(most) if value.len() > most => Err(TOO_LONG),
-            Self::Integer { round } if value.iter().any(|byte| matches!(byte, b'.' | b'e' | b'E')) => return integer(value, round, out),
-            Self::Any | Self::Json | Self::Characters(_) | Self::Bytes(_) | Self::Integer { .. } | Self::Vector(_) | Self::Object(_) => {
-                Ok(())
+            Self::Characters(most)
+                if value.ends_with(b" ")
+                    && String::from_utf8_lossy(value).chars().count() > most =>
+            {
+                Err(TOO_LONG)
             }
+            Self::Bytes(most) if value.len() > most => Err(TOO_LONG),
+            Self::Integer { round }
+                if value.iter().any(|byte| matches!(byte, b'.' | b'e' | b'E')) =>
+            {
+                return integer(value, round, out);
+            }
+            Self::Any
+            | Self::Json
+            | Self::Characters(_)
+            | Self::Bytes(_)
+            | Self::Integer { .. }
+            | Self::Vector(_)
+            | Self::Object(_) => Ok(()),
             Self::Encoded(decoder) => return encoded(decoder, value, out),
             Self::Bits(length) => return changes::write_bits(length, value, out),
             Self::Scale(scale) => number::check_scale(value, scale),
-            Self::Money { scale, point, round } => return money(value, scale, point, round, out),
+            Self::Money {
+                scale,
+                point,
+                round,
+            } => return money(value, scale, point, round, out),
             Self::Float(float) => float.check(value),
             Self::Time(shape) => return years::write(shape, value, out),
             Self::Interval { decimals } => {
                 let mut fractions = value.split(|byte| *byte == b'.').skip(1);
-                fractions.try_for_each(|rest| time::skip_fraction(rest, decimals).map(drop)).ok_or(time::ROUNDED)
+                fractions
+                    .try_for_each(|rest| time::skip_fraction(rest, decimals).map(drop))
+                    .ok_or(time::ROUNDED)
             }
         }?;
         out.extend_from_slice(value);
@@ -211,18 +266,24 @@ fn integer(value: &[u8], round: bool, out: &mut Vec<u8>) -> Checked {
 /// The server reads an empty amount as 0. It skips the mark for thousands, which is a point in some
 /// countries.
 fn money(value: &[u8], scale: usize, point: char, round: bool, out: &mut Vec<u8>) -> Checked {
-    let amount = number::round(value, scale).ok_or("the amount is not a plain number, such as 1234.50")?;
+    let amount =
+        number::round(value, scale).ok_or("the amount is not a plain number, such as 1234.50")?;
     if !round {
         number::check_scale(value, scale as i64)?;
     }
-    out.extend_from_slice(amount.replace('.', point.encode_utf8(&mut [0; 4])).as_bytes());
+    out.extend_from_slice(
+        amount
+            .replace('.', point.encode_utf8(&mut [0; 4]))
+            .as_bytes(),
+    );
     Ok(())
 }
 
 fn encoded(decoder: bytes::Decoder, value: &[u8], out: &mut Vec<u8>) -> Checked {
-    let bytes = decoder
-        .decode(value)
-        .ok_or("the value is not base64, or not hexadecimal with `bytea: hex`; for PostgreSQL's own syntax, set `bytea: text`")?;
+    let bytes = decoder.decode(value).ok_or(
+        "the value is not base64, or not hexadecimal with `bytea: hex`; for PostgreSQL's own \
+         syntax, set `bytea: text`",
+    )?;
     out.extend_from_slice(b"\\x");
     bytes::write_hex(&bytes, out);
     Ok(())

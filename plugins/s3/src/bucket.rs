@@ -1,4 +1,5 @@
-//! The requests of the protocol. Those for many files run in parallel, and end at the first failure.
+//! The requests of the protocol. Those for many files run in parallel, and end at the first
+//! failure.
 
 use std::time::Duration;
 
@@ -22,7 +23,8 @@ pub(crate) enum Completion {
     Done,
     /// It is complete or aborted.
     Gone,
-    /// The parts have changed since they were listed, as they do while another committer completes them.
+    /// The parts have changed since they were listed, as they do while another committer completes
+    /// them.
     Disputed(Error),
 }
 
@@ -41,13 +43,20 @@ impl<P: Platform> Parts<P> {
     }
 
     pub(crate) fn add(&mut self, file: &File, part: weir_s3_link::Part) {
-        self.0.add(part.file, Call::upload_part(upload(file), part.number, part.bytes));
+        self.0.add(
+            part.file,
+            Call::upload_part(upload(file), part.number, part.bytes),
+        );
     }
 }
 
 impl<P: Platform> Bucket<P> {
     pub(crate) fn new(place: weir_s3::Bucket, link: Link<P>) -> Self {
-        Self { client: weir_s3::Client::new(place), link, has_bare_tags: false.into() }
+        Self {
+            client: weir_s3::Client::new(place),
+            link,
+            has_bare_tags: false.into(),
+        }
     }
 
     /// For messages.
@@ -57,9 +66,18 @@ impl<P: Platform> Bucket<P> {
 
     /// MinIO lists nothing below the key of an object. The credentials may lack the right to look.
     pub(crate) fn warn_if_hidden(&self) {
-        let Some((root, path)) = self.client.bucket().split_path() else { return };
-        if weir_s3::Client::new(root).run(&self.link, Call::exists(path).once()).unwrap_or(false) {
-            warn!("{} is also an object, so some stores hide the files below it from listings; remove it", self.client.bucket());
+        let Some((root, path)) = self.client.bucket().split_path() else {
+            return;
+        };
+        if weir_s3::Client::new(root)
+            .run(&self.link, Call::exists(path).once())
+            .unwrap_or(false)
+        {
+            warn!(
+                "{} is also an object, so some stores hide the files below it from listings; \
+                 remove it",
+                self.client.bucket()
+            );
         }
     }
 
@@ -83,22 +101,51 @@ impl<P: Platform> Bucket<P> {
     }
 
     /// Writes if the object has the tag, or without one if it is absent.
-    pub(crate) fn put_if(&self, key: &str, bytes: &[u8], tag: Option<&str>) -> Result<Option<Stored>, Error> {
-        let tag = tag.map(|tag| if self.has_bare_tags.get() { tag.trim_matches('"') } else { tag });
-        self.one(Call::put_if(key, Bytes::copy_from_slice(bytes), tag.map_or(Condition::Absent, Condition::Unchanged)))
+    pub(crate) fn put_if(
+        &self,
+        key: &str,
+        bytes: &[u8],
+        tag: Option<&str>,
+    ) -> Result<Option<Stored>, Error> {
+        let tag = tag.map(|tag| {
+            if self.has_bare_tags.get() {
+                tag.trim_matches('"')
+            } else {
+                tag
+            }
+        });
+        self.one(Call::put_if(
+            key,
+            Bytes::copy_from_slice(bytes),
+            tag.map_or(Condition::Absent, Condition::Unchanged),
+        ))
     }
 
-    pub(crate) fn exist<'a>(&self, keys: impl Iterator<Item = &'a str>) -> Result<Vec<bool>, Error> {
+    pub(crate) fn exist<'a>(
+        &self,
+        keys: impl Iterator<Item = &'a str>,
+    ) -> Result<Vec<bool>, Error> {
         self.all(keys.map(Call::exists), |answer| answer)
     }
 
-    /// Returns their ids. A file has no `Content-Encoding`, with which browsers would unpack it and keep its name.
-    pub(crate) fn create_uploads<'a>(&self, keys: impl Iterator<Item = &'a str>) -> Result<Vec<String>, Error> {
-        self.all(keys.map(|key| Call::create_upload(key).with_content_type(content_type(key))), |answer| answer)
+    /// Returns their ids. A file has no `Content-Encoding`, with which browsers would unpack it and
+    /// keep its name.
+    pub(crate) fn create_uploads<'a>(
+        &self,
+        keys: impl Iterator<Item = &'a str>,
+    ) -> Result<Vec<String>, Error> {
+        self.all(
+            keys.map(|key| Call::create_upload(key).with_content_type(content_type(key))),
+            |answer| answer,
+        )
     }
 
     /// Returns when the host has all parts, and those without an answer take at most `room_bytes`.
-    pub(crate) fn send_parts(&self, parts: &mut Parts<P>, room_bytes: usize) -> Result<Sent, Error> {
+    pub(crate) fn send_parts(
+        &self,
+        parts: &mut Parts<P>,
+        room_bytes: usize,
+    ) -> Result<Sent, Error> {
         while let Some((_, tag)) = parts.0.next(&self.client, &self.link, room_bytes)? {
             if tag?.is_none() {
                 return Ok(Sent::UploadGone);
@@ -109,39 +156,65 @@ impl<P: Platform> Bucket<P> {
 
     /// An upload that is gone has no parts.
     pub(crate) fn list_parts(&self, files: &[File]) -> Result<Vec<Vec<Part>>, Error> {
-        let first_pages = self.all(files.iter().map(|file| Call::list_parts_after(upload(file), None)), |answer| answer)?;
-        files.iter().zip(first_pages).map(|(file, page)| self.with_later_pages(file, page)).collect()
+        let first_pages = self.all(
+            files
+                .iter()
+                .map(|file| Call::list_parts_after(upload(file), None)),
+            |answer| answer,
+        )?;
+        files
+            .iter()
+            .zip(first_pages)
+            .map(|(file, page)| self.with_later_pages(file, page))
+            .collect()
     }
 
     /// A short list would make a whole upload look damaged.
-    fn with_later_pages(&self, file: &File, (mut parts, mut has_more): (Vec<Part>, bool)) -> Result<Vec<Part>, Error> {
+    fn with_later_pages(
+        &self,
+        file: &File,
+        (mut parts, mut has_more): (Vec<Part>, bool),
+    ) -> Result<Vec<Part>, Error> {
         while has_more {
             let last = parts.last().map(|part| part.number);
             let (page, goes_on) = self.one(Call::list_parts_after(upload(file), last))?;
             has_more = goes_on;
             parts.extend(page.into_iter().filter(|part| Some(part.number) > last));
             if has_more && parts.last().map(|part| part.number) == last {
-                return Err(weir_sdk::error::unavailable("the store repeats a page of an upload's parts"));
+                return Err(weir_sdk::error::unavailable(
+                    "the store repeats a page of an upload's parts",
+                ));
             }
         }
         Ok(parts)
     }
 
     pub(crate) fn complete(&self, files: &[(File, Vec<Part>)]) -> Result<Vec<Completion>, Error> {
-        self.all(files.iter().map(|(file, parts)| Call::complete_upload(upload(file), parts)), |answer| match answer {
-            Ok(true) => Ok(Completion::Done),
-            Ok(false) => Ok(Completion::Gone),
-            Err(error) if error.code == "InvalidPart" => Ok(Completion::Disputed(error)),
-            Err(error) => Err(error),
-        })
+        self.all(
+            files
+                .iter()
+                .map(|(file, parts)| Call::complete_upload(upload(file), parts)),
+            |answer| match answer {
+                Ok(true) => Ok(Completion::Done),
+                Ok(false) => Ok(Completion::Gone),
+                Err(error) if error.code == "InvalidPart" => Ok(Completion::Disputed(error)),
+                Err(error) => Err(error),
+            },
+        )
     }
 
     pub(crate) fn abort_uploads(&self, files: &[File]) -> Result<(), Error> {
-        self.all(files.iter().map(|file| Call::abort_upload(upload(file))), |answer| answer).map(drop)
+        self.all(
+            files.iter().map(|file| Call::abort_upload(upload(file))),
+            |answer| answer,
+        )
+        .map(drop)
     }
 
     pub(crate) fn one<T>(&self, call: Call<T>) -> Result<T, Error> {
-        self.all([call].into_iter(), |answer| answer)?.pop().ok_or_else(|| broken("a request has no answer"))
+        self.all([call].into_iter(), |answer| answer)?
+            .pop()
+            .ok_or_else(|| broken("a request has no answer"))
     }
 
     fn all<T, U>(
@@ -154,7 +227,10 @@ impl<P: Platform> Bucket<P> {
 }
 
 fn upload(file: &File) -> Upload<'_> {
-    Upload { name: &file.key, id: &file.upload }
+    Upload {
+        name: &file.key,
+        id: &file.upload,
+    }
 }
 
 fn content_type(key: &str) -> &'static str {

@@ -34,8 +34,8 @@ const LONGEST_NAME_BYTES: usize = 640;
 pub(crate) struct Raw {
     #[serde(flatten)]
     place: weir_s3::Config,
-    /// The start of each file's key below `url`: `<prefix>-<label>.<number>.<extension>`. It may have folders,
-    /// date parts such as `%Y`, and fields such as `{country}`.
+    /// The start of each file's key below `url`: `<prefix>-<label>.<number>.<extension>`. It may
+    /// have folders, date parts such as `%Y`, and fields such as `{country}`.
     #[schemars(extend("examples" = ["orders", "dt=%Y-%m-%d/country={country}/orders"]))]
     prefix: String,
     #[serde(flatten)]
@@ -45,12 +45,12 @@ pub(crate) struct Raw {
     /// The tags of each file.
     #[serde(default)]
     tags: std::collections::BTreeMap<String, String>,
-    /// The memory of a writer for records that the store has not yet confirmed. Above it, the largest files
-    /// end early. Keep the sink's `limits.memory` at twice this size and 64 MiB more.
+    /// The memory of a writer for records that the store has not yet confirmed. Above it, the
+    /// largest files end early. Keep the sink's `limits.memory` at twice this size and 64 MiB more.
     #[schemars(range(min = 1 << 20, max = 1 << 30), extend("default" = Limits::DEFAULT.buffer_bytes))]
     buffer_bytes: Option<usize>,
-    /// When the bucket's lifecycle rule deletes the notes in `_weir/`. It must exceed the longest outage.
-    /// Without it, Weir expects the notes to stay for ever.
+    /// When the bucket's lifecycle rule deletes the notes in `_weir/`. It must exceed the longest
+    /// outage. Without it, Weir expects the notes to stay for ever.
     #[schemars(extend("examples" = ["30d"]))]
     labels_kept: Option<Duration>,
     /// How long a request can still take effect after its sender is gone. From 100ms to 1h.
@@ -73,24 +73,47 @@ impl Raw {
     pub(crate) fn check(self, limits: Limits) -> Result<Config, Error> {
         if self.roll_interval.is_some() {
             return Err(refused(
-                "a bucket cannot join files, so this sink takes no `roll_interval`; remove it, and set a long `checkpoint.interval` such \
-                 as 5m instead",
+                "a bucket cannot join files, so this sink takes no `roll_interval`; remove it, \
+                 and set a long `checkpoint.interval` such as 5m instead",
             ));
         }
-        let tags: Vec<_> = self.tags.iter().map(|(name, value)| (name.as_str(), value.clone())).collect();
-        let place = self.place.check().and_then(|place| place.with_uploads(self.storage_class.as_deref(), &tags)).map_err(refused)?;
+        let tags: Vec<_> = self
+            .tags
+            .iter()
+            .map(|(name, value)| (name.as_str(), value.clone()))
+            .collect();
+        let place = self
+            .place
+            .check()
+            .and_then(|place| place.with_uploads(self.storage_class.as_deref(), &tags))
+            .map_err(refused)?;
         if place.key(&"x".repeat(LONGEST_NAME_BYTES)).is_err() {
-            return Err(refused("the path in `url` leaves too little of a key to the names of files; use at most 383 bytes"));
+            return Err(refused(
+                "the path in `url` leaves too little of a key to the names of files; use at most \
+                 383 bytes",
+            ));
         }
         let mut files = self.files.check(template(&self.prefix)?)?;
-        files.roll_bytes = Some(files.roll_bytes.map_or(limits.file_bytes, |bytes| bytes.min(limits.file_bytes)));
-        let labels_kept_s = self.labels_kept.map(|time| time.seconds(1..).ok_or_else(|| no_time("labels_kept", &time, "30d")));
-        let settle_ms =
-            self.settle.map(|time| time.ms(100..=MAX_SETTLE_MS).ok_or_else(|| no_time("settle", &time, "10s, from 100ms to 1h")));
+        files.roll_bytes = Some(
+            files
+                .roll_bytes
+                .map_or(limits.file_bytes, |bytes| bytes.min(limits.file_bytes)),
+        );
+        let labels_kept_s = self.labels_kept.map(|time| {
+            time.seconds(1..)
+                .ok_or_else(|| no_time("labels_kept", &time, "30d"))
+        });
+        let settle_ms = self.settle.map(|time| {
+            time.ms(100..=MAX_SETTLE_MS)
+                .ok_or_else(|| no_time("settle", &time, "10s, from 100ms to 1h"))
+        });
         Ok(Config {
             place,
             files,
-            limits: Limits { buffer_bytes: self.buffer_bytes.unwrap_or(limits.buffer_bytes), ..limits },
+            limits: Limits {
+                buffer_bytes: self.buffer_bytes.unwrap_or(limits.buffer_bytes),
+                ..limits
+            },
             labels_kept_s: labels_kept_s.transpose()?,
             settle_ms: settle_ms.transpose()?.unwrap_or(SETTLE_MS),
         })
@@ -100,13 +123,21 @@ impl Raw {
 fn template(prefix: &str) -> Result<Template, Error> {
     let invalid = |reason: &str| refused(format!("prefix cannot be {prefix:?}: {reason}"));
     // A value cannot begin a name with `_`, but it can complete one.
-    let may_spell_folder = prefix.split_once('{').is_some_and(|(start, _)| !start.is_empty() && note::FOLDER.starts_with(start));
+    let may_spell_folder = prefix
+        .split_once('{')
+        .is_some_and(|(start, _)| !start.is_empty() && note::FOLDER.starts_with(start));
     if prefix.starts_with(note::FOLDER) || may_spell_folder {
-        return Err(invalid("the folder `_weir/` holds the sink's notes, and a lifecycle rule may empty it; begin with another name"));
+        return Err(invalid(
+            "the folder `_weir/` holds the sink's notes, and a lifecycle rule may empty it; begin \
+             with another name",
+        ));
     }
     Template::parse(prefix).map_err(|reason| invalid(&reason))
 }
 
 fn no_time(key: &str, time: &Duration, example: &str) -> Error {
-    refused(format!("{key} cannot be {:?}; write a time such as {example}", time.0))
+    refused(format!(
+        "{key} cannot be {:?}; write a time such as {example}",
+        time.0
+    ))
 }

@@ -1,8 +1,8 @@
-//! Weir's sink for S3. Each file is a multipart upload, which stays invisible until a commit completes
-//! it. A note in the bucket lists a transaction's uploads, and says how it ended.
+//! Weir's sink for S3. Each file is a multipart upload, which stays invisible until a commit
+//! completes it. A note in the bucket lists a transaction's uploads, and says how it ended.
 //!
-//! Modules in reading order: `sink` has the calls of the contract. A `transaction` gets the bytes of its
-//! files from the SDK, and sends them. `settle` commits and aborts. Both follow the `note`.
+//! Modules in reading order: `sink` has the calls of the contract. A `transaction` gets the bytes
+//! of its files from the SDK, and sends them. `settle` commits and aborts. Both follow the `note`.
 //! `bucket` has their requests, which the crate in `link/` runs in parallel.
 
 mod bucket;
@@ -27,7 +27,10 @@ impl Plugin for sink::Sink<WasiClient> {
         documentation: include_str!("../README.md"),
         guarantee: Guarantee::ExactlyOnce,
         handle_formats: &[note::Handle::FORMAT],
-        needs: &[("wasi:http/outgoing-handler", "grant host:port of the store, and of any service that gives out its credentials")],
+        needs: &[(
+            "wasi:http/outgoing-handler",
+            "grant host:port of the store, and of any service that gives out its credentials",
+        )],
     };
     type Config = config::Raw;
 

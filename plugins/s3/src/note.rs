@@ -73,53 +73,101 @@ pub(crate) fn key(label: &str) -> String {
 }
 
 pub(crate) fn read(bucket: &Bucket<impl Platform>, label: &str) -> Result<Option<Stored>, Error> {
-    let Some(Object { body, etag }) = bucket.get(&key(label))? else { return Ok(None) };
+    let Some(Object { body, etag }) = bucket.get(&key(label))? else {
+        return Ok(None);
+    };
     let note = serde_json::from_slice(&body).map_err(|error| {
-        refused(format!("{} is no note of this version of the sink: {error}; restore it, or upgrade Weir", bucket.name_of(&key(label))))
+        refused(format!(
+            "{} is no note of this version of the sink: {error}; restore it, or upgrade Weir",
+            bucket.name_of(&key(label))
+        ))
     })?;
-    Ok(Some(Stored { note, expires: false, tag: etag }))
+    Ok(Some(Stored {
+        note,
+        expires: false,
+        tag: etag,
+    }))
 }
 
 /// Claims the label for a new transaction.
-pub(crate) fn create(bucket: &Bucket<impl Platform>, label: &str, id: String) -> Result<Stored, Error> {
-    match write(bucket, label, None, Note { state: State::Open, id: Some(id.clone()), files: Vec::new() })? {
+pub(crate) fn create(
+    bucket: &Bucket<impl Platform>,
+    label: &str,
+    id: String,
+) -> Result<Stored, Error> {
+    match write(
+        bucket,
+        label,
+        None,
+        Note {
+            state: State::Open,
+            id: Some(id.clone()),
+            files: Vec::new(),
+        },
+    )? {
         Write::Done(stored) => Ok(stored),
         Write::Lost(Some(found)) if found.note.id == Some(id) => Err(ended(label)),
-        Write::Lost(_) => Err(conflict(format!("the bucket already knows the label {label}"))),
+        Write::Lost(_) => Err(conflict(format!(
+            "the bucket already knows the label {label}"
+        ))),
     }
 }
 
 /// The error of a writer that finds its transaction aborted.
 pub(crate) fn ended(label: &str) -> Error {
-    unavailable(format!("the transaction {label} was aborted while it was being written, by another host or by the store"))
+    unavailable(format!(
+        "the transaction {label} was aborted while it was being written, by another host or by \
+         the store"
+    ))
 }
 
 /// Replaces `old`, or creates the note if there is no `old`.
-pub(crate) fn write(bucket: &Bucket<impl Platform>, label: &str, old: Option<&Stored>, note: Note) -> Result<Write, Error> {
-    let (bytes, old_tag) = (serde_json::to_vec(&note).map_err(broken)?, old.map(|old| old.tag.as_str()));
+pub(crate) fn write(
+    bucket: &Bucket<impl Platform>,
+    label: &str,
+    old: Option<&Stored>,
+    note: Note,
+) -> Result<Write, Error> {
+    let (bytes, old_tag) = (
+        serde_json::to_vec(&note).map_err(broken)?,
+        old.map(|old| old.tag.as_str()),
+    );
     for repeat in 0..=REPEATS {
         bucket.pause(repeat * REPEAT_PAUSE_MS);
         if let Some(written) = bucket.put_if(&key(label), &bytes, old_tag)? {
-            return Ok(Write::Done(Stored { note, expires: written.expiration.is_some(), tag: written.etag }));
+            return Ok(Write::Done(Stored {
+                note,
+                expires: written.expiration.is_some(),
+                tag: written.etag,
+            }));
         }
         // The bucket repeats a request whose answer was lost, so the other writer may be this one.
         match read(bucket, label)? {
             Some(found) if found.note == note => return Ok(Write::Done(found)),
-            found if found.as_ref().map(|found| &found.note) != old.map(|old| &old.note) => return Ok(Write::Lost(found)),
+            found if found.as_ref().map(|found| &found.note) != old.map(|old| &old.note) => {
+                return Ok(Write::Lost(found));
+            }
             _ => {}
         }
     }
     if old.is_some() && !bucket.has_bare_tags.replace(true) {
-        bucket
-            .has_bare_tags
-            .set(obeys_tags(bucket).inspect_err(|error| weir_sdk::warn!("cannot try ETags without quotes: {}", error.message)) == Ok(true));
+        bucket.has_bare_tags.set(
+            obeys_tags(bucket).inspect_err(|error| {
+                weir_sdk::warn!("cannot try ETags without quotes: {}", error.message)
+            }) == Ok(true),
+        );
         if bucket.has_bare_tags.get() {
             return write(bucket, label, old, note);
         }
     }
-    let header = if old.is_some() { "If-Match" } else { "If-None-Match" };
+    let header = if old.is_some() {
+        "If-Match"
+    } else {
+        "If-None-Match"
+    };
     Err(unavailable(format!(
-        "the store keeps refusing a write of {}, although its condition holds; check its support for `{header}`",
+        "the store keeps refusing a write of {}, although its condition holds; check its support \
+         for `{header}`",
         bucket.name_of(&key(label))
     )))
 }
@@ -127,18 +175,26 @@ pub(crate) fn write(bucket: &Bucket<impl Platform>, label: &str, old: Option<&St
 /// Tries a false and a true tag on an object of no importance.
 fn obeys_tags(bucket: &Bucket<impl Platform>) -> Result<bool, Error> {
     let key = format!("{FOLDER}conditions");
-    let tag = bucket.one(weir_s3::Call::put(&key, weir_s3::Bytes::from_static(b"{}")))?.etag;
-    Ok(bucket.put_if(&key, b"{}", Some(FALSE_TAG))?.is_none() && bucket.put_if(&key, b"{}", Some(&tag))?.is_some())
+    let tag = bucket
+        .one(weir_s3::Call::put(&key, weir_s3::Bytes::from_static(b"{}")))?
+        .etag;
+    Ok(bucket.put_if(&key, b"{}", Some(FALSE_TAG))?.is_none()
+        && bucket.put_if(&key, b"{}", Some(&tag))?.is_some())
 }
 
-/// Writes the same note again with each condition false. A store that takes one cannot settle races.
-pub(crate) fn check_conditions(bucket: &Bucket<impl Platform>, label: &str, stored: &Stored) -> Result<(), Error> {
+/// Writes the same note again with each condition false. A store that takes one cannot settle
+/// races.
+pub(crate) fn check_conditions(
+    bucket: &Bucket<impl Platform>,
+    label: &str,
+    stored: &Stored,
+) -> Result<(), Error> {
     let bytes = serde_json::to_vec(&stored.note).map_err(broken)?;
     for (header, tag) in [("If-None-Match", None), ("If-Match", Some(FALSE_TAG))] {
         if bucket.put_if(&key(label), &bytes, tag)?.is_some() {
             return Err(refused(format!(
-                "the store ignores `{header}` on a write, so records could be lost or doubled; use a store with conditional writes, \
-                 and no proxy that drops this header"
+                "the store ignores `{header}` on a write, so records could be lost or doubled; \
+                 use a store with conditional writes, and no proxy that drops this header"
             )));
         }
     }
@@ -157,7 +213,9 @@ impl Handle {
 
     /// Refuses the handle of another label.
     pub(crate) fn read(bytes: &[u8], label: &str) -> Result<Self, Error> {
-        let handle = serde_json::from_slice(bytes).ok().filter(|handle: &Self| handle.label == label);
+        let handle = serde_json::from_slice(bytes)
+            .ok()
+            .filter(|handle: &Self| handle.label == label);
         handle.ok_or_else(|| refused(format!("the handle does not belong to {label}")))
     }
 }

@@ -16,7 +16,10 @@ const NO_LABEL: &str = "probe.absent";
 pub(crate) fn reach(bucket: &Bucket<impl Platform>) -> Result<(), Error> {
     let key = note::key(NO_LABEL);
     if bucket.get(&key)?.is_some() {
-        return Err(refused(format!("{} exists, although the sink never writes it; check `endpoint`", bucket.name_of(&key))));
+        return Err(refused(format!(
+            "{} exists, although the sink never writes it; check `endpoint`",
+            bucket.name_of(&key)
+        )));
     }
     Ok(())
 }
@@ -28,12 +31,19 @@ pub(crate) fn run(bucket: &Bucket<impl Platform>) -> Result<(), Error> {
     bucket.warn_if_hidden();
     // A commit would miss these rights only after the decision. Stores differ in their answer to an
     // unknown id, so only a denial counts.
-    let upload = Upload { name: &key, id: "absent" };
+    let upload = Upload {
+        name: &key,
+        id: "absent",
+    };
     let denial = |error: Option<Error>| error.filter(|error| error.code == "AccessDenied");
     denial(bucket.one(Call::list_parts(upload).once()).err()).map_or(Ok(()), Err)?;
     denial(bucket.one(Call::abort_upload(upload).once()).err()).map_or(Ok(()), Err)?;
     // A policy may look at the encryption of the upload, which this one lacks.
-    if let Some(error) = denial(bucket.one(Call::upload_part(upload, 1, Bytes::new()).once()).err()) {
+    if let Some(error) = denial(
+        bucket
+            .one(Call::upload_part(upload, 1, Bytes::new()).once())
+            .err(),
+    ) {
         warn!("the sink may be unable to write: {}", error.message);
     }
     Ok(())

@@ -32,23 +32,38 @@ impl<P: Platform> Settling<'_, P> {
         let mut found = note::read(self.bucket, self.label)?;
         // Each turn finds the note in a later state.
         loop {
-            let Some(stored) = found.filter(|stored| stored.note.id.is_some()) else { return Ok(Verdict::Unknown) };
+            let Some(stored) = found.filter(|stored| stored.note.id.is_some()) else {
+                return Ok(Verdict::Unknown);
+            };
             if stored.note.id.as_deref() != Some(id) {
                 return Err(refused(format!(
-                    "the note of {} belongs to another transaction; see that no second ledger is a copy of this one",
+                    "the note of {} belongs to another transaction; see that no second ledger is \
+                     a copy of this one",
                     self.label
                 )));
             }
             found = match stored.note.state {
                 State::Committed => return Ok(Verdict::AlreadyCommitted),
-                State::Aborted => return self.bucket.abort_uploads(&stored.note.files).map(|()| Verdict::Lost),
+                State::Aborted => {
+                    return self
+                        .bucket
+                        .abort_uploads(&stored.note.files)
+                        .map(|()| Verdict::Lost);
+                }
                 State::Committing => return self.publish(&stored, None),
                 State::Open => {
                     let uploads = self.look_at(&stored.note.files)?;
-                    // An upload is also gone if another committer has completed it. This write then loses.
-                    let state = if uploads.iter().all(Option::is_some) { State::Committing } else { State::Aborted };
+                    // An upload is also gone if another committer has completed it. This write then
+                    // loses.
+                    let state = if uploads.iter().all(Option::is_some) {
+                        State::Committing
+                    } else {
+                        State::Aborted
+                    };
                     match self.change(&stored, state)? {
-                        Write::Done(stored) if state == State::Committing => return self.publish(&stored, Some(uploads)),
+                        Write::Done(stored) if state == State::Committing => {
+                            return self.publish(&stored, Some(uploads));
+                        }
                         Write::Done(stored) => Some(stored),
                         Write::Lost(found) => found,
                     }
@@ -61,14 +76,29 @@ impl<P: Platform> Settling<'_, P> {
         let mut found = note::read(self.bucket, self.label)?;
         loop {
             let written = match &found {
-                None => note::write(self.bucket, self.label, None, Note { state: State::Aborted, id: None, files: Vec::new() })?,
+                None => note::write(
+                    self.bucket,
+                    self.label,
+                    None,
+                    Note {
+                        state: State::Aborted,
+                        id: None,
+                        files: Vec::new(),
+                    },
+                )?,
                 Some(stored) => match stored.note.state {
                     State::Open => self.change(stored, State::Aborted)?,
                     State::Aborted => return self.bucket.abort_uploads(&stored.note.files),
-                    State::Committed => return Err(conflict(format!("{} is committed", self.label))),
+                    State::Committed => {
+                        return Err(conflict(format!("{} is committed", self.label)));
+                    }
                     // Under `at-most-once`, the host takes a conflict for a visible transaction.
                     State::Committing => {
-                        let rest = if self.publish(stored, None)? == Verdict::Unknown { ", but some of its files are missing" } else { "" };
+                        let rest = if self.publish(stored, None)? == Verdict::Unknown {
+                            ", but some of its files are missing"
+                        } else {
+                            ""
+                        };
                         return Err(conflict(format!("{} is committed{rest}", self.label)));
                     }
                 },
@@ -81,12 +111,24 @@ impl<P: Platform> Settling<'_, P> {
     }
 
     fn change(&self, stored: &Stored, state: State) -> Result<Write, Error> {
-        note::write(self.bucket, self.label, Some(stored), Note { state, ..stored.note.clone() })
+        note::write(
+            self.bucket,
+            self.label,
+            Some(stored),
+            Note {
+                state,
+                ..stored.note.clone()
+            },
+        )
     }
 
     fn look_at(&self, files: &[File]) -> Result<Vec<Whole>, Error> {
         let listed = self.bucket.list_parts(files)?;
-        Ok(files.iter().zip(listed).map(|(file, parts)| is_whole(file, &parts).then_some(parts)).collect())
+        Ok(files
+            .iter()
+            .zip(listed)
+            .map(|(file, parts)| is_whole(file, &parts).then_some(parts))
+            .collect())
     }
 
     /// Makes all files of a `committing` note visible. `uploads` saves a second look at them.
@@ -96,7 +138,9 @@ impl<P: Platform> Settling<'_, P> {
         while !missing.is_empty() {
             let is_last = self.bucket.now_ms() >= until_ms;
             // Another committer may have finished, and a reader may have taken the files since.
-            if note::read(self.bucket, self.label)?.is_some_and(|found| found.note.state == State::Committed) {
+            if note::read(self.bucket, self.label)?
+                .is_some_and(|found| found.note.state == State::Committed)
+            {
                 return Ok(Verdict::AlreadyCommitted);
             }
             if is_last {
@@ -105,14 +149,22 @@ impl<P: Platform> Settling<'_, P> {
             self.bucket.pause(LOOK_PAUSE_MS.min(self.patience_ms));
             (missing, failure) = self.complete(missing, None)?;
         }
-        let committed = Note { state: State::Committed, id: stored.note.id.clone(), files: Vec::new() };
+        let committed = Note {
+            state: State::Committed,
+            id: stored.note.id.clone(),
+            files: Vec::new(),
+        };
         // Only the note's expiry can make this write lose, and the files are visible then, too.
         note::write(self.bucket, self.label, Some(stored), committed).map(|_| Verdict::Committed)
     }
 
     /// Completes the whole uploads. Returns the files that are still not there, and the error of
     /// one of those that has an upload.
-    fn complete(&self, files: Vec<File>, uploads: Option<Vec<Whole>>) -> Result<(Vec<File>, Option<Error>), Error> {
+    fn complete(
+        &self,
+        files: Vec<File>,
+        uploads: Option<Vec<Whole>>,
+    ) -> Result<(Vec<File>, Option<Error>), Error> {
         let uploads = uploads.map_or_else(|| self.look_at(&files), Ok)?;
         let (mut whole, mut doubtful) = (Vec::new(), Vec::new());
         for (file, parts) in files.into_iter().zip(uploads) {
@@ -129,16 +181,22 @@ impl<P: Platform> Settling<'_, P> {
             }
         }
         // A key holds its label, so only this upload can have made the object.
-        let exist = self.bucket.exist(doubtful.iter().map(|(file, _)| file.key.as_str()))?;
-        let missing = doubtful.into_iter().zip(exist).filter(|(_, exists)| !exists);
-        let (missing, failures): (Vec<File>, Vec<Option<Error>>) = missing.map(|(doubtful, _)| doubtful).unzip();
+        let exist = self
+            .bucket
+            .exist(doubtful.iter().map(|(file, _)| file.key.as_str()))?;
+        let missing = doubtful
+            .into_iter()
+            .zip(exist)
+            .filter(|(_, exists)| !exists);
+        let (missing, failures): (Vec<File>, Vec<Option<Error>>) =
+            missing.map(|(doubtful, _)| doubtful).unzip();
         Ok((missing, failures.into_iter().flatten().next()))
     }
 
     fn report(&self, missing: &[File]) -> Verdict {
         warn!(
-            "{} files of {} have neither an upload nor an object. Either a reader has taken them, or something has aborted their \
-             uploads. Its other files are visible",
+            "{} files of {} have neither an upload nor an object. Either a reader has taken them, \
+             or something has aborted their uploads. Its other files are visible",
             missing.len(),
             self.label
         );
@@ -152,8 +210,12 @@ impl<P: Platform> Settling<'_, P> {
 /// SeaweedFS lists a dead upload as one without parts, so success alone says nothing. A store that
 /// compresses may list other sizes, but it has checked each part against its `Content-MD5`.
 fn is_whole(file: &File, parts: &[Part]) -> bool {
-    let is_consecutive = parts.iter().zip(1..).all(|(part, number)| part.number == number);
+    let is_consecutive = parts
+        .iter()
+        .zip(1..)
+        .all(|(part, number)| part.number == number);
     !parts.is_empty()
         && is_consecutive
-        && (Some(parts.len() as u64) == file.parts || Some(parts.iter().map(|part| part.size).sum()) == file.bytes)
+        && (Some(parts.len() as u64) == file.parts
+            || Some(parts.iter().map(|part| part.size).sum()) == file.bytes)
 }

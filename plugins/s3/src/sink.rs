@@ -2,7 +2,10 @@
 
 use weir_s3_link::{Files, Limits, Link, Platform};
 use weir_sdk::files::{Settings, Writer};
-use weir_sdk::{Batch, Error, Input, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict, Wishes, warn};
+use weir_sdk::{
+    Batch, Error, Input, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict, Wishes,
+    warn,
+};
 
 use crate::bucket::Bucket;
 use crate::config::{Config, Raw};
@@ -26,14 +29,26 @@ pub(crate) struct Sink<P> {
 
 impl<P: Platform> Sink<P> {
     /// A committer sends no request here.
-    pub(crate) fn new(raw: Raw, setup: &Setup, platform: P, limits: Limits) -> Result<(Self, Profile), Error> {
+    pub(crate) fn new(
+        raw: Raw,
+        setup: &Setup,
+        platform: P,
+        limits: Limits,
+    ) -> Result<(Self, Profile), Error> {
         let config = raw.check(limits)?;
         config.files.ask_for_headers();
         config.files.check_input(&setup.input, setup.role)?;
         if setup.role != Role::Committer {
-            config.place.warnings().iter().for_each(|warning| warn!("{warning}"));
+            config
+                .place
+                .warnings()
+                .iter()
+                .for_each(|warning| warn!("{warning}"));
         }
-        let bucket = Bucket::new(config.place.clone(), Link::new(platform, setup.call_limit_ms));
+        let bucket = Bucket::new(
+            config.place.clone(),
+            Link::new(platform, setup.call_limit_ms),
+        );
         match setup.role {
             Role::Probe => probe::run(&bucket)?,
             Role::Writer => probe::reach(&bucket)?,
@@ -43,18 +58,33 @@ impl<P: Platform> Sink<P> {
             ends: config.files.wants_ends(),
             timestamps: config.files.wants_timestamps(),
             max_batch_bytes: Settings::LARGE_BATCH_BYTES,
-            prepared_lifetime_s: Some(config.labels_kept_s.map_or(PREPARED_LIFETIME_S, |kept_s| kept_s.min(PREPARED_LIFETIME_S))),
+            prepared_lifetime_s: Some(config.labels_kept_s.map_or(PREPARED_LIFETIME_S, |kept_s| {
+                kept_s.min(PREPARED_LIFETIME_S)
+            })),
             settle_ms: config.settle_ms,
             labels_kept_s: config.labels_kept_s,
             ..Profile::new(config.place.target())
         };
         let patience_ms = config.settle_ms.min(setup.call_limit_ms / 2).into();
-        Ok((Self { bucket, config, input: setup.input.clone(), patience_ms, has_checked_store: false }, profile))
+        Ok((
+            Self {
+                bucket,
+                config,
+                input: setup.input.clone(),
+                patience_ms,
+                has_checked_store: false,
+            },
+            profile,
+        ))
     }
 
     fn settling<'a>(&'a mut self, label: &'a str) -> Settling<'a, P> {
         self.bucket.link.start_call();
-        Settling { bucket: &self.bucket, label, patience_ms: self.patience_ms }
+        Settling {
+            bucket: &self.bucket,
+            label,
+            patience_ms: self.patience_ms,
+        }
     }
 }
 
@@ -68,22 +98,43 @@ impl<P: Platform> weir_sdk::Sink for Sink<P> {
 
     fn begin(&mut self, Transaction { label, .. }: &Transaction) -> Result<Open<P>, Error> {
         self.bucket.link.start_call();
-        let Config { files, limits, labels_kept_s, .. } = &self.config;
+        let Config {
+            files,
+            limits,
+            labels_kept_s,
+            ..
+        } = &self.config;
         let writer = Writer::new(files, &self.input)?;
-        let stored = note::create(&self.bucket, label, format!("{:032x}", self.bucket.link.platform.random()?))?;
+        let stored = note::create(
+            &self.bucket,
+            label,
+            format!("{:032x}", self.bucket.link.platform.random()?),
+        )?;
         if !self.has_checked_store {
             note::check_conditions(&self.bucket, label, &stored)?;
             self.bucket.warn_about_store();
             if stored.expires && labels_kept_s.is_none() {
                 let notes = self.bucket.name_of(note::FOLDER);
-                warn!("a lifecycle rule deletes the notes in {notes}; set `labels_kept` to its time, which must exceed the longest outage");
+                warn!(
+                    "a lifecycle rule deletes the notes in {notes}; set `labels_kept` to its \
+                     time, which must exceed the longest outage"
+                );
             }
             self.has_checked_store = true;
         }
-        Ok(Open::new(label, stored, Files::new(writer, *limits), files.extension(self.input.format)))
+        Ok(Open::new(
+            label,
+            stored,
+            Files::new(writer, *limits),
+            files.extension(self.input.format),
+        ))
     }
 
-    fn invoke(&mut self, mut open: Open<P>, batch: Batch<'_>) -> Result<(Open<P>, Vec<Rejection>), Error> {
+    fn invoke(
+        &mut self,
+        mut open: Open<P>,
+        batch: Batch<'_>,
+    ) -> Result<(Open<P>, Vec<Rejection>), Error> {
         self.bucket.link.start_call();
         let rejections = open.invoke(&self.bucket, batch)?;
         Ok((open, rejections))
@@ -94,7 +145,11 @@ impl<P: Platform> weir_sdk::Sink for Sink<P> {
         open.precommit(&self.bucket)
     }
 
-    fn commit(&mut self, Transaction { label, .. }: &Transaction, handle: &[u8]) -> Result<Verdict, Error> {
+    fn commit(
+        &mut self,
+        Transaction { label, .. }: &Transaction,
+        handle: &[u8],
+    ) -> Result<Verdict, Error> {
         let handle = Handle::read(handle, label)?;
         self.settling(label).commit(&handle.id)
     }

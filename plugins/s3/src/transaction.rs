@@ -26,11 +26,27 @@ pub(crate) struct Open<P: Platform> {
 impl<P: Platform> Open<P> {
     /// `stored` is the new note.
     pub(crate) fn new(label: &str, stored: Stored, files: Files, extension: String) -> Self {
-        Self { label: label.to_owned(), extension, files, stored, noted: BTreeMap::new(), parts: Parts::new() }
+        Self {
+            label: label.to_owned(),
+            extension,
+            files,
+            stored,
+            noted: BTreeMap::new(),
+            parts: Parts::new(),
+        }
     }
 
-    pub(crate) fn invoke(&mut self, bucket: &Bucket<P>, batch: Batch<'_>) -> Result<Vec<Rejection>, Error> {
-        let now_ms = bucket.link.platform.wall_clock().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as i64);
+    pub(crate) fn invoke(
+        &mut self,
+        bucket: &Bucket<P>,
+        batch: Batch<'_>,
+    ) -> Result<Vec<Rejection>, Error> {
+        let now_ms = bucket
+            .link
+            .platform
+            .wall_clock()
+            .duration_since(UNIX_EPOCH)
+            .map_or(0, |since| since.as_millis() as i64);
         let rejections = self.files.writer.write(batch, now_ms)?;
         self.files.collect("use fewer folders in `prefix`")?;
         self.send(bucket, self.files.room_bytes())?;
@@ -41,18 +57,36 @@ impl<P: Platform> Open<P> {
         self.files.end_all()?;
         self.update_note(bucket)?;
         self.send(bucket, 0)?;
-        let handle = serde_json::to_vec(&Handle { label: self.label, id: self.stored.note.id.unwrap_or_default() }).map_err(broken)?;
-        Ok(Prepared { handle, records: self.files.writer.records().try_into().ok() })
+        let handle = serde_json::to_vec(&Handle {
+            label: self.label,
+            id: self.stored.note.id.unwrap_or_default(),
+        })
+        .map_err(broken)?;
+        Ok(Prepared {
+            handle,
+            records: self.files.writer.records().try_into().ok(),
+        })
     }
 
-    /// Sends the ready parts. Returns when the host has all their bytes, and those without an answer
-    /// take at most `room_bytes`.
+    /// Sends the ready parts. Returns when the host has all their bytes, and those without an
+    /// answer take at most `room_bytes`.
     fn send(&mut self, bucket: &Bucket<P>, room_bytes: usize) -> Result<(), Error> {
-        if self.files.ready.iter().any(|part| !self.noted.contains_key(&part.file)) {
+        if self
+            .files
+            .ready
+            .iter()
+            .any(|part| !self.noted.contains_key(&part.file))
+        {
             self.update_note(bucket)?;
         }
         for part in self.files.ready.drain(..) {
-            self.parts.add(self.noted.get(&part.file).and_then(|noted| self.stored.note.files.get(*noted)).ok_or_else(unknown_file)?, part);
+            self.parts.add(
+                self.noted
+                    .get(&part.file)
+                    .and_then(|noted| self.stored.note.files.get(*noted))
+                    .ok_or_else(unknown_file)?,
+                part,
+            );
         }
         self.await_parts(bucket, room_bytes)
     }
@@ -68,22 +102,40 @@ impl<P: Platform> Open<P> {
         }
     }
 
-    /// Creates the uploads that the ready parts lack. One write notes them, and the sizes of the ended files.
+    /// Creates the uploads that the ready parts lack. One write notes them, and the sizes of the
+    /// ended files.
     fn update_note(&mut self, bucket: &Bucket<P>) -> Result<(), Error> {
         // The limit on requests in flight holds for both kinds together.
         self.await_parts(bucket, 0)?;
         let all = self.files.all.iter().enumerate();
-        let new = all.clone().filter(|(index, file)| !self.noted.contains_key(index) && (file.has_ended || file.parts > 0));
-        let new: Vec<_> =
-            new.map(|(index, file)| (index, files::name(&file.stem, &self.label, Some(file.number), &self.extension))).collect();
+        let new = all.clone().filter(|(index, file)| {
+            !self.noted.contains_key(index) && (file.has_ended || file.parts > 0)
+        });
+        let new: Vec<_> = new
+            .map(|(index, file)| {
+                (
+                    index,
+                    files::name(&file.stem, &self.label, Some(file.number), &self.extension),
+                )
+            })
+            .collect();
         let uploads = bucket.create_uploads(new.iter().map(|(_, key)| key.as_str()))?;
         let mut note = self.stored.note.clone();
         for ((index, key), upload) in new.into_iter().zip(uploads) {
             self.noted.insert(index, note.files.len());
-            note.files.push(File { key, upload, bytes: None, parts: None });
+            note.files.push(File {
+                key,
+                upload,
+                bytes: None,
+                parts: None,
+            });
         }
         for (index, file) in all.filter(|(_, file)| file.has_ended) {
-            let noted = self.noted.get(&index).and_then(|noted| note.files.get_mut(*noted)).ok_or_else(unknown_file)?;
+            let noted = self
+                .noted
+                .get(&index)
+                .and_then(|noted| note.files.get_mut(*noted))
+                .ok_or_else(unknown_file)?;
             (noted.bytes, noted.parts) = (Some(file.bytes), Some(file.parts.max(1).into()));
         }
         if note == self.stored.note {

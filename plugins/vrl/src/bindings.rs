@@ -1,5 +1,11 @@
 //! Rust bindings for the contract in `wit/step`, generated at compile time.
-#![allow(missing_docs, unsafe_code, unreachable_pub, clippy::all, reason = "generated code has its own ways")]
+#![allow(
+    missing_docs,
+    unsafe_code,
+    unreachable_pub,
+    clippy::all,
+    reason = "generated code has its own ways"
+)]
 
 use super::Component;
 

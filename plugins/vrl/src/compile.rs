@@ -27,7 +27,10 @@ pub(crate) fn filter(text: &str) -> Result<Program, Error> {
     let result = program.final_type_info().result;
     let kind = result.kind().union(result.returns().clone());
     if !kind.is_boolean() {
-        let message = format!("a filter must give a boolean, but its type is {kind}; write a comparison, such as `.paid == true`");
+        let message = format!(
+            "a filter must give a boolean, but its type is {kind}; write a comparison, such as \
+             `.paid == true`"
+        );
         return Err(source.error(message, source.whole()));
     }
     Ok(program)
@@ -42,8 +45,11 @@ impl<'a> Source<'a> {
     /// Fails if VRL's parser could overflow the stack.
     fn new(pointer: &'static str, text: &'a str) -> Result<Self, Error> {
         let source = Self { pointer, text };
-        let Some(at) = nesting::too_deep_at(text) else { return Ok(source) };
-        let message = "this expression is too long or nested too deeply; split it with variables, or use `includes` for a list";
+        let Some(at) = nesting::too_deep_at(text) else {
+            return Ok(source);
+        };
+        let message = "this expression is too long or nested too deeply; split it with variables, \
+                       or use `includes` for a list";
         Err(source.error(message.to_owned(), at..at + 1))
     }
 
@@ -59,27 +65,68 @@ impl<'a> Source<'a> {
     }
 
     fn explain(&self, diagnostic: &Diagnostic) -> Error {
-        let Diagnostic { code, message, labels, notes, .. } = diagnostic;
-        let place = labels.iter().find(|label| label.primary).map_or(self.whole(), |label| label.span.range());
+        let Diagnostic {
+            code,
+            message,
+            labels,
+            notes,
+            ..
+        } = diagnostic;
+        let place = labels
+            .iter()
+            .find(|label| label.primary)
+            .map_or(self.whole(), |label| label.span.range());
         if *code == ExprCode::UndefinedFunction as usize
-            && let Some(name) = self.text.get(place.clone()).map(|name| name.trim_end_matches('!'))
+            && let Some(name) = self
+                .text
+                .get(place.clone())
+                .map(|name| name.trim_end_matches('!'))
             && let Some(reason) = functions::why_left_out(name)
         {
-            return self.error(format!("Weir leaves out the function `{name}`, because {reason}"), place);
+            return self.error(
+                format!("Weir leaves out the function `{name}`, because {reason}"),
+                place,
+            );
         }
         if self.text.get(place.clone()) == Some("'") {
-            return self.error("VRL does not take text in single quotes; use double quotes".to_owned(), place);
+            return self.error(
+                "VRL does not take text in single quotes; use double quotes".to_owned(),
+                place,
+            );
         }
-        let labels = labels.iter().map(|label| label.message.clone()).filter(|label| label != message);
-        let advice = notes.iter().filter(|note| matches!(note, Note::Hint(_) | Note::Example(_) | Note::CoerceValue | Note::Basic(_)));
+        let labels = labels
+            .iter()
+            .map(|label| label.message.clone())
+            .filter(|label| label != message);
+        let advice = notes.iter().filter(|note| {
+            matches!(
+                note,
+                Note::Hint(_) | Note::Example(_) | Note::CoerceValue | Note::Basic(_)
+            )
+        });
         let mut parts = vec![format!("{message} (VRL error E{code:03})")];
-        parts.extend(labels.chain(advice.map(Note::to_string)).map(|part| part.trim().to_owned()).filter(|part| !part.is_empty()));
+        parts.extend(
+            labels
+                .chain(advice.map(Note::to_string))
+                .map(|part| part.trim().to_owned())
+                .filter(|part| !part.is_empty()),
+        );
         if *code == ExprCode::FallibleExpression as usize {
-            parts.push("for example, `to_int!(.quantity)` gives a number or rejects the record".to_owned());
+            parts.push(
+                "for example, `to_int!(.quantity)` gives a number or rejects the record".to_owned(),
+            );
         } else if *code == ValueCode::ReadOnlyMutation as usize {
-            parts.push("a filter cannot change the record: compare with `==`, or use a `map`".to_owned());
-        } else if let Some(name) = self.text.get(place.clone()).filter(|_| *code == VariableCode::UndefinedVariable as usize) {
-            parts.push(format!("write `.{name}` for a field, or `\"{name}\"` for text"));
+            parts.push(
+                "a filter cannot change the record: compare with `==`, or use a `map`".to_owned(),
+            );
+        } else if let Some(name) = self
+            .text
+            .get(place.clone())
+            .filter(|_| *code == VariableCode::UndefinedVariable as usize)
+        {
+            parts.push(format!(
+                "write `.{name}` for a field, or `\"{name}\"` for text"
+            ));
         }
         self.error(parts.join("; ").replace(":; ", ": "), place)
     }
@@ -92,6 +139,13 @@ impl<'a> Source<'a> {
     fn error(&self, message: String, place: Range<usize>) -> Error {
         let start = self.text.floor_char_boundary(place.start);
         let end = self.text.ceil_char_boundary(place.end).max(start);
-        Error { message, span: Some(Span { pointer: self.pointer.to_owned(), start: start as u32, end: end as u32 }) }
+        Error {
+            message,
+            span: Some(Span {
+                pointer: self.pointer.to_owned(),
+                start: start as u32,
+                end: end as u32,
+            }),
+        }
     }
 }

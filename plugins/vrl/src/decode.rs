@@ -39,29 +39,51 @@ impl Text {
             Written::Text(Cow::Borrowed(text)) => self.string(text),
             Written::Text(Cow::Owned(text)) => text.into(),
             // VRL reads `-0` as a float.
-            Written::Number(number) if let Some(integer) = plain::units(number.as_bytes(), 0).filter(|_| number != "-0") => {
+            Written::Number(number)
+                if let Some(integer) =
+                    plain::units(number.as_bytes(), 0).filter(|_| number != "-0") =>
+            {
                 Value::Integer(integer)
             }
-            Written::Number(number) if let Some(Ok(float)) = plain::double(number.as_bytes()).map(NotNan::new) => Value::Float(float),
+            Written::Number(number)
+                if let Some(Ok(float)) = plain::double(number.as_bytes()).map(NotNan::new) =>
+            {
+                Value::Float(float)
+            }
             Written::Number(number) if let Ok(integer) = number.parse() => Value::Integer(integer),
             Written::Number(number) => {
                 numbers::check(number)?;
-                Value::Float(number.parse().ok().and_then(|float| NotNan::new(float).ok()).ok_or("cannot read the number")?)
+                Value::Float(
+                    number
+                        .parse()
+                        .ok()
+                        .and_then(|float| NotNan::new(float).ok())
+                        .ok_or("cannot read the number")?,
+                )
             }
             Written::Nested(text) => {
                 numbers::check(text)?;
-                serde_json::from_str(text).map_err(|error| format!("cannot read the value: {error}"))?
+                serde_json::from_str(text)
+                    .map_err(|error| format!("cannot read the value: {error}"))?
             }
         })
     }
 
     pub(crate) fn string(&self, text: &str) -> Value {
         let is_inside = self.0.as_bytes().as_ptr_range().contains(&text.as_ptr());
-        if is_inside { Value::String(self.0.slice_ref(text)) } else { text.into() }
+        if is_inside {
+            Value::String(self.0.slice_ref(text))
+        } else {
+            text.into()
+        }
     }
 
     /// Decodes only the used fields of an object, and also returns the others.
-    pub(crate) fn used<'a>(&self, written: &'a str, uses: &Uses) -> Result<(Value, Rest<'a>), String> {
+    pub(crate) fn used<'a>(
+        &self,
+        written: &'a str,
+        uses: &Uses,
+    ) -> Result<(Value, Rest<'a>), String> {
         if matches!(uses, Uses::All) || !written.starts_with('{') {
             return Ok((self.value(json::value(written))?, Rest::new()));
         }
@@ -76,7 +98,10 @@ impl Text {
             rest.extend((!inside.is_empty()).then_some((name, Unused::Inside(inside))));
         }
         // Without a placeholder, `del` with `compact` could take the object for empty.
-        if let Some((first, _)) = rest.iter().find(|(_, each)| matches!(each, Unused::Json(_))) {
+        if let Some((first, _)) = rest
+            .iter()
+            .find(|(_, each)| matches!(each, Unused::Json(_)))
+        {
             fields.insert(first.as_ref().into(), Value::Null);
         }
         Ok((Value::Object(fields), rest))
@@ -99,7 +124,9 @@ pub(crate) fn members(object: &str) -> Result<Vec<(Cow<'_, str>, &str)>, String>
 /// Only a name that cannot be decoded keeps its quotes.
 pub(crate) fn unicode(name: Cow<'_, str>) -> Result<Cow<'_, str>, String> {
     match name {
-        Cow::Borrowed(name) if name.starts_with('"') => Err(format!("the name {name:.60} is not valid Unicode")),
+        Cow::Borrowed(name) if name.starts_with('"') => {
+            Err(format!("the name {name:.60} is not valid Unicode"))
+        }
         name => Ok(name),
     }
 }
@@ -127,13 +154,19 @@ pub(crate) fn find<'a>(outer: &'a str, path: &[OwnedSegment]) -> Option<&'a str>
                 let mut last = None;
                 while cursor.has_more(b'}')? {
                     let (name, (written, _)) = (cursor.name()?, cursor.value()?);
-                    last = if is_same(name.as_bytes(), wanted.as_bytes()) { Some(written) } else { last };
+                    last = if is_same(name.as_bytes(), wanted.as_bytes()) {
+                        Some(written)
+                    } else {
+                        last
+                    };
                 }
                 last
             }
-            (b'[', OwnedSegment::Index(index)) => {
-                items(outer).nth(usize::try_from(*index).ok().or_else(|| items(outer).count().checked_add_signed(*index))?)
-            }
+            (b'[', OwnedSegment::Index(index)) => items(outer).nth(
+                usize::try_from(*index)
+                    .ok()
+                    .or_else(|| items(outer).count().checked_add_signed(*index))?,
+            ),
             _ => None,
         }
     })
@@ -146,14 +179,17 @@ pub(crate) fn items(list: &str) -> impl Iterator<Item = &str> {
     std::iter::from_fn(move || Some(cursor.has_more(b']')?.then(|| cursor.value())??.0))
 }
 
-/// Whether each part of a value can be decoded, so that none needs to be before the program asks for it.
+/// Whether each part of a value can be decoded, so that none needs to be before the program asks
+/// for it.
 pub(crate) fn is_readable(written: &str) -> bool {
     fn check(cursor: &mut Cursor<'_>, level: usize, text: &mut Vec<u8>) -> Option<()> {
         let Some(bracket @ (b'{' | b'[')) = cursor.peek() else {
             text.clear();
             return match cursor.value()? {
                 (_, true) => Some(()),
-                (string, _) if let [b'"', inside @ .., _] = string.as_bytes() => quick::unescape(inside, text),
+                (string, _) if let [b'"', inside @ .., _] = string.as_bytes() => {
+                    quick::unescape(inside, text)
+                }
                 (number, _) => numbers::check(number).ok(),
             };
         };
@@ -162,7 +198,11 @@ pub(crate) fn is_readable(written: &str) -> bool {
             if bracket == b'{' {
                 unicode(cursor.name()?).ok()?;
             }
-            check(cursor, Some(level + 1).filter(|level| *level < nesting::MAX_LEVELS - 1)?, text)?;
+            check(
+                cursor,
+                Some(level + 1).filter(|level| *level < nesting::MAX_LEVELS - 1)?,
+                text,
+            )?;
         }
         Some(())
     }

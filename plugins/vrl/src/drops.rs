@@ -12,7 +12,8 @@ thread_local! {
     static IS_DROPPING: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Whether a target need not return the value that it is removing. VRL's trait has no way to say that.
+/// Whether a target need not return the value that it is removing. VRL's trait has no way to say
+/// that.
 pub(crate) fn is_dropping() -> bool {
     IS_DROPPING.get()
 }
@@ -24,11 +25,25 @@ pub(crate) struct Drops(pub(crate) Vec<Span>);
 pub(crate) struct WithoutReading;
 
 impl Wrapper for WithoutReading {
-    fn compile(&self, inner: Box<dyn Function>, state: &TypeState, context: &mut FunctionCompileContext, list: ArgumentList) -> Compiled {
-        let is_drop = context.get_external_context().is_some_and(|Drops(places)| places.contains(&context.span()));
-        let (query, del) = (list.required_query("target")?, inner.compile(state, context, list)?);
+    fn compile(
+        &self,
+        inner: Box<dyn Function>,
+        state: &TypeState,
+        context: &mut FunctionCompileContext,
+        list: ArgumentList,
+    ) -> Compiled {
+        let is_drop = context
+            .get_external_context()
+            .is_some_and(|Drops(places)| places.contains(&context.span()));
+        let (query, del) = (
+            list.required_query("target")?,
+            inner.compile(state, context, list)?,
+        );
         Ok(match query.external_path().filter(|_| is_drop) {
-            Some(path) => Box::new(Drop { path: path.clone(), del }),
+            Some(path) => Box::new(Drop {
+                path: path.clone(),
+                del,
+            }),
             None => del,
         })
     }

@@ -1,5 +1,5 @@
-//! Makes `exists` ask for a field without reading it. VRL's own version reads the value, so a filter
-//! would reject a number that it never looks at.
+//! Makes `exists` ask for a field without reading it. VRL's own version reads the value, so a
+//! filter would reject a number that it never looks at.
 
 use vrl::path::OwnedTargetPath;
 use vrl::prelude::*;
@@ -10,7 +10,13 @@ use crate::wrapped::Wrapper;
 pub(crate) struct WithoutReading;
 
 impl Wrapper for WithoutReading {
-    fn compile(&self, inner: Box<dyn Function>, state: &TypeState, context: &mut FunctionCompileContext, list: ArgumentList) -> Compiled {
+    fn compile(
+        &self,
+        inner: Box<dyn Function>,
+        state: &TypeState,
+        context: &mut FunctionCompileContext,
+        list: ArgumentList,
+    ) -> Compiled {
         match list.required_query("field")?.external_path() {
             Some(path) => Ok(Exists(path.clone()).as_expr()),
             None => inner.compile(state, context, list),

@@ -33,31 +33,45 @@ pub(crate) fn all() -> Vec<Box<dyn Function>> {
     };
     all.push(Box::new(Wrapped(stdlib::Del, drops::WithoutReading)));
     all.push(Box::new(Wrapped(stdlib::Exists, exists::WithoutReading)));
-    all.push(Box::new(Wrapped(stdlib::ParseJson, Guard(guard::exact_json))));
-    all.push(Box::new(Wrapped(stdlib::ParseNginxLog, nginx::WithShortcut)));
+    all.push(Box::new(Wrapped(
+        stdlib::ParseJson,
+        Guard(guard::exact_json),
+    )));
+    all.push(Box::new(Wrapped(
+        stdlib::ParseNginxLog,
+        nginx::WithShortcut,
+    )));
     all.push(Box::new(Wrapped(stdlib::ParseSyslog, syslog::WithoutClock)));
     all.push(Box::new(Wrapped(stdlib::Set, Guard(guard::short_path))));
-    all.push(Box::new(Wrapped(stdlib::Unflatten, Guard(guard::short_keys))));
+    all.push(Box::new(Wrapped(
+        stdlib::Unflatten,
+        Guard(guard::short_keys),
+    )));
     all
 }
 
 pub(crate) fn why_left_out(name: &str) -> Option<&'static str> {
     Some(match name {
         "now" => {
-            "a replayed record must give the same output; take the time from the record, as in `parse_timestamp!(.created, \"%+\")`, \
-             or let the target add it, as with a column's default"
+            "a replayed record must give the same output; take the time from the record, as in \
+             `parse_timestamp!(.created, \"%+\")`, or let the target add it, as with a column's \
+             default"
         }
         "uuid_v4" | "uuid_v7" | "random_bytes" => {
-            "a replayed record must give the same output; derive an id from the fields that identify the record, as in \
-             `md5(encode_json([.shop, .order]))`"
+            "a replayed record must give the same output; derive an id from the fields that \
+             identify the record, as in `md5(encode_json([.shop, .order]))`"
         }
         "random_bool" | "random_float" | "random_int" => {
-            "a replayed record must give the same output; use a hash of the record, as in `mod(seahash(encode_json(.)), 10) == 0` for \
-             a tenth of the records"
+            "a replayed record must give the same output; use a hash of the record, as in \
+             `mod(seahash(encode_json(.)), 10) == 0` for a tenth of the records"
         }
-        "parse_linux_authorization" => "it needs the current year; use `parse_syslog`, which reads the same lines",
+        "parse_linux_authorization" => {
+            "it needs the current year; use `parse_syslog`, which reads the same lines"
+        }
         "parse_klog" => "it needs the current year; use `parse_regex`",
-        "shannon_entropy" => "its result can change, and a replayed record must give the same output",
+        "shannon_entropy" => {
+            "its result can change, and a replayed record must give the same output"
+        }
         "dns_lookup"
         | "reverse_dns"
         | "http_request"
@@ -74,7 +88,9 @@ pub(crate) fn why_left_out(name: &str) -> Option<&'static str> {
         "parse_xml" | "parse_ruby_hash" | "parse_yaml" | "parse_cbor" | "match_datadog_query" => {
             "Weir cannot check its input for deep nesting and long numbers"
         }
-        "parse_user_agent" | "encrypt" | "decrypt" | "encrypt_ip" | "decrypt_ip" => "its size would slow the start of every program",
+        "parse_user_agent" | "encrypt" | "decrypt" | "encrypt_ip" | "decrypt_ip" => {
+            "its size would slow the start of every program"
+        }
         _ => return None,
     })
 }

@@ -67,29 +67,64 @@ impl Reader {
         let format = match shape.format {
             Format::Json => Reading::Json(Layouts::default()),
             Format::Csv => {
-                let names = shape.columns.iter().map(String::as_str).enumerate().filter(|(_, name)| !name.is_empty());
+                let names = shape
+                    .columns
+                    .iter()
+                    .map(String::as_str)
+                    .enumerate()
+                    .filter(|(_, name)| !name.is_empty());
                 Reading::Csv(Order::new(names.collect(), program), shape.columns.len())
             }
-            Format::Lines | Format::Opaque => Reading::Text(Order::new(vec![(0, MESSAGE)], program)),
+            Format::Lines | Format::Opaque => {
+                Reading::Text(Order::new(vec![(0, MESSAGE)], program))
+            }
         };
-        Self { format, values: Vec::new(), spans: vec![0..0; program.spans] }
+        Self {
+            format,
+            values: Vec::new(),
+            spans: vec![0..0; program.spans],
+        }
     }
 
     /// `checked` is the same as `bytes`, if that is known to be UTF-8.
     #[inline]
-    pub(crate) fn cut<'a>(&mut self, bytes: &'a [u8], checked: Option<&'a str>, program: &Named) -> Result<Cut<'_, 'a>, String> {
-        let (text, values) = (checked.map_or_else(|| json::utf8(bytes), Ok), &mut self.values);
+    pub(crate) fn cut<'a>(
+        &mut self,
+        bytes: &'a [u8],
+        checked: Option<&'a str>,
+        program: &Named,
+    ) -> Result<Cut<'_, 'a>, String> {
+        let (text, values) = (
+            checked.map_or_else(|| json::utf8(bytes), Ok),
+            &mut self.values,
+        );
         let (order, layout) = match &mut self.format {
-            Reading::Json(layouts) => layouts.cut(text?, program, values, &mut self.spans).map(|layout| (&layout.order, Some(layout)))?,
-            Reading::Csv(order, count) => cut_row(bytes, text.is_ok(), *count, values).map(|()| (&*order, None))?,
+            Reading::Json(layouts) => layouts
+                .cut(text?, program, values, &mut self.spans)
+                .map(|layout| (&layout.order, Some(layout)))?,
+            Reading::Csv(order, count) => {
+                cut_row(bytes, text.is_ok(), *count, values).map(|()| (&*order, None))?
+            }
             Reading::Text(order) => {
-                checked.map_or_else(|| str::from_utf8(bytes), Ok).map_err(|error| format!("the record is not UTF-8: {error}"))?;
+                checked
+                    .map_or_else(|| str::from_utf8(bytes), Ok)
+                    .map_err(|error| format!("the record is not UTF-8: {error}"))?;
                 values.clear();
-                values.push(Place { written: 0..bytes.len(), form: Form::Text });
+                values.push(Place {
+                    written: 0..bytes.len(),
+                    form: Form::Text,
+                });
                 (&*order, None)
             }
         };
-        Ok(Cut { bytes, text: text.unwrap_or_default(), values, spans: &self.spans, order, layout })
+        Ok(Cut {
+            bytes,
+            text: text.unwrap_or_default(),
+            values,
+            spans: &self.spans,
+            order,
+            layout,
+        })
     }
 }
 
@@ -101,7 +136,8 @@ fn cut_row(row: &[u8], is_utf8: bool, count: usize, values: &mut Vec<Place>) -> 
     // The next byte that JSON escapes. One search passes many fields.
     let (mut start, mut special) = (0, json::plain_text(row, 0));
     for written in csv::split(row) {
-        let written = written.map_err(|_| format!("CSV field {} has a misplaced quote", values.len() + 1))?;
+        let written =
+            written.map_err(|_| format!("CSV field {} has a misplaced quote", values.len() + 1))?;
         let end = start + written.len();
         let form = match written {
             _ if !is_utf8 => Form::Csv,
@@ -109,13 +145,26 @@ fn cut_row(row: &[u8], is_utf8: bool, count: usize, values: &mut Vec<Place>) -> 
             [b'"', ..] if json::plain_text(row, start + 1) + 1 == end => Form::Spelt(written.len()),
             _ => Form::Csv,
         };
-        values.push(Place { written: start..end, form });
-        (start, special) = (end + 1, if special < end { json::plain_text(row, end) } else { special });
+        values.push(Place {
+            written: start..end,
+            form,
+        });
+        (start, special) = (
+            end + 1,
+            if special < end {
+                json::plain_text(row, end)
+            } else {
+                special
+            },
+        );
     }
     if values.len() == count {
         Ok(())
     } else {
-        Err(format!("the row has {} fields, but the CSV input names {count} columns", values.len()))
+        Err(format!(
+            "the row has {} fields, but the CSV input names {count} columns",
+            values.len()
+        ))
     }
 }
 

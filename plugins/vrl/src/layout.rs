@@ -1,5 +1,5 @@
-//! Cuts a JSON record into its values. Most records have the same names in the same order as an earlier one, and so share
-//! its [`Order`].
+//! Cuts a JSON record into its values. Most records have the same names in the same order as an
+//! earlier one, and so share its [`Order`].
 
 use std::cell::OnceCell;
 use std::ops::Range;
@@ -32,15 +32,16 @@ pub(crate) struct Layouts {
 }
 
 pub(crate) struct Layout {
-    /// It is learnt from the second record, because some names never come again. A value that the program names has the
-    /// place of its field.
+    /// It is learnt from the second record, because some names never come again. A value that the
+    /// program names has the place of its field.
     text: OnceCell<json::Layout<Option<usize>>>,
     pub(crate) order: Order,
     pub(crate) template: OnceCell<Option<Template>>,
 }
 
 impl Layouts {
-    /// Checks that the record is an object, replaces `values`, and sets the `spans` of the program's paths.
+    /// Checks that the record is an object, replaces `values`, and sets the `spans` of the
+    /// program's paths.
     #[inline]
     pub(crate) fn cut(
         &mut self,
@@ -49,29 +50,54 @@ impl Layouts {
         values: &mut Vec<Place>,
         spans: &mut [Range<usize>],
     ) -> Result<&Layout, String> {
-        let fits = self.known.get(self.last).and_then(|last| last.cut(record, program, values, spans)).is_some();
+        let fits = self
+            .known
+            .get(self.last)
+            .and_then(|last| last.cut(record, program, values, spans))
+            .is_some();
         if !fits {
             self.last = self.find(record, program, values)?;
         }
         let layout = self.known.get(self.last).ok_or("the layout is missing")?;
         if !fits {
-            layout.find_paths(record, program, values, spans).ok_or("a value is not valid JSON")?;
+            layout
+                .find_paths(record, program, values, spans)
+                .ok_or("a value is not valid JSON")?;
         }
         Ok(layout)
     }
 
     #[inline(never)]
-    fn find(&mut self, record: &str, program: &Named, values: &mut Vec<Place>) -> Result<usize, String> {
+    fn find(
+        &mut self,
+        record: &str,
+        program: &Named,
+        values: &mut Vec<Place>,
+    ) -> Result<usize, String> {
         if self.scan(record, values).is_none() {
             self.scan_fully(record, values)?;
         }
-        if let Some((index, layout)) = self.keys.get(&self.key).and_then(|index| Some((index, self.known.get(index)?))) {
+        if let Some((index, layout)) = self
+            .keys
+            .get(&self.key)
+            .and_then(|index| Some((index, self.known.get(index)?)))
+        {
             layout.text.get_or_init(|| {
                 let mut text = json::Layout::default();
-                if record.len() <= self.key.len() + values.iter().map(|value| value.written.len() + MAX_GAP_BYTES).sum::<usize>() {
-                    let mut notes = Vec::from_iter(values.iter().map(|value| (value.written.clone(), None)));
+                if record.len()
+                    <= self.key.len()
+                        + values
+                            .iter()
+                            .map(|value| value.written.len() + MAX_GAP_BYTES)
+                            .sum::<usize>()
+                {
+                    let mut notes =
+                        Vec::from_iter(values.iter().map(|value| (value.written.clone(), None)));
                     for (place, index) in layout.order.named.iter().enumerate() {
-                        index.and_then(|index| notes.get_mut(index)).into_iter().for_each(|(_, note)| *note = Some(place));
+                        index
+                            .and_then(|index| notes.get_mut(index))
+                            .into_iter()
+                            .for_each(|(_, note)| *note = Some(place));
                     }
                     text.learn(record.as_bytes(), notes);
                 }
@@ -82,7 +108,11 @@ impl Layouts {
         if self.known.len() == MAX_LAYOUTS || self.keys.bytes() > MAX_NAME_BYTES {
             (self.keys, self.known) = Default::default();
         }
-        let names = self.key.split(|byte| *byte == NAME_END).take(values.len()).map(|name| str::from_utf8(name).unwrap_or_default());
+        let names = self
+            .key
+            .split(|byte| *byte == NAME_END)
+            .take(values.len())
+            .map(|name| str::from_utf8(name).unwrap_or_default());
         self.known.push(Layout {
             text: OnceCell::new(),
             order: Order::new(names.enumerate().collect(), program),
@@ -107,7 +137,8 @@ impl Layouts {
         self.key.clear();
         values.clear();
         for (name, written) in json::members(record.as_bytes())? {
-            self.key.extend(decode::unicode(name)?.bytes().chain([NAME_END]));
+            self.key
+                .extend(decode::unicode(name)?.bytes().chain([NAME_END]));
             values.push(place(record, written, false));
         }
         Ok(())
@@ -121,21 +152,38 @@ impl Layout {
 
     /// Fails unless the record has this layout, and valid values.
     #[inline(always)]
-    fn cut(&self, text: &str, program: &Named, values: &mut Vec<Place>, spans: &mut [Range<usize>]) -> Option<()> {
+    fn cut(
+        &self,
+        text: &str,
+        program: &Named,
+        values: &mut Vec<Place>,
+        spans: &mut [Range<usize>],
+    ) -> Option<()> {
         let record = text.as_bytes();
         values.clear();
         let end = self.text.get()?.walk(record, 0, |start, place| {
             let rest = record.get(start..)?;
             let (length, form) = match rest.first()? {
-                b'-' | b'0'..=b'9' if let Some((length, spelt)) = numbers::plain_decimal(record, start) => {
+                b'-' | b'0'..=b'9'
+                    if let Some((length, spelt)) = numbers::plain_decimal(record, start) =>
+                {
                     (length, spelt.map_or(Form::Other, Form::Spelt))
                 }
-                first @ (b'{' | b'[') if let Some(field) = place.and_then(|place| program.fields.get(place)) => {
-                    field.paths.find(text, start, spans).map(|(end, is_plain)| (end - start, form(*first, end - start, is_plain)))?
+                first @ (b'{' | b'[')
+                    if let Some(field) = place.and_then(|place| program.fields.get(place)) =>
+                {
+                    field
+                        .paths
+                        .find(text, start, spans)
+                        .map(|(end, is_plain)| (end - start, form(*first, end - start, is_plain)))?
                 }
-                first => quick::value(record, start).map(|(end, is_plain)| (end - start, form(*first, end - start, is_plain)))?,
+                first => quick::value(record, start)
+                    .map(|(end, is_plain)| (end - start, form(*first, end - start, is_plain)))?,
             };
-            values.push(Place { written: start..start + length, form });
+            values.push(Place {
+                written: start..start + length,
+                form,
+            });
             Some(start + length)
         })?;
         (end == record.len()).then_some(())
@@ -143,9 +191,24 @@ impl Layout {
 
     /// For a record that was cut before its layout was known.
     #[inline(never)]
-    fn find_paths(&self, record: &str, program: &Named, values: &[Place], spans: &mut [Range<usize>]) -> Option<()> {
-        for (field, index) in program.fields.iter().zip(&self.order.named).filter(|(field, _)| !field.reads.is_empty()) {
-            if let Some(Place { written, form: Form::Nested | Form::Other }) = index.and_then(|index| values.get(index)) {
+    fn find_paths(
+        &self,
+        record: &str,
+        program: &Named,
+        values: &[Place],
+        spans: &mut [Range<usize>],
+    ) -> Option<()> {
+        for (field, index) in program
+            .fields
+            .iter()
+            .zip(&self.order.named)
+            .filter(|(field, _)| !field.reads.is_empty())
+        {
+            if let Some(Place {
+                written,
+                form: Form::Nested | Form::Other,
+            }) = index.and_then(|index| values.get(index))
+            {
                 field.paths.find(record, written.start, spans)?;
             }
         }
@@ -156,14 +219,20 @@ impl Layout {
 /// `written` is a part of the record.
 #[inline(always)]
 fn place(record: &str, written: &str, is_plain: bool) -> Place {
-    let (start, bytes) = (written.as_ptr().addr() - record.as_ptr().addr(), written.as_bytes());
+    let (start, bytes) = (
+        written.as_ptr().addr() - record.as_ptr().addr(),
+        written.as_bytes(),
+    );
     let form = match bytes.first() {
-        Some(b'-' | b'0'..=b'9') => {
-            numbers::plain_decimal(record.as_bytes(), start).and_then(|(_, spelt)| spelt).map_or(Form::Other, Form::Spelt)
-        }
+        Some(b'-' | b'0'..=b'9') => numbers::plain_decimal(record.as_bytes(), start)
+            .and_then(|(_, spelt)| spelt)
+            .map_or(Form::Other, Form::Spelt),
         first => form(first.copied().unwrap_or_default(), bytes.len(), is_plain),
     };
-    Place { written: start..start + bytes.len(), form }
+    Place {
+        written: start..start + bytes.len(),
+        form,
+    }
 }
 
 /// For all but numbers without an exponent.

@@ -29,7 +29,9 @@ mod wrapped;
 
 use std::cell::RefCell;
 
-use bindings::exports::weir::step::each::{self, Column, Description, Error, Guest, Passed, Setup, Shape};
+use bindings::exports::weir::step::each::{
+    self, Column, Description, Error, Guest, Passed, Setup, Shape,
+};
 use step::Step;
 
 struct Component;
@@ -56,10 +58,17 @@ impl Guest for Component {
     }
 
     fn apply(records: Column) -> Result<Passed, Error> {
-        STEP.with_borrow_mut(|step| step.as_mut().ok_or_else(|| error("called before open"))?.apply(records))
+        STEP.with_borrow_mut(|step| {
+            step.as_mut()
+                .ok_or_else(|| error("called before open"))?
+                .apply(records)
+        })
     }
 }
 
 fn error(message: impl Into<String>) -> Error {
-    Error { message: message.into(), span: None }
+    Error {
+        message: message.into(),
+        span: None,
+    }
 }

@@ -48,8 +48,12 @@ struct Query {
 
 impl Lookup {
     pub(crate) fn new(program: &ProgramInfo) -> Result<Self, String> {
-        let mut paths: Vec<_> =
-            program.target_queries.iter().filter(|each| each.prefix == PathPrefix::Event).map(|each| &each.path).collect();
+        let mut paths: Vec<_> = program
+            .target_queries
+            .iter()
+            .filter(|each| each.prefix == PathPrefix::Event)
+            .map(|each| &each.path)
+            .collect();
         paths.sort();
         paths.dedup();
         let (mut picker, mut queries) = (Picker::json(), Queries::default());
@@ -60,21 +64,54 @@ impl Lookup {
             }
             queries.all.push(Query::new(path, &mut picker)?);
         }
-        Ok(Self { picker, queries, verdicts: Verdicts::new(), metadata: Value::Object(ObjectMap::new()), placeholder: Value::Null })
+        Ok(Self {
+            picker,
+            queries,
+            verdicts: Verdicts::new(),
+            metadata: Value::Object(ObjectMap::new()),
+            placeholder: Value::Null,
+        })
     }
 
     /// Checks the record's syntax, and runs the filter unless its result is known.
-    pub(crate) fn passes(&mut self, record: &[u8], filter: impl FnOnce(&mut View) -> Result<bool, String>) -> Result<bool, String> {
+    pub(crate) fn passes(
+        &mut self,
+        record: &[u8],
+        filter: impl FnOnce(&mut View) -> Result<bool, String>,
+    ) -> Result<bool, String> {
         let picked = self.picker.pick(record)?;
-        let values = self.queries.all.iter().map(|query| picked.get(query.slot.as_ref()?).ok());
-        let key = if self.verdicts.is_resting() { None } else { verdicts::key(values) };
+        let values = self
+            .queries
+            .all
+            .iter()
+            .map(|query| picked.get(query.slot.as_ref()?).ok());
+        let key = if self.verdicts.is_resting() {
+            None
+        } else {
+            verdicts::key(values)
+        };
         if let Some(passes) = key.and_then(|key| self.verdicts.get(&key)) {
             return Ok(passes);
         }
         self.verdicts.count_miss();
-        self.queries.all.iter_mut().for_each(|query| drop(query.value.take()));
-        let Self { queries, metadata, placeholder, .. } = self;
-        let mut view = View { record, picked, queries, metadata, failure: OnceCell::new(), placeholder };
+        self.queries
+            .all
+            .iter_mut()
+            .for_each(|query| drop(query.value.take()));
+        let Self {
+            queries,
+            metadata,
+            placeholder,
+            ..
+        } = self;
+        let mut view = View {
+            record,
+            picked,
+            queries,
+            metadata,
+            failure: OnceCell::new(),
+            placeholder,
+        };
         let result = filter(&mut view);
         let passes = view.failure.into_inner().map_or(result, Err)?;
         if let Some(key) = key {
@@ -86,16 +123,38 @@ impl Lookup {
 
 impl Query {
     fn new(path: &OwnedValuePath, picker: &mut Picker) -> Result<Self, String> {
-        let names = path.segments.iter().map_while(|each| if let OwnedSegment::Field(name) = each { Some(name.as_str()) } else { None });
-        let quoted: Vec<_> = names.take(json::MAX_DEPTH).map(|name| serde_json::Value::from(name).to_string()).collect();
-        let slot = if quoted.is_empty() { None } else { Some(picker.want(&Field::path(&quoted.join("."))?)?) };
-        Ok(Self { path: path.clone(), slot, picked_segments: quoted.len(), value: OnceCell::new() })
+        let names = path.segments.iter().map_while(|each| {
+            if let OwnedSegment::Field(name) = each {
+                Some(name.as_str())
+            } else {
+                None
+            }
+        });
+        let quoted: Vec<_> = names
+            .take(json::MAX_DEPTH)
+            .map(|name| serde_json::Value::from(name).to_string())
+            .collect();
+        let slot = if quoted.is_empty() {
+            None
+        } else {
+            Some(picker.want(&Field::path(&quoted.join("."))?)?)
+        };
+        Ok(Self {
+            path: path.clone(),
+            slot,
+            picked_segments: quoted.len(),
+            value: OnceCell::new(),
+        })
     }
 }
 
 #[inline(always)]
 fn first_name(path: &OwnedValuePath) -> &[u8] {
-    if let Some(OwnedSegment::Field(name)) = path.segments.first() { name.as_bytes() } else { &[] }
+    if let Some(OwnedSegment::Field(name)) = path.segments.first() {
+        name.as_bytes()
+    } else {
+        &[]
+    }
 }
 
 #[derive(Debug)]
@@ -112,15 +171,27 @@ pub(crate) struct View<'a> {
 impl<'a> View<'a> {
     fn query(&self, path: &OwnedValuePath) -> Option<&'a Query> {
         let Queries { all, names, firsts } = self.queries;
-        let find = |first: usize| all.get(first..)?.iter().find(|query| is_same_path(&query.path.segments, &path.segments));
+        let find = |first: usize| {
+            all.get(first..)?
+                .iter()
+                .find(|query| is_same_path(&query.path.segments, &path.segments))
+        };
         // An interner may miss a name, or give it two numbers.
-        names.get(first_name(path)).and_then(|number| find(*firsts.get(number)?)).or_else(|| find(0))
+        names
+            .get(first_name(path))
+            .and_then(|number| find(*firsts.get(number)?))
+            .or_else(|| find(0))
     }
 
     fn read(&self, query: &Query) -> Result<Option<Value>, String> {
         if query.path.is_root() {
             let field = |(name, written): (Cow<str>, _)| {
-                Ok((name.as_ref().into(), Text::default().value(json::value(written)).map_err(in_field(&name))?))
+                Ok((
+                    name.as_ref().into(),
+                    Text::default()
+                        .value(json::value(written))
+                        .map_err(in_field(&name))?,
+                ))
             };
             return decode::members(json::utf8(self.record)?)?
                 .into_iter()
@@ -130,7 +201,10 @@ impl<'a> View<'a> {
         }
         match self.find(query) {
             Some(Written::Missing) => Ok(None),
-            found => Text::default().value(found).map(Some).map_err(|reason| in_field(&query.path.to_string())(reason)),
+            found => Text::default()
+                .value(found)
+                .map(Some)
+                .map_err(|reason| in_field(&query.path.to_string())(reason)),
         }
     }
 
@@ -140,9 +214,18 @@ impl<'a> View<'a> {
             Some(slot) => self.picked.get(slot).ok(),
             None => json::utf8(self.record).ok().map(Written::Nested),
         };
-        match (start, query.path.segments.get(query.picked_segments..).unwrap_or_default()) {
+        match (
+            start,
+            query
+                .path
+                .segments
+                .get(query.picked_segments..)
+                .unwrap_or_default(),
+        ) {
             (found, []) => found,
-            (Some(Written::Nested(outer)), inside) => json::value(decode::find(outer, inside).unwrap_or_default()),
+            (Some(Written::Nested(outer)), inside) => {
+                json::value(decode::find(outer, inside).unwrap_or_default())
+            }
             _ => Some(Written::Missing),
         }
     }
@@ -155,7 +238,10 @@ impl Target for View<'_> {
         }
         let fail = |reason| self.failure.set(reason).ok().and(None);
         Ok(match self.query(&at.path) {
-            Some(query) => query.value.get_or_init(|| self.read(query).unwrap_or_else(fail)).as_ref(),
+            Some(query) => query
+                .value
+                .get_or_init(|| self.read(query).unwrap_or_else(fail))
+                .as_ref(),
             None => self.failure.set(not_announced(at)).ok().and(None),
         })
     }
@@ -165,7 +251,9 @@ impl Target for View<'_> {
         if at.prefix == PathPrefix::Metadata {
             return Ok(self.metadata.get_mut(&at.path));
         }
-        let exists = self.query(&at.path).is_some_and(|query| self.find(query) != Some(Written::Missing));
+        let exists = self
+            .query(&at.path)
+            .is_some_and(|query| self.find(query) != Some(Written::Missing));
         Ok(exists.then_some(self.placeholder))
     }
 

@@ -30,10 +30,18 @@ pub(crate) fn too_deep_at(program: &str) -> Option<usize> {
                 cost += BRACKET_COST;
                 outer.push(cost);
             }
-            b')' | b']' | b'}' => cost = outer.pop().map_or(cost, |inside| inside - BRACKET_COST + 1),
+            b')' | b']' | b'}' => {
+                cost = outer.pop().map_or(cost, |inside| inside - BRACKET_COST + 1)
+            }
             b'\n' if after_operator || continues(program.get(at..)?) => continue,
             b'\n' | b';' | b',' => cost = outer.last().copied().unwrap_or(0),
-            b'a' | b'r' if program.get(at..).is_some_and(|rest| rest.starts_with("abort") || rest.starts_with("return")) => cost += 1,
+            b'a' | b'r'
+                if program.get(at..).is_some_and(|rest| {
+                    rest.starts_with("abort") || rest.starts_with("return")
+                }) =>
+            {
+                cost += 1
+            }
             _ => cost += usize::from(byte == b'.' || OPERATORS.contains(&byte)),
         }
         if cost > MAX_COST {
@@ -46,7 +54,10 @@ pub(crate) fn too_deep_at(program: &str) -> Option<usize> {
 
 /// Whether the next line may belong to the `if` before it.
 fn continues(rest: &str) -> bool {
-    let next = rest.lines().map(str::trim_start).find(|line| !line.is_empty() && !line.starts_with('#'));
+    let next = rest
+        .lines()
+        .map(str::trim_start)
+        .find(|line| !line.is_empty() && !line.starts_with('#'));
     next.is_some_and(|line| line.starts_with("else") || line.starts_with('{'))
 }
 

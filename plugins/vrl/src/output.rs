@@ -14,7 +14,9 @@ use crate::{nesting, numbers};
 /// After an error, `values` may hold a part of the output.
 pub(crate) fn write(record: &mut Record, cut: &Cut, values: &mut Column) -> Result<(), String> {
     match record.whole.take() {
-        Some(Value::Array(elements)) => elements.into_iter().try_for_each(|element| write_whole(element, values)),
+        Some(Value::Array(elements)) => elements
+            .into_iter()
+            .try_for_each(|element| write_whole(element, values)),
         Some(value) => write_whole(value, values),
         None => write_fields(&record.slots, cut, &mut values.bytes).map(|()| end_record(values)),
     }
@@ -46,9 +48,12 @@ fn write_fields(slots: &[Slot], cut: &Cut, out: &mut Vec<u8>) -> Result<(), Stri
             Entry::Kept(kept) => {
                 cut.order.write_label(kept, out);
                 let place = cut.values.get(kept.index).ok_or("a value is missing")?;
-                write_place(cut, place, out).map_err(|reason| in_field(cut.order.name(kept))(reason))?;
+                write_place(cut, place, out)
+                    .map_err(|reason| in_field(cut.order.name(kept))(reason))?;
             }
-            Entry::Named(place) => slots.get(*place).map_or(Ok(()), |slot| write_slot(slot, out))?,
+            Entry::Named(place) => slots
+                .get(*place)
+                .map_or(Ok(()), |slot| write_slot(slot, out))?,
         }
     }
     // The first label needs no comma.
@@ -98,7 +103,12 @@ fn write_text(cut: &Cut, place: &Place, out: &mut Vec<u8>) -> Result<(), String>
 }
 
 /// Merges both in the order of their names. `level` counts the objects and arrays around a value.
-fn write_object(fields: &ObjectMap, rest: &Rest, level: usize, out: &mut Vec<u8>) -> Result<(), String> {
+fn write_object(
+    fields: &ObjectMap,
+    rest: &Rest,
+    level: usize,
+    out: &mut Vec<u8>,
+) -> Result<(), String> {
     let inside = enter(level)?;
     let mut rest = rest.iter().peekable();
     out.push(b'{');
@@ -106,7 +116,10 @@ fn write_object(fields: &ObjectMap, rest: &Rest, level: usize, out: &mut Vec<u8>
         while let Some((name, unused)) = rest.next_if(|(each, _)| each.bytes().lt(name.bytes())) {
             write_unused(name, unused, inside, out)?;
         }
-        match (rest.next_if(|(each, _)| each.bytes().eq(name.bytes())), value) {
+        match (
+            rest.next_if(|(each, _)| each.bytes().eq(name.bytes())),
+            value,
+        ) {
             (Some((_, Unused::Inside(rest))), Value::Object(fields)) => {
                 write_field(name, out, |out| write_object(fields, rest, inside, out))
             }
@@ -120,7 +133,11 @@ fn write_object(fields: &ObjectMap, rest: &Rest, level: usize, out: &mut Vec<u8>
     Ok(())
 }
 
-fn write_field(name: &str, out: &mut Vec<u8>, write: impl FnOnce(&mut Vec<u8>) -> Result<(), String>) -> Result<(), String> {
+fn write_field(
+    name: &str,
+    out: &mut Vec<u8>,
+    write: impl FnOnce(&mut Vec<u8>) -> Result<(), String>,
+) -> Result<(), String> {
     json::write_name(name, out);
     write(out).map_err(in_field(name))
 }
@@ -142,26 +159,42 @@ fn write_array<T>(
 }
 
 fn enter(level: usize) -> Result<usize, String> {
-    if level < nesting::MAX_LEVELS { Ok(level + 1) } else { Err(nesting::too_deep()) }
+    if level < nesting::MAX_LEVELS {
+        Ok(level + 1)
+    } else {
+        Err(nesting::too_deep())
+    }
 }
 
 /// VRL would write U+FFFD for bad bytes, and null for infinity.
 fn write_value(value: &Value, level: usize, out: &mut Vec<u8>) -> Result<(), String> {
     match value {
         Value::String(text) => json::write_text(text, out),
-        Value::Bytes(bytes) => json::write_text(str::from_utf8(bytes).map_err(|_| "the value is not UTF-8; use `encode_base64`")?, out),
-        Value::Float(float) if float.is_infinite() => return Err("JSON cannot hold an infinite number".to_owned()),
+        Value::Bytes(bytes) => json::write_text(
+            str::from_utf8(bytes).map_err(|_| "the value is not UTF-8; use `encode_base64`")?,
+            out,
+        ),
+        Value::Float(float) if float.is_infinite() => {
+            return Err("JSON cannot hold an infinite number".to_owned());
+        }
         Value::Object(fields) => write_object(fields, &Rest::new(), level, out)?,
         Value::Array(items) => {
             let inside = enter(level)?;
-            write_array(items.iter(), out, |item, out| write_value(item, inside, out))?;
+            write_array(items.iter(), out, |item, out| {
+                write_value(item, inside, out)
+            })?;
         }
         other => serde_json::to_writer(out, other).map_err(|error| error.to_string())?,
     }
     Ok(())
 }
 
-fn write_unused(name: &str, unused: &Unused, level: usize, out: &mut Vec<u8>) -> Result<(), String> {
+fn write_unused(
+    name: &str,
+    unused: &Unused,
+    level: usize,
+    out: &mut Vec<u8>,
+) -> Result<(), String> {
     match unused {
         Unused::Json(written) => write_field(name, out, |out| write_kept(written, level, out)),
         // The program has emptied and removed this object.
@@ -172,11 +205,19 @@ fn write_unused(name: &str, unused: &Unused, level: usize, out: &mut Vec<u8>) ->
 /// Writes the value of an unused field. One with a number that VRL cannot hold stays as it is.
 #[inline(never)]
 fn write_kept(written: &str, level: usize, out: &mut Vec<u8>) -> Result<(), String> {
-    if written.starts_with('"') || !numbers::is_as_printed(written) && numbers::check(written).is_ok() {
+    if written.starts_with('"')
+        || !numbers::is_as_printed(written) && numbers::check(written).is_ok()
+    {
         return respell(written, level, out);
     }
     // Pretty-printed input has line ends between its tokens.
-    out.extend(written.bytes().map(|byte| if matches!(byte, b'\n' | b'\r') { b' ' } else { byte }));
+    out.extend(written.bytes().map(|byte| {
+        if matches!(byte, b'\n' | b'\r') {
+            b' '
+        } else {
+            byte
+        }
+    }));
     Ok(())
 }
 
@@ -193,7 +234,9 @@ fn respell(written: &str, level: usize, out: &mut Vec<u8>) -> Result<(), String>
         }
         [b'[', ..] => {
             let inside = enter(level)?;
-            write_array(decode::items(written), out, |item, out| respell(item, inside, out))?;
+            write_array(decode::items(written), out, |item, out| {
+                respell(item, inside, out)
+            })?;
         }
         word @ [b't' | b'f' | b'n', ..] => append(out, word),
         text @ [b'"', ..] if has_only_short_escapes(text) => append(out, text),
@@ -202,7 +245,9 @@ fn respell(written: &str, level: usize, out: &mut Vec<u8>) -> Result<(), String>
             quick::unescape(inside, &mut text).ok_or(NOT_UNICODE)?;
             json::write_text(json::utf8(&text)?, out);
         }
-        number if let Some((_, Some(length))) = numbers::plain_decimal(number, 0) => append(out, number.get(..length).unwrap_or(number)),
+        number if let Some((_, Some(length))) = numbers::plain_decimal(number, 0) => {
+            append(out, number.get(..length).unwrap_or(number))
+        }
         _ => write_value(&Text::default().value(json::value(written))?, level, out)?,
     }
     Ok(())

@@ -20,12 +20,19 @@ pub(crate) struct Paths {
 }
 
 impl Paths {
-    /// Adds the part of a path that a pass can follow. Returns the index of its span, and the number of its segments.
-    /// `spans` counts those of all fields.
+    /// Adds the part of a path that a pass can follow. Returns the index of its span, and the
+    /// number of its segments. `spans` counts those of all fields.
     pub(crate) fn add(&mut self, path: &[OwnedSegment], spans: &mut usize) -> (usize, usize) {
         // A negative index counts from the end.
-        let segments = path.iter().take(MAX_SEGMENTS).take_while(|segment| !matches!(segment, OwnedSegment::Index(..0))).count();
-        (self.span_of(path.get(..segments).unwrap_or_default(), spans), segments)
+        let segments = path
+            .iter()
+            .take(MAX_SEGMENTS)
+            .take_while(|segment| !matches!(segment, OwnedSegment::Index(..0)))
+            .count();
+        (
+            self.span_of(path.get(..segments).unwrap_or_default(), spans),
+            segments,
+        )
     }
 
     fn span_of(&mut self, path: &[OwnedSegment], spans: &mut usize) -> usize {
@@ -44,8 +51,17 @@ impl Paths {
 
     /// Like [`quick::value`], and it sets the spans. A missing path gets an empty one.
     #[inline(always)]
-    pub(crate) fn find(&self, record: &str, start: usize, spans: &mut [Range<usize>]) -> Option<(usize, bool)> {
-        let found = if self.inside.is_empty() { quick::value(record.as_bytes(), start) } else { self.find_inside(record, start, spans) }?;
+    pub(crate) fn find(
+        &self,
+        record: &str,
+        start: usize,
+        spans: &mut [Range<usize>],
+    ) -> Option<(usize, bool)> {
+        let found = if self.inside.is_empty() {
+            quick::value(record.as_bytes(), start)
+        } else {
+            self.find_inside(record, start, spans)
+        }?;
         if let Some(span) = self.span.and_then(|span| spans.get_mut(span)) {
             *span = start..found.0;
         }
@@ -53,8 +69,17 @@ impl Paths {
     }
 
     #[inline(never)]
-    fn find_inside(&self, record: &str, start: usize, spans: &mut [Range<usize>]) -> Option<(usize, bool)> {
-        const NO_PATHS: &Paths = &Paths { span: None, later_spans: Vec::new(), inside: Vec::new() };
+    fn find_inside(
+        &self,
+        record: &str,
+        start: usize,
+        spans: &mut [Range<usize>],
+    ) -> Option<(usize, bool)> {
+        const NO_PATHS: &Paths = &Paths {
+            span: None,
+            later_spans: Vec::new(),
+            inside: Vec::new(),
+        };
         // The last of two equal names wins.
         for span in &self.later_spans {
             *spans.get_mut(*span)? = 0..0;
@@ -70,7 +95,11 @@ impl Paths {
             if !cursor.has_more(if is_object { b'}' } else { b']' })? {
                 return Some((mark + 1, is_plain));
             }
-            let inner = match if is_object { Some(cursor.written_name()?) } else { None } {
+            let inner = match if is_object {
+                Some(cursor.written_name()?)
+            } else {
+                None
+            } {
                 None => self.inner(None, index),
                 Some((name, false)) => self.inner(Some(name), index),
                 Some((name, true)) => {
@@ -78,8 +107,15 @@ impl Paths {
                     self.with_escaped_name(name)
                 }
             };
-            let (end, is_inner_plain) = inner.unwrap_or(NO_PATHS).find(record, cursor.passed(), spans)?;
-            (cursor, is_plain, index) = (Cursor::at(record, end), is_plain && is_inner_plain, index + 1);
+            let (end, is_inner_plain) =
+                inner
+                    .unwrap_or(NO_PATHS)
+                    .find(record, cursor.passed(), spans)?;
+            (cursor, is_plain, index) = (
+                Cursor::at(record, end),
+                is_plain && is_inner_plain,
+                index + 1,
+            );
         }
     }
 
@@ -88,7 +124,9 @@ impl Paths {
     fn inner(&self, name: Option<&[u8]>, index: isize) -> Option<&Self> {
         for (segment, inner) in &self.inside {
             match (segment, name) {
-                (OwnedSegment::Field(wanted), Some(name)) if is_same(wanted.as_bytes(), name) => return Some(inner),
+                (OwnedSegment::Field(wanted), Some(name)) if is_same(wanted.as_bytes(), name) => {
+                    return Some(inner);
+                }
                 (OwnedSegment::Index(wanted), None) if *wanted == index => return Some(inner),
                 _ => {}
             }
@@ -112,7 +150,8 @@ pub(crate) fn is_same_path(one: &[OwnedSegment], other: &[OwnedSegment]) -> bool
     }
     for both in one.iter().zip(other) {
         match both {
-            (OwnedSegment::Field(one), OwnedSegment::Field(other)) if is_same(one.as_bytes(), other.as_bytes()) => {}
+            (OwnedSegment::Field(one), OwnedSegment::Field(other))
+                if is_same(one.as_bytes(), other.as_bytes()) => {}
             (OwnedSegment::Index(one), OwnedSegment::Index(other)) if one == other => {}
             _ => return false,
         }

@@ -1,5 +1,5 @@
-//! A record as a program sees it. Only the fields that the program names become values, and of an object or a list only
-//! the paths that it reads, until it changes one.
+//! A record as a program sees it. Only the fields that the program names become values, and of an
+//! object or a list only the paths that it reads, until it changes one.
 
 use std::cell::OnceCell;
 use std::mem::take;
@@ -34,7 +34,8 @@ pub(crate) struct Record<'a> {
 pub(crate) struct Slot<'a> {
     pub(crate) field: &'a Field,
     pub(crate) state: State<'a>,
-    /// While it is [`State::Written`]: for each of the field's `reads`, the text of its span, and its value. `None` is a missing one.
+    /// While it is [`State::Written`]: for each of the field's `reads`, the text of its span, and
+    /// its value. `None` is a missing one.
     reads: Vec<(&'a str, OnceCell<Option<Value>>)>,
 }
 
@@ -49,9 +50,24 @@ pub(crate) enum State<'a> {
 
 impl<'a> Record<'a> {
     pub(crate) fn new(program: &'a Named, text: &'a Text) -> Self {
-        let slot = |field: &'a Field| Slot { field, state: State::Missing, reads: vec![Default::default(); field.reads.len()] };
-        let (slots, metadata) = (program.fields.iter().map(slot).collect(), Value::Object(ObjectMap::new()));
-        Self { whole: None, slots, program, text, metadata, failure: OnceCell::new(), placeholder: Value::Null }
+        let slot = |field: &'a Field| Slot {
+            field,
+            state: State::Missing,
+            reads: vec![Default::default(); field.reads.len()],
+        };
+        let (slots, metadata) = (
+            program.fields.iter().map(slot).collect(),
+            Value::Object(ObjectMap::new()),
+        );
+        Self {
+            whole: None,
+            slots,
+            program,
+            text,
+            metadata,
+            failure: OnceCell::new(),
+            placeholder: Value::Null,
+        }
     }
 
     /// Fails if a path in the program leads to a value that VRL cannot hold.
@@ -62,8 +78,15 @@ impl<'a> Record<'a> {
         }
         if self.program.uses_all {
             let mut fields = ObjectMap::new();
-            for (name, place) in cut.order.kept().filter_map(|kept| Some((cut.order.name(kept), cut.values.get(kept.index)?))) {
-                fields.insert(name.into(), self.text.value(cut.value(place)).map_err(in_field(name))?);
+            for (name, place) in cut
+                .order
+                .kept()
+                .filter_map(|kept| Some((cut.order.name(kept), cut.values.get(kept.index)?)))
+            {
+                fields.insert(
+                    name.into(),
+                    self.text.value(cut.value(place)).map_err(in_field(name))?,
+                );
             }
             self.whole = Some(Value::Object(fields));
         }
@@ -77,12 +100,23 @@ impl<'a> Record<'a> {
             if matches!(place.form, Form::Nested) || is_nested && decode::is_readable(written) {
                 slot.state = State::Written(written);
                 for (read, found) in slot.field.reads.iter().zip(&mut slot.reads) {
-                    *found = (cut.spans.get(read.span).and_then(|span| cut.text.get(span.clone())).unwrap_or_default(), OnceCell::new());
+                    *found = (
+                        cut.spans
+                            .get(read.span)
+                            .and_then(|span| cut.text.get(span.clone()))
+                            .unwrap_or_default(),
+                        OnceCell::new(),
+                    );
                 }
             } else if is_nested {
                 slot.decode(written, self.text)?;
             } else {
-                slot.state = State::Decoded(self.text.value(cut.value(place)).map_err(in_field(&slot.field.name))?, Rest::new());
+                slot.state = State::Decoded(
+                    self.text
+                        .value(cut.value(place))
+                        .map_err(in_field(&slot.field.name))?,
+                    Rest::new(),
+                );
             }
         }
         Ok(())
@@ -91,22 +125,39 @@ impl<'a> Record<'a> {
     /// The value that holds all of a path, if no slot does.
     #[inline(always)]
     fn root(&mut self, prefix: PathPrefix) -> Option<&mut Value> {
-        if prefix == PathPrefix::Event { self.whole.as_mut() } else { Some(&mut self.metadata) }
+        if prefix == PathPrefix::Event {
+            self.whole.as_mut()
+        } else {
+            Some(&mut self.metadata)
+        }
     }
 
     /// The slot of a path's first field, and the rest of the path.
     #[inline(always)]
-    fn slot<'p>(&mut self, at: &'p OwnedTargetPath) -> Result<(&mut Slot<'a>, &'p [OwnedSegment]), String> {
-        let found = self.program.find(&at.path.segments).and_then(|(place, inside)| Some((self.slots.get_mut(place)?, inside)));
+    fn slot<'p>(
+        &mut self,
+        at: &'p OwnedTargetPath,
+    ) -> Result<(&mut Slot<'a>, &'p [OwnedSegment]), String> {
+        let found = self
+            .program
+            .find(&at.path.segments)
+            .and_then(|(place, inside)| Some((self.slots.get_mut(place)?, inside)));
         found.ok_or_else(|| fail(&self.failure, not_announced(at)))
     }
 
     /// The same, with the field decoded.
-    fn open<'p>(&mut self, at: &'p OwnedTargetPath) -> Result<(&mut Slot<'a>, &'p [OwnedSegment]), String> {
-        let found = self.program.find(&at.path.segments).and_then(|(place, inside)| Some((self.slots.get_mut(place)?, inside)));
+    fn open<'p>(
+        &mut self,
+        at: &'p OwnedTargetPath,
+    ) -> Result<(&mut Slot<'a>, &'p [OwnedSegment]), String> {
+        let found = self
+            .program
+            .find(&at.path.segments)
+            .and_then(|(place, inside)| Some((self.slots.get_mut(place)?, inside)));
         let (slot, inside) = found.ok_or_else(|| fail(&self.failure, not_announced(at)))?;
         if let State::Written(written) = slot.state {
-            slot.decode(written, self.text).map_err(|reason| fail(&self.failure, reason))?;
+            slot.decode(written, self.text)
+                .map_err(|reason| fail(&self.failure, reason))?;
         }
         Ok((slot, inside))
     }
@@ -114,7 +165,9 @@ impl<'a> Record<'a> {
 
 impl<'a> Slot<'a> {
     fn decode(&mut self, written: &'a str, text: &Text) -> Result<(), String> {
-        let (value, rest) = text.used(written, &self.field.uses).map_err(in_field(&self.field.name))?;
+        let (value, rest) = text
+            .used(written, &self.field.uses)
+            .map_err(in_field(&self.field.name))?;
         self.state = State::Decoded(value, rest);
         Ok(())
     }
@@ -122,11 +175,18 @@ impl<'a> Slot<'a> {
 
 impl Target for Record<'_> {
     fn target_get(&self, at: &OwnedTargetPath) -> Result<Option<&Value>, String> {
-        if let Some(root) = if at.prefix == PathPrefix::Event { self.whole.as_ref() } else { Some(&self.metadata) } {
+        if let Some(root) = if at.prefix == PathPrefix::Event {
+            self.whole.as_ref()
+        } else {
+            Some(&self.metadata)
+        } {
             return Ok(root.get(&at.path));
         }
         let unknown = || fail(&self.failure, not_announced(at));
-        let found = self.program.find(&at.path.segments).and_then(|(place, inside)| Some((self.slots.get(place)?, inside)));
+        let found = self
+            .program
+            .find(&at.path.segments)
+            .and_then(|(place, inside)| Some((self.slots.get(place)?, inside)));
         let (slot, inside) = found.ok_or_else(unknown)?;
         Ok(match &slot.state {
             State::Missing => None,
@@ -134,12 +194,19 @@ impl Target for Record<'_> {
             State::Decoded(value, _) => value.get(inside),
             State::Written(_) => {
                 let mut reads = slot.field.reads.iter().zip(&slot.reads);
-                let (read, (span, known)) = reads.find(|(read, _)| is_same_path(&read.path, inside)).ok_or_else(unknown)?;
+                let (read, (span, known)) = reads
+                    .find(|(read, _)| is_same_path(&read.path, inside))
+                    .ok_or_else(unknown)?;
                 let find = || match inside.get(read.segments..)? {
                     [] => Some(*span).filter(|span| !span.is_empty()),
                     rest => decode::find(span, rest),
                 };
-                let value = |found| self.text.value(json::value(found)).map_err(|reason| fail(&self.failure, reason)).ok();
+                let value = |found| {
+                    self.text
+                        .value(json::value(found))
+                        .map_err(|reason| fail(&self.failure, reason))
+                        .ok()
+                };
                 known.get_or_init(|| find().and_then(value)).as_ref()
             }
         })
@@ -150,10 +217,28 @@ impl Target for Record<'_> {
         let exists = match self.root(at.prefix) {
             Some(root) => root.contains(&at.path),
             None => match self.slot(at)? {
-                (Slot { state: State::Missing, .. }, _) => false,
+                (
+                    Slot {
+                        state: State::Missing,
+                        ..
+                    },
+                    _,
+                ) => false,
                 (_, []) => true,
-                (Slot { state: State::Written(written), .. }, inside) => decode::find(written, inside).is_some(),
-                (Slot { state: State::Decoded(value, _), .. }, inside) => value.contains(inside),
+                (
+                    Slot {
+                        state: State::Written(written),
+                        ..
+                    },
+                    inside,
+                ) => decode::find(written, inside).is_some(),
+                (
+                    Slot {
+                        state: State::Decoded(value, _),
+                        ..
+                    },
+                    inside,
+                ) => value.contains(inside),
             },
         };
         Ok(exists.then_some(&mut self.placeholder))
@@ -165,14 +250,24 @@ impl Target for Record<'_> {
             (None, 0) => self.whole = Some(value),
             (None, 1) => self.slot(at)?.0.state = State::Decoded(value, Rest::new()),
             (None, _) => match self.open(at)? {
-                (Slot { state: State::Decoded(outer, _), .. }, inside) => drop(outer.insert(inside, value)),
+                (
+                    Slot {
+                        state: State::Decoded(outer, _),
+                        ..
+                    },
+                    inside,
+                ) => drop(outer.insert(inside, value)),
                 (slot, inside) => slot.state = State::Decoded(value.at_path(inside), Rest::new()),
             },
         }
         Ok(())
     }
 
-    fn target_remove(&mut self, at: &OwnedTargetPath, compact: bool) -> Result<Option<Value>, String> {
+    fn target_remove(
+        &mut self,
+        at: &OwnedTargetPath,
+        compact: bool,
+    ) -> Result<Option<Value>, String> {
         if let Some(root) = self.root(at.prefix) {
             return Ok(root.remove(&at.path, compact));
         }
@@ -181,12 +276,15 @@ impl Target for Record<'_> {
             return Ok(None);
         }
         let (slot, inside) = self.open(at)?;
-        let State::Decoded(mut outer, rest) = take(&mut slot.state) else { return Ok(None) };
+        let State::Decoded(mut outer, rest) = take(&mut slot.state) else {
+            return Ok(None);
+        };
         if inside.is_empty() {
             return Ok(Some(outer));
         }
         let removed = outer.remove(inside, compact);
-        let is_empty = outer.as_object().is_some_and(ObjectMap::is_empty) || outer.as_array().is_some_and(<[Value]>::is_empty);
+        let is_empty = outer.as_object().is_some_and(ObjectMap::is_empty)
+            || outer.as_array().is_some_and(<[Value]>::is_empty);
         if !(compact && removed.is_some() && is_empty) {
             slot.state = State::Decoded(outer, rest);
         }

@@ -1,5 +1,6 @@
-//! A `map` that only renames, copies, sets or drops top-level fields looks at no value. So VRL runs once for each layout,
-//! on placeholders. Its output is a template, into which the values of later records are copied.
+//! A `map` that only renames, copies, sets or drops top-level fields looks at no value. So VRL runs
+//! once for each layout, on placeholders. Its output is a template, into which the values of later
+//! records are copied.
 
 use vrl::compiler::Program;
 use vrl::value::ObjectMap;
@@ -24,10 +25,28 @@ pub(crate) struct Template {
 
 impl Template {
     pub(crate) fn learn(program: &Program, named: &Named, cut: &Cut) -> Option<Self> {
-        let kept = cut.order.kept().map(|kept| (cut.order.name(kept), kept.index));
-        let used = named.fields.iter().zip(&cut.order.named).filter_map(|(field, index)| Some((field.name.as_str(), (*index)?)));
-        let fields: ObjectMap = kept.chain(used).map(|(name, index)| (name.into(), format!("{MARK}{index}").into())).collect();
-        let (all, text, mut out) = (Named::all(), Text::default(), Column { bytes: Vec::new(), ends: Vec::new(), absent: Vec::new() });
+        let kept = cut
+            .order
+            .kept()
+            .map(|kept| (cut.order.name(kept), kept.index));
+        let used = named
+            .fields
+            .iter()
+            .zip(&cut.order.named)
+            .filter_map(|(field, index)| Some((field.name.as_str(), (*index)?)));
+        let fields: ObjectMap = kept
+            .chain(used)
+            .map(|(name, index)| (name.into(), format!("{MARK}{index}").into()))
+            .collect();
+        let (all, text, mut out) = (
+            Named::all(),
+            Text::default(),
+            Column {
+                bytes: Vec::new(),
+                ends: Vec::new(),
+                absent: Vec::new(),
+            },
+        );
         let mut record = Record::new(&all, &text);
         record.whole = Some(fields.into());
         step::run(program, &mut record).ok()?;
@@ -42,15 +61,27 @@ impl Template {
                 done = start + written.len();
             }
         }
-        Some(Self { pieces, end: out.bytes.get(done..)?.to_vec() })
+        Some(Self {
+            pieces,
+            end: out.bytes.get(done..)?.to_vec(),
+        })
     }
 
     /// `None` leaves the record to VRL. `out` may then hold a part of it.
     #[inline]
     pub(crate) fn fill(&self, cut: &Cut, out: &mut Vec<u8>) -> Option<()> {
         // VRL may reject the other values that it reads.
-        let is_safe = |index: &usize| cut.values.get(*index).is_some_and(|place| matches!(place.form, Form::Spelt(_) | Form::Nested));
-        cut.order.named.iter().flatten().all(is_safe).then_some(())?;
+        let is_safe = |index: &usize| {
+            cut.values
+                .get(*index)
+                .is_some_and(|place| matches!(place.form, Form::Spelt(_) | Form::Nested))
+        };
+        cut.order
+            .named
+            .iter()
+            .flatten()
+            .all(is_safe)
+            .then_some(())?;
         for (text, index) in &self.pieces {
             append(out, text);
             output::write_place(cut, cut.values.get(*index)?, out).ok()?;

@@ -1,5 +1,5 @@
-//! Makes `parse_syslog` read classic lines (RFC 3164) without a clock. Their time has no year, so VRL
-//! would take the current one. The result has `timestamp_text` instead of `timestamp`.
+//! Makes `parse_syslog` read classic lines (RFC 3164) without a clock. Their time has no year, so
+//! VRL would take the current one. The result has `timestamp_text` instead of `timestamp`.
 
 use vrl::path;
 use vrl::prelude::*;
@@ -16,7 +16,13 @@ const BLANKS: [char; 2] = [' ', '\t'];
 pub(crate) struct WithoutClock;
 
 impl Wrapper for WithoutClock {
-    fn compile(&self, inner: Box<dyn Function>, state: &TypeState, context: &mut FunctionCompileContext, list: ArgumentList) -> Compiled {
+    fn compile(
+        &self,
+        inner: Box<dyn Function>,
+        state: &TypeState,
+        context: &mut FunctionCompileContext,
+        list: ArgumentList,
+    ) -> Compiled {
         Ok(ParseSyslog(Call::compile(inner, state, context, list)?).as_expr())
     }
 }
@@ -27,7 +33,9 @@ struct ParseSyslog(Call);
 impl FunctionExpression for ParseSyslog {
     fn resolve(&self, context: &mut Context) -> Resolved {
         let mut arguments = self.0.arguments(context)?;
-        let Some((line, time)) = guard::text(&arguments, "value")?.and_then(add_year) else { return self.0.run(arguments) };
+        let Some((line, time)) = guard::text(&arguments, "value")?.and_then(add_year) else {
+            return self.0.run(arguments);
+        };
         arguments.insert("value".into(), line.into());
         let mut parsed = self.0.run(arguments)?;
         parsed.remove(path!("timestamp"), false);
@@ -37,7 +45,9 @@ impl FunctionExpression for ParseSyslog {
 
     fn type_def(&self, _: &TypeState) -> TypeDef {
         let mut result = self.0.result.clone();
-        result.kind_mut().insert(path!(TIME_FIELD), Kind::bytes().or_null());
+        result
+            .kind_mut()
+            .insert(path!(TIME_FIELD), Kind::bytes().or_null());
         result
     }
 }
@@ -47,13 +57,33 @@ impl FunctionExpression for ParseSyslog {
 fn add_year(line: &str) -> Option<(String, Value)> {
     let digit = |each: char| each.is_ascii_digit();
     let line = line.trim_start();
-    let month = line.strip_prefix('<').and_then(|rest| rest.split_once('>')).map_or(line, |(_, rest)| rest).trim_start_matches(BLANKS);
-    let day = month.strip_prefix(char::is_alphabetic)?.trim_start_matches(char::is_alphabetic).trim_start_matches(BLANKS);
+    let month = line
+        .strip_prefix('<')
+        .and_then(|rest| rest.split_once('>'))
+        .map_or(line, |(_, rest)| rest)
+        .trim_start_matches(BLANKS);
+    let day = month
+        .strip_prefix(char::is_alphabetic)?
+        .trim_start_matches(char::is_alphabetic)
+        .trim_start_matches(BLANKS);
     let hour = day.trim_start_matches(digit).trim_start_matches(BLANKS);
     // Here a line with a year has no colon.
     let minute = hour.trim_start_matches(digit).strip_prefix(':')?;
-    let fraction = minute.trim_start_matches(digit).strip_prefix(':')?.trim_start_matches(digit);
-    let after = fraction.strip_prefix('.').filter(|rest| rest.starts_with(digit)).map_or(fraction, |rest| rest.trim_start_matches(digit));
+    let fraction = minute
+        .trim_start_matches(digit)
+        .strip_prefix(':')?
+        .trim_start_matches(digit);
+    let after = fraction
+        .strip_prefix('.')
+        .filter(|rest| rest.starts_with(digit))
+        .map_or(fraction, |rest| rest.trim_start_matches(digit));
     let between = |from: &str, to: &str| line.get(line.len() - from.len()..line.len() - to.len());
-    Some((format!("{}{LEAP_YEAR} {}{after}", between(line, hour)?, between(hour, fraction)?), between(month, after)?.into()))
+    Some((
+        format!(
+            "{}{LEAP_YEAR} {}{after}",
+            between(line, hour)?,
+            between(hour, fraction)?
+        ),
+        between(month, after)?.into(),
+    ))
 }

@@ -48,37 +48,68 @@ impl Named {
     /// An assignment to `.` needs nothing of the old record.
     pub(crate) fn of(program: &ProgramInfo) -> Self {
         let of_event = |each: &&OwnedTargetPath| each.prefix == PathPrefix::Event;
-        let assignments = program.target_assignments.iter().filter(|each| !each.path.is_root());
+        let assignments = program
+            .target_assignments
+            .iter()
+            .filter(|each| !each.path.is_root());
         let mut uses = Uses::Fields(Vec::new());
-        program.target_queries.iter().chain(assignments).filter(of_event).for_each(|each| uses.add(&each.path.segments));
-        let Uses::Fields(mut used) = uses else { return Self::all() };
+        program
+            .target_queries
+            .iter()
+            .chain(assignments)
+            .filter(of_event)
+            .for_each(|each| uses.add(&each.path.segments));
+        let Uses::Fields(mut used) = uses else {
+            return Self::all();
+        };
         used.sort_by(|(one, _), (other, _)| one.cmp(other));
         let mut named = Self::default();
         for (name, uses) in used {
             let mut label = Vec::new();
             output::write_label(&name, &mut label);
             named.names.add(name.as_bytes());
-            named.fields.push(Field { name, label, uses, reads: Vec::new(), paths: Paths::default() });
+            named.fields.push(Field {
+                name,
+                label,
+                uses,
+                reads: Vec::new(),
+                paths: Paths::default(),
+            });
         }
         for query in program.target_queries.iter().filter(of_event) {
-            let Some((place, inside)) = named.find(&query.path.segments) else { continue };
-            let Some(field) = named.fields.get_mut(place).filter(|field| field.reads.iter().all(|read| read.path != inside)) else {
+            let Some((place, inside)) = named.find(&query.path.segments) else {
+                continue;
+            };
+            let Some(field) = named
+                .fields
+                .get_mut(place)
+                .filter(|field| field.reads.iter().all(|read| read.path != inside))
+            else {
                 continue;
             };
             let (span, segments) = field.paths.add(inside, &mut named.spans);
-            field.reads.push(Read { path: inside.to_vec(), span, segments });
+            field.reads.push(Read {
+                path: inside.to_vec(),
+                span,
+                segments,
+            });
         }
         named
     }
 
     pub(crate) fn all() -> Self {
-        Self { uses_all: true, ..Self::default() }
+        Self {
+            uses_all: true,
+            ..Self::default()
+        }
     }
 
     /// The place of a path's first field, and the rest of the path.
     #[inline(always)]
     pub(crate) fn find<'a>(&self, path: &'a [OwnedSegment]) -> Option<(usize, &'a [OwnedSegment])> {
-        let [OwnedSegment::Field(name), inside @ ..] = path else { return None };
+        let [OwnedSegment::Field(name), inside @ ..] = path else {
+            return None;
+        };
         match self.names.get(name.as_bytes()) {
             Some(place) => Some((place, inside)),
             None => Some((self.search(name)?, inside)),
@@ -96,14 +127,19 @@ impl Uses {
     pub(crate) fn field(&self, name: &str) -> Option<&Self> {
         match self {
             Self::All => Some(self),
-            Self::Fields(fields) => fields.iter().find(|(each, _)| each == name).map(|(_, uses)| uses),
+            Self::Fields(fields) => fields
+                .iter()
+                .find(|(each, _)| each == name)
+                .map(|(_, uses)| uses),
         }
     }
 
     /// A path with an index uses the whole array, because a change can move the other elements.
     fn add(&mut self, path: &[OwnedSegment]) {
         let Self::Fields(fields) = self else { return };
-        let [OwnedSegment::Field(name), rest @ ..] = path else { return *self = Self::All };
+        let [OwnedSegment::Field(name), rest @ ..] = path else {
+            return *self = Self::All;
+        };
         match fields.iter_mut().find(|(each, _)| each == name.as_str()) {
             Some((_, uses)) => uses.add(rest),
             None => {

@@ -44,7 +44,10 @@ pub(crate) struct Verdicts {
 
 impl Verdicts {
     pub(crate) fn new() -> Self {
-        Self { entries: vec![None; 1 << ENTRY_BITS], doubt: 0 }
+        Self {
+            entries: vec![None; 1 << ENTRY_BITS],
+            doubt: 0,
+        }
     }
 
     /// With values that seldom repeat, such as prices, a key only costs time.
@@ -58,7 +61,10 @@ impl Verdicts {
     }
 
     pub(crate) fn get(&mut self, key: &Key) -> Option<bool> {
-        let (_, passes) = self.entries.get(place(key))?.filter(|(known, _)| known.iter().eq(key))?;
+        let (_, passes) = self
+            .entries
+            .get(place(key))?
+            .filter(|(known, _)| known.iter().eq(key))?;
         self.doubt = self.doubt.saturating_sub(MISSES_FOR_A_HIT);
         Some(passes)
     }
@@ -72,5 +78,7 @@ impl Verdicts {
 
 /// Fibonacci hashing.
 fn place(key: &Key) -> usize {
-    (key.iter().fold(0, |hash: u64, word| (hash ^ word).wrapping_mul(0x9e37_79b9_7f4a_7c15)) >> (u64::BITS - ENTRY_BITS)) as usize
+    (key.iter().fold(0, |hash: u64, word| {
+        (hash ^ word).wrapping_mul(0x9e37_79b9_7f4a_7c15)
+    }) >> (u64::BITS - ENTRY_BITS)) as usize
 }

@@ -8,7 +8,13 @@ use crate::step;
 
 pub(crate) trait Wrapper: fmt::Debug + Send + Sync {
     /// Compiles one call of `inner`.
-    fn compile(&self, inner: Box<dyn Function>, state: &TypeState, context: &mut FunctionCompileContext, list: ArgumentList) -> Compiled;
+    fn compile(
+        &self,
+        inner: Box<dyn Function>,
+        state: &TypeState,
+        context: &mut FunctionCompileContext,
+        list: ArgumentList,
+    ) -> Compiled;
 }
 
 #[derive(Debug)]
@@ -43,7 +49,12 @@ impl<F: Function + Copy + 'static, W: Wrapper> Function for Wrapped<F, W> {
         self.0.parameters()
     }
 
-    fn compile(&self, state: &TypeState, context: &mut FunctionCompileContext, list: ArgumentList) -> Compiled {
+    fn compile(
+        &self,
+        state: &TypeState,
+        context: &mut FunctionCompileContext,
+        list: ArgumentList,
+    ) -> Compiled {
         self.1.compile(Box::new(self.0), state, context, list)
     }
 }
@@ -65,12 +76,26 @@ impl Call {
         context: &mut FunctionCompileContext,
         list: ArgumentList,
     ) -> Result<Self, Box<dyn DiagnosticMessage>> {
-        let arguments: Vec<_> = inner.parameters().iter().filter_map(|each| Some((each.keyword, list.optional(each.keyword)?))).collect();
-        let fields: Vec<_> = arguments.iter().map(|(name, _)| format!("{name}: .{name}")).collect();
+        let arguments: Vec<_> = inner
+            .parameters()
+            .iter()
+            .filter_map(|each| Some((each.keyword, list.optional(each.keyword)?)))
+            .collect();
+        let fields: Vec<_> = arguments
+            .iter()
+            .map(|(name, _)| format!("{name}: .{name}"))
+            .collect();
         let source = format!("{}!({})", inner.identifier(), fields.join(", "));
-        let compiled = vrl::compiler::compile(&source, std::slice::from_ref(&inner))
-            .map_err(|_| Box::new(ExpressionError::from(format!("cannot compile {source}"))) as Box<dyn DiagnosticMessage>)?;
-        Ok(Self { arguments, program: compiled.program, result: inner.compile(state, context, list)?.type_def(state) })
+        let compiled =
+            vrl::compiler::compile(&source, std::slice::from_ref(&inner)).map_err(|_| {
+                Box::new(ExpressionError::from(format!("cannot compile {source}")))
+                    as Box<dyn DiagnosticMessage>
+            })?;
+        Ok(Self {
+            arguments,
+            program: compiled.program,
+            result: inner.compile(state, context, list)?.type_def(state),
+        })
     }
 
     /// Their values, by name.
@@ -83,11 +108,18 @@ impl Call {
     }
 
     pub(crate) fn run(&self, arguments: ObjectMap) -> Resolved {
-        let mut target = TargetValue { value: arguments.into(), metadata: Value::Null, secrets: Secrets::new() };
+        let mut target = TargetValue {
+            value: arguments.into(),
+            metadata: Value::Null,
+            secrets: Secrets::new(),
+        };
         step::run(&self.program, &mut target).map_err(|failure| {
             // Removes the place in the inner program. VRL adds the place in the user's program.
             let message = failure.to_string();
-            message.split_once("): ").map_or(message.as_str(), |(_, reason)| reason).into()
+            message
+                .split_once("): ")
+                .map_or(message.as_str(), |(_, reason)| reason)
+                .into()
         })
     }
 }

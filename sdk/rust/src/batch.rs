@@ -51,23 +51,37 @@ impl<'a> Batch<'a> {
         Ok((0..self.count).map(move |index| (index, self.value(index))))
     }
 
-    /// A record's number in its split. That is `first + index`, unless the sink has asked for [gaps](crate::Wishes::gaps).
+    /// A record's number in its split. That is `first + index`, unless the sink has asked for
+    /// [gaps](crate::Wishes::gaps).
     pub fn number(&self, index: u32) -> u64 {
         crate::context::number(self.first, index)
     }
 
     /// Fails unless each value has its end. Set `ends` in the profile to get them.
     pub fn check_ends(&self) -> Result<(), Error> {
-        let Self { bytes, ends, count, .. } = *self;
-        let fit = ends.len() == count as usize && ends.is_sorted() && ends.last().is_none_or(|end| *end as usize == bytes.len());
-        if fit { Ok(()) } else { Err(broken("a batch's ends do not fit its bytes")) }
+        let Self {
+            bytes, ends, count, ..
+        } = *self;
+        let fit = ends.len() == count as usize
+            && ends.is_sorted()
+            && ends.last().is_none_or(|end| *end as usize == bytes.len());
+        if fit {
+            Ok(())
+        } else {
+            Err(broken("a batch's ends do not fit its bytes"))
+        }
     }
 
     /// A value without the framing's line feed. `None` is null. Call [`Batch::check_ends`] first.
     #[inline]
     pub fn value(&self, index: u32) -> Option<&'a [u8]> {
         let value = cell(self.bytes, self.ends, self.absent, index as usize)?;
-        Some(value.strip_suffix(b"\n").filter(|_| self.framing == Framing::LineFeed).unwrap_or(value))
+        Some(
+            value
+                .strip_suffix(b"\n")
+                .filter(|_| self.framing == Framing::LineFeed)
+                .unwrap_or(value),
+        )
     }
 
     /// `None` is null.
@@ -79,15 +93,28 @@ impl<'a> Batch<'a> {
     /// Milliseconds since 1970, if the source gave a time.
     #[inline]
     pub fn timestamp_ms(&self, index: u32) -> Option<i64> {
-        self.timestamps.get(index as usize).copied().filter(|&time| time != i64::MIN)
+        self.timestamps
+            .get(index as usize)
+            .copied()
+            .filter(|&time| time != i64::MIN)
     }
 
     /// The names and values of a record's headers.
     #[inline]
-    pub fn headers(&self, index: u32) -> impl Iterator<Item = (&'a [u8], Option<&'a [u8]>)> + Clone + use<'a> {
+    pub fn headers(
+        &self,
+        index: u32,
+    ) -> impl Iterator<Item = (&'a [u8], Option<&'a [u8]>)> + Clone + use<'a> {
         let all = self.headers;
         let entries = all.map_or(0..0, |all| range(&all.ends, index as usize));
-        entries.filter_map(move |entry| all.map(|all| (all.names.get(entry).unwrap_or_default(), all.values.get(entry))))
+        entries.filter_map(move |entry| {
+            all.map(|all| {
+                (
+                    all.names.get(entry).unwrap_or_default(),
+                    all.values.get(entry),
+                )
+            })
+        })
     }
 
     /// The number of records that a sink did not reject.
@@ -98,9 +125,36 @@ impl<'a> Batch<'a> {
 
 impl<'a> From<&'a RecordBatch> for Batch<'a> {
     fn from(batch: &'a RecordBatch) -> Self {
-        let RecordBatch { split, first, count, framing, values: Column { bytes, ends, absent }, .. } = batch;
-        let (keys, headers, timestamps) = (batch.keys.as_ref(), batch.headers.as_ref(), batch.timestamps.as_deref().unwrap_or_default());
-        Self { split, first: *first, count: *count, framing: *framing, bytes, ends, absent, timestamps, keys, headers }
+        let RecordBatch {
+            split,
+            first,
+            count,
+            framing,
+            values:
+                Column {
+                    bytes,
+                    ends,
+                    absent,
+                },
+            ..
+        } = batch;
+        let (keys, headers, timestamps) = (
+            batch.keys.as_ref(),
+            batch.headers.as_ref(),
+            batch.timestamps.as_deref().unwrap_or_default(),
+        );
+        Self {
+            split,
+            first: *first,
+            count: *count,
+            framing: *framing,
+            bytes,
+            ends,
+            absent,
+            timestamps,
+            keys,
+            headers,
+        }
     }
 }
 
@@ -120,7 +174,8 @@ fn range(ends: &[u32], index: usize) -> Range<usize> {
 #[inline(always)]
 fn cell<'a>(bytes: &'a [u8], ends: &[u32], absent: &[u32], index: usize) -> Option<&'a [u8]> {
     let bytes = bytes.get(range(ends, index))?;
-    let is_null = bytes.len() <= 1 && (absent.len() == ends.len() || absent.binary_search(&(index as u32)).is_ok());
+    let is_null = bytes.len() <= 1
+        && (absent.len() == ends.len() || absent.binary_search(&(index as u32)).is_ok());
     (!is_null).then_some(bytes)
 }
 
@@ -130,19 +185,48 @@ mod tests {
 
     #[test]
     fn records_behind_gaps_have_their_own_numbers() {
-        let batch = Batch { first: 4, count: 3, ..Batch::EMPTY };
+        let batch = Batch {
+            first: 4,
+            count: 3,
+            ..Batch::EMPTY
+        };
         assert_eq!([0, 1, 2].map(|index| batch.number(index)), [4, 5, 6]);
         crate::context::set(|context| context.numbers = vec![4, 9, u64::MAX]);
         assert_eq!([0, 1, 2].map(|index| batch.number(index)), [4, 9, u64::MAX]);
-        assert_eq!(Batch { first: 9, count: 2, ..batch }.number(1), u64::MAX);
+        assert_eq!(
+            Batch {
+                first: 9,
+                count: 2,
+                ..batch
+            }
+            .number(1),
+            u64::MAX
+        );
     }
 
     #[test]
     fn values_tell_null_from_empty_and_need_their_ends() {
-        let values = |batch: Batch<'static>| batch.values().map(|all| all.map(|(_, value)| value).collect::<Vec<_>>());
-        let batch = Batch { count: 3, bytes: b"a\n\n\n", ends: &[2, 3, 4], absent: &[1], ..Batch::EMPTY };
+        let values = |batch: Batch<'static>| {
+            batch
+                .values()
+                .map(|all| all.map(|(_, value)| value).collect::<Vec<_>>())
+        };
+        let batch = Batch {
+            count: 3,
+            bytes: b"a\n\n\n",
+            ends: &[2, 3, 4],
+            absent: &[1],
+            ..Batch::EMPTY
+        };
         assert_eq!(values(batch), Ok(vec![Some(&b"a"[..]), None, Some(b"")]));
-        assert_eq!(Batch { framing: Framing::Bare, ..batch }.value(0), Some(&b"a\n"[..]));
+        assert_eq!(
+            Batch {
+                framing: Framing::Bare,
+                ..batch
+            }
+            .value(0),
+            Some(&b"a\n"[..])
+        );
         for ends in [&[][..], &[3, 2, 4], &[2, 3, 5]] {
             assert!(values(Batch { ends, ..batch }).is_err(), "{ends:?}");
         }

@@ -1,4 +1,5 @@
-//! The pattern for targets that keep a copy of a table, by upserts and deletes. Design note 47 has the sequences.
+//! The pattern for targets that keep a copy of a table, by upserts and deletes. Design note 47 has
+//! the sequences.
 
 mod config;
 mod reader;
@@ -13,17 +14,21 @@ use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 
 use crate::error::broken;
-use crate::{About, Batch, Error, Guarantee, Plugin, Prepared, Profile, Rejection, Role, Setup, Sink, Transaction, Verdict, Wishes};
+use crate::{
+    About, Batch, Error, Guarantee, Plugin, Prepared, Profile, Rejection, Role, Setup, Sink,
+    Transaction, Verdict, Wishes,
+};
 pub use config::Config;
 use reader::{Read, Reader};
 pub use value::Value;
 
 const SETTLE_MS: u32 = 1000;
 
-/// A sink that applies changes by key. Export it with `export!(Changes<MySink>)`. The SDK adds `deleted` to its config.
+/// A sink that applies changes by key. Export it with `export!(Changes<MySink>)`. The SDK adds
+/// `deleted` to its config.
 ///
-/// `upsert` and `delete` get at least one change, and at most one for each key. They return those that the target can
-/// never take, by their index in `changes`. The others must be durable by then.
+/// `upsert` and `delete` get at least one change, and at most one for each key. They return those
+/// that the target can never take, by their index in `changes`. The others must be durable by then.
 pub trait ChangesSink: Sized {
     /// By convention, the component's file name without `.wasm`.
     const NAME: &'static str;
@@ -33,19 +38,21 @@ pub trait ChangesSink: Sized {
     const DOCUMENTATION: &'static str = Self::SUMMARY;
     /// See [`About::needs`].
     const NEEDS: &'static [(&'static str, &'static str)] = &[];
-    /// Promises that the target ignores a change if it holds a greater version, also that of a deleted row.
-    /// The SDK then adds `version` to the config.
+    /// Promises that the target ignores a change if it holds a greater version, also that of a
+    /// deleted row. The SDK then adds `version` to the config.
     const COMPARES_VERSIONS: bool = false;
     /// See [`Plugin::Config`].
     type Config: DeserializeOwned + JsonSchema;
 
-    /// Called once in each instance, also in those that never write. It must change nothing at the target.
+    /// Called once in each instance, also in those that never write. It must change nothing at the
+    /// target.
     fn open(config: Self::Config, setup: &Setup) -> Result<Self, Error>;
 
     /// Names the place that the sink writes to, without credentials. The name must not change.
     fn target(&self) -> String;
 
-    /// Override it to ask for smaller batches. After a failure, the next write waits for `settle_ms`, by default a second.
+    /// Override it to ask for smaller batches. After a failure, the next write waits for
+    /// `settle_ms`, by default a second.
     fn profile(&self, default: Profile) -> Profile {
         default
     }
@@ -74,7 +81,8 @@ pub struct Change {
 }
 
 impl Change {
-    /// The SHA-256 of `key_text`, as 64 hex digits. Use it where a target limits the length or the characters of keys.
+    /// The SHA-256 of `key_text`, as 64 hex digits. Use it where a target limits the length or the
+    /// characters of keys.
     pub fn key_hash(&self) -> String {
         crate::id::hash(&self.key_text)
     }
@@ -102,31 +110,68 @@ impl<S: ChangesSink> Plugin for Changes<S> {
     fn open(config: Config<S>, setup: &Setup) -> Result<(Self, Profile), Error> {
         let reader = Reader::open(config.marks, config.version, setup)?;
         let sink = S::open(config.own, setup)?;
-        let profile = sink.profile(Profile { ends: true, settle_ms: SETTLE_MS, ..Profile::new(sink.target()) });
+        let profile = sink.profile(Profile {
+            ends: true,
+            settle_ms: SETTLE_MS,
+            ..Profile::new(sink.target())
+        });
         let wait = Duration::from_millis(profile.settle_ms.min(setup.call_limit_ms / 2).into());
-        Ok((Self { sink, reader, quiet_at: (setup.role == Role::Committer).then(|| Instant::now() + wait) }, profile))
+        Ok((
+            Self {
+                sink,
+                reader,
+                quiet_at: (setup.role == Role::Committer).then(|| Instant::now() + wait),
+            },
+            profile,
+        ))
     }
 }
 
 impl<S: ChangesSink> Changes<S> {
-    /// Sends the last change of each key. If the target refuses one, the next round has the change before it.
+    /// Sends the last change of each key. If the target refuses one, the next round has the change
+    /// before it.
     fn apply(&mut self, mut all: Vec<Read>, rejections: &mut Vec<Rejection>) -> Result<(), Error> {
         all.sort_by_key(|read| read.change.version);
         let mut waiting: BTreeMap<String, Vec<Read>> = BTreeMap::new();
         for read in all {
-            waiting.entry(read.change.key_text.clone()).or_default().push(read);
+            waiting
+                .entry(read.change.key_text.clone())
+                .or_default()
+                .push(read);
         }
         let mut round: Vec<Read> = waiting.values_mut().filter_map(Vec::pop).collect();
         while !round.is_empty() {
             round.sort_by_key(|read| read.index);
-            let (deletes, upserts): (Vec<Read>, Vec<Read>) = round.drain(..).partition(|read| read.is_delete);
-            for (reads, is_delete) in [(deletes, true), (upserts, false)].into_iter().filter(|(reads, _)| !reads.is_empty()) {
-                let (mut records, changes): (Vec<_>, Vec<_>) = reads.into_iter().map(|read| (Some(read.index), read.change)).unzip();
-                for Rejection { index, reason } in if is_delete { self.sink.delete(&changes)? } else { self.sink.upsert(&changes)? } {
-                    let found = records.get_mut(index as usize).and_then(Option::take).zip(changes.get(index as usize));
-                    let wrong = || broken(format!("the sink rejected change {index} twice, or in a list of only {}", changes.len()));
+            let (deletes, upserts): (Vec<Read>, Vec<Read>) =
+                round.drain(..).partition(|read| read.is_delete);
+            for (reads, is_delete) in [(deletes, true), (upserts, false)]
+                .into_iter()
+                .filter(|(reads, _)| !reads.is_empty())
+            {
+                let (mut records, changes): (Vec<_>, Vec<_>) = reads
+                    .into_iter()
+                    .map(|read| (Some(read.index), read.change))
+                    .unzip();
+                for Rejection { index, reason } in if is_delete {
+                    self.sink.delete(&changes)?
+                } else {
+                    self.sink.upsert(&changes)?
+                } {
+                    let found = records
+                        .get_mut(index as usize)
+                        .and_then(Option::take)
+                        .zip(changes.get(index as usize));
+                    let wrong = || {
+                        broken(format!(
+                            "the sink rejected change {index} twice, or in a list of only {}",
+                            changes.len()
+                        ))
+                    };
                     let (record, change) = found.ok_or_else(wrong)?;
-                    rejections.push(Rejection { index: record, reason });
+                    rejections.push(Rejection {
+                        index: record,
+                        reason,
+                    });
                     round.extend(waiting.get_mut(&change.key_text).and_then(Vec::pop));
                 }
             }
@@ -159,14 +204,18 @@ impl<S: ChangesSink> Sink for Changes<S> {
     }
 
     fn precommit(&mut self, records: u64) -> Result<Prepared, Error> {
-        Ok(Prepared { handle: Vec::new(), records: records.try_into().ok() })
+        Ok(Prepared {
+            handle: Vec::new(),
+            records: records.try_into().ok(),
+        })
     }
 
     fn commit(&mut self, _: &Transaction, _: &[u8]) -> Result<Verdict, Error> {
         Ok(Verdict::AlreadyCommitted)
     }
 
-    /// The host aborts before it writes again. So this wait keeps a late request from undoing a newer change.
+    /// The host aborts before it writes again. So this wait keeps a late request from undoing a
+    /// newer change.
     fn abort(&mut self, _: &Transaction) -> Result<(), Error> {
         if let Some(quiet_at) = self.quiet_at.take() {
             std::thread::sleep(quiet_at.saturating_duration_since(Instant::now()));

@@ -1,4 +1,5 @@
-//! What the host says about this instance and its running call. Like [`schema`](crate::schema), it is at hand everywhere.
+//! What the host says about this instance and its running call. Like [`schema`](crate::schema), it
+//! is at hand everywhere.
 
 use std::cell::RefCell;
 
@@ -28,7 +29,8 @@ pub fn set(change: impl FnOnce(&mut Context)) {
     CONTEXT.with_borrow_mut(change);
 }
 
-/// Why the records of one key can arrive out of order, and the remedy. Only a probe and a run's first writer are told.
+/// Why the records of one key can arrive out of order, and the remedy. Only a probe and a run's
+/// first writer are told.
 pub fn unordered() -> Option<String> {
     CONTEXT.with_borrow(|context| context.unordered.clone())
 }
@@ -43,13 +45,20 @@ pub fn is_replay() -> bool {
     CONTEXT.with_borrow(|context| context.replay)
 }
 
-/// Whether the open transaction replaces a lost one. To reject one of its records stops the pipeline.
+/// Whether the open transaction replaces a lost one. To reject one of its records stops the
+/// pipeline.
 pub fn is_repair() -> bool {
     CONTEXT.with_borrow(|context| context.repair)
 }
 
 /// The number of the record that comes `index` places behind the record `first`.
 pub(crate) fn number(first: u64, index: u32) -> u64 {
-    let listed = |numbers: &[u64]| numbers.get(numbers.binary_search(&first).ok()? + index as usize).copied();
-    CONTEXT.with_borrow(|context| listed(&context.numbers)).unwrap_or_else(|| first + u64::from(index))
+    let listed = |numbers: &[u64]| {
+        numbers
+            .get(numbers.binary_search(&first).ok()? + index as usize)
+            .copied()
+    };
+    CONTEXT
+        .with_borrow(|context| listed(&context.numbers))
+        .unwrap_or_else(|| first + u64::from(index))
 }

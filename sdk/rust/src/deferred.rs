@@ -26,14 +26,15 @@ pub trait DeferredSink: Sized {
     /// See [`Plugin::Config`](crate::Plugin::Config).
     type Config: DeserializeOwned + JsonSchema;
 
-    /// Called once in each instance, also in those that never send. It must change nothing at the target.
+    /// Called once in each instance, also in those that never send. It must change nothing at the
+    /// target.
     fn open(config: Self::Config, setup: &Setup) -> Result<Self, Error>;
 
     /// Names the place that the sink sends to, without credentials. The name must not change.
     fn target(&self) -> String;
 
-    /// Override it to ask for keys, timestamps or headers. `max_batch_records` and `max_batch_bytes`
-    /// limit a part. If the target forgets keys, set `labels_kept_s`.
+    /// Override it to ask for keys, timestamps or headers. `max_batch_records` and
+    /// `max_batch_bytes` limit a part. If the target forgets keys, set `labels_kept_s`.
     fn profile(&self, default: Profile) -> Profile {
         default
     }
@@ -43,8 +44,8 @@ pub trait DeferredSink: Sized {
         Wishes::default()
     }
 
-    /// Succeeds only when the target holds the whole part durably, from this call or from an earlier
-    /// one with this key. The key is a UUID in lower case, and the part is never empty.
+    /// Succeeds only when the target holds the whole part durably, from this call or from an
+    /// earlier one with this key. The key is a UUID in lower case, and the part is never empty.
     ///
     /// It may run again, days later, and in two processes at once. So the bytes that it sends must
     /// depend only on its arguments and the config. The host retries every error.
@@ -55,6 +56,9 @@ pub trait DeferredSink: Sized {
 /// Reads the config, and opens a sink as the host does.
 pub fn open<S: DeferredSink>(setup: &Setup) -> Result<(S, Profile), Error> {
     let sink = S::open(config::parse(&setup.config)?, setup)?;
-    let profile = sink.profile(Profile { ends: true, ..Profile::new(sink.target()) });
+    let profile = sink.profile(Profile {
+        ends: true,
+        ..Profile::new(sink.target())
+    });
     Ok((sink, profile))
 }

@@ -39,22 +39,36 @@ pub fn broken(message: impl Display) -> Error {
 impl Error {
     /// Has no code, and leaves the time of a retry to the host.
     pub fn new(kind: ErrorKind, message: impl Display) -> Self {
-        Self { kind, message: message.to_string(), code: String::new(), retry_after_ms: 0 }
+        Self {
+            kind,
+            message: message.to_string(),
+            code: String::new(),
+            retry_after_ms: 0,
+        }
     }
 
     /// Adds the target's own code, such as a SQLSTATE or an HTTP status.
     pub fn with_code(self, code: impl Display) -> Self {
-        Self { code: cause::join(&code.to_string(), self.known_cause()), ..self }
+        Self {
+            code: cause::join(&code.to_string(), self.known_cause()),
+            ..self
+        }
     }
 
     /// Appends what the operator should do.
     pub fn with_advice(self, advice: &str) -> Self {
-        Self { message: format!("{}; {advice}", self.message), ..self }
+        Self {
+            message: format!("{}; {advice}", self.message),
+            ..self
+        }
     }
 
     /// Prefixes the message with the failed operation.
     pub fn while_doing(self, what: &str) -> Self {
         let (sign, rest) = sign::split(&self.message);
-        Self { message: format!("{sign}{what}: {rest}"), ..self }
+        Self {
+            message: format!("{sign}{what}: {rest}"),
+            ..self
+        }
     }
 }

@@ -10,21 +10,42 @@ use std::thread::LocalKey;
 use schemars::JsonSchema;
 
 use crate::error::broken;
-use crate::{About, Error, Instance, Plugin, Profile, RecordBatch, Rejection, Setup, Sink, Transaction, Verdict, Wishes, config, context};
+use crate::{
+    About, Error, Instance, Plugin, Profile, RecordBatch, Rejection, Setup, Sink, Transaction,
+    Verdict, Wishes, config, context,
+};
 pub use sink::exports::weir::sink::joint;
 pub use sink::weir::sink::types::{self as wit, Description, Need};
 
-#[allow(unsafe_code, missing_docs, unreachable_pub, clippy::all, reason = "generated")]
+#[allow(
+    unsafe_code,
+    missing_docs,
+    unreachable_pub,
+    clippy::all,
+    reason = "generated"
+)]
 pub mod sink {
     wit_bindgen::generate!({ path: "../../wit/sink/since-v0.3.0", world: "joint-plugin", pub_export_macro: true, additional_derives: [PartialEq, Eq] });
 }
 
-#[allow(unsafe_code, missing_docs, unreachable_pub, clippy::all, reason = "generated")]
+#[allow(
+    unsafe_code,
+    missing_docs,
+    unreachable_pub,
+    clippy::all,
+    reason = "generated"
+)]
 pub mod timer {
     wit_bindgen::generate!({ path: "../../wit/timer/since-v0.1.0", world: "exports", pub_export_macro: true });
 }
 
-#[allow(unsafe_code, missing_docs, unreachable_pub, clippy::all, reason = "generated")]
+#[allow(
+    unsafe_code,
+    missing_docs,
+    unreachable_pub,
+    clippy::all,
+    reason = "generated"
+)]
 pub mod look {
     wit_bindgen::generate!({ path: "../../wit/table/since-v0.1.0", world: "looks", pub_export_macro: true });
 }
@@ -144,13 +165,33 @@ fn description<C: JsonSchema>(about: &About, version: &str) -> Description {
         documentation: about.documentation.into(),
         config_schema: config::schema::<C>(),
         guarantee: about.guarantee,
-        handle_formats: about.handle_formats.iter().map(|&format| format.into()).collect(),
-        needs: about.needs.iter().map(|&(name, why)| Need { name: name.into(), why: why.into() }).collect(),
+        handle_formats: about
+            .handle_formats
+            .iter()
+            .map(|&format| format.into())
+            .collect(),
+        needs: about
+            .needs
+            .iter()
+            .map(|&(name, why)| Need {
+                name: name.into(),
+                why: why.into(),
+            })
+            .collect(),
     }
 }
 
-pub fn open<P: Plugin>(slot: &'static Slot<P>, setup: wit::Setup) -> Result<wit::Profile, wit::Error> {
-    open_once(slot, setup, |setup| Instance::<P>::open(setup).map_err(Into::into), Instance::wishes).map_err(convert::error)
+pub fn open<P: Plugin>(
+    slot: &'static Slot<P>,
+    setup: wit::Setup,
+) -> Result<wit::Profile, wit::Error> {
+    open_once(
+        slot,
+        setup,
+        |setup| Instance::<P>::open(setup).map_err(Into::into),
+        Instance::wishes,
+    )
+    .map_err(convert::error)
 }
 
 fn open_once<T>(
@@ -168,23 +209,47 @@ fn open_once<T>(
     Ok(profile)
 }
 
-pub fn begin<S: Sink>(slot: &'static Slot<S>, transaction: Transaction, repair: bool) -> Result<(), wit::Error> {
+pub fn begin<S: Sink>(
+    slot: &'static Slot<S>,
+    transaction: Transaction,
+    repair: bool,
+) -> Result<(), wit::Error> {
     context::set(|context| context.repair = repair);
     call(slot, |sink| sink.begin(transaction))
 }
 
-pub fn invoke<S: Sink>(slot: &'static Slot<S>, label: &str, mut batch: wit::RecordBatch) -> Result<Vec<Rejection>, wit::Error> {
+pub fn invoke<S: Sink>(
+    slot: &'static Slot<S>,
+    label: &str,
+    mut batch: wit::RecordBatch,
+) -> Result<Vec<Rejection>, wit::Error> {
     context::set(|context| context.numbers = std::mem::take(&mut batch.numbers));
     let batch: RecordBatch = convert::batch(batch);
     call(slot, |sink| sink.invoke(label, &batch))
 }
 
-pub fn commit_all<S: Sink>(slot: &'static Slot<S>, all: Vec<joint::Decided>) -> Result<Vec<Verdict>, wit::Error> {
-    let all: Vec<_> = all.into_iter().map(|decided| (decided.transaction, decided.handle)).collect();
+pub fn commit_all<S: Sink>(
+    slot: &'static Slot<S>,
+    all: Vec<joint::Decided>,
+) -> Result<Vec<Verdict>, wit::Error> {
+    let all: Vec<_> = all
+        .into_iter()
+        .map(|decided| (decided.transaction, decided.handle))
+        .collect();
     call(slot, |sink| sink.commit_all(&all))
 }
 
-pub fn call<S: Sink, T>(slot: &'static Slot<S>, function: impl FnOnce(&mut Instance<S>) -> Result<T, S::Error>) -> Result<T, wit::Error> {
-    let call = |instance: &mut Option<_>| function(instance.as_mut().ok_or_else(|| broken("open was not called"))?).map_err(Into::into);
+pub fn call<S: Sink, T>(
+    slot: &'static Slot<S>,
+    function: impl FnOnce(&mut Instance<S>) -> Result<T, S::Error>,
+) -> Result<T, wit::Error> {
+    let call = |instance: &mut Option<_>| {
+        function(
+            instance
+                .as_mut()
+                .ok_or_else(|| broken("open was not called"))?,
+        )
+        .map_err(Into::into)
+    };
     slot.with_borrow_mut(call).map_err(convert::error)
 }

@@ -1,8 +1,9 @@
 //! The parts that every sink needs which writes records into files or objects.
 //!
-//! A sink flattens [`Keys`] into its config, and checks them into [`Settings`]. In each transaction, a
-//! [`Writer`] turns batches into [`Piece`]s: the bytes of files, in order. The sink only stores these,
-//! under the [`name`] of their file. With the feature `parquet`, the files can be Parquet.
+//! A sink flattens [`Keys`] into its config, and checks them into [`Settings`]. In each
+//! transaction, a [`Writer`] turns batches into [`Piece`]s: the bytes of files, in order. The sink
+//! only stores these, under the [`name`] of their file. With the feature `parquet`, the files can
+//! be Parquet.
 //!
 //! ```
 //! use weir_sdk::files::{self, Keys, Template, Writer};
@@ -22,8 +23,9 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! The writer's parts also work alone. [`lines`] turns batches into text, and [`Compression`] packs it.
-//! A [`Router`] fills a [`Template`] with a record's date and fields, which gives the record's *stem*.
+//! The writer's parts also work alone. [`lines`] turns batches into text, and [`Compression`] packs
+//! it. A [`Router`] fills a [`Template`] with a record's date and fields, which gives the record's
+//! *stem*.
 
 mod compression;
 mod encoding;

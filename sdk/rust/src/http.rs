@@ -1,8 +1,8 @@
 //! HTTP behind traits, which let tests substitute a scripted target.
 //!
 //! A [`Client`] sends whole requests with any method, also several at once. A [`Transport`] streams
-//! one body across calls of the sink. [`WasiClient`] and [`WasiHttp`] implement them over wasi:http.
-//! Implementations never retry or follow redirects.
+//! one body across calls of the sink. [`WasiClient`] and [`WasiHttp`] implement them over
+//! wasi:http. Implementations never retry or follow redirects.
 
 #![allow(missing_docs, reason = "the parts of HTTP have their usual names")]
 
@@ -67,7 +67,10 @@ pub const REPLY_LIMIT: usize = 256 * 1024;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TransportError {
     /// The sink has no grant for this address. Nothing was sent.
-    #[error("the host does not allow requests to {authority}: add `{authority}` to the sink's `grant: {{ http: [...] }}`")]
+    #[error(
+        "the host does not allow requests to {authority}: add `{authority}` to the sink's `grant: \
+         {{ http: [...] }}`"
+    )]
     NotGranted { authority: String },
     /// The request cannot be made at all. Nothing was sent.
     #[error("the request to {authority} cannot be sent: {why}")]

@@ -27,7 +27,12 @@ impl Id<'_> {
 pub(crate) fn hash(text: &str) -> String {
     let digest = Sha256::digest(text);
     let mut hex = String::with_capacity(2 * digest.len());
-    hex.extend(digest.iter().flat_map(|byte| [byte >> 4, byte & 15]).filter_map(|digit| char::from_digit(digit.into(), 16)));
+    hex.extend(
+        digest
+            .iter()
+            .flat_map(|byte| [byte >> 4, byte & 15])
+            .filter_map(|digit| char::from_digit(digit.into(), 16)),
+    );
     hex
 }
 
@@ -40,7 +45,10 @@ impl fmt::Display for Id<'_> {
 impl<'a> Batch<'a> {
     /// The id of the record at `index`.
     pub fn id(&self, index: u32) -> Id<'a> {
-        Id { split: self.split, number: self.number(index) }
+        Id {
+            split: self.split,
+            number: self.number(index),
+        }
     }
 }
 
@@ -50,8 +58,16 @@ mod tests {
 
     #[test]
     fn an_id_has_its_split_and_all_64_bits_of_its_number() {
-        let id = Batch { split: "orders/é", first: u64::MAX - 2, ..Batch::EMPTY }.id(2);
+        let id = Batch {
+            split: "orders/é",
+            first: u64::MAX - 2,
+            ..Batch::EMPTY
+        }
+        .id(2);
         assert_eq!(id.to_string(), "orders/é:18446744073709551615");
-        assert_eq!(id.hash(), "e0bbbd9a556c013830c585c0d61521930429eacf199a1777935c1d2dc59de2f0");
+        assert_eq!(
+            id.hash(),
+            "e0bbbd9a556c013830c585c0d61521930429eacf199a1777935c1d2dc59de2f0"
+        );
     }
 }

@@ -2,7 +2,10 @@
 
 use crate::error::broken;
 use crate::schema::table::Fit;
-use crate::{Batch, Error, Plugin, Prepared, Profile, Rejection, Role, Setup, Sink, Timer, Transaction, Verdict, Wishes};
+use crate::{
+    Batch, Error, Plugin, Prepared, Profile, Rejection, Role, Setup, Sink, Timer, Transaction,
+    Verdict, Wishes,
+};
 
 /// A sink as the host calls it. Native tests can call it in the same way.
 pub struct Instance<S: Sink> {
@@ -24,7 +27,12 @@ impl<P: Plugin> Instance<P> {
 impl<S: Sink> Instance<S> {
     /// Starts without a transaction.
     pub fn new(sink: S, role: Role) -> Self {
-        Self { open: None, failed: None, sink, role }
+        Self {
+            open: None,
+            failed: None,
+            sink,
+            role,
+        }
     }
 
     /// Needs a writer without an open transaction.
@@ -32,7 +40,11 @@ impl<S: Sink> Instance<S> {
         let transaction = transaction.into();
         self.allow("begin", &[Role::Writer])?;
         if let Some((open, _)) = &self.open {
-            return Err(broken(format!("begin of {} while {open} is open", transaction.label)).into());
+            return Err(broken(format!(
+                "begin of {} while {open} is open",
+                transaction.label
+            ))
+            .into());
         }
         let open = self.sink.begin(&transaction)?;
         self.open = Some((transaction.label, open));
@@ -40,10 +52,16 @@ impl<S: Sink> Instance<S> {
     }
 
     /// An error ends the transaction, because an unknown part of the batch was written.
-    pub fn invoke<'a>(&mut self, label: &str, batch: impl Into<Batch<'a>>) -> Result<Vec<Rejection>, S::Error> {
+    pub fn invoke<'a>(
+        &mut self,
+        label: &str,
+        batch: impl Into<Batch<'a>>,
+    ) -> Result<Vec<Rejection>, S::Error> {
         let (label, open) = self.take("invoke", label)?;
-        let (open, rejections) =
-            self.sink.invoke(open, batch.into()).inspect_err(|error| self.failed = Some((label.clone(), error.clone())))?;
+        let (open, rejections) = self
+            .sink
+            .invoke(open, batch.into())
+            .inspect_err(|error| self.failed = Some((label.clone(), error.clone())))?;
         self.open = Some((label, open));
         Ok(rejections)
     }
@@ -55,7 +73,11 @@ impl<S: Sink> Instance<S> {
     }
 
     /// Works in any role, so that a test needs only one instance.
-    pub fn commit(&mut self, transaction: impl Into<Transaction>, handle: &[u8]) -> Result<Verdict, S::Error> {
+    pub fn commit(
+        &mut self,
+        transaction: impl Into<Transaction>,
+        handle: &[u8],
+    ) -> Result<Verdict, S::Error> {
         self.sink.commit(&transaction.into(), handle)
     }
 
@@ -78,14 +100,23 @@ impl<S: Sink> Instance<S> {
     }
 
     fn take(&mut self, call: &str, label: &str) -> Result<(String, S::Open), S::Error> {
-        self.open.take_if(|(open, _)| open == label).ok_or_else(|| match &self.failed {
-            Some((failed, error)) if failed == label => error.clone(),
-            _ => broken(format!("{call} of {label}, which is not open")).into(),
-        })
+        self.open
+            .take_if(|(open, _)| open == label)
+            .ok_or_else(|| match &self.failed {
+                Some((failed, error)) if failed == label => error.clone(),
+                _ => broken(format!("{call} of {label}, which is not open")).into(),
+            })
     }
 
     fn allow(&self, call: &str, roles: &[Role]) -> Result<(), Error> {
-        if roles.contains(&self.role) { Ok(()) } else { Err(broken(format!("{call} in an instance with {:?}", self.role))) }
+        if roles.contains(&self.role) {
+            Ok(())
+        } else {
+            Err(broken(format!(
+                "{call} in an instance with {:?}",
+                self.role
+            )))
+        }
     }
 }
 
@@ -107,6 +138,9 @@ impl<S: Timer> Instance<S> {
 /// Lets a test name a transaction by its label alone. The epoch is 0.
 impl<L: AsRef<str> + ?Sized> From<&L> for Transaction {
     fn from(label: &L) -> Self {
-        Self { label: label.as_ref().to_owned(), epoch: 0 }
+        Self {
+            label: label.as_ref().to_owned(),
+            epoch: 0,
+        }
     }
 }

@@ -3,7 +3,10 @@
 use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 
-use crate::{About, Batch, Error, Guarantee, Plugin, Prepared, Profile, Rejection, Setup, Sink, Transaction, Verdict, Wishes};
+use crate::{
+    About, Batch, Error, Guarantee, Plugin, Prepared, Profile, Rejection, Setup, Sink, Transaction,
+    Verdict, Wishes,
+};
 
 /// An idempotent sink. Export it with `export!(Keyed<MySink>)`. Its records show before the
 /// host's decision, and the target's triggers see repeats.
@@ -19,7 +22,8 @@ pub trait KeyedSink: Sized {
     /// See [`Plugin::Config`].
     type Config: DeserializeOwned + JsonSchema;
 
-    /// Called once in each instance, also in those that never write. It must change nothing at the target.
+    /// Called once in each instance, also in those that never write. It must change nothing at the
+    /// target.
     fn open(config: Self::Config, setup: &Setup) -> Result<Self, Error>;
 
     /// Names the place that the sink writes to, without credentials. The name must not change.
@@ -56,7 +60,10 @@ impl<S: KeyedSink> Plugin for Keyed<S> {
 
     fn open(config: S::Config, setup: &Setup) -> Result<(Self, Profile), Error> {
         let sink = S::open(config, setup)?;
-        let profile = sink.profile(Profile { ends: true, ..Profile::new(sink.target()) });
+        let profile = sink.profile(Profile {
+            ends: true,
+            ..Profile::new(sink.target())
+        });
         Ok((Self(sink), profile))
     }
 }
@@ -75,12 +82,19 @@ impl<S: KeyedSink> Sink for Keyed<S> {
     }
 
     fn invoke(&mut self, records: u64, batch: Batch<'_>) -> Result<(u64, Vec<Rejection>), Error> {
-        let rejections = if batch.count == 0 { Vec::new() } else { self.0.put(batch)? };
+        let rejections = if batch.count == 0 {
+            Vec::new()
+        } else {
+            self.0.put(batch)?
+        };
         Ok((records + batch.taken(&rejections), rejections))
     }
 
     fn precommit(&mut self, records: u64) -> Result<Prepared, Error> {
-        Ok(Prepared { handle: Vec::new(), records: records.try_into().ok() })
+        Ok(Prepared {
+            handle: Vec::new(),
+            records: records.try_into().ok(),
+        })
     }
 
     fn commit(&mut self, _: &Transaction, _: &[u8]) -> Result<Verdict, Error> {
@@ -112,23 +126,50 @@ mod tests {
             "memory".into()
         }
         fn profile(&self, default: Profile) -> Profile {
-            Profile { keys: true, ..default }
+            Profile {
+                keys: true,
+                ..default
+            }
         }
         fn put(&mut self, batch: Batch<'_>) -> Result<Vec<Rejection>, Error> {
-            if batch.split == "down" { Err(unavailable("down")) } else { Ok(vec![Rejection { index: 0, reason: "no".into() }]) }
+            if batch.split == "down" {
+                Err(unavailable("down"))
+            } else {
+                Ok(vec![Rejection {
+                    index: 0,
+                    reason: "no".into(),
+                }])
+            }
         }
     }
 
     #[test]
     fn a_transaction_counts_the_stored_records_and_has_nothing_to_commit() -> Result<(), Error> {
         let (mut sink, profile) = Instance::<Keyed<Store>>::open(&testing::setup("null"))?;
-        assert_eq!(profile, Profile { ends: true, keys: true, ..Profile::new("memory".into()) });
+        assert_eq!(
+            profile,
+            Profile {
+                ends: true,
+                keys: true,
+                ..Profile::new("memory".into())
+            }
+        );
         sink.begin("a")?;
         assert_eq!(sink.invoke("a", Batch::EMPTY)?, []);
         for first in [0, 3] {
-            assert_eq!(sink.invoke("a", &testing::batch("split", first, ["x", "y", "z"]))?.len(), 1);
+            assert_eq!(
+                sink.invoke("a", &testing::batch("split", first, ["x", "y", "z"]))?
+                    .len(),
+                1
+            );
         }
-        assert_eq!(sink.precommit("a")?, Prepared { handle: Vec::new(), records: Some(4) });
+        assert_eq!(
+            sink.precommit("a")?,
+            Prepared {
+                handle: Vec::new(),
+                records: Some(4)
+            }
+        );
         assert_eq!(sink.commit("a", b"")?, Verdict::AlreadyCommitted);
         Ok(())
     }
@@ -136,7 +177,10 @@ mod tests {
     #[test]
     fn a_failed_put_fails_the_transaction() -> Result<(), Error> {
         let mut sink = testing::open::<Keyed<Store>>("null")?;
-        assert_eq!(testing::deliver(&mut sink, "a", &testing::batch("down", 0, ["x"])), Err(unavailable("down")));
+        assert_eq!(
+            testing::deliver(&mut sink, "a", &testing::batch("down", 0, ["x"])),
+            Err(unavailable("down"))
+        );
         assert_eq!(sink.precommit("a"), Err(unavailable("down")));
         Ok(())
     }

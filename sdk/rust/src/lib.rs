@@ -39,7 +39,8 @@ mod wishes;
 
 pub use batch::Batch;
 pub use export::sink::weir::sink::types::{
-    Column, ErrorKind, Format, Framing, Guarantee, HeaderColumns, Input, Prepared, Rejection, Role, Transaction, Verdict,
+    Column, ErrorKind, Format, Framing, Guarantee, HeaderColumns, Input, Prepared, Rejection, Role,
+    Transaction, Verdict,
 };
 pub use instance::Instance;
 pub use simple::SimpleSink;

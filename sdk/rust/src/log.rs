@@ -16,6 +16,9 @@ macro_rules! warn {
 /// once in each writer and probe. `target` names the table, such as `table shop.items`.
 pub fn warn_if_unordered(target: &str) {
     if let Some(why) = crate::context::unordered() {
-        warn!("{target} keeps the last record of each key, but records arrive in no fixed order, so an older value can win: {why}");
+        warn!(
+            "{target} keeps the last record of each key, but records arrive in no fixed order, so \
+             an older value can win: {why}"
+        );
     }
 }

@@ -34,26 +34,43 @@ trait Stream: Read + Write {}
 impl<S: Read + Write> Stream for S {}
 
 impl Client {
-    /// Takes `db:6379`, `10.0.0.1:6379` or `[::1]:6379`. Each wait ends after a fifth of the call limit.
+    /// Takes `db:6379`, `10.0.0.1:6379` or `[::1]:6379`. Each wait ends after a fifth of the call
+    /// limit.
     pub fn new(address: &str, setup: &Setup) -> Result<Self, Error> {
         let timeout = Duration::from_millis((setup.call_limit_ms / WAITS_PER_CALL).max(1).into());
-        Ok(Self { address: address.parse()?, timeout, connect: plain, stream: None })
+        Ok(Self {
+            address: address.parse()?,
+            timeout,
+            connect: plain,
+            stream: None,
+        })
     }
 
     /// Lets the host encrypt each connection. Native tests have no host, so their requests fail.
     #[cfg(feature = "tls")]
     pub fn with_tls(self) -> Self {
-        Self { connect: encrypted, stream: None, ..self }
+        Self {
+            connect: encrypted,
+            stream: None,
+            ..self
+        }
     }
 
-    /// Sends a request once, and calls `read`, which must read the whole answer. Any error closes the
-    /// connection, and names the server.
-    pub fn exchange<T>(&mut self, request: &[u8], read: impl FnOnce(&mut dyn BufRead) -> Result<T, Error>) -> Result<T, Error> {
+    /// Sends a request once, and calls `read`, which must read the whole answer. Any error closes
+    /// the connection, and names the server.
+    pub fn exchange<T>(
+        &mut self,
+        request: &[u8],
+        read: impl FnOnce(&mut dyn BufRead) -> Result<T, Error>,
+    ) -> Result<T, Error> {
         let mut stream = match self.stream.take() {
             Some(stream) => stream,
             None => BufReader::new((self.connect)(&self.address, self.timeout)?),
         };
-        let sent = stream.get_mut().write_all(request).and_then(|()| stream.get_mut().flush());
+        let sent = stream
+            .get_mut()
+            .write_all(request)
+            .and_then(|()| stream.get_mut().flush());
         let answer = sent.map_err(Error::from).and_then(|()| read(&mut stream));
         self.stream = answer.is_ok().then_some(stream);
         answer.map_err(|error| error.while_doing(&format!("a request to {} failed", self.address)))
@@ -64,27 +81,39 @@ fn plain(address: &Address, timeout: Duration) -> Result<Box<dyn Stream>, Error>
     if IN_SANDBOX {
         return Ok(Box::new(socket(address, timeout)?));
     }
-    Ok(Box::new(native(address, timeout).map_err(|error| unavailable(format!("cannot connect to {address}: {error}")))?))
+    Ok(Box::new(native(address, timeout).map_err(|error| {
+        unavailable(format!("cannot connect to {address}: {error}"))
+    })?))
 }
 
 #[cfg(feature = "tls")]
 fn encrypted(address: &Address, timeout: Duration) -> Result<Box<dyn Stream>, Error> {
     use crate::tcp::TlsError;
     if !IN_SANDBOX {
-        return Err(refused("only the host can encrypt a connection; turn TLS off in native tests"));
+        return Err(refused(
+            "only the host can encrypt a connection; turn TLS off in native tests",
+        ));
     }
     match socket(address, timeout)?.start_tls(&address.host, timeout) {
         Ok(socket) => Ok(Box::new(socket)),
         Err(TlsError::Refused(why)) => Err(refused(format!("TLS with {address} failed: {why}"))),
-        Err(TlsError::Unavailable(why)) => Err(unavailable(format!("TLS with {address} failed: {why}"))),
+        Err(TlsError::Unavailable(why)) => {
+            Err(unavailable(format!("TLS with {address} failed: {why}")))
+        }
     }
 }
 
 fn socket(address: &Address, timeout: Duration) -> Result<Socket, Error> {
-    let mut socket = Socket::connect(&address.host, address.port, timeout).map_err(|code| match code {
-        ErrorCode::AccessDenied => refused(format!(r#"the sink may not connect to {address}; add `grant: {{ tcp: ["{address}"] }}`"#)),
-        _ => unavailable(format!("cannot connect to {address}: {}", code.name().replace('-', " "))),
-    })?;
+    let mut socket =
+        Socket::connect(&address.host, address.port, timeout).map_err(|code| match code {
+            ErrorCode::AccessDenied => refused(format!(
+                r#"the sink may not connect to {address}; add `grant: {{ tcp: ["{address}"] }}`"#
+            )),
+            _ => unavailable(format!(
+                "cannot connect to {address}: {}",
+                code.name().replace('-', " ")
+            )),
+        })?;
     socket.set_timeout(timeout);
     Ok(socket)
 }

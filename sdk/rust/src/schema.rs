@@ -33,12 +33,17 @@ pub fn expected() -> Schema {
 
 /// The columns of all these schemas.
 pub fn merged(schemas: &[Rc<Schema>]) -> Schema {
-    schemas.iter().fold(Schema::default(), |older, newer| older.merged(newer))
+    schemas
+        .iter()
+        .fold(Schema::default(), |older, newer| older.merged(newer))
 }
 
 /// The message for a field that needs a type.
 pub fn untyped(field: &str) -> String {
-    format!("the field {field:?} has no type, because a step may write it or no schema has it; declare it in the pipeline's `types`")
+    format!(
+        "the field {field:?} has no type, because a step may write it or no schema has it; \
+         declare it in the pipeline's `types`"
+    )
 }
 
 /// Holds records whose numbers with a unit have become times.
@@ -50,16 +55,37 @@ pub struct Respelled {
 
 impl Respelled {
     /// The batch itself, unless a column has a unit.
-    pub fn of<'a>(&'a mut self, batch: Batch<'a>, schema: Option<&Schema>, input: &Input) -> Batch<'a> {
-        let Some(schema) = schema.filter(|schema| counts::are_in(schema)) else { return batch };
-        let (header, mut lines) = ((input.format == Format::Csv).then_some(&*input.columns), batch.bytes.split(|byte| *byte == b'\n'));
+    pub fn of<'a>(
+        &'a mut self,
+        batch: Batch<'a>,
+        schema: Option<&Schema>,
+        input: &Input,
+    ) -> Batch<'a> {
+        let Some(schema) = schema.filter(|schema| counts::are_in(schema)) else {
+            return batch;
+        };
+        let (header, mut lines) = (
+            (input.format == Format::Csv).then_some(&*input.columns),
+            batch.bytes.split(|byte| *byte == b'\n'),
+        );
         *self = Self::default();
         for index in 0..batch.count {
-            let record = if batch.ends.is_empty() { lines.next() } else { batch.value(index) };
-            record.into_iter().for_each(|record| counts::respell(record, schema, header, &mut self.bytes));
-            self.bytes.extend((batch.framing == Framing::LineFeed).then_some(b'\n'));
+            let record = if batch.ends.is_empty() {
+                lines.next()
+            } else {
+                batch.value(index)
+            };
+            record
+                .into_iter()
+                .for_each(|record| counts::respell(record, schema, header, &mut self.bytes));
+            self.bytes
+                .extend((batch.framing == Framing::LineFeed).then_some(b'\n'));
             self.ends.push(self.bytes.len() as u32);
         }
-        Batch { bytes: &self.bytes, ends: &self.ends, ..batch }
+        Batch {
+            bytes: &self.bytes,
+            ends: &self.ends,
+            ..batch
+        }
     }
 }

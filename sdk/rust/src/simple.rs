@@ -3,7 +3,10 @@
 use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 
-use crate::{About, Batch, Error, Guarantee, Plugin, Prepared, Profile, Rejection, Setup, Sink, Transaction, Verdict, Wishes};
+use crate::{
+    About, Batch, Error, Guarantee, Plugin, Prepared, Profile, Rejection, Setup, Sink, Transaction,
+    Verdict, Wishes,
+};
 
 /// A sink for a target without transactions. It delivers at least once: after a failure, the host
 /// writes the records since the last checkpoint again. Every such type is a [`Plugin`].
@@ -17,7 +20,8 @@ pub trait SimpleSink: Sized {
     /// See [`Plugin::Config`].
     type Config: DeserializeOwned + JsonSchema;
 
-    /// Called once in each instance, also in those that never write. It must change nothing at the target.
+    /// Called once in each instance, also in those that never write. It must change nothing at the
+    /// target.
     fn open(config: Self::Config, setup: &Setup) -> Result<Self, Error>;
 
     /// Writes a batch, and returns the records that the target can never take. The others must be
@@ -31,7 +35,10 @@ pub trait SimpleSink: Sized {
 
     /// Override it to name the target, or to ask for keys, timestamps or headers.
     fn profile(&self) -> Profile {
-        Profile { ends: true, ..Profile::new(Self::NAME.into()) }
+        Profile {
+            ends: true,
+            ..Profile::new(Self::NAME.into())
+        }
     }
 
     /// Override it to ask for gaps, or to bound a transaction.
@@ -77,7 +84,10 @@ impl<S: SimpleSink> Sink for S {
     }
 
     fn precommit(&mut self, records: u64) -> Result<Prepared, Error> {
-        self.flush().map(|()| Prepared { handle: Vec::new(), records: records.try_into().ok() })
+        self.flush().map(|()| Prepared {
+            handle: Vec::new(),
+            records: records.try_into().ok(),
+        })
     }
 
     fn commit(&mut self, _: &Transaction, _: &[u8]) -> Result<Verdict, Error> {
@@ -106,7 +116,10 @@ mod tests {
             Ok(Self(Ok(())))
         }
         fn write(&mut self, _: Batch<'_>) -> Result<Vec<Rejection>, Error> {
-            Ok(vec![Rejection { index: 0, reason: "no".into() }])
+            Ok(vec![Rejection {
+                index: 0,
+                reason: "no".into(),
+            }])
         }
         fn flush(&mut self) -> Result<(), Error> {
             self.0.clone()
@@ -115,13 +128,29 @@ mod tests {
 
     #[test]
     fn a_checkpoint_counts_the_written_records_and_needs_their_flush() {
-        for (flushed, expected) in [(Ok(()), Ok(Some(4))), (Err(unavailable("down")), Err(unavailable("down")))] {
+        for (flushed, expected) in [
+            (Ok(()), Ok(Some(4))),
+            (Err(unavailable("down")), Err(unavailable("down"))),
+        ] {
             let mut sink = Instance::new(Target(flushed), Role::Writer);
             assert_eq!(sink.begin("a"), Ok(()));
             for _ in 0..2 {
-                assert_eq!(sink.invoke("a", Batch { count: 3, ..Batch::EMPTY }).map(|rejected| rejected.len()), Ok(1));
+                assert_eq!(
+                    sink.invoke(
+                        "a",
+                        Batch {
+                            count: 3,
+                            ..Batch::EMPTY
+                        }
+                    )
+                    .map(|rejected| rejected.len()),
+                    Ok(1)
+                );
             }
-            assert_eq!(sink.precommit("a").map(|prepared| prepared.records), expected);
+            assert_eq!(
+                sink.precommit("a").map(|prepared| prepared.records),
+                expected
+            );
         }
     }
 }

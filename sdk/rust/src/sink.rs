@@ -5,7 +5,10 @@ use serde::de::DeserializeOwned;
 
 use crate::schema::Schema;
 use crate::schema::table::Fit;
-use crate::{Batch, Error, Guarantee, Prepared, Profile, Rejection, Setup, Transaction, Verdict, Wishes, config};
+use crate::{
+    Batch, Error, Guarantee, Prepared, Profile, Rejection, Setup, Transaction, Verdict, Wishes,
+    config,
+};
 
 /// The transactions of an opened sink. [`Instance`](crate::Instance) checks the order of the calls.
 pub trait Sink {
@@ -18,7 +21,11 @@ pub trait Sink {
     fn begin(&mut self, transaction: &Transaction) -> Result<Self::Open, Self::Error>;
 
     /// Writes a batch. Returns the transaction, and the records that the target can never take.
-    fn invoke(&mut self, open: Self::Open, batch: Batch<'_>) -> Result<(Self::Open, Vec<Rejection>), Self::Error>;
+    fn invoke(
+        &mut self,
+        open: Self::Open,
+        batch: Batch<'_>,
+    ) -> Result<(Self::Open, Vec<Rejection>), Self::Error>;
 
     /// Makes the records durable, and leaves them invisible. The handle has at most 64 KiB.
     fn precommit(&mut self, open: Self::Open) -> Result<Prepared, Self::Error>;
@@ -35,10 +42,12 @@ pub trait Sink {
         Wishes::default()
     }
 
-    /// Commits transactions of one epoch, and returns their verdicts in order. It needs [`Wishes::joint_commit`].
-    /// It may run again with any subset, and after single commits.
+    /// Commits transactions of one epoch, and returns their verdicts in order. It needs
+    /// [`Wishes::joint_commit`]. It may run again with any subset, and after single commits.
     fn commit_all(&mut self, all: &[(Transaction, Vec<u8>)]) -> Result<Vec<Verdict>, Self::Error> {
-        all.iter().map(|(transaction, handle)| self.commit(transaction, handle)).collect()
+        all.iter()
+            .map(|(transaction, handle)| self.commit(transaction, handle))
+            .collect()
     }
 }
 
@@ -65,7 +74,8 @@ pub trait Timer: Sink {
     fn tick(&mut self, last: bool) -> Result<Option<u32>, Self::Error>;
 }
 
-/// Lets a new schema end an epoch. Needs `export!(MySink, look)`, and [`follow`](crate::schema::table::follow).
+/// Lets a new schema end an epoch. Needs `export!(MySink, look)`, and
+/// [`follow`](crate::schema::table::follow).
 pub trait Look: Sink {
     /// Whether the table takes records of this schema as it is.
     fn look(&self, schema: &Schema) -> Fit;

@@ -11,7 +11,10 @@ use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 
 use crate::error::{broken, conflict, unavailable};
-use crate::{About, Batch, Error, Guarantee, Plugin, Prepared, Profile, Rejection, Setup, Sink, Transaction, Verdict, Wishes};
+use crate::{
+    About, Batch, Error, Guarantee, Plugin, Prepared, Profile, Rejection, Setup, Sink, Transaction,
+    Verdict, Wishes,
+};
 
 /// How long a request can still take effect after its sender is gone, unless the sink knows better.
 const SETTLE_MS: u32 = 1000;
@@ -32,7 +35,8 @@ pub trait StagedSink: Sized {
     /// See [`Plugin::Config`].
     type Config: DeserializeOwned + JsonSchema;
 
-    /// Called once in each instance, also in those that never write. It must change nothing at the target.
+    /// Called once in each instance, also in those that never write. It must change nothing at the
+    /// target.
     fn open(config: Self::Config, setup: &Setup) -> Result<Self, Error>;
 
     /// Names the place that the sink writes to, without credentials. The name must not change.
@@ -49,15 +53,15 @@ pub trait StagedSink: Sized {
         Wishes::default()
     }
 
-    /// Adds a batch to the label's hidden records, and returns the records that the target can never
-    /// take. The others must be durable when it returns. The batch is never empty.
+    /// Adds a batch to the label's hidden records, and returns the records that the target can
+    /// never take. The others must be durable when it returns. The batch is never empty.
     fn stage(&mut self, label: &str, batch: Batch<'_>) -> Result<Vec<Rejection>, Error>;
 
     /// Counts the label's hidden records.
     fn staged(&mut self, label: &str) -> Result<u64, Error>;
 
-    /// One atomic step. Unless the label has a note, it shows the records on [`Outcome::Commit`], and
-    /// notes the outcome. It always removes the hidden records. It may run again, and in two
+    /// One atomic step. Unless the label has a note, it shows the records on [`Outcome::Commit`],
+    /// and notes the outcome. It always removes the hidden records. It may run again, and in two
     /// processes at once. If the step can fail halfway, write the note after the records show.
     fn settle(&mut self, label: &str, outcome: Outcome) -> Result<(), Error>;
 
@@ -88,7 +92,9 @@ impl std::str::FromStr for Outcome {
     type Err = Error;
 
     fn from_str(note: &str) -> Result<Self, Error> {
-        let known = [Self::Commit, Self::Abort].into_iter().find(|outcome| outcome.as_str() == note);
+        let known = [Self::Commit, Self::Abort]
+            .into_iter()
+            .find(|outcome| outcome.as_str() == note);
         known.ok_or_else(|| broken("the target has a note that is neither `commit` nor `abort`"))
     }
 }
@@ -112,8 +118,18 @@ impl<S: StagedSink> Plugin for Staged<S> {
 
     fn open(config: S::Config, setup: &Setup) -> Result<(Self, Profile), Error> {
         let sink = S::open(config, setup)?;
-        let profile = sink.profile(Profile { ends: true, settle_ms: SETTLE_MS, ..Profile::new(sink.target()) });
-        Ok((Self { sink, notes_expire: profile.labels_kept_s.is_some() }, profile))
+        let profile = sink.profile(Profile {
+            ends: true,
+            settle_ms: SETTLE_MS,
+            ..Profile::new(sink.target())
+        });
+        Ok((
+            Self {
+                sink,
+                notes_expire: profile.labels_kept_s.is_some(),
+            },
+            profile,
+        ))
     }
 }
 
@@ -128,25 +144,44 @@ impl<S: StagedSink> Sink for Staged<S> {
 
     fn begin(&mut self, Transaction { label, .. }: &Transaction) -> Result<Self::Open, Error> {
         if self.sink.outcome(label)?.is_some() || self.sink.staged(label)? > 0 {
-            return Err(conflict(format!("the target already knows the label {label}")));
+            return Err(conflict(format!(
+                "the target already knows the label {label}"
+            )));
         }
         Ok((label.clone(), 0))
     }
 
-    fn invoke(&mut self, (label, count): Self::Open, batch: Batch<'_>) -> Result<(Self::Open, Vec<Rejection>), Error> {
-        let rejections = if batch.count == 0 { Vec::new() } else { self.sink.stage(&label, batch)? };
+    fn invoke(
+        &mut self,
+        (label, count): Self::Open,
+        batch: Batch<'_>,
+    ) -> Result<(Self::Open, Vec<Rejection>), Error> {
+        let rejections = if batch.count == 0 {
+            Vec::new()
+        } else {
+            self.sink.stage(&label, batch)?
+        };
         Ok(((label, count + batch.taken(&rejections)), rejections))
     }
 
     fn precommit(&mut self, (label, count): Self::Open) -> Result<Prepared, Error> {
         let staged = self.sink.staged(&label)?;
         if staged != count {
-            return Err(unavailable(format!("the target holds {staged} records of {label}, but the sink staged {count}")));
+            return Err(unavailable(format!(
+                "the target holds {staged} records of {label}, but the sink staged {count}"
+            )));
         }
-        Ok(Prepared { handle: handle::write(&label, count), records: count.try_into().ok() })
+        Ok(Prepared {
+            handle: handle::write(&label, count),
+            records: count.try_into().ok(),
+        })
     }
 
-    fn commit(&mut self, Transaction { label, .. }: &Transaction, handle: &[u8]) -> Result<Verdict, Error> {
+    fn commit(
+        &mut self,
+        Transaction { label, .. }: &Transaction,
+        handle: &[u8],
+    ) -> Result<Verdict, Error> {
         let count = handle::read(label, handle)?;
         if let Some(note) = self.sink.outcome(label)? {
             return self.repeat(label, note);
@@ -154,22 +189,33 @@ impl<S: StagedSink> Sink for Staged<S> {
         let staged = self.sink.staged(label)?;
         if self.notes_expire && staged == 0 && count > 0 {
             // Another committer may have settled the label since the first look.
-            return self.sink.outcome(label)?.map_or(Ok(Verdict::Unknown), |note| self.repeat(label, note));
+            return self
+                .sink
+                .outcome(label)?
+                .map_or(Ok(Verdict::Unknown), |note| self.repeat(label, note));
         }
-        let asked = if staged == count { Outcome::Commit } else { Outcome::Abort };
+        let asked = if staged == count {
+            Outcome::Commit
+        } else {
+            Outcome::Abort
+        };
         self.sink.settle(label, asked)?;
         match (self.sink.outcome(label)?, asked) {
             (Some(Outcome::Commit), Outcome::Commit) => Ok(Verdict::Committed),
             (Some(Outcome::Commit), Outcome::Abort) => Ok(Verdict::AlreadyCommitted),
             (Some(Outcome::Abort), _) => Ok(Verdict::Lost),
-            (None, _) => Err(broken(format!("`outcome` finds no note of {label} after `settle`; `settle` must write one"))),
+            (None, _) => Err(broken(format!(
+                "`outcome` finds no note of {label} after `settle`; `settle` must write one"
+            ))),
         }
     }
 
     fn abort(&mut self, Transaction { label, .. }: &Transaction) -> Result<(), Error> {
         self.sink.settle(label, Outcome::Abort)?;
         if self.sink.outcome(label)? == Some(Outcome::Commit) {
-            return Err(conflict(format!("{label} is committed, so it cannot be aborted")));
+            return Err(conflict(format!(
+                "{label} is committed, so it cannot be aborted"
+            )));
         }
         Ok(())
     }

@@ -1,9 +1,9 @@
-//! Turns JSON and CSV records into the rows of a SQL table. A sink's config has a [`Server`] and the
-//! [`Keys`]. The sink reads its table's [`Column`]s, and supplies a [`Dialect`]. A [`Mapping`] then says
-//! which field fills which column, and a [`Converter`] writes the rows. [`changes`] has the rules of
-//! deletes and versions. [`number`], [`time`] and [`bytes`] find values that a column would change,
-//! [`search`] finds the rows that the server refuses, and [`labels`] tells how a transaction ended.
-//! [`model`] compares the table with the records' types, and changes it.
+//! Turns JSON and CSV records into the rows of a SQL table. A sink's config has a [`Server`] and
+//! the [`Keys`]. The sink reads its table's [`Column`]s, and supplies a [`Dialect`]. A [`Mapping`]
+//! then says which field fills which column, and a [`Converter`] writes the rows. [`changes`] has
+//! the rules of deletes and versions. [`number`], [`time`] and [`bytes`] find values that a column
+//! would change, [`search`] finds the rows that the server refuses, and [`labels`] tells how a
+//! transaction ended. [`model`] compares the table with the records' types, and changes it.
 
 pub mod bytes;
 pub mod changes;
@@ -59,8 +59,9 @@ pub trait Dialect {
     /// Appends a value and a separator. An error is the reason for rejecting the record.
     fn value(&self, to: &Self::Type, value: Value<'_>, out: &mut Vec<u8>) -> Result<(), String>;
 
-    /// Like [`Dialect::value`], for the object or list that `json` begins with. That is not checked yet, so a dialect that
-    /// takes it apart needs only one pass. It gives the bytes that it has read, or `None` for a mistake.
+    /// Like [`Dialect::value`], for the object or list that `json` begins with. That is not checked
+    /// yet, so a dialect that takes it apart needs only one pass. It gives the bytes that it has
+    /// read, or `None` for a mistake.
     fn nested(&self, to: &Self::Type, json: &str, out: &mut Vec<u8>) -> Option<usize> {
         check_nested(self, to, json, out)
     }
@@ -89,7 +90,8 @@ pub enum Value<'a> {
     PlainText(&'a [u8]),
     /// A JSON number or boolean, as written.
     Literal(&'a [u8]),
-    /// An object or a list. For a column that [takes JSON](Dialect::takes_json), any value but `null`.
+    /// An object or a list. For a column that [takes JSON](Dialect::takes_json), any value but
+    /// `null`.
     Json(&'a str),
 }
 

@@ -8,7 +8,9 @@ use wasip2::io::poll::{Pollable, poll};
 use wasip2::io::streams::{InputStream, OutputStream, StreamError};
 use wasip2::sockets::instance_network::instance_network;
 use wasip2::sockets::ip_name_lookup::resolve_addresses;
-use wasip2::sockets::network::{IpAddress, IpAddressFamily, IpSocketAddress, Ipv4SocketAddress, Ipv6SocketAddress};
+use wasip2::sockets::network::{
+    IpAddress, IpAddressFamily, IpSocketAddress, Ipv4SocketAddress, Ipv6SocketAddress,
+};
 use wasip2::sockets::tcp::TcpSocket;
 use wasip2::sockets::tcp_create_socket::create_tcp_socket;
 
@@ -17,7 +19,13 @@ pub use bindings::weir::net::tls::Failure as TlsError;
 pub use wasip2::sockets::network::ErrorCode;
 
 #[cfg(feature = "tls")]
-#[allow(unsafe_code, missing_docs, unreachable_pub, clippy::all, reason = "generated from the interface")]
+#[allow(
+    unsafe_code,
+    missing_docs,
+    unreachable_pub,
+    clippy::all,
+    reason = "generated from the interface"
+)]
 mod bindings {
     wit_bindgen::generate!({
         path: "../../wit/net/since-v0.1.0",
@@ -27,7 +35,13 @@ mod bindings {
 }
 
 #[cfg(feature = "tls")]
-#[allow(unsafe_code, missing_docs, unreachable_pub, clippy::all, reason = "generated from the interface")]
+#[allow(
+    unsafe_code,
+    missing_docs,
+    unreachable_pub,
+    clippy::all,
+    reason = "generated from the interface"
+)]
 mod trust {
     wit_bindgen::generate!({ path: "../../wit/trust/since-v0.1.0", world: "private" });
 }
@@ -44,18 +58,23 @@ pub struct Socket {
     // The streams come first, because they must be dropped before their socket.
     input: InputStream,
     output: OutputStream,
-    #[cfg_attr(not(feature = "tls"), expect(dead_code, reason = "keeps the connection open"))]
+    #[cfg_attr(
+        not(feature = "tls"),
+        expect(dead_code, reason = "keeps the connection open")
+    )]
     tcp: TcpSocket,
     limit: Duration,
 }
 
 impl Socket {
-    /// The look-up may take `limit`. Then each of the name's addresses gets a share of `limit`, which
-    /// is also the first time-out. [`ErrorCode::AccessDenied`] means that `grant.tcp` lacks the server.
+    /// The look-up may take `limit`. Then each of the name's addresses gets a share of `limit`,
+    /// which is also the first time-out. [`ErrorCode::AccessDenied`] means that `grant.tcp` lacks
+    /// the server.
     pub fn connect(host: &str, port: u16, limit: Duration) -> Result<Self, ErrorCode> {
         let lookup = resolve_addresses(&instance_network(), host)?;
         wait(&lookup.subscribe(), limit).map_err(|_| ErrorCode::Timeout)?;
-        let ips = std::iter::from_fn(|| lookup.resolve_next_address().transpose()).collect::<Result<Vec<_>, _>>()?;
+        let ips = std::iter::from_fn(|| lookup.resolve_next_address().transpose())
+            .collect::<Result<Vec<_>, _>>()?;
         let mut socket = Err(ErrorCode::NameUnresolvable);
         for ip in &ips {
             socket = socket.or_else(|_| connect_to(*ip, port, limit / ips.len() as u32));
@@ -68,9 +87,13 @@ impl Socket {
         self.limit = limit;
     }
 
-    /// Writes all bytes, and hands on what arrives while it waits for room. Use it with a server that
-    /// may talk during a long request: that server would stop reading until it is heard.
-    pub fn send(&mut self, mut bytes: &[u8], mut received: impl FnMut(&[u8]) -> io::Result<()>) -> io::Result<()> {
+    /// Writes all bytes, and hands on what arrives while it waits for room. Use it with a server
+    /// that may talk during a long request: that server would stop reading until it is heard.
+    pub fn send(
+        &mut self,
+        mut bytes: &[u8],
+        mut received: impl FnMut(&[u8]) -> io::Result<()>,
+    ) -> io::Result<()> {
         while !bytes.is_empty() {
             if self.output.check_write().map_err(failed)? > 0 {
                 bytes = bytes.split_at(self.write(bytes)?).1;
@@ -90,34 +113,76 @@ impl Socket {
     #[cfg(feature = "tls")]
     pub fn start_tls(self, host: &str, limit: Duration) -> Result<Self, TlsError> {
         let limit_ms = limit.as_millis().try_into().unwrap_or(u32::MAX);
-        let (input, output) = bindings::weir::net::tls::handshake(&self.tcp, self.input, self.output, host, limit_ms)?;
-        Ok(Self { input, output, ..self })
+        let (input, output) = bindings::weir::net::tls::handshake(
+            &self.tcp,
+            self.input,
+            self.output,
+            host,
+            limit_ms,
+        )?;
+        Ok(Self {
+            input,
+            output,
+            ..self
+        })
     }
 }
 
 fn connect_to(ip: IpAddress, port: u16, limit: Duration) -> Result<Socket, ErrorCode> {
     let (family, remote) = match ip {
-        IpAddress::Ipv4(address) => (IpAddressFamily::Ipv4, IpSocketAddress::Ipv4(Ipv4SocketAddress { port, address })),
-        IpAddress::Ipv6(address) => {
-            (IpAddressFamily::Ipv6, IpSocketAddress::Ipv6(Ipv6SocketAddress { port, address, flow_info: 0, scope_id: 0 }))
-        }
+        IpAddress::Ipv4(address) => (
+            IpAddressFamily::Ipv4,
+            IpSocketAddress::Ipv4(Ipv4SocketAddress { port, address }),
+        ),
+        IpAddress::Ipv6(address) => (
+            IpAddressFamily::Ipv6,
+            IpSocketAddress::Ipv6(Ipv6SocketAddress {
+                port,
+                address,
+                flow_info: 0,
+                scope_id: 0,
+            }),
+        ),
     };
     let tcp = create_tcp_socket(family)?;
     tcp.start_connect(&instance_network(), remote)?;
     wait(&tcp.subscribe(), limit).map_err(|_| ErrorCode::Timeout)?;
     let (input, output) = tcp.finish_connect()?;
-    Ok(Socket { input, output, tcp, limit })
+    Ok(Socket {
+        input,
+        output,
+        tcp,
+        limit,
+    })
 }
 
 fn wait(pollable: &Pollable, limit: Duration) -> io::Result<()> {
     let timer = monotonic_clock::subscribe_duration(limit.as_nanos() as u64);
-    if poll(&[pollable, &timer]).contains(&0) { Ok(()) } else { Err(io::ErrorKind::TimedOut.into()) }
+    if poll(&[pollable, &timer]).contains(&0) {
+        Ok(())
+    } else {
+        Err(io::ErrorKind::TimedOut.into())
+    }
 }
 
 fn failed(error: StreamError) -> io::Error {
-    let StreamError::LastOperationFailed(error) = error else { return io::ErrorKind::UnexpectedEof.into() };
-    let words = error.to_debug_string().lines().next().unwrap_or_default().to_owned();
-    io::Error::new(if words.contains("fatal alert") { io::ErrorKind::InvalidData } else { io::ErrorKind::Other }, words)
+    let StreamError::LastOperationFailed(error) = error else {
+        return io::ErrorKind::UnexpectedEof.into();
+    };
+    let words = error
+        .to_debug_string()
+        .lines()
+        .next()
+        .unwrap_or_default()
+        .to_owned();
+    io::Error::new(
+        if words.contains("fatal alert") {
+            io::ErrorKind::InvalidData
+        } else {
+            io::ErrorKind::Other
+        },
+        words,
+    )
 }
 
 impl Read for Socket {
@@ -139,7 +204,11 @@ impl Write for Socket {
                 // The short piece goes first. WASI cannot turn off Nagle's algorithm, which would
                 // hold it back for 40 ms at a request's end.
                 let piece = bytes.rchunks(room as usize).next_back().unwrap_or_default();
-                return self.output.write(piece).map(|()| piece.len()).map_err(failed);
+                return self
+                    .output
+                    .write(piece)
+                    .map(|()| piece.len())
+                    .map_err(failed);
             }
             wait(&self.output.subscribe(), self.limit)?;
         }

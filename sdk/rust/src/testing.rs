@@ -2,14 +2,18 @@
 
 use crate::deferred::{self, DeferredSink, Part};
 use crate::error::broken;
-use crate::{Column, Error, Format, Framing, HeaderColumns, Input, Instance, Plugin, RecordBatch, Rejection, Role, Setup, Sink, Verdict};
+use crate::{
+    Column, Error, Format, Framing, HeaderColumns, Input, Instance, Plugin, RecordBatch, Rejection,
+    Role, Setup, Sink, Verdict,
+};
 
 /// Opens a sink as a writer. `config` is the JSON of the sink's `config` key.
 pub fn open<P: Plugin>(config: impl ToString) -> Result<Instance<P>, P::Error> {
     Instance::open(&setup(config)).map(|(sink, _)| sink)
 }
 
-/// The setup of the only writer of JSON records. Change its fields, and pass it to [`Instance::open`].
+/// The setup of the only writer of JSON records. Change its fields, and pass it to
+/// [`Instance::open`].
 pub fn setup(config: impl ToString) -> Setup {
     Setup {
         pipeline: "test".into(),
@@ -17,28 +21,42 @@ pub fn setup(config: impl ToString) -> Setup {
         lane: 0,
         lanes: 1,
         role: Role::Writer,
-        input: Input { format: Format::Json, columns: Vec::new() },
+        input: Input {
+            format: Format::Json,
+            columns: Vec::new(),
+        },
         config: config.to_string(),
         call_limit_ms: 60_000,
     }
 }
 
-/// Sets the columns of this thread's later batches, as a pipeline's `types` do: `types(["id: long key", "name: string"])`.
-/// `"id: key"` is a key without a type.
+/// Sets the columns of this thread's later batches, as a pipeline's `types` do:
+/// `types(["id: long key", "name: string"])`. `"id: key"` is a key without a type.
 #[cfg(not(target_family = "wasm"))]
 pub fn types(columns: impl IntoIterator<Item: AsRef<str>>) -> Result<(), Error> {
     use crate::schema::{self, Column, Schema};
     let declare = |column: &str| match column.split_once(": ").unwrap_or((column, "")) {
-        (name, "key") => Ok(Column { key: true, ..Column::new(name, None) }),
-        (name, kind) => Column::declare(name, kind).map_err(|advice| broken(format!("the type of {name} is wrong; {advice}"))),
+        (name, "key") => Ok(Column {
+            key: true,
+            ..Column::new(name, None)
+        }),
+        (name, kind) => Column::declare(name, kind)
+            .map_err(|advice| broken(format!("the type of {name} is wrong; {advice}"))),
     };
-    let schema = columns.into_iter().map(|column| declare(column.as_ref())).collect::<Result<Schema, Error>>()?;
+    let schema = columns
+        .into_iter()
+        .map(|column| declare(column.as_ref()))
+        .collect::<Result<Schema, Error>>()?;
     schema::pretend((!schema.columns().is_empty()).then_some(schema));
     Ok(())
 }
 
 /// Writes a batch in a transaction of its own, commits it, and returns the rejections.
-pub fn deliver<S: Sink>(sink: &mut Instance<S>, label: &str, batch: &RecordBatch) -> Result<Vec<Rejection>, S::Error> {
+pub fn deliver<S: Sink>(
+    sink: &mut Instance<S>,
+    label: &str,
+    batch: &RecordBatch,
+) -> Result<Vec<Rejection>, S::Error> {
     sink.begin(label)?;
     let rejections = sink.invoke(label, batch)?;
     let prepared = sink.precommit(label)?;
@@ -50,17 +68,29 @@ pub fn deliver<S: Sink>(sink: &mut Instance<S>, label: &str, batch: &RecordBatch
 
 /// Opens a deferred sink as a committer. `config` is the JSON of the sink's `config` key.
 pub fn open_deferred<S: DeferredSink>(config: impl ToString) -> Result<S, Error> {
-    deferred::open(&Setup { role: Role::Committer, ..setup(config) }).map(|(sink, _)| sink)
+    deferred::open(&Setup {
+        role: Role::Committer,
+        ..setup(config)
+    })
+    .map(|(sink, _)| sink)
 }
 
 /// Sends batches of JSON records as one part. For another format, call `send` with [`Part::new`].
-pub fn send<S: DeferredSink>(sink: &mut S, key: &str, batches: &[RecordBatch]) -> Result<(), Error> {
+pub fn send<S: DeferredSink>(
+    sink: &mut S,
+    key: &str,
+    batches: &[RecordBatch],
+) -> Result<(), Error> {
     sink.send(key, Part::new(&setup("").input, batches))
 }
 
 /// A batch with all columns, whose records have the numbers from `first` on. A record is a text,
 /// an optional text, or a [`Record`].
-pub fn batch<'a>(split: &str, first: u64, records: impl IntoIterator<Item: Into<Record<'a>>>) -> RecordBatch {
+pub fn batch<'a>(
+    split: &str,
+    first: u64,
+    records: impl IntoIterator<Item: Into<Record<'a>>>,
+) -> RecordBatch {
     let records: Vec<Record<'a>> = records.into_iter().map(Into::into).collect();
     let headers = || records.iter().flat_map(|record| record.headers);
     let ends = records.iter().scan(0, |end, record| {
@@ -74,7 +104,12 @@ pub fn batch<'a>(split: &str, first: u64, records: impl IntoIterator<Item: Into<
         framing: Framing::Bare,
         values: column(records.iter().map(|record| record.value)),
         keys: Some(column(records.iter().map(|record| record.key))),
-        timestamps: Some(records.iter().map(|record| record.timestamp_ms.unwrap_or(i64::MIN)).collect()),
+        timestamps: Some(
+            records
+                .iter()
+                .map(|record| record.timestamp_ms.unwrap_or(i64::MIN))
+                .collect(),
+        ),
         headers: Some(HeaderColumns {
             ends: ends.collect(),
             names: column(headers().map(|(name, _)| Some(name.as_bytes()))),
@@ -104,12 +139,19 @@ impl<'a> From<&'a str> for Record<'a> {
 
 impl<'a> From<Option<&'a str>> for Record<'a> {
     fn from(value: Option<&'a str>) -> Self {
-        Self { value: value.map(str::as_bytes), ..Self::default() }
+        Self {
+            value: value.map(str::as_bytes),
+            ..Self::default()
+        }
     }
 }
 
 fn column<'a>(cells: impl Iterator<Item = Option<&'a [u8]>>) -> Column {
-    let mut column = Column { bytes: Vec::new(), ends: Vec::new(), absent: Vec::new() };
+    let mut column = Column {
+        bytes: Vec::new(),
+        ends: Vec::new(),
+        absent: Vec::new(),
+    };
     for (index, cell) in (0..).zip(cells) {
         match cell {
             Some(bytes) => column.bytes.extend_from_slice(bytes),
@@ -127,14 +169,36 @@ mod tests {
 
     #[test]
     fn a_batch_gives_its_records_back() -> Result<(), Error> {
-        let full = Record { key: Some(b"k"), timestamp_ms: Some(-1), headers: &[("a", Some(b"1")), ("b", None)], .."x\n".into() };
+        let full = Record {
+            key: Some(b"k"),
+            timestamp_ms: Some(-1),
+            headers: &[("a", Some(b"1")), ("b", None)],
+            .."x\n".into()
+        };
         let records = batch("split", 7, [Record::default(), full, "".into()]);
         let batch = Batch::from(&records);
-        assert_eq!(batch.values()?.map(|(_, value)| value).collect::<Vec<_>>(), [None, full.value, Some(b"")]);
-        assert_eq!([0, 1, 2].map(|index| batch.key(index)), [None, full.key, None]);
-        assert_eq!([0, 1, 2].map(|index| batch.timestamp_ms(index)), [None, Some(-1), None]);
-        assert_eq!([0, 1, 2].map(|index| batch.headers(index).count()), [0, 2, 0]);
-        assert!(batch.headers(1).eq(full.headers.iter().map(|&(name, value)| (name.as_bytes(), value))));
+        assert_eq!(
+            batch.values()?.map(|(_, value)| value).collect::<Vec<_>>(),
+            [None, full.value, Some(b"")]
+        );
+        assert_eq!(
+            [0, 1, 2].map(|index| batch.key(index)),
+            [None, full.key, None]
+        );
+        assert_eq!(
+            [0, 1, 2].map(|index| batch.timestamp_ms(index)),
+            [None, Some(-1), None]
+        );
+        assert_eq!(
+            [0, 1, 2].map(|index| batch.headers(index).count()),
+            [0, 2, 0]
+        );
+        assert!(
+            batch.headers(1).eq(full
+                .headers
+                .iter()
+                .map(|&(name, value)| (name.as_bytes(), value)))
+        );
         assert_eq!(batch.id(1).to_string(), "split:8");
         Ok(())
     }

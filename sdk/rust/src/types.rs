@@ -1,5 +1,6 @@
-//! The values to which contract 0.3 has added fields. Programs build and match these structs in full, so they keep
-//! the fields of 0.2. [`Wishes`](crate::Wishes), [`context`](crate::context) and methods give the rest.
+//! The values to which contract 0.3 has added fields. Programs build and match these structs in
+//! full, so they keep the fields of 0.2. [`Wishes`](crate::Wishes), [`context`](crate::context) and
+//! methods give the rest.
 
 use std::fmt;
 
@@ -49,7 +50,8 @@ pub struct Profile {
     pub settle_ms: u32,
     /// Other names of the same place.
     pub also_known_as: Vec<String>,
-    /// How long the target remembers the label of a finished transaction, at the least. `None`: for ever.
+    /// How long the target remembers the label of a finished transaction, at the least. `None`: for
+    /// ever.
     pub labels_kept_s: Option<u32>,
 }
 
@@ -74,7 +76,8 @@ pub struct Error {
     pub kind: ErrorKind,
     /// For people, without credentials.
     pub message: String,
-    /// The target's own code, or nothing. After [`Error::with_cause`], read it with [`Error::target_code`].
+    /// The target's own code, or nothing. After [`Error::with_cause`], read it with
+    /// [`Error::target_code`].
     pub code: String,
     /// 0 leaves it to the host.
     pub retry_after_ms: u32,

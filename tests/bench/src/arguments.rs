@@ -40,7 +40,8 @@ pub(crate) struct Arguments {
     /// the end
     #[arg(long, value_name = "DIR", default_value = "build/bench")]
     pub(crate) folder: PathBuf,
-    /// Also runs this other `weir`, with the `plugins`, `steps`, `guests` and `weir-flink.jar` beside it, and compares the two
+    /// Also runs this other `weir`, with the `plugins`, `steps`, `guests` and `weir-flink.jar`
+    /// beside it, and compares the two
     #[arg(long, value_name = "PATH")]
     pub(crate) against: Option<PathBuf>,
     /// Where to write the report as JSON. Default: report.json in that folder
@@ -73,15 +74,22 @@ impl Arguments {
 
     /// How many records the large cases have.
     pub(crate) fn records(&self) -> u64 {
-        self.records.unwrap_or(if self.quick { QUICK_RECORDS } else { RECORDS }).max(1)
+        self.records
+            .unwrap_or(if self.quick { QUICK_RECORDS } else { RECORDS })
+            .max(1)
     }
 
     /// Where the report goes.
     pub(crate) fn json_path(&self) -> PathBuf {
-        self.json.clone().unwrap_or_else(|| self.folder.join("report.json"))
+        self.json
+            .clone()
+            .unwrap_or_else(|| self.folder.join("report.json"))
     }
 }
 
 fn runs(text: &str) -> Result<usize, String> {
-    text.parse().ok().filter(|runs| (1..=100).contains(runs)).ok_or_else(|| "a number from 1 to 100".to_owned())
+    text.parse()
+        .ok()
+        .filter(|runs| (1..=100).contains(runs))
+        .ok_or_else(|| "a number from 1 to 100".to_owned())
 }

@@ -1,6 +1,6 @@
 //! The bare HTTP client, which measures the cost of sending the bytes alone. `bench upload` sends
-//! files to Doris at full speed, in one two-phase stream load a second, as the sink does. `bench post`
-//! sends them to a webhook. The client has no grants, sandbox, ledger or recovery.
+//! files to Doris at full speed, in one two-phase stream load a second, as the sink does.
+//! `bench post` sends them to a webhook. The client has no grants, sandbox, ledger or recovery.
 
 use std::fs::File;
 use std::io::{BufRead as _, BufReader, Read, Write as _};
@@ -37,10 +37,28 @@ pub(crate) struct Upload {
 
 /// The command line of an upload.
 pub(crate) fn arguments(upload: &Upload) -> Vec<std::ffi::OsString> {
-    let Upload { server, database, table, folder } = upload;
+    let Upload {
+        server,
+        database,
+        table,
+        folder,
+    } = upload;
     let server = server.to_string();
-    let texts = ["upload", "--server", &server, "--database", database, "--table", table, "--folder"];
-    texts.iter().map(Into::into).chain([folder.clone().into_os_string()]).collect()
+    let texts = [
+        "upload",
+        "--server",
+        &server,
+        "--database",
+        database,
+        "--table",
+        table,
+        "--folder",
+    ];
+    texts
+        .iter()
+        .map(Into::into)
+        .chain([folder.clone().into_os_string()])
+        .collect()
 }
 
 /// Sends all of it.
@@ -56,7 +74,8 @@ pub(crate) fn upload(upload: &Upload) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Writes each block to a file in the current folder, syncs it, and sends it in a request of its own.
+/// Writes each block to a file in the current folder, syncs it, and sends it in a request of its
+/// own.
 pub(crate) fn post(server: SocketAddr, folder: &Path) -> anyhow::Result<()> {
     let (mut lines, mut connection) = (Lines::open(folder)?, Connection::open(server)?);
     let mut spool = File::create("spool")?;
@@ -64,8 +83,10 @@ pub(crate) fn post(server: SocketAddr, folder: &Path) -> anyhow::Result<()> {
         spool.write_all(lines.block())?;
         spool.sync_data()?;
         let length = lines.block().len();
-        let head =
-            format!("POST /orders HTTP/1.1\r\nHost: {server}\r\nContent-Type: application/x-ndjson\r\nContent-Length: {length}\r\n\r\n");
+        let head = format!(
+            "POST /orders HTTP/1.1\r\nHost: {server}\r\nContent-Type: \
+             application/x-ndjson\r\nContent-Length: {length}\r\n\r\n"
+        );
         connection.stream.write_all(head.as_bytes())?;
         connection.stream.write_all(lines.block())?;
         connection.body()?;
@@ -85,10 +106,18 @@ struct Lines {
 
 impl Lines {
     fn open(folder: &Path) -> anyhow::Result<Self> {
-        let mut files = std::fs::read_dir(folder)?.map(|entry| Ok(entry?.path())).collect::<anyhow::Result<Vec<_>>>()?;
+        let mut files = std::fs::read_dir(folder)?
+            .map(|entry| Ok(entry?.path()))
+            .collect::<anyhow::Result<Vec<_>>>()?;
         files.retain(|path| path.extension().is_some());
         files.sort();
-        Ok(Self { files: files.into_iter(), file: None, block: vec![0; BLOCK_BYTES], held: 0, whole: 0 })
+        Ok(Self {
+            files: files.into_iter(),
+            file: None,
+            block: vec![0; BLOCK_BYTES],
+            held: 0,
+            whole: 0,
+        })
     }
 
     /// Makes the next block, unless there is one already. False: there is none.
@@ -108,7 +137,10 @@ impl Lines {
             }
             self.held += read;
             let held = self.block.get(..self.held).unwrap_or_default();
-            self.whole = held.iter().rposition(|&byte| byte == b'\n').map_or(0, |at| at + 1);
+            self.whole = held
+                .iter()
+                .rposition(|&byte| byte == b'\n')
+                .map_or(0, |at| at + 1);
         }
         Ok(true)
     }
@@ -132,18 +164,30 @@ struct Connection {
 
 impl Connection {
     fn open(server: SocketAddr) -> anyhow::Result<Self> {
-        let stream = TcpStream::connect(server).with_context(|| format!("cannot connect to {server}"))?;
+        let stream =
+            TcpStream::connect(server).with_context(|| format!("cannot connect to {server}"))?;
         stream.set_nodelay(true)?;
-        Ok(Self { reader: BufReader::new(stream.try_clone()?), stream })
+        Ok(Self {
+            reader: BufReader::new(stream.try_clone()?),
+            stream,
+        })
     }
 
     /// Sends lines for a second as one load. The number of its transaction.
     fn load(&mut self, upload: &Upload, number: u32, lines: &mut Lines) -> anyhow::Result<i64> {
-        let Upload { database, table, server, .. } = upload;
+        let Upload {
+            database,
+            table,
+            server,
+            ..
+        } = upload;
         let head = format!(
-            "PUT /api/{database}/{table}/_stream_load HTTP/1.1\r\nHost: {server}\r\n{AUTHORIZATION}label: {table}-{number}\r\nExpect: 100-continue\r\n\
-             two_phase_commit: true\r\ntimeout: 600\r\nstrict_mode: true\r\nmax_filter_ratio: 0\r\nformat: json\r\nread_json_by_line: true\r\n\
-             strip_outer_array: false\r\ngroup_commit: off_mode\r\nTransfer-Encoding: chunked\r\n\r\n"
+            "PUT /api/{database}/{table}/_stream_load HTTP/1.1\r\nHost: \
+             {server}\r\n{AUTHORIZATION}label: {table}-{number}\r\nExpect: \
+             100-continue\r\ntwo_phase_commit: true\r\ntimeout: 600\r\nstrict_mode: \
+             true\r\nmax_filter_ratio: 0\r\nformat: json\r\nread_json_by_line: \
+             true\r\nstrip_outer_array: false\r\ngroup_commit: off_mode\r\nTransfer-Encoding: \
+             chunked\r\n\r\n"
         );
         self.stream.write_all(head.as_bytes())?;
         let since = Instant::now();
@@ -163,10 +207,13 @@ impl Connection {
     }
 
     fn commit(&mut self, upload: &Upload, transaction: i64) -> anyhow::Result<()> {
-        let Upload { database, server, .. } = upload;
+        let Upload {
+            database, server, ..
+        } = upload;
         let head = format!(
-            "PUT /api/{database}/_stream_load_2pc HTTP/1.1\r\nHost: {server}\r\n{AUTHORIZATION}txn_id: {transaction}\r\ntxn_operation: commit\r\n\
-             Content-Length: 0\r\n\r\n"
+            "PUT /api/{database}/_stream_load_2pc HTTP/1.1\r\nHost: \
+             {server}\r\n{AUTHORIZATION}txn_id: {transaction}\r\ntxn_operation: \
+             commit\r\nContent-Length: 0\r\n\r\n"
         );
         self.stream.write_all(head.as_bytes())?;
         let reply = self.reply()?;

@@ -61,13 +61,15 @@ pub(crate) enum Case {
     File,
     /// JSON orders into Parquet files, beside DuckDB with one thread
     Parquet,
-    /// Wide and nested records into Parquet, out of it and through steps, beside DuckDB with one thread
+    /// Wide and nested records into Parquet, out of it and through steps, beside DuckDB with one
+    /// thread
     Shapes,
     /// Records made on the spot into files, beside Apache Flink
     Generated,
     /// Orders summed up by minute and product, beside Apache Flink
     Window,
-    /// A window with ten times the keys, and the bytes that an epoch writes for a hundred changed ones
+    /// A window with ten times the keys, and the bytes that an epoch writes for a hundred changed
+    /// ones
     State,
     /// Weir's sinks on Apache Flink, beside Flink's own
     Connector,
@@ -109,7 +111,13 @@ impl Case {
     /// Its name on the command line, and what it is about.
     pub(crate) fn name(self) -> (String, String) {
         let value = self.to_possible_value().unwrap_or_default();
-        (value.get_name().to_owned(), value.get_help().map(ToString::to_string).unwrap_or_default())
+        (
+            value.get_name().to_owned(),
+            value
+                .get_help()
+                .map(ToString::to_string)
+                .unwrap_or_default(),
+        )
     }
 
     /// Measures it.
@@ -157,9 +165,16 @@ impl Bench {
     /// Makes the folder.
     pub(crate) fn new(arguments: Arguments) -> anyhow::Result<Self> {
         let within = &arguments.folder;
-        std::fs::create_dir_all(within).with_context(|| format!("cannot make {}", within.display()))?;
-        let folder = tempfile::Builder::new().prefix("run-").tempdir_in(within.canonicalize()?)?;
-        Ok(Self { arguments, folder, input: OnceCell::new() })
+        std::fs::create_dir_all(within)
+            .with_context(|| format!("cannot make {}", within.display()))?;
+        let folder = tempfile::Builder::new()
+            .prefix("run-")
+            .tempdir_in(within.canonicalize()?)?;
+        Ok(Self {
+            arguments,
+            folder,
+            input: OnceCell::new(),
+        })
     }
 
     /// The cases that were asked for.

@@ -26,7 +26,10 @@ impl Content {
     pub(crate) fn add(&mut self, record: &[u8]) {
         self.records += 1;
         self.sums.0 = self.sums.0.wrapping_add(XxHash3_64::oneshot(record));
-        self.sums.1 = self.sums.1.wrapping_add(XxHash3_64::oneshot_with_seed(OTHER_SEED, record));
+        self.sums.1 = self
+            .sums
+            .1
+            .wrapping_add(XxHash3_64::oneshot_with_seed(OTHER_SEED, record));
     }
 
     /// The lines of every file below a folder that readers may look at: those without a leading
@@ -40,7 +43,11 @@ impl Content {
     /// Fails if the contents differ.
     pub(crate) fn expect(&self, expected: &Self) -> anyhow::Result<()> {
         if self != expected {
-            bail!("{} records at the target, {} expected, and their contents differ", self.records, expected.records);
+            bail!(
+                "{} records at the target, {} expected, and their contents differ",
+                self.records,
+                expected.records
+            );
         }
         Ok(())
     }
@@ -52,8 +59,14 @@ pub(crate) fn expect_numbers(folder: &Path, prefix: &[u8], records: u64) -> anyh
     let mut seen = vec![false; usize::try_from(records)?];
     let mut wrong = 0_u64;
     for_each_line(folder, &mut |line| {
-        let digits = line.strip_prefix(prefix).unwrap_or_default().iter().take_while(|byte| byte.is_ascii_digit());
-        let number = digits.map(|digit| usize::from(digit - b'0')).reduce(|number, digit| number.saturating_mul(10).saturating_add(digit));
+        let digits = line
+            .strip_prefix(prefix)
+            .unwrap_or_default()
+            .iter()
+            .take_while(|byte| byte.is_ascii_digit());
+        let number = digits
+            .map(|digit| usize::from(digit - b'0'))
+            .reduce(|number, digit| number.saturating_mul(10).saturating_add(digit));
         match number.and_then(|number| seen.get_mut(number)) {
             Some(seen) if !*seen => *seen = true,
             _ => wrong += 1,
@@ -68,7 +81,9 @@ pub(crate) fn expect_numbers(folder: &Path, prefix: &[u8], records: u64) -> anyh
 
 /// Every line of every file below a folder, but for files and folders whose name begins with a dot.
 fn for_each_line(folder: &Path, act: &mut dyn FnMut(&[u8])) -> anyhow::Result<()> {
-    for entry in std::fs::read_dir(folder).with_context(|| format!("cannot list {}", folder.display()))? {
+    for entry in
+        std::fs::read_dir(folder).with_context(|| format!("cannot list {}", folder.display()))?
+    {
         let entry = entry?;
         if entry.file_name().as_encoded_bytes().starts_with(b".") {
             continue;
@@ -76,7 +91,8 @@ fn for_each_line(folder: &Path, act: &mut dyn FnMut(&[u8])) -> anyhow::Result<()
         if entry.file_type()?.is_dir() {
             for_each_line(&entry.path(), act)?;
         } else {
-            lines_of(&entry.path(), act).with_context(|| format!("cannot read {}", entry.path().display()))?;
+            lines_of(&entry.path(), act)
+                .with_context(|| format!("cannot read {}", entry.path().display()))?;
         }
     }
     Ok(())
@@ -87,15 +103,25 @@ fn lines_of(path: &Path, act: &mut dyn FnMut(&[u8])) -> anyhow::Result<()> {
     let mut block = vec![0; BLOCK_BYTES];
     let mut kept = 0;
     loop {
-        let free = block.get_mut(kept..).filter(|free| !free.is_empty()).context("a record is longer than a block")?;
+        let free = block
+            .get_mut(kept..)
+            .filter(|free| !free.is_empty())
+            .context("a record is longer than a block")?;
         let read = file.read(free)?;
         if read == 0 {
             break;
         }
         let held = block.get(..kept + read).unwrap_or_default();
-        let whole = held.iter().rposition(|&byte| byte == b'\n').map_or(0, |at| at + 1);
+        let whole = held
+            .iter()
+            .rposition(|&byte| byte == b'\n')
+            .map_or(0, |at| at + 1);
         let lines = held.get(..whole).unwrap_or_default();
-        lines.strip_suffix(b"\n").into_iter().flat_map(|lines| lines.split(|&byte| byte == b'\n')).for_each(&mut *act);
+        lines
+            .strip_suffix(b"\n")
+            .into_iter()
+            .flat_map(|lines| lines.split(|&byte| byte == b'\n'))
+            .for_each(&mut *act);
         block.copy_within(whole..kept + read, 0);
         kept = kept + read - whole;
     }
@@ -107,7 +133,10 @@ fn lines_of(path: &Path, act: &mut dyn FnMut(&[u8])) -> anyhow::Result<()> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test that cannot go on must say so and end")]
+    #![allow(
+        clippy::unwrap_used,
+        reason = "a test that cannot go on must say so and end"
+    )]
 
     use super::*;
 
@@ -125,7 +154,13 @@ mod tests {
         let content = of(&[("a", "1\n2\n"), ("b/c", "3\n"), (".hidden", "4\n")]);
         assert_eq!(content, of(&[("a", "3\n1\n2\n")]));
         assert!(content.expect(&of(&[("a", "3\n1\n2\n")])).is_ok());
-        for other in ["1\n2\n", "1\n2\n3\n3\n", "1\n2\n4\n", "1\n2\n\n", "1\n2\n3\n4\n"] {
+        for other in [
+            "1\n2\n",
+            "1\n2\n3\n3\n",
+            "1\n2\n4\n",
+            "1\n2\n\n",
+            "1\n2\n3\n4\n",
+        ] {
             assert!(content.expect(&of(&[("a", other)])).is_err(), "{other:?}");
         }
     }
@@ -138,7 +173,13 @@ mod tests {
             expect_numbers(folder.path(), b"id:", 3).is_ok()
         };
         assert!(holds("id:2,x\nid:0,y\nid:1\n"));
-        for wrong in ["id:0\nid:1\n", "id:0\nid:1\nid:2\nid:2\n", "id:0\nid:1\nid:3\n", "id:0\nid:1\n2\n", "id:0\nid:1\nid:\n"] {
+        for wrong in [
+            "id:0\nid:1\n",
+            "id:0\nid:1\nid:2\nid:2\n",
+            "id:0\nid:1\nid:3\n",
+            "id:0\nid:1\n2\n",
+            "id:0\nid:1\nid:\n",
+        ] {
             assert!(!holds(wrong), "{wrong:?}");
         }
     }

@@ -57,8 +57,14 @@ impl Input {
         std::fs::create_dir_all(&folder)?;
         let mut content = Content::default();
         for file in 0..files.max(1) {
-            let (from, to) = (records * file / files.max(1), records * (file + 1) / files.max(1));
-            let mut out = BufWriter::with_capacity(1 << 20, File::create(folder.join(format!("{file:05}.txt")))?);
+            let (from, to) = (
+                records * file / files.max(1),
+                records * (file + 1) / files.max(1),
+            );
+            let mut out = BufWriter::with_capacity(
+                1 << 20,
+                File::create(folder.join(format!("{file:05}.txt")))?,
+            );
             for number in from..to {
                 let line = record(number);
                 content.add(line.strip_suffix(b"\n").unwrap_or(&line));
@@ -66,7 +72,12 @@ impl Input {
             }
             out.flush()?;
         }
-        Ok(Self { folder, files, records, content })
+        Ok(Self {
+            folder,
+            files,
+            records,
+            content,
+        })
     }
 
     /// The pattern that names its files.
@@ -76,7 +87,11 @@ impl Input {
 }
 
 /// Writes a file with a line for each number below `records`.
-pub(crate) fn write_lines<T: Display>(path: &Path, records: u64, record: fn(u64) -> T) -> anyhow::Result<()> {
+pub(crate) fn write_lines<T: Display>(
+    path: &Path,
+    records: u64,
+    record: fn(u64) -> T,
+) -> anyhow::Result<()> {
     let mut out = BufWriter::with_capacity(1 << 20, File::create(path)?);
     (0..records).try_for_each(|number| writeln!(out, "{}", record(number)))?;
     Ok(out.flush()?)

@@ -18,7 +18,10 @@ struct Block([u8; BLOCK_BYTES]);
 
 /// Reads the files of a folder, and checks that they hold `records` lines.
 pub(crate) fn run(folder: &Path, records: usize) -> anyhow::Result<()> {
-    let (mut block, mut copy) = (Box::new(Block([0; BLOCK_BYTES])), Box::new(Block([0; BLOCK_BYTES])));
+    let (mut block, mut copy) = (
+        Box::new(Block([0; BLOCK_BYTES])),
+        Box::new(Block([0; BLOCK_BYTES])),
+    );
     let (mut lines, mut hash) = (0, XxHash3_64::new());
     for entry in std::fs::read_dir(folder)? {
         let mut file = File::open(entry?.path())?;
@@ -31,6 +34,9 @@ pub(crate) fn run(folder: &Path, records: usize) -> anyhow::Result<()> {
         }
     }
     black_box(hash.finish());
-    anyhow::ensure!(lines == records, "{lines} lines were read, and there are {records}");
+    anyhow::ensure!(
+        lines == records,
+        "{lines} lines were read, and there are {records}"
+    );
     Ok(())
 }

@@ -41,7 +41,11 @@ pub(crate) struct Runner {
 impl Runner {
     /// In a folder, which is emptied before each run. Compiled plugins are kept beside it.
     pub(crate) fn new(folder: PathBuf, cache: PathBuf) -> Self {
-        Self { project: Project::at(folder), cache, is_other_warm: Cell::new(false) }
+        Self {
+            project: Project::at(folder),
+            cache,
+            is_other_warm: Cell::new(false),
+        }
     }
 
     /// Removes the compiled plugins, so that the next start compiles them.
@@ -63,30 +67,48 @@ impl Runner {
 
     /// Empties the folder, writes a configuration, and creates the sinks' folders. `head` goes
     /// before `pipelines:`. Pass the pipelines unindented.
-    pub(crate) fn write(&self, head: &str, plugins: &Path, pipelines: &str, outputs: &[&str]) -> anyhow::Result<()> {
+    pub(crate) fn write(
+        &self,
+        head: &str,
+        plugins: &Path,
+        pipelines: &str,
+        outputs: &[&str],
+    ) -> anyhow::Result<()> {
         empty(self.project.path())?;
         for output in outputs {
             self.project.folder(output);
         }
-        self.project.config_with(head, &against::plugins(plugins), pipelines);
+        self.project
+            .config_with(head, &against::plugins(plugins), pipelines);
         Ok(())
     }
 
-    /// Runs a file of CSV, Parquet or JSON lines into `out`. `keys` are indented lines of the pipeline, and `config` goes to the sink.
-    pub(crate) fn copy_to_files(&self, input: &Path, keys: &str, config: &str) -> anyhow::Result<Usage> {
+    /// Runs a file of CSV, Parquet or JSON lines into `out`. `keys` are indented lines of the
+    /// pipeline, and `config` goes to the sink.
+    pub(crate) fn copy_to_files(
+        &self,
+        input: &Path,
+        keys: &str,
+        config: &str,
+    ) -> anyhow::Result<Usage> {
         let format = match input.extension().and_then(|ending| ending.to_str()) {
             Some("csv") => "csv, null: ''",
             Some("parquet") => "parquet",
             _ => "json",
         };
         let pipeline = format!(
-            "orders:\n  source: {{ file: {{ path: '{}', format: {format} }} }}\n{keys}  sinks:\n    \
-             files: {{ plugin: file, config: {{ directory: /out, {config} }}, grant: {{ folders: {{ /out: ./out }} }} }}\n",
+            "orders:\n  source: {{ file: {{ path: '{}', format: {format} }} }}\n{keys}  \
+                 sinks:\n    files: {{ plugin: file, config: {{ directory: /out, {config} }}, \
+                 grant: {{ folders: {{ /out: ./out }} }} }}\n",
             input.display()
         );
         self.write(
             "ledger: sqlite://weir.db",
-            &if keys.contains("steps:") { paths::steps() } else { paths::plugins() },
+            &if keys.contains("steps:") {
+                paths::steps()
+            } else {
+                paths::plugins()
+            },
             &pipeline,
             &["out"],
         )?;
@@ -96,15 +118,30 @@ impl Runner {
     /// The command that runs it, with an empty environment but for the log's level.
     pub(crate) fn command(&self, host: Host) -> anyhow::Result<Command> {
         let mut command = Command::new(host.binary());
-        command.arg("run").arg("--config").arg(self.join("weir.yaml")).arg("--cache").arg(self.cache()).arg("--no-progress");
-        command.env_clear().env("NO_COLOR", "1").env("WEIR_LOG", "info");
+        command
+            .arg("run")
+            .arg("--config")
+            .arg(self.join("weir.yaml"))
+            .arg("--cache")
+            .arg(self.cache())
+            .arg("--no-progress");
+        command
+            .env_clear()
+            .env("NO_COLOR", "1")
+            .env("WEIR_LOG", "info");
         Ok(command)
     }
 
     /// Compiles its plugins into the cache, which is not to be measured.
     pub(crate) fn warm(&self) -> anyhow::Result<()> {
         let mut command = Command::new(against::weir());
-        command.arg("check").arg("--config").arg(self.join("weir.yaml")).arg("--cache").arg(self.cache()).env_clear();
+        command
+            .arg("check")
+            .arg("--config")
+            .arg(self.join("weir.yaml"))
+            .arg("--cache")
+            .arg(self.cache())
+            .env_clear();
         measure::run(&mut command, &self.join("log")).map(|_| ())
     }
 

@@ -7,7 +7,11 @@
 //! its log; `flink`, `floor` and `bare` what it is compared with; `cases` what is
 //! measured.
 
-#![allow(clippy::print_stdout, clippy::print_stderr, reason = "a program for people at a terminal")]
+#![allow(
+    clippy::print_stdout,
+    clippy::print_stderr,
+    reason = "a program for people at a terminal"
+)]
 
 mod arguments;
 
@@ -55,10 +59,18 @@ fn main() -> ExitCode {
 
 fn run(arguments: Arguments) -> anyhow::Result<()> {
     let mut report = Report::new(&arguments);
-    against::set(arguments.against.as_deref().map(std::fs::canonicalize).transpose().context("cannot find the binary of --against")?);
+    against::set(
+        arguments
+            .against
+            .as_deref()
+            .map(std::fs::canonicalize)
+            .transpose()
+            .context("cannot find the binary of --against")?,
+    );
     let json = arguments.json_path();
     let (bench, mut failed) = (Bench::new(arguments)?, Vec::new());
-    // A whole run takes hours, so a case that fails does not end it, and the JSON is written after each.
+    // A whole run takes hours, so a case that fails does not end it, and the JSON is written after
+    // each.
     for case in bench.cases() {
         let (name, about) = case.name();
         eprintln!("{name}: {about}");
@@ -70,10 +82,16 @@ fn run(arguments: Arguments) -> anyhow::Result<()> {
                 failed.push(name);
             }
         }
-        report.write(&json).with_context(|| format!("cannot write {}", json.display()))?;
+        report
+            .write(&json)
+            .with_context(|| format!("cannot write {}", json.display()))?;
     }
     println!("{report}");
     eprintln!("the same as JSON: {}", json.display());
-    anyhow::ensure!(failed.is_empty(), "these cases failed: {}", failed.join(", "));
+    anyhow::ensure!(
+        failed.is_empty(),
+        "these cases failed: {}",
+        failed.join(", ")
+    );
     Ok(())
 }

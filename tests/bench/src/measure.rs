@@ -43,9 +43,14 @@ impl Process {
     pub(crate) fn start(command: &mut Command, log: &Path) -> anyhow::Result<Self> {
         let out = File::create(log).with_context(|| format!("cannot write {}", log.display()))?;
         let what = format!("{command:?}");
-        command.stdin(Stdio::null()).stdout(out.try_clone()?).stderr(out);
+        command
+            .stdin(Stdio::null())
+            .stdout(out.try_clone()?)
+            .stderr(out);
         let since = Instant::now();
-        let child = command.spawn().with_context(|| format!("cannot start {what}"))?;
+        let child = command
+            .spawn()
+            .with_context(|| format!("cannot start {what}"))?;
         Ok(Self { child, what, since })
     }
 
@@ -57,7 +62,9 @@ impl Process {
     /// Has it ended?
     pub(crate) fn has_ended(&mut self) -> bool {
         // Treat a process that cannot be queried as ended.
-        self.child.try_wait().map_or(true, |status| status.is_some())
+        self.child
+            .try_wait()
+            .map_or(true, |status| status.is_some())
     }
 
     /// SIGTERM, and SIGKILL where that does not end it in time. Waits for its end.
@@ -74,7 +81,10 @@ impl Process {
 
     /// Sends a signal.
     pub(crate) fn signal(&self, signal: Signal) -> std::io::Result<()> {
-        let pid = i32::try_from(self.child.id()).ok().and_then(Pid::from_raw).ok_or(std::io::ErrorKind::InvalidInput)?;
+        let pid = i32::try_from(self.child.id())
+            .ok()
+            .and_then(Pid::from_raw)
+            .ok_or(std::io::ErrorKind::InvalidInput)?;
         Ok(kill_process(pid, signal)?)
     }
 
@@ -96,7 +106,11 @@ impl Process {
         })
         .with_context(|| format!("cannot wait for {}", what))?;
         let cpu = used.rusage.utime + used.rusage.stime;
-        let usage = Usage { wall: since.elapsed().as_secs_f64(), cpu: cpu.as_secs_f64(), peak: peak.into_inner() };
+        let usage = Usage {
+            wall: since.elapsed().as_secs_f64(),
+            cpu: cpu.as_secs_f64(),
+            peak: peak.into_inner(),
+        };
         Ok((used.status, usage))
     }
 }
@@ -116,14 +130,18 @@ pub(crate) fn peak_memory(pid: u32) -> Option<u64> {
     status_bytes(pid, "VmHWM:")
 }
 
-/// The CPU time that a running process and its children, running or ended, have used: user and system,
-/// in seconds.
+/// The CPU time that a running process and its children, running or ended, have used: user and
+/// system, in seconds.
 pub(crate) fn family_cpu_seconds(pid: u32) -> anyhow::Result<f64> {
     let parent = || Stat::of(pid).context("a process is gone");
     loop {
         let before = parent()?;
-        let all = std::fs::read_dir("/proc")?.filter_map(|entry| Stat::of(entry.ok()?.file_name().to_str()?.parse().ok()?));
-        let children: u64 = all.filter(|stat| stat.parent == u64::from(pid)).map(|child| child.own_ticks).sum();
+        let all = std::fs::read_dir("/proc")?
+            .filter_map(|entry| Stat::of(entry.ok()?.file_name().to_str()?.parse().ok()?));
+        let children: u64 = all
+            .filter(|stat| stat.parent == u64::from(pid))
+            .map(|child| child.own_ticks)
+            .sum();
         // A child that ended during the scan may have been missed.
         if parent()?.ended_ticks == before.ended_ticks {
             return Ok((before.own_ticks + before.ended_ticks + children) as f64 / TICKS_PER_SECOND);
@@ -142,8 +160,19 @@ impl Stat {
     fn of(pid: u32) -> Option<Self> {
         let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
         // Fields are numbered as in proc(5). The second is the name, which may hold anything.
-        let field = |number: usize| stat.rsplit_once(')')?.1.split_whitespace().nth(number - 3)?.parse::<u64>().ok();
-        Some(Self { parent: field(4)?, own_ticks: field(14)? + field(15)?, ended_ticks: field(16)? + field(17)? })
+        let field = |number: usize| {
+            stat.rsplit_once(')')?
+                .1
+                .split_whitespace()
+                .nth(number - 3)?
+                .parse::<u64>()
+                .ok()
+        };
+        Some(Self {
+            parent: field(4)?,
+            own_ticks: field(14)? + field(15)?,
+            ended_ticks: field(16)? + field(17)?,
+        })
     }
 }
 
@@ -175,5 +204,8 @@ pub(crate) fn settle_disk() -> anyhow::Result<()> {
 /// The last lines of a log.
 pub(crate) fn tail(log: &str) -> String {
     let lines: Vec<&str> = log.lines().collect();
-    lines.get(lines.len().saturating_sub(20)..).unwrap_or_default().join("\n")
+    lines
+        .get(lines.len().saturating_sub(20)..)
+        .unwrap_or_default()
+        .join("\n")
 }

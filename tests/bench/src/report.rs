@@ -94,8 +94,17 @@ impl Percentiles {
     pub(crate) fn of(mut milliseconds: Vec<f64>) -> Self {
         milliseconds.sort_by(f64::total_cmp);
         let count = milliseconds.len();
-        let at = |percent: usize| milliseconds.get((count * percent).div_ceil(100).saturating_sub(1)).copied().unwrap_or_default();
-        Self { count, p50: at(50), p99: at(99) }
+        let at = |percent: usize| {
+            milliseconds
+                .get((count * percent).div_ceil(100).saturating_sub(1))
+                .copied()
+                .unwrap_or_default()
+        };
+        Self {
+            count,
+            p50: at(50),
+            p99: at(99),
+        }
     }
 }
 
@@ -138,7 +147,10 @@ impl Goal {
             Self::AtMost(limit) => ("at most", limit, found <= limit),
             Self::AtLeast(limit) => ("at least", limit, found >= limit),
         };
-        format!("; {words} {limit:.2}: {}", if met { "met" } else { "MISSED" })
+        format!(
+            "; {words} {limit:.2}: {}",
+            if met { "met" } else { "MISSED" }
+        )
     }
 }
 
@@ -157,31 +169,59 @@ impl Row {
     }
 
     /// Something else's.
-    pub(crate) fn value(what: impl Into<String>, figures: impl IntoIterator<Item = f64>, unit: &'static str) -> Self {
+    pub(crate) fn value(
+        what: impl Into<String>,
+        figures: impl IntoIterator<Item = f64>,
+        unit: &'static str,
+    ) -> Self {
         let figures: Vec<f64> = figures.into_iter().collect();
         let (runs, spread) = (figures.len(), Spread::of(figures));
-        Self { what: what.into(), runs, value: Some(Value { spread, unit }), ..Self::default() }
+        Self {
+            what: what.into(),
+            runs,
+            value: Some(Value { spread, unit }),
+            ..Self::default()
+        }
     }
 
     /// How a time is spread over many.
     pub(crate) fn percentiles(what: impl Into<String>, percentiles: Percentiles) -> Self {
-        Self { what: what.into(), percentiles: Some(percentiles), ..Self::default() }
+        Self {
+            what: what.into(),
+            percentiles: Some(percentiles),
+            ..Self::default()
+        }
     }
 
     /// What could not be measured, and why.
     pub(crate) fn left_out(what: impl Into<String>, why: impl Into<String>) -> Self {
-        Self { what: what.into(), note: Some(format!("left out: {}", why.into())), ..Self::default() }
+        Self {
+            what: what.into(),
+            note: Some(format!("left out: {}", why.into())),
+            ..Self::default()
+        }
     }
 
     /// With the ratio of a figure to another's.
     #[must_use]
-    pub(crate) fn against(mut self, runs: &Runs, other: &Runs, figure: Figure, goal: Option<Goal>) -> Self {
+    pub(crate) fn against(
+        mut self,
+        runs: &Runs,
+        other: &Runs,
+        figure: Figure,
+        goal: Option<Goal>,
+    ) -> Self {
         let of = match figure {
             Figure::Wall => "time",
             Figure::Cpu => "CPU",
             Figure::Peak => "memory",
         };
-        self.ratios.push(Ratio { to: other.what.clone(), of, times: runs.ratio_to(other, figure), goal });
+        self.ratios.push(Ratio {
+            to: other.what.clone(),
+            of,
+            times: runs.ratio_to(other, figure),
+            goal,
+        });
         self
     }
 
@@ -204,12 +244,22 @@ impl Report {
     /// An empty one, of this machine.
     pub(crate) fn new(arguments: &Arguments) -> Self {
         let (runs, records, quick) = (arguments.runs, arguments.records(), arguments.quick);
-        Self { version: env!("CARGO_PKG_VERSION"), machine: Machine::this(), runs, records, quick, rows: Vec::new() }
+        Self {
+            version: env!("CARGO_PKG_VERSION"),
+            machine: Machine::this(),
+            runs,
+            records,
+            quick,
+            rows: Vec::new(),
+        }
     }
 
     /// Adds a case's lines.
     pub(crate) fn add(&mut self, case: &str, rows: Vec<Row>) {
-        self.rows.extend(rows.into_iter().map(|row| Named { case: case.to_owned(), row }));
+        self.rows.extend(rows.into_iter().map(|row| Named {
+            case: case.to_owned(),
+            row,
+        }));
     }
 
     /// Writes it as JSON.
@@ -227,23 +277,46 @@ impl Machine {
     fn this() -> Self {
         let read = |path: &str| std::fs::read_to_string(path).unwrap_or_default();
         let value = |text: &str, key: &str| {
-            let line = text.lines().find(|line| line.starts_with(key)).unwrap_or_default();
-            line.split_once(':').map(|(_, value)| value.trim().to_owned()).unwrap_or_default()
+            let line = text
+                .lines()
+                .find(|line| line.starts_with(key))
+                .unwrap_or_default();
+            line.split_once(':')
+                .map(|(_, value)| value.trim().to_owned())
+                .unwrap_or_default()
         };
         let memory = value(&read("/proc/meminfo"), "MemTotal");
-        let first = |text: &str| text.split_whitespace().next().map(str::to_owned).unwrap_or_default();
+        let first = |text: &str| {
+            text.split_whitespace()
+                .next()
+                .map(str::to_owned)
+                .unwrap_or_default()
+        };
         Self {
             processor: value(&read("/proc/cpuinfo"), "model name"),
             cores: std::thread::available_parallelism().map_or(0, usize::from),
             memory_bytes: first(&memory).parse::<u64>().unwrap_or_default() * 1024,
-            system: read("/proc/version").split_whitespace().take(3).collect::<Vec<_>>().join(" "),
+            system: read("/proc/version")
+                .split_whitespace()
+                .take(3)
+                .collect::<Vec<_>>()
+                .join(" "),
             load: first(&read("/proc/loadavg")).parse().unwrap_or_default(),
         }
     }
 }
 
 /// The columns: what is right of the first two is numbers, and is set flush right.
-const HEADINGS: [&str; 8] = ["case", "what", "runs", "time s", "CPU s", "M rec/CPU-s", "peak MB", "compared, and what it should be"];
+const HEADINGS: [&str; 8] = [
+    "case",
+    "what",
+    "runs",
+    "time s",
+    "CPU s",
+    "M rec/CPU-s",
+    "peak MB",
+    "compared, and what it should be",
+];
 
 impl fmt::Display for Report {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -254,11 +327,20 @@ impl fmt::Display for Report {
             "{}, {} cores, {gib:.0} GiB, {}; load {:.1} at the start",
             machine.processor, machine.cores, machine.system, machine.load
         )?;
-        writeln!(out, "medians, in brackets least and most; ratios are of the same round\n")?;
+        writeln!(
+            out,
+            "medians, in brackets least and most; ratios are of the same round\n"
+        )?;
         let lines: Vec<[String; 8]> = self.rows.iter().flat_map(lines).collect();
         let width = |column: usize| {
-            let cells = lines.iter().filter_map(|line| line.get(column)).map(|cell| cell.chars().count());
-            cells.chain(HEADINGS.get(column).map(|heading| heading.len())).max().unwrap_or_default()
+            let cells = lines
+                .iter()
+                .filter_map(|line| line.get(column))
+                .map(|cell| cell.chars().count());
+            cells
+                .chain(HEADINGS.get(column).map(|heading| heading.len()))
+                .max()
+                .unwrap_or_default()
         };
         let widths: Vec<usize> = (0..HEADINGS.len()).map(width).collect();
         let mut write = |cells: &[String]| {
@@ -279,29 +361,56 @@ impl fmt::Display for Report {
 /// A row, and a line more for each further ratio and for its remark.
 fn lines(named: &Named) -> Vec<[String; 8]> {
     let row = &named.row;
-    let spread = |spread: Option<Spread>, scale: f64| spread.map_or_else(String::new, |spread| bracketed(spread, scale, 2));
+    let spread = |spread: Option<Spread>, scale: f64| {
+        spread.map_or_else(String::new, |spread| bracketed(spread, scale, 2))
+    };
     let rate = match (row.records, row.cpu_s) {
-        (Some(records), Some(cpu)) if cpu.median > 0.0 => format!("{:.2}", records as f64 / cpu.median / 1e6),
+        (Some(records), Some(cpu)) if cpu.median > 0.0 => {
+            format!("{:.2}", records as f64 / cpu.median / 1e6)
+        }
         _ => String::new(),
     };
-    let runs = if row.runs > 0 { row.runs.to_string() } else { String::new() };
-    let peak = row.peak_bytes.filter(|peak| peak.max > 0.0).map_or_else(String::new, |peak| bracketed(peak, 1e-6, 0));
+    let runs = if row.runs > 0 {
+        row.runs.to_string()
+    } else {
+        String::new()
+    };
+    let peak = row
+        .peak_bytes
+        .filter(|peak| peak.max > 0.0)
+        .map_or_else(String::new, |peak| bracketed(peak, 1e-6, 0));
     let mut remarks: Vec<String> = Vec::new();
-    let judged = |goal: Option<Goal>, found: f64| goal.map_or_else(String::new, |goal| goal.verdict(found));
+    let judged =
+        |goal: Option<Goal>, found: f64| goal.map_or_else(String::new, |goal| goal.verdict(found));
     remarks.extend(row.value.map(|value| {
         let Value { spread, unit } = value;
-        format!("{} {unit}{}", bracketed(spread, 1.0, 2), judged(row.goal, spread.median))
+        format!(
+            "{} {unit}{}",
+            bracketed(spread, 1.0, 2),
+            judged(row.goal, spread.median)
+        )
     }));
     remarks.extend(row.percentiles.map(|times| {
         let Percentiles { count, p50, p99 } = times;
-        format!("p50 {p50:.2} ms, p99 {p99:.2} ms of {count}{}", judged(row.goal, p99))
+        format!(
+            "p50 {p50:.2} ms, p99 {p99:.2} ms of {count}{}",
+            judged(row.goal, p99)
+        )
     }));
     remarks.extend(row.ratios.iter().map(compared));
     remarks.extend(row.note.clone());
     let mut remarks = remarks.into_iter();
     let first = remarks.next().unwrap_or_default();
-    let mut lines =
-        vec![[named.case.to_owned(), row.what.clone(), runs, spread(row.wall_s, 1.0), spread(row.cpu_s, 1.0), rate, peak, first]];
+    let mut lines = vec![[
+        named.case.to_owned(),
+        row.what.clone(),
+        runs,
+        spread(row.wall_s, 1.0),
+        spread(row.cpu_s, 1.0),
+        rate,
+        peak,
+        first,
+    ]];
     lines.extend(remarks.map(|remark| {
         let mut line = [const { String::new() }; 8];
         if let Some(last) = line.last_mut() {
@@ -314,12 +423,24 @@ fn lines(named: &Named) -> Vec<[String; 8]> {
 
 fn bracketed(spread: Spread, scale: f64, digits: usize) -> String {
     let Spread { median, min, max } = spread;
-    format!("{:.digits$} [{:.digits$}-{:.digits$}]", median * scale, min * scale, max * scale)
+    format!(
+        "{:.digits$} [{:.digits$}-{:.digits$}]",
+        median * scale,
+        min * scale,
+        max * scale
+    )
 }
 
 fn compared(ratio: &Ratio) -> String {
-    let verdict = ratio.goal.map_or_else(String::new, |goal| goal.verdict(ratio.times.median));
-    format!("{}: {} times {}{verdict}", ratio.of, bracketed(ratio.times, 1.0, 2), ratio.to)
+    let verdict = ratio
+        .goal
+        .map_or_else(String::new, |goal| goal.verdict(ratio.times.median));
+    format!(
+        "{}: {} times {}{verdict}",
+        ratio.of,
+        bracketed(ratio.times, 1.0, 2),
+        ratio.to
+    )
 }
 
 #[cfg(test)]

@@ -21,7 +21,11 @@ impl Spread {
         sorted.sort_by(f64::total_cmp);
         let at = |index: usize| sorted.get(index).copied().unwrap_or_default();
         let (low, high) = (sorted.len().saturating_sub(1) / 2, sorted.len() / 2);
-        Self { median: f64::midpoint(at(low), at(high)), min: at(0), max: at(sorted.len().saturating_sub(1)) }
+        Self {
+            median: f64::midpoint(at(low), at(high)),
+            min: at(0),
+            max: at(sorted.len().saturating_sub(1)),
+        }
     }
 }
 
@@ -73,7 +77,12 @@ impl Runs {
         Self {
             what: format!("{}, start and end taken off", self.what),
             records: self.records.saturating_sub(idle.records),
-            usages: self.usages.iter().zip(&idle.usages).map(|(usage, idle)| net(usage, idle)).collect(),
+            usages: self
+                .usages
+                .iter()
+                .zip(&idle.usages)
+                .map(|(usage, idle)| net(usage, idle))
+                .collect(),
         }
     }
 
@@ -83,7 +92,12 @@ impl Runs {
             Figure::Wall | Figure::Cpu => figure.of(usage) / runs.records.max(1) as f64,
             Figure::Peak => figure.of(usage),
         };
-        Spread::of(self.usages.iter().zip(&other.usages).map(|(mine, its)| a_record(self, mine) / a_record(other, its)))
+        Spread::of(
+            self.usages
+                .iter()
+                .zip(&other.usages)
+                .map(|(mine, its)| a_record(self, mine) / a_record(other, its)),
+        )
     }
 }
 
@@ -99,34 +113,60 @@ pub(crate) struct Contestant<'a> {
 
 impl<'a> Contestant<'a> {
     /// A process by its name.
-    pub(crate) fn new(what: impl Into<String>, records: u64, run: impl FnMut() -> anyhow::Result<Usage> + 'a) -> Self {
-        Self { what: what.into(), records, run: Box::new(run) }
+    pub(crate) fn new(
+        what: impl Into<String>,
+        records: u64,
+        run: impl FnMut() -> anyhow::Result<Usage> + 'a,
+    ) -> Self {
+        Self {
+            what: what.into(),
+            records,
+            run: Box::new(run),
+        }
     }
 }
 
 /// Runs each once, and does not count it: memory is touched, and a virtual machine's code is
 /// compiled.
 pub(crate) fn rehearse(contestants: &mut [Contestant<'_>]) -> anyhow::Result<()> {
-    contestants.iter_mut().try_for_each(|contestant| crate::against::rehearse(contestant))
+    contestants
+        .iter_mut()
+        .try_for_each(|contestant| crate::against::rehearse(contestant))
 }
 
 /// Runs the contestants in turn. The first runs twice in each round, and its repeats form the
 /// second series.
-pub(crate) fn rounds(rounds: usize, mut contestants: Vec<Contestant<'_>>) -> anyhow::Result<Vec<Runs>> {
+pub(crate) fn rounds(
+    rounds: usize,
+    mut contestants: Vec<Contestant<'_>>,
+) -> anyhow::Result<Vec<Runs>> {
     let empty = |contestant: &Contestant<'_>, again: &str| Runs {
         what: format!("{}{again}", contestant.what),
         records: contestant.records,
         usages: Vec::new(),
     };
-    let mut series: Vec<Runs> = contestants.iter().map(|contestant| empty(contestant, "")).collect();
+    let mut series: Vec<Runs> = contestants
+        .iter()
+        .map(|contestant| empty(contestant, ""))
+        .collect();
     let mut again = contestants.first().map(|first| empty(first, ", again"));
     for round in 0..rounds {
         for (index, contestant) in contestants.iter_mut().enumerate() {
             let times = if index == 0 { 2 } else { 1 };
             for time in 0..times {
                 let usage = crate::against::run(contestant)?;
-                eprintln!("  round {}: {}: {:.2} s, {:.2} s of CPU time", round + 1, contestant.what, usage.wall, usage.cpu);
-                let runs = if time == 0 { series.get_mut(index) } else { again.as_mut() };
+                eprintln!(
+                    "  round {}: {}: {:.2} s, {:.2} s of CPU time",
+                    round + 1,
+                    contestant.what,
+                    usage.wall,
+                    usage.cpu
+                );
+                let runs = if time == 0 {
+                    series.get_mut(index)
+                } else {
+                    again.as_mut()
+                };
                 runs.into_iter().for_each(|runs| runs.usages.push(usage));
             }
         }
@@ -139,15 +179,27 @@ pub(crate) fn rounds(rounds: usize, mut contestants: Vec<Contestant<'_>>) -> any
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test that cannot go on must say so and end")]
+    #![allow(
+        clippy::unwrap_used,
+        reason = "a test that cannot go on must say so and end"
+    )]
 
     use super::*;
 
     #[test]
     fn a_spread_has_the_median_of_odd_and_even_numbers_of_figures() {
         let of = |figures: &[f64]| Spread::of(figures.iter().copied());
-        assert_eq!((of(&[3.0, 1.0, 2.0]).median, of(&[4.0, 1.0, 2.0, 3.0]).median), (2.0, 2.5));
-        assert_eq!((of(&[5.0]).min, of(&[5.0, 7.0]).max, of(&[]).median), (5.0, 7.0, 0.0));
+        assert_eq!(
+            (
+                of(&[3.0, 1.0, 2.0]).median,
+                of(&[4.0, 1.0, 2.0, 3.0]).median
+            ),
+            (2.0, 2.5)
+        );
+        assert_eq!(
+            (of(&[5.0]).min, of(&[5.0, 7.0]).max, of(&[]).median),
+            (5.0, 7.0, 0.0)
+        );
     }
 
     #[test]
@@ -155,10 +207,24 @@ mod tests {
         let runs = |records, walls: &[f64]| Runs {
             what: "a".to_owned(),
             records,
-            usages: walls.iter().map(|&wall| Usage { wall, cpu: 2.0 * wall, peak: 1 }).collect(),
+            usages: walls
+                .iter()
+                .map(|&wall| Usage {
+                    wall,
+                    cpu: 2.0 * wall,
+                    peak: 1,
+                })
+                .collect(),
         };
         let net = runs(9, &[3.0, 5.0, 1.0]).without(&runs(1, &[1.0, 2.0, 4.0]));
-        assert_eq!((net.records, net.spread(Figure::Wall).median, net.spread(Figure::Cpu).max), (8, 2.0, 6.0));
+        assert_eq!(
+            (
+                net.records,
+                net.spread(Figure::Wall).median,
+                net.spread(Figure::Cpu).max
+            ),
+            (8, 2.0, 6.0)
+        );
         assert_eq!(net.spread(Figure::Wall).min, 0.0);
     }
 
@@ -169,7 +235,11 @@ mod tests {
             let order = &order;
             Contestant::new(name, 8, move || {
                 order.borrow_mut().push_str(name);
-                Ok(Usage { wall, cpu: 1.0, peak: 1 })
+                Ok(Usage {
+                    wall,
+                    cpu: 1.0,
+                    peak: 1,
+                })
             })
         };
         let series = rounds(2, vec![contestant("a", 2.0), contestant("b", 3.0)]).unwrap();

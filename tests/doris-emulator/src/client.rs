@@ -101,7 +101,10 @@ impl Client {
             // succeed.
             .max_idle_connections(0)
             .build();
-        Self { agent: config.into(), control }
+        Self {
+            agent: config.into(),
+            control,
+        }
     }
 
     /// Where the emulator listens.
@@ -121,7 +124,11 @@ impl Client {
     /// Drops a table and its rows.
     pub fn drop_table(&self, db: &str, table: &str) -> Result<(), ClientError> {
         let path = format!("/tables/{db}/{table}");
-        self.decode(&format!("DELETE {path}"), self.agent.delete(self.url(&path)).call()).map(|_: Value| ())
+        self.decode(
+            &format!("DELETE {path}"),
+            self.agent.delete(self.url(&path)).call(),
+        )
+        .map(|_: Value| ())
     }
 
     /// All tables.
@@ -141,8 +148,14 @@ impl Client {
         let call = format!("GET {path}");
         let mut rows = Vec::new();
         for line in self.stream(&path)?.lines() {
-            let broken = |source| ClientError::Answer { call: call.clone(), source };
-            rows.push(serde_json::from_str(&line.map_err(broken)?).map_err(|error| broken(error.into()))?);
+            let broken = |source| ClientError::Answer {
+                call: call.clone(),
+                source,
+            };
+            rows.push(
+                serde_json::from_str(&line.map_err(broken)?)
+                    .map_err(|error| broken(error.into()))?,
+            );
         }
         Ok(rows)
     }
@@ -154,7 +167,10 @@ impl Client {
 
     /// Remembered transactions per state; every state is present.
     pub fn counts(&self, query: &CountsQuery) -> Result<StateCounts, ClientError> {
-        let parameters = [("db", query.db.as_deref()), ("table", query.table.as_deref())];
+        let parameters = [
+            ("db", query.db.as_deref()),
+            ("table", query.table.as_deref()),
+        ];
         self.get(&with_query("/counts", &parameters))
     }
 
@@ -181,7 +197,11 @@ impl Client {
 
     /// Removes all faults. Held requests stay held.
     pub fn clear_faults(&self) -> Result<(), ClientError> {
-        self.decode("DELETE /faults", self.agent.delete(self.url("/faults")).call()).map(|_: Value| ())
+        self.decode(
+            "DELETE /faults",
+            self.agent.delete(self.url("/faults")).call(),
+        )
+        .map(|_: Value| ())
     }
 
     /// Requests that hold faults keep back now.
@@ -192,15 +212,22 @@ impl Client {
     /// Lets one held request go on, or all; returns how many.
     pub fn release(&self, id: Option<u64>) -> Result<u64, ClientError> {
         let id = id.map(|id| id.to_string());
-        let answer: Value = self.post(&with_query("/held/release", &[("id", id.as_deref())]), &json!({}))?;
-        Ok(answer.get("released").and_then(Value::as_u64).unwrap_or_default())
+        let answer: Value = self.post(
+            &with_query("/held/release", &[("id", id.as_deref())]),
+            &json!({}),
+        )?;
+        Ok(answer
+            .get("released")
+            .and_then(Value::as_u64)
+            .unwrap_or_default())
     }
 
     /// Moves the emulated clock forward; it never goes back. Returns the new time, milliseconds
     /// since 1970.
     pub fn advance_clock(&self, by: Duration) -> Result<u64, ClientError> {
         let by_ms = u64::try_from(by.as_millis()).unwrap_or(u64::MAX);
-        self.post("/clock", &json!({ "advance_ms": by_ms })).map(|clock: ClockNow| clock.now_ms)
+        self.post("/clock", &json!({ "advance_ms": by_ms }))
+            .map(|clock: ClockNow| clock.now_ms)
     }
 
     /// The emulated time, milliseconds since 1970.
@@ -230,10 +257,21 @@ impl Client {
 
     /// Waits until a count of [`Traffic`], by the name of its field, is at least a number. Refused
     /// (408) when that takes longer than `timeout`.
-    pub fn wait_for(&self, counter: &str, at_least: u64, timeout: Duration) -> Result<Traffic, ClientError> {
-        let path = format!("/wait?counter={counter}&at_least={at_least}&timeout_ms={}", timeout.as_millis());
+    pub fn wait_for(
+        &self,
+        counter: &str,
+        at_least: u64,
+        timeout: Duration,
+    ) -> Result<Traffic, ClientError> {
+        let path = format!(
+            "/wait?counter={counter}&at_least={at_least}&timeout_ms={}",
+            timeout.as_millis()
+        );
         let request = self.agent.get(self.url(&path));
-        let request = request.config().timeout_recv_response(Some(timeout + ANSWER_TIMEOUT)).build();
+        let request = request
+            .config()
+            .timeout_recv_response(Some(timeout + ANSWER_TIMEOUT))
+            .build();
         self.decode(&format!("GET {path}"), request.call())
     }
 
@@ -244,7 +282,8 @@ impl Client {
 
     /// Restarts a BE: its PREPARE transactions are aborted.
     pub fn restart_be(&self, number: usize) -> Result<(), ClientError> {
-        self.post::<Value>(&format!("/restart-be/{number}"), &json!({})).map(drop)
+        self.post::<Value>(&format!("/restart-be/{number}"), &json!({}))
+            .map(drop)
     }
 
     fn url(&self, path: &str) -> String {
@@ -252,12 +291,22 @@ impl Client {
     }
 
     fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, ClientError> {
-        self.decode(&format!("GET {path}"), self.agent.get(self.url(path)).call())
+        self.decode(
+            &format!("GET {path}"),
+            self.agent.get(self.url(path)).call(),
+        )
     }
 
-    fn post<T: DeserializeOwned>(&self, path: &str, body: &impl Serialize) -> Result<T, ClientError> {
+    fn post<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        body: &impl Serialize,
+    ) -> Result<T, ClientError> {
         let call = format!("POST {path}");
-        let body = serde_json::to_vec(body).map_err(|error| ClientError::Answer { call: call.clone(), source: error.into() })?;
+        let body = serde_json::to_vec(body).map_err(|error| ClientError::Answer {
+            call: call.clone(),
+            source: error.into(),
+        })?;
         self.decode(&call, self.agent.post(self.url(path)).send(body.as_slice()))
     }
 
@@ -273,7 +322,10 @@ impl Client {
         response: Result<ureq::http::Response<ureq::Body>, ureq::Error>,
     ) -> Result<T, ClientError> {
         let reader = BufReader::new(check(call, response)?.into_body().into_reader());
-        let broken = |error: serde_json::Error| ClientError::Answer { call: call.to_owned(), source: error.into() };
+        let broken = |error: serde_json::Error| ClientError::Answer {
+            call: call.to_owned(),
+            source: error.into(),
+        };
         serde_json::from_reader(reader).map_err(broken)
     }
 }
@@ -282,7 +334,10 @@ fn check(
     call: &str,
     response: Result<ureq::http::Response<ureq::Body>, ureq::Error>,
 ) -> Result<ureq::http::Response<ureq::Body>, ClientError> {
-    let unreachable = |source| ClientError::Unreachable { call: call.to_owned(), source: Box::new(source) };
+    let unreachable = |source| ClientError::Unreachable {
+        call: call.to_owned(),
+        source: Box::new(source),
+    };
     let mut response = response.map_err(unreachable)?;
     let status = response.status();
     if status.is_success() {
@@ -290,16 +345,38 @@ fn check(
     }
     let text = response.body_mut().read_to_string().unwrap_or_default();
     let answer: Value = serde_json::from_str(&text).unwrap_or_default();
-    let error = answer.get("error").and_then(Value::as_str).unwrap_or(&text).to_owned();
-    Err(ClientError::Refused { call: call.to_owned(), status: status.as_u16(), error })
+    let error = answer
+        .get("error")
+        .and_then(Value::as_str)
+        .unwrap_or(&text)
+        .to_owned();
+    Err(ClientError::Refused {
+        call: call.to_owned(),
+        status: status.as_u16(),
+        error,
+    })
 }
 
 /// Adds the parameters that have a value. Labels and names need no encoding but for what is encoded
 /// here.
 fn with_query(path: &str, parameters: &[(&str, Option<&str>)]) -> String {
     let safe = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.:".contains(&byte);
-    let encode = |byte: u8| if safe(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") };
-    let given = parameters.iter().filter_map(|(name, value)| value.map(|value| (name, value)));
-    let pairs: Vec<String> = given.map(|(name, value)| format!("{name}={}", value.bytes().map(encode).collect::<String>())).collect();
-    if pairs.is_empty() { path.to_owned() } else { format!("{path}?{}", pairs.join("&")) }
+    let encode = |byte: u8| {
+        if safe(byte) {
+            char::from(byte).to_string()
+        } else {
+            format!("%{byte:02X}")
+        }
+    };
+    let given = parameters
+        .iter()
+        .filter_map(|(name, value)| value.map(|value| (name, value)));
+    let pairs: Vec<String> = given
+        .map(|(name, value)| format!("{name}={}", value.bytes().map(encode).collect::<String>()))
+        .collect();
+    if pairs.is_empty() {
+        path.to_owned()
+    } else {
+        format!("{path}?{}", pairs.join("&"))
+    }
 }

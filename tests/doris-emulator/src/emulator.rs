@@ -41,16 +41,24 @@ impl Emulator {
         if options.be.is_empty() {
             return Err(EmulatorError::NoListener { what: "BE" });
         }
-        std::fs::create_dir_all(&options.data).map_err(EmulatorError::file("create", &options.data))?;
+        std::fs::create_dir_all(&options.data)
+            .map_err(EmulatorError::file("create", &options.data))?;
         let lock = lock(&options.data)?;
         let state = Arc::new(State::open(lock, &options.data, &options)?);
-        let runtime = Builder::new_multi_thread().worker_threads(THREADS).thread_name("doris-emulator").enable_all().build();
+        let runtime = Builder::new_multi_thread()
+            .worker_threads(THREADS)
+            .thread_name("doris-emulator")
+            .enable_all()
+            .build();
         let runtime = runtime.map_err(|source| EmulatorError::Threads { source })?;
         // Without waiting for anything async, so that this works inside of async code, too.
         let entered = runtime.enter();
         let addresses = listen(&state, &options)?;
         drop(entered);
-        Ok(Self { addresses, runtime: Some(runtime) })
+        Ok(Self {
+            addresses,
+            runtime: Some(runtime),
+        })
     }
 
     /// Where it listens.
@@ -60,7 +68,11 @@ impl Emulator {
 
     /// The first FE as a URL, `http://host:port`.
     pub fn fe_url(&self) -> String {
-        self.addresses.fe.first().map(|address| format!("http://{address}")).unwrap_or_default()
+        self.addresses
+            .fe
+            .first()
+            .map(|address| format!("http://{address}"))
+            .unwrap_or_default()
     }
 
     /// A client of its control API.
@@ -73,7 +85,9 @@ impl Drop for Emulator {
     /// Waits until no thread writes to the data folder any more, so that the next emulator on it
     /// starts alone.
     fn drop(&mut self) {
-        let Some(runtime) = self.runtime.take() else { return };
+        let Some(runtime) = self.runtime.take() else {
+            return;
+        };
         // A separate thread can block even if the caller is async.
         let stop = std::thread::spawn(move || runtime.shutdown_timeout(STOP_TIMEOUT));
         if stop.join().is_err() {
@@ -84,18 +98,35 @@ impl Drop for Emulator {
 
 fn lock(data: &Path) -> Result<File, EmulatorError> {
     let path = data.join("lock");
-    let file = OpenOptions::new().create(true).truncate(false).write(true).open(&path);
+    let file = OpenOptions::new()
+        .create(true)
+        .truncate(false)
+        .write(true)
+        .open(&path);
     let file = file.map_err(EmulatorError::file("open", &path))?;
     match file.try_lock() {
         Ok(()) => Ok(file),
-        Err(TryLockError::WouldBlock) => Err(EmulatorError::Locked { path: data.to_owned() }),
-        Err(TryLockError::Error(source)) => Err(EmulatorError::File { action: "lock", path, source }),
+        Err(TryLockError::WouldBlock) => Err(EmulatorError::Locked {
+            path: data.to_owned(),
+        }),
+        Err(TryLockError::Error(source)) => Err(EmulatorError::File {
+            action: "lock",
+            path,
+            source,
+        }),
     }
 }
 
 fn listen(state: &Arc<State>, options: &Options) -> Result<Addresses, EmulatorError> {
-    let (mut listeners, mut addresses) =
-        (Vec::new(), Addresses { fe: Vec::new(), follower_fe: Vec::new(), be: Vec::new(), control: options.control });
+    let (mut listeners, mut addresses) = (
+        Vec::new(),
+        Addresses {
+            fe: Vec::new(),
+            follower_fe: Vec::new(),
+            be: Vec::new(),
+            control: options.control,
+        },
+    );
     for &address in &options.fe {
         let (listener, address) = bind(address)?;
         addresses.fe.push(address);

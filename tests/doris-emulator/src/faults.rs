@@ -131,7 +131,11 @@ pub struct NotAFault {
 }
 
 fn known() -> String {
-    FaultName::ALL.iter().map(|name| name.name()).collect::<Vec<_>>().join(", ")
+    FaultName::ALL
+        .iter()
+        .map(|name| name.name())
+        .collect::<Vec<_>>()
+        .join(", ")
 }
 
 impl FromStr for FaultName {
@@ -139,7 +143,9 @@ impl FromStr for FaultName {
 
     fn from_str(name: &str) -> Result<Self, NotAFault> {
         let found = Self::ALL.iter().copied().find(|fault| fault.name() == name);
-        found.ok_or_else(|| NotAFault { name: name.to_owned() })
+        found.ok_or_else(|| NotAFault {
+            name: name.to_owned(),
+        })
     }
 }
 
@@ -176,7 +182,14 @@ fn once() -> u64 {
 impl Fault {
     /// The fault, once, at the next request.
     pub fn new(name: FaultName) -> Self {
-        Self { name, count: 1, skip: 0, label_prefix: String::new(), delay_ms: 0, param: String::new() }
+        Self {
+            name,
+            count: 1,
+            skip: 0,
+            label_prefix: String::new(),
+            delay_ms: 0,
+            param: String::new(),
+        }
     }
 
     /// The same fault, `count` times.
@@ -239,18 +252,26 @@ impl Faults {
 
     /// Removes every fault.
     pub(crate) fn clear(&self) {
-        self.armed.lock().unwrap_or_else(PoisonError::into_inner).clear();
+        self.armed
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clear();
     }
 
     /// What is armed, with the counts that are left.
     pub(crate) fn list(&self) -> Vec<Fault> {
-        self.armed.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.armed
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone()
     }
 
     /// Asks whether a fault fires here for this label, and takes one from its count.
     pub(crate) fn fire(&self, name: FaultName, label: &str) -> Option<Fault> {
         let mut armed = self.armed.lock().unwrap_or_else(PoisonError::into_inner);
-        let at = armed.iter().position(|fault| fault.name == name && label.starts_with(&fault.label_prefix))?;
+        let at = armed
+            .iter()
+            .position(|fault| fault.name == name && label.starts_with(&fault.label_prefix))?;
         let fault = armed.get_mut(at)?;
         if fault.skip > 0 {
             fault.skip -= 1;

@@ -53,8 +53,12 @@ struct Arguments {
 
 fn main() -> anyhow::Result<()> {
     let arguments = Arguments::parse();
-    let filter = tracing_subscriber::EnvFilter::try_from_default_env().unwrap_or_else(|_| "warn".into());
-    tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr).init();
+    let filter =
+        tracing_subscriber::EnvFilter::try_from_default_env().unwrap_or_else(|_| "warn".into());
+    tracing_subscriber::fmt()
+        .with_env_filter(filter)
+        .with_writer(std::io::stderr)
+        .init();
     let (ready_file, options) = options(arguments)?;
     // Catch signals before announcing readiness, so that an early stop exits with code 0.
     let stop = Stop::catch()?;
@@ -64,7 +68,10 @@ fn main() -> anyhow::Result<()> {
         write_whole(&path, &line)?;
     }
     let mut stdout = std::io::stdout();
-    stdout.write_all(line.as_bytes()).and_then(|()| stdout.flush()).context("print the addresses")?;
+    stdout
+        .write_all(line.as_bytes())
+        .and_then(|()| stdout.flush())
+        .context("print the addresses")?;
     stop.wait();
     Ok(())
 }
@@ -72,7 +79,12 @@ fn main() -> anyhow::Result<()> {
 fn options(arguments: Arguments) -> anyhow::Result<(Option<PathBuf>, Options)> {
     let any = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
     let or_any = |given: Vec<SocketAddr>| if given.is_empty() { vec![any] } else { given };
-    let settings = arguments.settings.as_deref().map(serde_json::from_str).transpose().context("read --settings")?;
+    let settings = arguments
+        .settings
+        .as_deref()
+        .map(serde_json::from_str)
+        .transpose()
+        .context("read --settings")?;
     let options = Options {
         data: arguments.data,
         fe: or_any(arguments.fe),
@@ -103,12 +115,19 @@ struct Stop {
 
 impl Stop {
     fn catch() -> anyhow::Result<Self> {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("start signal handling")?;
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .build()
+            .context("start signal handling")?;
         let entered = runtime.enter();
         let interrupt = signal(SignalKind::interrupt()).context("handle SIGINT")?;
         let terminate = signal(SignalKind::terminate()).context("handle SIGTERM")?;
         drop(entered);
-        Ok(Self { runtime, interrupt, terminate })
+        Ok(Self {
+            runtime,
+            interrupt,
+            terminate,
+        })
     }
 
     /// Waits for one of them. There is nothing to finish then: what was promised is on disk.

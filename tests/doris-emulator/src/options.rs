@@ -136,10 +136,11 @@ pub struct Settings {
     pub master: Option<String>,
     /// The cluster's time zone: an offset, `UTC` or `Asia/Shanghai`.
     pub time_zone: String,
-    /// Within one load, the first row of a key wins instead of the last. Doris promises an order there
-    /// only with a sequence column.
+    /// Within one load, the first row of a key wins instead of the last. Doris promises an order
+    /// there only with a sequence column.
     pub reorders_loads: bool,
-    /// A base compaction follows each load. It removes deleted rows, and with them their sequence values.
+    /// A base compaction follows each load. It removes deleted rows, and with them their sequence
+    /// values.
     pub forgets_deletes: bool,
     /// `_schema` lists the hidden columns like the others.
     pub show_hidden_columns: bool,

@@ -25,14 +25,16 @@ pub struct TableSpec {
     /// commit.
     #[serde(default = "yes")]
     pub merge_on_write: bool,
-    /// The property `function_column.sequence_col` of a `UNIQUE` table: a row replaces another only if
-    /// its value in this column is not smaller.
+    /// The property `function_column.sequence_col` of a `UNIQUE` table: a row replaces another only
+    /// if its value in this column is not smaller.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sequence: Option<String>,
-    /// The table has the property `function_column.sequence_type` instead, so each load must name that column.
+    /// The table has the property `function_column.sequence_type` instead, so each load must name
+    /// that column.
     #[serde(default)]
     pub has_sequence_type: bool,
-    /// The table has range partitions on a column, and the last one ends before this value. Values compare as text.
+    /// The table has range partitions on a column, and the last one ends before this value. Values
+    /// compare as text.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub range_end: Option<Partition>,
     /// The table is partitioned by a column, and the partition of one of its values is not
@@ -95,12 +97,18 @@ impl TableSpec {
     }
 
     pub(crate) fn find(&self, name: &str) -> Option<&Column> {
-        self.columns.iter().find(|column| column.name.eq_ignore_ascii_case(name))
+        self.columns
+            .iter()
+            .find(|column| column.name.eq_ignore_ascii_case(name))
     }
 
     /// The columns that choose a bucket.
     pub(crate) fn hashed(&self) -> &[String] {
-        if self.clauses.hashed.is_empty() && self.key_type == KeyType::Unique { &self.keys } else { &self.clauses.hashed }
+        if self.clauses.hashed.is_empty() && self.key_type == KeyType::Unique {
+            &self.keys
+        } else {
+            &self.clauses.hashed
+        }
     }
 
     pub(crate) fn property(&self, key: &str) -> Option<&str> {
@@ -110,21 +118,34 @@ impl TableSpec {
     /// The same table with one more column, which does not take NULL.
     #[must_use]
     pub fn column(mut self, name: impl Into<String>, kind: ColumnType) -> Self {
-        self.columns.push(Column { name: name.into(), kind, nullable: false, ..Column::default() });
+        self.columns.push(Column {
+            name: name.into(),
+            kind,
+            nullable: false,
+            ..Column::default()
+        });
         self
     }
 
     /// The same table with one more column, which takes NULL.
     #[must_use]
     pub fn nullable(mut self, name: impl Into<String>, kind: ColumnType) -> Self {
-        self.columns.push(Column { name: name.into(), kind, nullable: true, ..Column::default() });
+        self.columns.push(Column {
+            name: name.into(),
+            kind,
+            nullable: true,
+            ..Column::default()
+        });
         self
     }
 
     /// The same table, where the partition of this value takes no loads.
     #[must_use]
     pub fn immutable(mut self, column: impl Into<String>, value: impl Into<String>) -> Self {
-        self.immutable = Some(Partition { column: column.into(), value: value.into() });
+        self.immutable = Some(Partition {
+            column: column.into(),
+            value: value.into(),
+        });
         self
     }
 
@@ -256,7 +277,16 @@ pub enum ColumnType {
 impl ColumnType {
     /// Those of an integer.
     pub(crate) fn bits(self) -> Option<u32> {
-        [Self::Tinyint, Self::Smallint, Self::Int, Self::Bigint, Self::Largeint].iter().position(|kind| *kind == self).map(|at| 8 << at)
+        [
+            Self::Tinyint,
+            Self::Smallint,
+            Self::Int,
+            Self::Bigint,
+            Self::Largeint,
+        ]
+        .iter()
+        .position(|kind| *kind == self)
+        .map(|at| 8 << at)
     }
 
     pub(crate) fn is_nested(self) -> bool {

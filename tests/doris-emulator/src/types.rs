@@ -36,7 +36,13 @@ pub enum TransactionState {
 
 impl TransactionState {
     /// All states, in the order a transaction can pass them.
-    pub const ALL: [Self; 5] = [Self::Prepare, Self::Precommitted, Self::Committed, Self::Visible, Self::Aborted];
+    pub const ALL: [Self; 5] = [
+        Self::Prepare,
+        Self::Precommitted,
+        Self::Committed,
+        Self::Visible,
+        Self::Aborted,
+    ];
 
     /// The name in upper case, as in `get_load_state`.
     pub fn name(self) -> &'static str {

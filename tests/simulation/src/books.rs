@@ -6,7 +6,8 @@ use std::sync::Arc;
 
 use weir_protocol::pieces::Piece;
 use weir_protocol::{
-    Decision, Delivery, Epoch, Generation, Hash, Label, Manifest, PreparedHandle, Replacement, SinkId, SplitId, Transaction,
+    Decision, Delivery, Epoch, Generation, Hash, Label, Manifest, PreparedHandle, Replacement,
+    SinkId, SplitId, Transaction,
 };
 
 use crate::plan::Plan;
@@ -93,15 +94,28 @@ impl Books {
     /// A generation was raised.
     pub(crate) fn delivers(&mut self, generation: Generation, manifest: &Manifest) {
         self.deliveries.insert(generation, manifest.delivery);
-        let left_out = self.sinks.iter().filter(|sink| manifest.sink(sink).is_none()).cloned().collect();
+        let left_out = self
+            .sinks
+            .iter()
+            .filter(|sink| manifest.sink(sink).is_none())
+            .cloned()
+            .collect();
         self.leaving_out.insert(generation, left_out);
     }
 
     /// The sinks that get the records that a transaction was begun with.
     fn sinks_of(&self, label: &Label) -> impl Iterator<Item = &SinkId> {
-        let label = self.named.get(label).map_or(label, |named| &named.says.transaction.label);
-        let left_out = self.begun.get(label).and_then(|generation| self.leaving_out.get(generation));
-        self.sinks.iter().filter(move |sink| left_out.is_none_or(|left_out| !left_out.contains(*sink)))
+        let label = self
+            .named
+            .get(label)
+            .map_or(label, |named| &named.says.transaction.label);
+        let left_out = self
+            .begun
+            .get(label)
+            .and_then(|generation| self.leaving_out.get(generation));
+        self.sinks
+            .iter()
+            .filter(move |sink| left_out.is_none_or(|left_out| !left_out.contains(*sink)))
     }
 
     /// Is it the newest generation?
@@ -111,7 +125,10 @@ impl Books {
 
     /// Is that epoch decided?
     pub(crate) fn is_decided(&self, epoch: Epoch) -> bool {
-        self.reached.keys().next_back().is_some_and(|newest| epoch <= *newest)
+        self.reached
+            .keys()
+            .next_back()
+            .is_some_and(|newest| epoch <= *newest)
     }
 
     /// Has anything been begun of a later epoch?
@@ -132,7 +149,11 @@ impl Books {
 
     /// The delivery of the generation that began the transaction.
     pub(crate) fn delivery_of(&self, label: &Label) -> Delivery {
-        self.begun.get(label).and_then(|generation| self.deliveries.get(generation)).copied().unwrap_or(Delivery::ExactlyOnce)
+        self.begun
+            .get(label)
+            .and_then(|generation| self.deliveries.get(generation))
+            .copied()
+            .unwrap_or(Delivery::ExactlyOnce)
     }
 
     /// Does a decision or a replacement name it, for a commit that is tried until it succeeds?
@@ -142,29 +163,51 @@ impl Books {
 
     /// The epoch of a transaction that a decision or a replacement names.
     pub(crate) fn epoch_of(&self, label: &Label) -> Option<Epoch> {
-        self.named.get(label).map(|named| named.says.transaction.epoch)
+        self.named
+            .get(label)
+            .map(|named| named.says.transaction.epoch)
     }
 
     /// Is it to be committed once by the generation that runs?
     pub(crate) fn is_committed_once_now(&self, label: &Label) -> bool {
-        self.named.get(label).is_some_and(|named| named.is_once) && self.begun.get(label).is_some_and(|generation| self.runs(*generation))
+        self.named.get(label).is_some_and(|named| named.is_once)
+            && self
+                .begun
+                .get(label)
+                .is_some_and(|generation| self.runs(*generation))
     }
 
     /// Records a durable decision. Returns true if it is new.
     pub(crate) fn decided(&mut self, decision: &Decision, plan: &Plan) -> bool {
-        let hash = decision.head().map(|head| head.hash).unwrap_or(Hash::GENESIS);
+        let hash = decision
+            .head()
+            .map(|head| head.hash)
+            .unwrap_or(Hash::GENESIS);
         if !self.made.insert(hash) {
             return false;
         }
-        let mut reached = self.reached.get(&decision.base).cloned().unwrap_or_default();
+        let mut reached = self
+            .reached
+            .get(&decision.base)
+            .cloned()
+            .unwrap_or_default();
         match decision.rewound_to {
             Some(to) => reached = self.set_back(&reached, to),
             None => self.go_on(&mut reached, decision, plan),
         }
         self.reached.insert(decision.epoch, reached);
-        for (handle, is_once) in decision.handles.iter().map(|handle| (handle, false)).chain(decision.once.iter().map(|once| (once, true)))
+        for (handle, is_once) in decision
+            .handles
+            .iter()
+            .map(|handle| (handle, false))
+            .chain(decision.once.iter().map(|once| (once, true)))
         {
-            let named = Named { says: Arc::new(handle.clone()), piece: None, is_replaced: false, is_once };
+            let named = Named {
+                says: Arc::new(handle.clone()),
+                piece: None,
+                is_replaced: false,
+                is_once,
+            };
             self.named.insert(handle.transaction.label.clone(), named);
         }
         true
@@ -172,11 +215,24 @@ impl Books {
 
     /// Marks the records up to these positions as decided, except for sinks that are left out.
     fn go_on(&mut self, reached: &mut BTreeMap<SplitId, u64>, decision: &Decision, plan: &Plan) {
-        let left_out = self.leaving_out.get(&decision.generation).cloned().unwrap_or_default();
+        let left_out = self
+            .leaving_out
+            .get(&decision.generation)
+            .cloned()
+            .unwrap_or_default();
         for (split, position) in &decision.positions {
-            let (from, to) = (reached.get(split).copied().unwrap_or_default(), plan.output_at(split, position));
-            for (sink, number) in left_out.iter().flat_map(|sink| (from..to).map(move |number| (sink, number))) {
-                *self.left_out.entry((sink.clone(), split.clone(), number)).or_default() += 1;
+            let (from, to) = (
+                reached.get(split).copied().unwrap_or_default(),
+                plan.output_at(split, position),
+            );
+            for (sink, number) in left_out
+                .iter()
+                .flat_map(|sink| (from..to).map(move |number| (sink, number)))
+            {
+                *self
+                    .left_out
+                    .entry((sink.clone(), split.clone(), number))
+                    .or_default() += 1;
             }
             reached.insert(split.clone(), to);
         }
@@ -197,7 +253,11 @@ impl Books {
     /// generation that leaves the sink out do not count.
     fn due(&self, given: &Given) -> usize {
         let (_, split, number) = given;
-        let read = 1 + self.again.get(&(split.clone(), *number)).copied().unwrap_or_default();
+        let read = 1 + self
+            .again
+            .get(&(split.clone(), *number))
+            .copied()
+            .unwrap_or_default();
         read.saturating_sub(self.left_out.get(given).copied().unwrap_or_default())
     }
 
@@ -205,12 +265,18 @@ impl Books {
     /// committed once, since those may be missing.
     pub(crate) fn shown_since(&self, to: Epoch) -> Option<BTreeMap<SinkId, u64>> {
         let mut shown: BTreeMap<SinkId, u64> = BTreeMap::new();
-        for (label, named) in self.named.iter().filter(|(_, named)| named.says.transaction.epoch > to) {
+        for (label, named) in self
+            .named
+            .iter()
+            .filter(|(_, named)| named.says.transaction.epoch > to)
+        {
             if named.is_once {
                 return None;
             }
             if let Some(records) = self.brought.get(label) {
-                *shown.entry(named.says.transaction.sink.clone()).or_default() += records;
+                *shown
+                    .entry(named.says.transaction.sink.clone())
+                    .or_default() += records;
             }
         }
         Some(shown)
@@ -220,34 +286,57 @@ impl Books {
     /// its claims. Returns true if it is new.
     pub(crate) fn replaced(&mut self, replacement: &Replacement) -> bool {
         // Recorded again, after another one may have taken its place in turn.
-        if self.named.contains_key(&replacement.handle.transaction.label) {
+        if self
+            .named
+            .contains_key(&replacement.handle.transaction.label)
+        {
             return false;
         }
-        let Some(named) = self.named.get_mut(&replacement.lost) else { return false };
+        let Some(named) = self.named.get_mut(&replacement.lost) else {
+            return false;
+        };
         named.is_replaced = true;
         let says = named.says.clone();
         for handle in replacement.handles() {
-            let stands_in = Named { says: says.clone(), piece: handle.piece, is_replaced: false, is_once: false };
-            self.named.insert(handle.transaction.label.clone(), stands_in);
+            let stands_in = Named {
+                says: says.clone(),
+                piece: handle.piece,
+                is_replaced: false,
+                is_once: false,
+            };
+            self.named
+                .insert(handle.transaction.label.clone(), stands_in);
         }
         true
     }
 
     /// A sink has answered that it can never take a record.
     pub(crate) fn refused(&mut self, sink: &SinkId, record: &Record) {
-        self.refused.insert((sink.clone(), record.split.clone(), record.number));
+        self.refused
+            .insert((sink.clone(), record.split.clone(), record.number));
     }
 
     /// Whether any record of the transaction is visible.
     pub(crate) fn shows(&self, label: &Label) -> bool {
-        self.shown.values().flatten().any(|brought_by| brought_by == label)
+        self.shown
+            .values()
+            .flatten()
+            .any(|brought_by| brought_by == label)
     }
 
     /// Records have become visible at a sink's target, or as dead letters.
-    pub(crate) fn became_visible(&mut self, at: &SinkId, label: &Label, records: &[Record]) -> Result<(), Problem> {
+    pub(crate) fn became_visible(
+        &mut self,
+        at: &SinkId,
+        label: &Label,
+        records: &[Record],
+    ) -> Result<(), Problem> {
         let is_free = self.may_be_doubled(label);
         if !is_free && !self.named.contains_key(label) {
-            return Err(("EO-1", format!("{label} is visible at {at}, and nothing durable names it")));
+            return Err((
+                "EO-1",
+                format!("{label} is visible at {at}, and nothing durable names it"),
+            ));
         }
         if !records.is_empty() {
             *self.brought.entry(label.clone()).or_default() += records.len() as u64;
@@ -255,15 +344,27 @@ impl Books {
         for record in records {
             let Record { split, number, .. } = record;
             if record.changed {
-                return Err(("EO-8", format!("record {number} of {split} is visible at {at} with other bytes")));
+                return Err((
+                    "EO-8",
+                    format!("record {number} of {split} is visible at {at} with other bytes"),
+                ));
             }
             for sink in self.concerned(at, label, record)? {
                 let given = (sink.clone(), split.clone(), *number);
-                let shown = self.shown.get(&given).map(Vec::as_slice).unwrap_or_default();
-                let bound: Vec<_> = shown.iter().filter(|before| !self.may_be_doubled(before)).collect();
+                let shown = self
+                    .shown
+                    .get(&given)
+                    .map(Vec::as_slice)
+                    .unwrap_or_default();
+                let bound: Vec<_> = shown
+                    .iter()
+                    .filter(|before| !self.may_be_doubled(before))
+                    .collect();
                 if shown.contains(label) || (!is_free && bound.len() >= self.due(&given)) {
-                    let what =
-                        format!("record {number} of {split} is there too often for {sink}: by {label} at {at}, and before by {shown:?}");
+                    let what = format!(
+                        "record {number} of {split} is there too often for {sink}: by {label} at \
+                         {at}, and before by {shown:?}"
+                    );
                     return Err(("EO-6", what));
                 }
                 self.shown.entry(given).or_default().push(label.clone());
@@ -280,7 +381,12 @@ impl Books {
 
     /// The sinks that a record shows for at a target: the target's own, or, for a dead letter,
     /// those that have refused it.
-    fn concerned(&self, at: &SinkId, label: &Label, record: &Record) -> Result<Vec<SinkId>, Problem> {
+    fn concerned(
+        &self,
+        at: &SinkId,
+        label: &Label,
+        record: &Record,
+    ) -> Result<Vec<SinkId>, Problem> {
         if self.sinks.contains(at) {
             return Ok(vec![at.clone()]);
         }
@@ -291,8 +397,17 @@ impl Books {
                 continue;
             };
             let Record { split, number, .. } = record;
-            if !self.refused.contains(&(sink.clone(), split.clone(), *number)) {
-                return Err(("EO-6", format!("record {number} of {split} is a dead letter because of {sink}, which never refused it")));
+            if !self
+                .refused
+                .contains(&(sink.clone(), split.clone(), *number))
+            {
+                return Err((
+                    "EO-6",
+                    format!(
+                        "record {number} of {split} is a dead letter because of {sink}, which \
+                         never refused it"
+                    ),
+                ));
             }
             sinks.insert(sink.clone());
         }
@@ -306,14 +421,31 @@ impl Books {
         let mut balance = Balance::default();
         let by_record = self.by_record();
         for (split, length) in lengths {
-            for (sink, number) in self.sinks.iter().flat_map(|sink| (0..*length).map(move |number| (sink, number))) {
+            for (sink, number) in self
+                .sinks
+                .iter()
+                .flat_map(|sink| (0..*length).map(move |number| (sink, number)))
+            {
                 let given = (sink.clone(), split.clone(), number);
-                let decided: &[&Label] = by_record.get(&given).map(Vec::as_slice).unwrap_or_default();
-                let shown = self.shown.get(&given).map(Vec::as_slice).unwrap_or_default();
-                let wrong = |what: String| Err(("EO-6", format!("record {number} of {split}, sink {sink}: {what}")));
+                let decided: &[&Label] =
+                    by_record.get(&given).map(Vec::as_slice).unwrap_or_default();
+                let shown = self
+                    .shown
+                    .get(&given)
+                    .map(Vec::as_slice)
+                    .unwrap_or_default();
+                let wrong = |what: String| {
+                    Err((
+                        "EO-6",
+                        format!("record {number} of {split}, sink {sink}: {what}"),
+                    ))
+                };
                 let due = self.due(&given);
                 if decided.len() != due {
-                    return wrong(format!("it is decided {} times, and {due} times due", decided.len()));
+                    return wrong(format!(
+                        "it is decided {} times, and {due} times due",
+                        decided.len()
+                    ));
                 }
                 balance.on_purpose += due.saturating_sub(1) as u64;
                 balance.not_given += u64::from(due == 0);
@@ -337,7 +469,9 @@ impl Books {
     /// Where each record is to be, by the decisions.
     fn by_record(&self) -> BTreeMap<Given, Vec<&Label>> {
         let mut all: BTreeMap<Given, Vec<&Label>> = BTreeMap::new();
-        for (label, Named { says, piece, .. }) in self.named.iter().filter(|(_, named)| !named.is_replaced) {
+        for (label, Named { says, piece, .. }) in
+            self.named.iter().filter(|(_, named)| !named.is_replaced)
+        {
             for given in self.given_by(says, *piece) {
                 all.entry(given).or_default().push(label);
             }
@@ -347,12 +481,19 @@ impl Books {
 
     /// The records of a handle, with the sinks that they are there for.
     fn given_by(&self, handle: &PreparedHandle, piece: Option<Piece>) -> Vec<Given> {
-        let (first, records) = piece.map_or((0, usize::MAX), |piece| (piece.first as usize, piece.records as usize));
+        let (first, records) = piece.map_or((0, usize::MAX), |piece| {
+            (piece.first as usize, piece.records as usize)
+        });
         if handle.dead_letters.is_empty() {
             let sink = &handle.transaction.sink;
-            let rejected: BTreeSet<_> = handle.rejected.iter().map(|record| (&record.split, record.record)).collect();
-            let read =
-                handle.slices.iter().flat_map(|slice| (slice.first..slice.first + slice.records).map(|number| (&slice.split, number)));
+            let rejected: BTreeSet<_> = handle
+                .rejected
+                .iter()
+                .map(|record| (&record.split, record.record))
+                .collect();
+            let read = handle.slices.iter().flat_map(|slice| {
+                (slice.first..slice.first + slice.records).map(|number| (&slice.split, number))
+            });
             return read
                 .filter(|record| !rejected.contains(record))
                 .skip(first)
@@ -361,11 +502,24 @@ impl Books {
                 .collect();
         }
         let mut all = Vec::new();
-        let letters =
-            handle.slices.iter().flat_map(|slice| handle.dead_letters.iter().filter(|letter| slice.covers(&letter.split, letter.record)));
+        let letters = handle.slices.iter().flat_map(|slice| {
+            handle
+                .dead_letters
+                .iter()
+                .filter(|letter| slice.covers(&letter.split, letter.record))
+        });
         for letter in letters.skip(first).take(records) {
-            let by = |sink: &&SinkId| letter.refusals.iter().any(|refusal| refusal.sink.as_ref().is_none_or(|by| by == *sink));
-            all.extend(self.sinks_of(&handle.transaction.label).filter(by).map(|sink| (sink.clone(), letter.split.clone(), letter.record)));
+            let by = |sink: &&SinkId| {
+                letter
+                    .refusals
+                    .iter()
+                    .any(|refusal| refusal.sink.as_ref().is_none_or(|by| by == *sink))
+            };
+            all.extend(
+                self.sinks_of(&handle.transaction.label)
+                    .filter(by)
+                    .map(|sink| (sink.clone(), letter.split.clone(), letter.record)),
+            );
         }
         all
     }

@@ -45,28 +45,65 @@ enum Repeat {
 
 /// Opens an instance. Changes nothing at the target.
 pub(crate) async fn open(host: &Arc<Host>, sink: &SinkId) -> Result<(), Trouble> {
-    call(host, sink, "open".to_owned(), Repeat::Never, Arc::new(|_, _| Ok(()))).await
+    call(
+        host,
+        sink,
+        "open".to_owned(),
+        Repeat::Never,
+        Arc::new(|_, _| Ok(())),
+    )
+    .await
 }
 
 pub(crate) async fn begin(host: &Arc<Host>, transaction: &Transaction) -> Result<(), Trouble> {
     let world = &host.world;
-    let (generation, attempt) = (host.generation.get(), world.attempts.borrow().get(&transaction.label).copied().unwrap_or(Attempt::FIRST));
+    let (generation, attempt) = (
+        host.generation.get(),
+        world
+            .attempts
+            .borrow()
+            .get(&transaction.label)
+            .copied()
+            .unwrap_or(Attempt::FIRST),
+    );
     if attempt != Attempt::FIRST && world.books.borrow().is_decided(transaction.epoch) {
         host.repairs(Kind::KilledBeforeBegin).await;
     }
     if world.books.borrow_mut().begins(transaction) {
         world.count(Kind::FilledBeside);
     }
-    world.observe(&Event::Begin { transaction, generation, attempt });
-    world.books.borrow_mut().begun(&transaction.label, generation);
+    world.observe(&Event::Begin {
+        transaction,
+        generation,
+        attempt,
+    });
+    world
+        .books
+        .borrow_mut()
+        .begun(&transaction.label, generation);
     let label = transaction.label.clone();
-    let effect = Arc::new(move |world: &World, target: &mut Target| target.begin(&label, world.now()));
-    call(host, &transaction.sink, format!("begin {}", transaction.label), Repeat::Never, effect).await
+    let effect =
+        Arc::new(move |world: &World, target: &mut Target| target.begin(&label, world.now()));
+    call(
+        host,
+        &transaction.sink,
+        format!("begin {}", transaction.label),
+        Repeat::Never,
+        effect,
+    )
+    .await
 }
 
-pub(crate) async fn invoke(host: &Arc<Host>, transaction: &Transaction, batch: Vec<Record>) -> Result<Vec<usize>, Trouble> {
+pub(crate) async fn invoke(
+    host: &Arc<Host>,
+    transaction: &Transaction,
+    batch: Vec<Record>,
+) -> Result<Vec<usize>, Trouble> {
     let label = transaction.label.clone();
-    let numbers = batch.first().zip(batch.last()).map(|(first, last)| format!("{} {}-{}", first.split, first.number, last.number));
+    let numbers = batch
+        .first()
+        .zip(batch.last())
+        .map(|(first, last)| format!("{} {}-{}", first.split, first.number, last.number));
     let what = format!("invoke {label} {}", numbers.unwrap_or_default());
     let effect = Arc::new(move |world: &World, target: &mut Target| {
         let rejected = target.invoke(&label, &batch, world.now())?;
@@ -75,7 +112,11 @@ pub(crate) async fn invoke(host: &Arc<Host>, transaction: &Transaction, batch: V
             world.books.borrow_mut().refused(&target.sink, record);
         }
         if target.plan.shows_at_once {
-            let taken = batch.iter().enumerate().filter(|(index, _)| !rejected.contains(index)).map(|(_, record)| record.clone());
+            let taken = batch
+                .iter()
+                .enumerate()
+                .filter(|(index, _)| !rejected.contains(index))
+                .map(|(_, record)| record.clone());
             world.became_visible(&target.sink, &label, &taken.collect::<Vec<_>>());
         }
         Ok(rejected)
@@ -83,20 +124,36 @@ pub(crate) async fn invoke(host: &Arc<Host>, transaction: &Transaction, batch: V
     call(host, &transaction.sink, what, Repeat::Never, effect).await
 }
 
-pub(crate) async fn precommit(host: &Arc<Host>, transaction: &Transaction) -> Result<Prepared, Trouble> {
+pub(crate) async fn precommit(
+    host: &Arc<Host>,
+    transaction: &Transaction,
+) -> Result<Prepared, Trouble> {
     let label = transaction.label.clone();
     let effect = Arc::new(move |world: &World, target: &mut Target| {
         let prepared = target.precommit(&label, world.now());
         if prepared == Err(Trouble::BadData) {
             world.count(Kind::Refused);
-            target.refused.iter().for_each(|record| world.books.borrow_mut().refused(&target.sink, record));
+            target
+                .refused
+                .iter()
+                .for_each(|record| world.books.borrow_mut().refused(&target.sink, record));
         }
         prepared
     });
-    call(host, &transaction.sink, format!("precommit {}", transaction.label), Repeat::Never, effect).await
+    call(
+        host,
+        &transaction.sink,
+        format!("precommit {}", transaction.label),
+        Repeat::Never,
+        effect,
+    )
+    .await
 }
 
-pub(crate) async fn commit(host: &Arc<Host>, transaction: &Transaction) -> Result<Verdict, Trouble> {
+pub(crate) async fn commit(
+    host: &Arc<Host>,
+    transaction: &Transaction,
+) -> Result<Verdict, Trouble> {
     host.world.observe(&Event::Commit(&transaction.label));
     let label = transaction.label.clone();
     let effect = Arc::new(move |world: &World, target: &mut Target| {
@@ -117,10 +174,20 @@ pub(crate) async fn commit(host: &Arc<Host>, transaction: &Transaction) -> Resul
         }
         Ok(verdict)
     });
-    call(host, &transaction.sink, format!("commit {}", transaction.label), Repeat::Harmless, effect).await
+    call(
+        host,
+        &transaction.sink,
+        format!("commit {}", transaction.label),
+        Repeat::Harmless,
+        effect,
+    )
+    .await
 }
 
-pub(crate) async fn abort(host: &Arc<Host>, transaction: &Transaction) -> Result<Leftover, Trouble> {
+pub(crate) async fn abort(
+    host: &Arc<Host>,
+    transaction: &Transaction,
+) -> Result<Leftover, Trouble> {
     host.world.observe(&Event::Abort(&transaction.label));
     let label: Label = transaction.label.clone();
     let effect = Arc::new(move |world: &World, target: &mut Target| {
@@ -136,7 +203,14 @@ pub(crate) async fn abort(host: &Arc<Host>, transaction: &Transaction) -> Result
         world.aborted(&label, false);
         Ok(found)
     });
-    call(host, &transaction.sink, format!("abort {}", transaction.label), Repeat::Harmless, effect).await
+    call(
+        host,
+        &transaction.sink,
+        format!("abort {}", transaction.label),
+        Repeat::Harmless,
+        effect,
+    )
+    .await
 }
 
 /// A call of the deferred sink. Its target lies behind the same network as that of the first sink.
@@ -147,10 +221,23 @@ pub(crate) async fn of_deferred(
 ) -> Result<(), Trouble> {
     let beside = host.world.targets.keys().next().expect("a run has a sink");
     let effect = Arc::new(move |world: &World, _: &mut Target| effect(world));
-    call(host, beside, format!("for {HOOK}: {what}"), Repeat::Harmless, effect).await
+    call(
+        host,
+        beside,
+        format!("for {HOOK}: {what}"),
+        Repeat::Harmless,
+        effect,
+    )
+    .await
 }
 
-async fn call<T: Send + 'static>(host: &Arc<Host>, sink: &SinkId, what: String, repeat: Repeat, effect: Effect<T>) -> Result<T, Trouble> {
+async fn call<T: Send + 'static>(
+    host: &Arc<Host>,
+    sink: &SinkId,
+    what: String,
+    repeat: Repeat,
+    effect: Effect<T>,
+) -> Result<T, Trouble> {
     host.crosses().await;
     let world = &host.world;
     world.note(&host.name, || format!("{sink} {what}"));
@@ -167,20 +254,32 @@ async fn call<T: Send + 'static>(host: &Arc<Host>, sink: &SinkId, what: String, 
             host.apart_until.set(world.now() + APART);
             shortest = CALL_LIMIT / 2;
         }
-        world.clock.sleep(world.dice.between(shortest..=CALL_LIMIT)).await;
+        world
+            .clock
+            .sleep(world.dice.between(shortest..=CALL_LIMIT))
+            .await;
         host.crosses().await;
         if world.now() >= limit {
             world.count(Kind::CallTimedOut);
             return Err(Trouble::TimedOut);
         }
     }
-    let settle = world.targets.get(sink).map_or(0, |target| target.borrow().plan.settle);
+    let settle = world
+        .targets
+        .get(sink)
+        .map_or(0, |target| target.borrow().plan.settle);
     let fate = draw(world, settle, repeat);
     // The first answer counts.
     let (answer, mut answered) = mpsc::unbounded_channel();
     let silent = fate.fails.is_some();
     for (number, arrives) in fate.arrives.into_iter().enumerate() {
-        let (host, sink, effect, answer, what) = (host.clone(), sink.clone(), effect.clone(), answer.clone(), what.clone());
+        let (host, sink, effect, answer, what) = (
+            host.clone(),
+            sink.clone(),
+            effect.clone(),
+            answer.clone(),
+            what.clone(),
+        );
         let mute = silent || number > 0;
         world.at(arrives, move |world| {
             let result = arrive(&host, &sink, &effect);
@@ -193,7 +292,10 @@ async fn call<T: Send + 'static>(host: &Arc<Host>, sink: &SinkId, what: String, 
             }
         });
     }
-    let (at, trouble) = fate.fails.filter(|(at, _)| *at < limit).unwrap_or((limit, Trouble::TimedOut));
+    let (at, trouble) = fate
+        .fails
+        .filter(|(at, _)| *at < limit)
+        .unwrap_or((limit, Trouble::TimedOut));
     let result = tokio::select! {
         biased;
         Some(result) = answered.recv() => result,
@@ -211,7 +313,9 @@ async fn call<T: Send + 'static>(host: &Arc<Host>, sink: &SinkId, what: String, 
 
 fn arrive<T>(host: &Host, sink: &SinkId, effect: &Effect<T>) -> Result<T, Trouble> {
     let world = &host.world;
-    let Some(target) = world.targets.get(sink) else { return Err(Trouble::Unavailable) };
+    let Some(target) = world.targets.get(sink) else {
+        return Err(Trouble::Unavailable);
+    };
     let mut target = target.borrow_mut();
     if world.now() < target.down_until {
         return Err(Trouble::Unavailable);
@@ -228,10 +332,20 @@ fn arrive<T>(host: &Host, sink: &SinkId, effect: &Effect<T>) -> Result<T, Troubl
 
 fn draw(world: &World, settle: Millis, repeat: Repeat) -> Fate {
     let (dice, rates, now) = (&world.dice, &world.plan.rates, world.now());
-    let longest = if repeat == Repeat::Harmless { LONGEST_WAY } else { settle };
+    let longest = if repeat == Repeat::Harmless {
+        LONGEST_WAY
+    } else {
+        settle
+    };
     let soon = now + dice.between(1..=20);
     // A failure is reported at once, or only when the call times out.
-    let told = || if dice.percent(80) { now + dice.between(1..=500) } else { now + CALL_LIMIT };
+    let told = || {
+        if dice.percent(80) {
+            now + dice.between(1..=500)
+        } else {
+            now + CALL_LIMIT
+        }
+    };
     let happens = |rate: u32, kind: Kind| {
         let happens = world.goes_wrong(rate);
         if happens {
@@ -240,23 +354,44 @@ fn draw(world: &World, settle: Millis, repeat: Repeat) -> Fate {
         happens
     };
     if happens(rates.trap, Kind::Trap) {
-        return Fate { arrives: Vec::new(), fails: Some((now + 1, Trouble::Trap)) };
+        return Fate {
+            arrives: Vec::new(),
+            fails: Some((now + 1, Trouble::Trap)),
+        };
     }
     if happens(rates.call_lost, Kind::CallLost) {
-        return Fate { arrives: Vec::new(), fails: Some((told(), Trouble::Unavailable)) };
+        return Fate {
+            arrives: Vec::new(),
+            fails: Some((told(), Trouble::Unavailable)),
+        };
     }
     if happens(rates.reply_lost, Kind::ReplyLost) {
-        return Fate { arrives: vec![soon], fails: Some((told().max(soon), Trouble::Unavailable)) };
+        return Fate {
+            arrives: vec![soon],
+            fails: Some((told().max(soon), Trouble::Unavailable)),
+        };
     }
     if happens(rates.call_late, Kind::CallLate) {
         let told = now + dice.between(1..=50);
-        return Fate { arrives: vec![dice.between(told..=now + longest.max(60))], fails: Some((told, Trouble::Unavailable)) };
+        return Fate {
+            arrives: vec![dice.between(told..=now + longest.max(60))],
+            fails: Some((told, Trouble::Unavailable)),
+        };
     }
     if happens(rates.call_slow, Kind::CallSlow) {
-        return Fate { arrives: vec![now + dice.between(1..=longest)], fails: None };
+        return Fate {
+            arrives: vec![now + dice.between(1..=longest)],
+            fails: None,
+        };
     }
     if repeat == Repeat::Harmless && happens(rates.call_twice, Kind::CallTwice) {
-        return Fate { arrives: vec![soon, dice.between(soon..=now + longest)], fails: None };
+        return Fate {
+            arrives: vec![soon, dice.between(soon..=now + longest)],
+            fails: None,
+        };
     }
-    Fate { arrives: vec![soon], fails: None }
+    Fate {
+        arrives: vec![soon],
+        fails: None,
+    }
 }

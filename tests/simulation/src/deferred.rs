@@ -1,5 +1,5 @@
-//! A deferred sink beside a run's other sinks: its target, which ignores the keys that it knows, and
-//! the model that compares what arrives there with the decisions.
+//! A deferred sink beside a run's other sinks: its target, which ignores the keys that it knows,
+//! and the model that compares what arrives there with the decisions.
 //!
 //! The adapter's transactions never reach a target, so the monitor of all hosts cannot follow them.
 //! It is off in such a run. Each host's own monitor, and the checks of all contents, stay on.
@@ -44,9 +44,11 @@ pub(crate) struct Deferred {
 
     /// The target refuses a part with one record in so many, or with the word `bad`.
     refuses_one_in: u64,
-    /// The plugin tells when a refusal has stored nothing, and the target refuses some requests at random.
+    /// The plugin tells when a refusal has stored nothing, and the target refuses some requests at
+    /// random.
     pub(crate) splits: bool,
-    /// It refuses every request with "stored nothing", and the notes of the splits stay on their way to the ledger.
+    /// It refuses every request with "stored nothing", and the notes of the splits stay on their
+    /// way to the ledger.
     pub(crate) holds_splits: bool,
     pub(crate) held_notes: Vec<String>,
     /// The key of each `send`, and what it was told of earlier ones.
@@ -104,7 +106,10 @@ impl Deferred {
 
     /// The files of all spool folders.
     pub(crate) fn spool_folders(&mut self) -> impl Iterator<Item = &mut BTreeMap<String, Vec<u8>>> {
-        self.folders.iter_mut().filter(|(name, _)| *name != REFUSED).map(|(_, files)| files)
+        self.folders
+            .iter_mut()
+            .filter(|(name, _)| *name != REFUSED)
+            .map(|(_, files)| files)
     }
 
     /// Counts the records of a key, unless it is known. Returns whether it was new.
@@ -117,8 +122,16 @@ impl Deferred {
             let (decided, arrived) = self.counts.entry(id.clone()).or_default();
             *arrived += 1;
             if *arrived > *decided && !self.may_double {
-                let what = format!("record {} of {} has arrived {arrived} times at {HOOK}, and is decided {decided} times", id.1, id.0);
-                world.fail(Some(if *decided == 0 { "EO-1" } else { "EO-6" }), By::Contents, what);
+                let what = format!(
+                    "record {} of {} has arrived {arrived} times at {HOOK}, and is decided \
+                     {decided} times",
+                    id.1, id.0
+                );
+                world.fail(
+                    Some(if *decided == 0 { "EO-1" } else { "EO-6" }),
+                    By::Contents,
+                    what,
+                );
             }
         }
         true
@@ -127,38 +140,87 @@ impl Deferred {
 
 impl World {
     /// A request arrives at the deferred sink's target.
-    pub(crate) fn receives(&self, host: &str, key: &str, body: &Body, refuses: bool) -> Result<(), Trouble> {
+    pub(crate) fn receives(
+        &self,
+        host: &str,
+        key: &str,
+        body: &Body,
+        refuses: bool,
+    ) -> Result<(), Trouble> {
         let mut target = self.deferred.borrow_mut();
-        target.requests.push(Request { at: self.now(), host: host.to_owned(), records: body.len() });
-        if *target.bodies.entry(key.to_owned()).or_insert_with(|| body.clone()) != *body {
-            self.fail(Some("EO-6"), By::Contents, format!("the key {key} has two bodies"));
+        target.requests.push(Request {
+            at: self.now(),
+            host: host.to_owned(),
+            records: body.len(),
+        });
+        if *target
+            .bodies
+            .entry(key.to_owned())
+            .or_insert_with(|| body.clone())
+            != *body
+        {
+            self.fail(
+                Some("EO-6"),
+                By::Contents,
+                format!("the key {key} has two bodies"),
+            );
         }
         if refuses
-            || body.iter().any(|((split, number), text)| text.contains("bad") || is_one_in(split, *number, target.refuses_one_in, "part"))
+            || body.iter().any(|((split, number), text)| {
+                text.contains("bad") || is_one_in(split, *number, target.refuses_one_in, "part")
+            })
         {
             return Err(Trouble::BadData);
         }
-        let is_full = target.holds_at_most.is_some_and(|most| target.stored.len() >= most) && !target.done.contains(key);
+        let is_full = target
+            .holds_at_most
+            .is_some_and(|most| target.stored.len() >= most)
+            && !target.done.contains(key);
         if is_full || target.takes_at_once.is_some_and(|most| body.len() > most) {
             return Err(Trouble::Unavailable);
         }
         if target.take(self, key) {
-            target.stored.extend(body.iter().map(|(_, text)| text.clone()));
+            target
+                .stored
+                .extend(body.iter().map(|(_, text)| text.clone()));
         }
-        if target.requests.len().is_multiple_of(target.drops_one_in) { Err(Trouble::Unavailable) } else { Ok(()) }
+        if target.requests.len().is_multiple_of(target.drops_one_in) {
+            Err(Trouble::Unavailable)
+        } else {
+            Ok(())
+        }
     }
 
     /// A decision is new and durable.
     pub(crate) fn parts_decided(&self, decision: &Decision) {
         let mut deferred = self.deferred.borrow_mut();
-        for handle in decision.handles.iter().filter(|handle| handle.transaction.sink.as_str() == HOOK) {
+        for handle in decision
+            .handles
+            .iter()
+            .filter(|handle| handle.transaction.sink.as_str() == HOOK)
+        {
             let spool = format!("{}.spool", handle.transaction.label);
             if !deferred.synced.contains(&spool) {
-                self.fail(Some("EO-3"), By::Contents, format!("epoch {} names {spool}, which is not durable", decision.epoch));
+                self.fail(
+                    Some("EO-3"),
+                    By::Contents,
+                    format!(
+                        "epoch {} names {spool}, which is not durable",
+                        decision.epoch
+                    ),
+                );
             }
-            let is_held = |id: &Id| !handle.rejected.iter().any(|rejected| rejected.split == id.0 && rejected.record == id.1);
+            let is_held = |id: &Id| {
+                !handle
+                    .rejected
+                    .iter()
+                    .any(|rejected| rejected.split == id.0 && rejected.record == id.1)
+            };
             for slice in &handle.slices {
-                for id in (slice.first..slice.end()).map(|number| (slice.split.clone(), number)).filter(is_held) {
+                for id in (slice.first..slice.end())
+                    .map(|number| (slice.split.clone(), number))
+                    .filter(is_held)
+                {
                     deferred.counts.entry(id).or_default().0 += 1;
                 }
             }
@@ -168,17 +230,38 @@ impl World {
     /// The end: each decided record is at the target, or set aside.
     pub(crate) fn judge_parts(&self) {
         let deferred = self.deferred.borrow();
-        if let Some(((split, number), _)) = deferred.counts.iter().find(|(_, (decided, arrived))| arrived < decided) {
-            self.fail(Some("EO-6"), By::Contents, format!("record {number} of {split} is missing at {HOOK}"));
+        if let Some(((split, number), _)) = deferred
+            .counts
+            .iter()
+            .find(|(_, (decided, arrived))| arrived < decided)
+        {
+            self.fail(
+                Some("EO-6"),
+                By::Contents,
+                format!("record {number} of {split} is missing at {HOOK}"),
+            );
         }
     }
 
     /// As `weir resolve --as lost` does, for each unconfirmed transaction of the deferred sink.
     pub(crate) fn resolve_parts_as_lost(&self) {
-        let Some(Ok(Some(facts))) = self.ledger.peek(&self.pipeline).now_or_never() else { return };
-        for handle in PipelineState::from_facts(&facts).unwrap().unconfirmed().filter(|handle| handle.transaction.sink.as_str() == HOOK) {
-            let resolution = Resolution { label: handle.transaction.label.clone(), answer: Answer::Lost };
-            drop(self.ledger.resolve(&self.pipeline, &resolution).now_or_never());
+        let Some(Ok(Some(facts))) = self.ledger.peek(&self.pipeline).now_or_never() else {
+            return;
+        };
+        for handle in PipelineState::from_facts(&facts)
+            .unwrap()
+            .unconfirmed()
+            .filter(|handle| handle.transaction.sink.as_str() == HOOK)
+        {
+            let resolution = Resolution {
+                label: handle.transaction.label.clone(),
+                answer: Answer::Lost,
+            };
+            drop(
+                self.ledger
+                    .resolve(&self.pipeline, &resolution)
+                    .now_or_never(),
+            );
         }
     }
 }

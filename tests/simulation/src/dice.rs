@@ -35,7 +35,11 @@ impl Dice {
 
     /// A random element, or `None` if the slice is empty.
     pub(crate) fn pick<'a, T>(&self, choices: &'a [T]) -> Option<&'a T> {
-        if choices.is_empty() { None } else { choices.get(self.lock().usize(0..choices.len())) }
+        if choices.is_empty() {
+            None
+        } else {
+            choices.get(self.lock().usize(0..choices.len()))
+        }
     }
 
     /// One of them by its number.

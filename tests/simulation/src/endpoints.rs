@@ -41,7 +41,11 @@ pub(crate) struct Ends {
 impl Ends {
     pub(crate) fn settings(&self) -> Settings {
         let (world, plan) = (&self.host.world, &self.host.world.plan);
-        let most = if world.any_letters.get() { u64::MAX } else { plan.letters_allowed };
+        let most = if world.any_letters.get() {
+            u64::MAX
+        } else {
+            plan.letters_allowed
+        };
         let limits = Limits {
             stop_after: most,
             stop_at_share: None,
@@ -58,7 +62,11 @@ impl Ends {
                 bytes: None,
             },
             delivery: self.host.delivery,
-            restart: RestartConfig { backoff: Duration::from_millis(200), max_backoff: Duration::from_secs(10), attempts: None },
+            restart: RestartConfig {
+                backoff: Duration::from_millis(200),
+                max_backoff: Duration::from_secs(10),
+                attempts: None,
+            },
             dead_letters: plan.has_letters().then_some(limits),
             same_target: Vec::new(),
             abandon: Vec::new(),
@@ -71,7 +79,10 @@ impl Ends {
 
 impl Endpoints for Ends {
     fn source(&self) -> Result<Box<dyn Source>, SourceError> {
-        Ok(Box::new(MadeUp { host: self.host.clone(), finished: BTreeSet::new() }))
+        Ok(Box::new(MadeUp {
+            host: self.host.clone(),
+            finished: BTreeSet::new(),
+        }))
     }
 
     fn input(&self) -> Input {
@@ -80,23 +91,42 @@ impl Endpoints for Ends {
 
     fn sinks(&self, _inputs: &Inputs) -> BTreeMap<SinkId, Arc<dyn Sink>> {
         let world = &self.host.world;
-        let (hook, is_alone) = ((name(HOOK), SinkPlan::default()), world.deferred.borrow().is_alone);
-        let all =
-            world.plan.sinks.iter().filter(|(id, plan)| self.host.leaves_out.as_ref() != Some(*id) && (plan.dead_letters || !is_alone));
+        let (hook, is_alone) = (
+            (name(HOOK), SinkPlan::default()),
+            world.deferred.borrow().is_alone,
+        );
+        let all = world.plan.sinks.iter().filter(|(id, plan)| {
+            self.host.leaves_out.as_ref() != Some(*id) && (plan.dead_letters || !is_alone)
+        });
         let all = all.chain(world.has_deferred.get().then_some((&hook.0, &hook.1)));
-        all.map(|(id, plan)| (id.clone(), Arc::new(HostSink::new(&self.host, id, plan)) as Arc<dyn Sink>)).collect()
+        all.map(|(id, plan)| {
+            (
+                id.clone(),
+                Arc::new(HostSink::new(&self.host, id, plan)) as Arc<dyn Sink>,
+            )
+        })
+        .collect()
     }
 
     fn state_store(&self, _ledger: LedgerId) -> Arc<dyn StateStore> {
-        Arc::new(HostFolder { host: self.host.clone() })
+        Arc::new(HostFolder {
+            host: self.host.clone(),
+        })
     }
 
     fn spool_folder(&self, _ledger: LedgerId) -> Option<Arc<dyn Folder>> {
-        if self.host.world.has_deferred.get() { Some(Arc::new(HostDisk::of_spools(&self.host))) } else { None }
+        if self.host.world.has_deferred.get() {
+            Some(Arc::new(HostDisk::of_spools(&self.host)))
+        } else {
+            None
+        }
     }
 
     fn wall_clock(&self) -> Arc<dyn WallClock> {
-        Arc::new(TimeOfDay { clock: self.host.world.clock, began_ms: LONG_AFTER_MS })
+        Arc::new(TimeOfDay {
+            clock: self.host.world.clock,
+            began_ms: LONG_AFTER_MS,
+        })
     }
 }
 
@@ -140,10 +170,22 @@ impl Source for MadeUp {
 
     /// It trusts the table, so a row too many loses records.
     async fn discover(&mut self, _known: &Positions) -> Result<Vec<SplitId>, SourceError> {
-        Ok(self.host.world.records.borrow().splits().into_iter().filter(|split| !self.finished.contains(split)).collect())
+        Ok(self
+            .host
+            .world
+            .records
+            .borrow()
+            .splits()
+            .into_iter()
+            .filter(|split| !self.finished.contains(split))
+            .collect())
     }
 
-    async fn open(&self, split: &SplitId, from: Option<&Position>) -> Result<Box<dyn SplitReader>, SourceError> {
+    async fn open(
+        &self,
+        split: &SplitId,
+        from: Option<&Position>,
+    ) -> Result<Box<dyn SplitReader>, SourceError> {
         self.host.crosses().await;
         let world = &self.host.world;
         let opened = world.records.borrow().open(split, from);
@@ -154,7 +196,11 @@ impl Source for MadeUp {
         if world.sabotages(Sabotage::ReadsAgain) && reader.next() > 0 {
             reader = Reader::at(split, reader.next() - 1);
         }
-        Ok(Box::new(HostReader { host: self.host.clone(), split: split.clone(), reader }))
+        Ok(Box::new(HostReader {
+            host: self.host.clone(),
+            split: split.clone(),
+            reader,
+        }))
     }
 
     async fn changed(&self) -> Result<(), SourceError> {
@@ -177,17 +223,28 @@ struct HostReader {
 impl SplitReader for HostReader {
     async fn read(&mut self, limits: &BatchLimits) -> Result<Read, SourceError> {
         let world = &self.host.world;
-        world.clock.sleep(world.dice.between(0..=world.plan.pace)).await;
+        world
+            .clock
+            .sleep(world.dice.between(0..=world.plan.pace))
+            .await;
         self.host.crosses().await;
         let first = self.reader.next();
         let most = world.plan.batch_records.min(u64::from(limits.records));
         let found = self.reader.read(&world.records.borrow(), most);
         Ok(match found {
-            Reading::Batch(records) => Read::Batch(batch(&self.split, first, records.iter().map(|record| world.line(record)), limits.ends)),
+            Reading::Batch(records) => Read::Batch(batch(
+                &self.split,
+                first,
+                records.iter().map(|record| world.line(record)),
+                limits.ends,
+            )),
             Reading::Undecodable(record) => {
                 world.count(Kind::Undecodable);
                 let bytes = Bytes::from(world.line(&record));
-                let error = SourceError::stop(UNDECODABLE, format!("record {first} of {} cannot be decoded", self.split));
+                let error = SourceError::stop(
+                    UNDECODABLE,
+                    format!("record {first} of {} cannot be decoded", self.split),
+                );
                 Read::Undecodable(Undecodable {
                     header: None,
                     split: self.split.clone(),
@@ -211,7 +268,12 @@ impl SplitReader for HostReader {
     }
 }
 
-pub(crate) fn batch(split: &SplitId, first: u64, lines: impl Iterator<Item = String>, with_ends: bool) -> Batch {
+pub(crate) fn batch(
+    split: &SplitId,
+    first: u64,
+    lines: impl Iterator<Item = String>,
+    with_ends: bool,
+) -> Batch {
     let mut bytes = Vec::new();
     let mut ends = Vec::new();
     for line in lines {
@@ -220,5 +282,12 @@ pub(crate) fn batch(split: &SplitId, first: u64, lines: impl Iterator<Item = Str
         ends.push(u32::try_from(bytes.len()).unwrap());
     }
     let count = u32::try_from(ends.len()).unwrap();
-    Batch::new(split.clone(), first, count, Framing::LineFeed, bytes.into(), with_ends.then(|| ends.into()))
+    Batch::new(
+        split.clone(),
+        first,
+        count,
+        Framing::LineFeed,
+        bytes.into(),
+        with_ends.then(|| ends.into()),
+    )
 }

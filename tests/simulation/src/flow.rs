@@ -62,7 +62,11 @@ impl Flow {
     /// Bad records need a sink for dead letters.
     pub(crate) fn draw(dice: &Dice, has_window: bool, has_letters: bool) -> Self {
         let bad = || if has_letters { dice.one_of([0, 25]) } else { 0 };
-        let most_copies = if has_window { dice.one_of([0, 0, 2]) } else { dice.between(1..=3) };
+        let most_copies = if has_window {
+            dice.one_of([0, 0, 2])
+        } else {
+            dice.between(1..=3)
+        };
         Self {
             drops_one_in: dice.one_of([0, 0, 2, 5]),
             most_copies,
@@ -86,14 +90,22 @@ impl Flow {
     }
 
     pub(crate) fn input(&self) -> Input {
-        Input { format: if self.window.is_some() { Format::Json } else { Format::Lines }, columns: Vec::new() }
+        Input {
+            format: if self.window.is_some() {
+                Format::Json
+            } else {
+                Format::Lines
+            },
+            columns: Vec::new(),
+        }
     }
 }
 
 impl WindowPlan {
     /// The first records of each split are from before 1970.
     pub(crate) fn order(&self, record: &Record) -> Order {
-        let below = |end: u64, reason| (scatter(&record.split, record.number, reason) % end).cast_signed();
+        let below =
+            |end: u64, reason| (scatter(&record.split, record.number, reason) % end).cast_signed();
         let at = record.number.cast_signed() * 100 - 1_000 - below(self.disorder, "disorder");
         Order {
             id: record.id(),
@@ -119,13 +131,20 @@ impl Plan {
         } else if is(self.flow.drops_one_in, "filter") {
             Some(0)
         } else {
-            (!is(self.flow.rejects_one_in, "step")).then(|| 1 + scatter(split, number, "copies") % self.flow.most_copies.max(1))
+            (!is(self.flow.rejects_one_in, "step"))
+                .then(|| 1 + scatter(split, number, "copies") % self.flow.most_copies.max(1))
         }
     }
 
     /// The number that the first output of an input record must get.
     pub(crate) fn first_output(&self, split: &SplitId, input: u64) -> u64 {
-        if self.flow.has_stateless_steps() { (0..input).map(|number| self.copies(split, number).unwrap_or(1)).sum() } else { input }
+        if self.flow.has_stateless_steps() {
+            (0..input)
+                .map(|number| self.copies(split, number).unwrap_or(1))
+                .sum()
+        } else {
+            input
+        }
     }
 
     pub(crate) fn output_at(&self, split: &SplitId, position: &Position) -> u64 {
@@ -136,15 +155,27 @@ impl Plan {
 impl World {
     /// A record as the source gives it, without its line feed.
     pub(crate) fn line(&self, record: &Record) -> String {
-        let Some(mut order) = self.plan.flow.window.as_ref().map(|window| window.order(record)) else { return record.id() };
-        order.amount += i64::from(self.sabotages(Sabotage::AddsAnotherAmount) && record.number == 0);
+        let Some(mut order) = self
+            .plan
+            .flow
+            .window
+            .as_ref()
+            .map(|window| window.order(record))
+        else {
+            return record.id();
+        };
+        order.amount +=
+            i64::from(self.sabotages(Sabotage::AddsAnotherAmount) && record.number == 0);
         order.line()
     }
 
     pub(crate) fn steps_of_plan(self: &Arc<Self>) -> Steps {
         let (flow, mut before) = (&self.plan.flow, Vec::new());
         if flow.drops_one_in > 0 {
-            let (one_in, loses) = (flow.drops_one_in, self.sabotages(Sabotage::LosesARecordBeforeTheWindow));
+            let (one_in, loses) = (
+                flow.drops_one_in,
+                self.sabotages(Sabotage::LosesARecordBeforeTheWindow),
+            );
             before.push(TextStep::filter(move |line| {
                 let record = Record::plain(id_in(line));
                 !(record.is_one_in(one_in, "filter") || loses && record.number == 0)
@@ -162,7 +193,11 @@ impl World {
             silence: Duration::from_secs(1),
             ..window(Duration::from_millis(plan.every.cast_unsigned()))
         });
-        Steps { before, window, ..Steps::default() }
+        Steps {
+            before,
+            window,
+            ..Steps::default()
+        }
     }
 }
 
@@ -173,19 +208,50 @@ fn id_in(line: &str) -> &str {
 /// Without a window, each copy carries the number that the host must give it.
 fn multiply(plan: &Plan, line: &str) -> Result<Vec<String>, String> {
     let record = Record::plain(id_in(line));
-    let copies = plan.copies(&record.split, record.number).ok_or("the step cannot read it")?;
+    let copies = plan
+        .copies(&record.split, record.number)
+        .ok_or("the step cannot read it")?;
     if plan.flow.window.is_some() {
         return Ok((0..copies).map(|_| line.to_owned()).collect());
     }
     let first = plan.first_output(&record.split, record.number);
-    Ok((first..first + copies).map(|number| Record { number, ..record.clone() }.id()).collect())
+    Ok((first..first + copies)
+        .map(|number| {
+            Record {
+                number,
+                ..record.clone()
+            }
+            .id()
+        })
+        .collect())
 }
 
 /// A window over [`Order`]s whose rows read as [`crate::sums::Row`].
 pub(crate) fn window(every: Duration) -> WindowStep {
-    let time = EventTime { field: "at".parse().unwrap(), zone: Default::default(), unit: Some("ms".parse().unwrap()) };
-    let rows = [("count", "count"), ("sum", "sum amount"), ("min", "min amount"), ("max", "max amount")];
-    let rows = rows.map(|(name, aggregate)| (name.to_owned(), aggregate.parse().unwrap())).into();
-    let window = Window { time, every: Every::Fixed(every), zone: Default::default(), by: vec!["key".parse().unwrap()], rows };
-    WindowStep { silence: Duration::from_secs(60), late: Some(name(LATE_SINK)), ..WindowStep::new(window) }
+    let time = EventTime {
+        field: "at".parse().unwrap(),
+        zone: Default::default(),
+        unit: Some("ms".parse().unwrap()),
+    };
+    let rows = [
+        ("count", "count"),
+        ("sum", "sum amount"),
+        ("min", "min amount"),
+        ("max", "max amount"),
+    ];
+    let rows = rows
+        .map(|(name, aggregate)| (name.to_owned(), aggregate.parse().unwrap()))
+        .into();
+    let window = Window {
+        time,
+        every: Every::Fixed(every),
+        zone: Default::default(),
+        by: vec!["key".parse().unwrap()],
+        rows,
+    };
+    WindowStep {
+        silence: Duration::from_secs(60),
+        late: Some(name(LATE_SINK)),
+        ..WindowStep::new(window)
+    }
 }

@@ -31,13 +31,26 @@ impl Folder {
 
     /// A file that the decision needs and that is missing or partial.
     pub(crate) fn lacks(&self, decision: &Decision) -> Option<String> {
-        let states = decision.state.iter().flat_map(|state| &state.files).map(|file| file.name.clone());
-        let output = decision.prepared().flat_map(|handle| &handle.slices).filter_map(|slice| FileName::of_split(&slice.split));
-        states.chain(output.map(|file| file.to_string())).find(|name| !self.has_whole(name) && !self.lost.contains(name))
+        let states = decision
+            .state
+            .iter()
+            .flat_map(|state| &state.files)
+            .map(|file| file.name.clone());
+        let output = decision
+            .prepared()
+            .flat_map(|handle| &handle.slices)
+            .filter_map(|slice| FileName::of_split(&slice.split));
+        states
+            .chain(output.map(|file| file.to_string()))
+            .find(|name| !self.has_whole(name) && !self.lost.contains(name))
     }
 
     pub(crate) fn all(&self, kind: FileKind) -> Vec<FileName> {
-        self.files.keys().filter_map(|name| FileName::parse(name)).filter(|file| file.kind == kind).collect()
+        self.files
+            .keys()
+            .filter_map(|name| FileName::parse(name))
+            .filter(|file| file.kind == kind)
+            .collect()
     }
 }
 
@@ -54,7 +67,10 @@ impl HostFolder {
         if is_slow {
             world.count(Kind::FolderSlow);
         }
-        world.clock.sleep(world.dice.between(2..=if is_slow { 20_000 } else { 10 })).await;
+        world
+            .clock
+            .sleep(world.dice.between(2..=if is_slow { 20_000 } else { 10 }))
+            .await;
         self.host.crosses().await;
         world.note(&self.host.name, || format!("folder {call} {name}"));
         if world.goes_wrong(flow.folder_fails) {
@@ -66,10 +82,17 @@ impl HostFolder {
 
     fn delete(&self, file: FileName) {
         let (world, name) = (&self.host.world, file.to_string());
-        world.observe(&Event::RemoveFile { name: &name, epoch: file.epoch });
+        world.observe(&Event::RemoveFile {
+            name: &name,
+            epoch: file.epoch,
+        });
         let mut folder = world.folder.borrow_mut();
         folder.files.remove(&name);
-        world.count(if folder.partial.remove(&name) { Kind::PartialFileRemoved } else { Kind::FileRemoved });
+        world.count(if folder.partial.remove(&name) {
+            Kind::PartialFileRemoved
+        } else {
+            Kind::FileRemoved
+        });
     }
 
     fn delete_all_if(&self, sabotage: Sabotage, kind: FileKind) {
@@ -91,11 +114,22 @@ impl StateStore for HostFolder {
         self.wait("create", name).await?;
         self.delete_all_if(Sabotage::RemovesTheStateTooEarly, FileKind::State);
         let (first, rest) = contents.split_at(contents.len() / 2);
-        assert!(folder.borrow_mut().files.insert(name.to_owned(), first.to_vec()).is_none(), "{name} is created twice");
+        assert!(
+            folder
+                .borrow_mut()
+                .files
+                .insert(name.to_owned(), first.to_vec())
+                .is_none(),
+            "{name} is created twice"
+        );
         folder.borrow_mut().partial.insert(name.to_owned());
         self.wait("sync", name).await?;
         // Another host may have removed it meanwhile.
-        folder.borrow_mut().files.entry(name.to_owned()).and_modify(|file| file.extend(rest));
+        folder
+            .borrow_mut()
+            .files
+            .entry(name.to_owned())
+            .and_modify(|file| file.extend(rest));
         folder.borrow_mut().partial.remove(name);
         Ok(())
     }
@@ -107,8 +141,14 @@ impl StateStore for HostFolder {
         if file.kind == FileKind::State {
             world.count(Kind::StateLoaded);
             if world.sabotages(Sabotage::LoadsAnUndecidedFile) {
-                let is_newer = |other: &FileName| other.epoch > file.epoch && folder.has_whole(&other.to_string());
-                file = folder.all(FileKind::State).into_iter().find(is_newer).unwrap_or(file);
+                let is_newer = |other: &FileName| {
+                    other.epoch > file.epoch && folder.has_whole(&other.to_string())
+                };
+                file = folder
+                    .all(FileKind::State)
+                    .into_iter()
+                    .find(is_newer)
+                    .unwrap_or(file);
             }
         }
         Ok(folder.files.get(&file.to_string()).cloned())
@@ -120,10 +160,24 @@ impl StateStore for HostFolder {
         self.delete_all_if(Sabotage::RemovesRowsTooEarly, FileKind::Rows);
         if self.host.world.sabotages(Sabotage::RemovesTheBase) {
             let states = self.host.world.folder.borrow().all(FileKind::State);
-            let is_built_on = |base: &&FileName| base.builds_on.is_none() && states.iter().any(|file| file.builds_on == Some(base.epoch));
-            states.iter().filter(is_built_on).for_each(|base| self.delete(*base));
+            let is_built_on = |base: &&FileName| {
+                base.builds_on.is_none()
+                    && states.iter().any(|file| file.builds_on == Some(base.epoch))
+            };
+            states
+                .iter()
+                .filter(is_built_on)
+                .for_each(|base| self.delete(*base));
         }
-        Ok(self.host.world.folder.borrow().files.keys().cloned().collect())
+        Ok(self
+            .host
+            .world
+            .folder
+            .borrow()
+            .files
+            .keys()
+            .cloned()
+            .collect())
     }
 
     async fn remove(&self, name: &str) -> io::Result<()> {

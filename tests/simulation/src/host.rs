@@ -69,7 +69,13 @@ impl Host {
     /// A new process on a machine.
     pub(crate) fn new(world: &Arc<World>, machine: usize, incarnation: u32) -> Arc<Self> {
         let name = format!("host {machine}.{incarnation}");
-        let provable = |id: String| if world.plan.death_is_provable { id } else { String::new() };
+        let provable = |id: String| {
+            if world.plan.death_is_provable {
+                id
+            } else {
+                String::new()
+            }
+        };
         let holder = Holder {
             id: name.clone(),
             machine: format!("machine {machine}"),
@@ -87,7 +93,11 @@ impl Host {
             name,
             lanes: world.dice.one_of(world.plan.lanes),
             delivery: world.dice.one_of(world.plan.deliveries),
-            leaves_out: world.plan.left_out.clone().filter(|_| !world.calm.get() && world.dice.percent(50)),
+            leaves_out: world
+                .plan
+                .left_out
+                .clone()
+                .filter(|_| !world.calm.get() && world.dice.percent(50)),
             holder,
             stopper,
             shutdown,
@@ -106,7 +116,13 @@ impl Host {
     /// Starts it. The task ends with the process, however that ends.
     pub(crate) fn start(self: &Arc<Self>, sets_back: bool) -> JoinHandle<()> {
         let host = self.clone();
-        let task = tokio::spawn(async move { if sets_back { host.set_back(None).await } else { host.run().await } });
+        let task = tokio::spawn(async move {
+            if sets_back {
+                host.set_back(None).await
+            } else {
+                host.run().await
+            }
+        });
         self.task.set(Some(task.abort_handle()));
         task
     }
@@ -143,7 +159,10 @@ impl Host {
         self.world.count(Kind::Freeze);
         self.world.note(&self.name, || "is frozen".to_owned());
         let host = self.clone();
-        self.world.at(self.world.now() + self.world.dice.between(how_long), move |_| host.thaw());
+        self.world.at(
+            self.world.now() + self.world.dice.between(how_long),
+            move |_| host.thaw(),
+        );
     }
 
     /// Lets it go on.
@@ -198,10 +217,21 @@ impl Host {
 
     fn configuration(self: &Arc<Self>) -> Pipelines {
         let endpoints = Ends { host: self.clone() };
-        [(self.world.pipeline.clone(), Pipeline { settings: endpoints.settings(), endpoints: Arc::new(endpoints) })].into()
+        [(
+            self.world.pipeline.clone(),
+            Pipeline {
+                settings: endpoints.settings(),
+                endpoints: Arc::new(endpoints),
+            },
+        )]
+        .into()
     }
 
-    pub(crate) fn process(self: &Arc<Self>, pipelines: watch::Receiver<Pipelines>, progress: watch::Sender<Progress>) -> Process {
+    pub(crate) fn process(
+        self: &Arc<Self>,
+        pipelines: watch::Receiver<Pipelines>,
+        progress: watch::Sender<Progress>,
+    ) -> Process {
         Process {
             ledger: self.ledger(),
             ledger_name: "the ledger".to_owned(),
@@ -217,12 +247,17 @@ impl Host {
 
     async fn run(self: Arc<Self>) {
         let world = &self.world;
-        world.note(&self.name, || format!("starts with {} lanes, {}", self.lanes, self.delivery));
+        world.note(&self.name, || {
+            format!("starts with {} lanes, {}", self.lanes, self.delivery)
+        });
         let (progress, watched) = watch::channel(Progress::default());
         tokio::spawn(listen(self.clone(), watched));
         let (reloads, pipelines) = watch::channel(self.configuration());
         self.pipelines.set(Some(reloads));
-        let ended = self.process(pipelines, progress).run(self.shutdown.clone()).await;
+        let ended = self
+            .process(pipelines, progress)
+            .run(self.shutdown.clone())
+            .await;
         world.note(&self.name, || format!("ends: {ended:?}"));
         match ended {
             // A host that was asked to stop does not wait for leftovers to settle. The next host
@@ -233,7 +268,9 @@ impl Host {
             }
             Ok(Outcome::Done | Outcome::StoodBy) => {}
             Ok(Outcome::Outstanding { .. }) => world.count(Kind::Outstanding),
-            Ok(Outcome::Stopped { pipelines }) => pipelines.iter().for_each(|(_, stop)| self.stopped(stop)),
+            Ok(Outcome::Stopped { pipelines }) => {
+                pipelines.iter().for_each(|(_, stop)| self.stopped(stop))
+            }
             Err(stop) => self.stopped(&stop),
         }
     }
@@ -251,13 +288,26 @@ impl Host {
         let world = &self.world;
         world.note(&self.name, || "wants to set the pipeline back".to_owned());
         let ledger = self.ledger();
-        let claim = Claim { ledger: ledger.clone(), holder: self.holder.clone(), clock: Arc::new(world.clock), wait: Wait::No };
-        let Ok(Taken::Lease { lease, .. }) = lease::take(claim, &self.shutdown, drop).await else { return };
+        let claim = Claim {
+            ledger: ledger.clone(),
+            holder: self.holder.clone(),
+            clock: Arc::new(world.clock),
+            wait: Wait::No,
+        };
+        let Ok(Taken::Lease { lease, .. }) = lease::take(claim, &self.shutdown, drop).await else {
+            return;
+        };
         if let Ok(Some(history)) = ledger.peek(&world.pipeline).await {
             // `weir rewind` refuses an epoch whose state is no longer kept.
             let has_state = |epoch: &Epoch| {
-                let states = history.decisions.iter().filter(|decision| decision.epoch == *epoch).flat_map(|decision| &decision.state);
-                states.flat_map(|state| &state.files).all(|file| world.folder.borrow().has_whole(&file.name))
+                let states = history
+                    .decisions
+                    .iter()
+                    .filter(|decision| decision.epoch == *epoch)
+                    .flat_map(|decision| &decision.state);
+                states
+                    .flat_map(|state| &state.files)
+                    .all(|file| world.folder.borrow().has_whole(&file.name))
             };
             let epochs: Vec<Epoch> = rewindable(&history).into_iter().filter(has_state).collect();
             if let Some(to) = to.or_else(|| world.dice.pick(&epochs).copied()) {
@@ -265,9 +315,15 @@ impl Host {
                 world.note(&self.name, || format!("ends: {done:?}"));
                 match done {
                     Ok(found) => world.check_what_is_doubled(&found, to),
-                    Err(RewindError::Cannot(CannotRewind::Unconfirmed(_))) => world.count(Kind::RewindRefused),
-                    Err(RewindError::Cannot(why)) => world.fail(None, By::Protocol, why.to_string()),
-                    Err(RewindError::Stop(stop)) => world.stopped_with(stop.code.text, &stop.message),
+                    Err(RewindError::Cannot(CannotRewind::Unconfirmed(_))) => {
+                        world.count(Kind::RewindRefused)
+                    }
+                    Err(RewindError::Cannot(why)) => {
+                        world.fail(None, By::Protocol, why.to_string())
+                    }
+                    Err(RewindError::Stop(stop)) => {
+                        world.stopped_with(stop.code.text, &stop.message)
+                    }
                 }
             }
         }
@@ -293,8 +349,12 @@ async fn listen(host: Arc<Host>, mut progress: watch::Receiver<Progress>) {
             restarts = pipeline.restarts;
             host.world.count(Kind::Restarted);
             let note = pipeline.note.as_deref().unwrap_or_default();
-            let code = note.rsplit_once('[').map(|(_, code)| code.trim_end_matches(']')).unwrap_or_default();
-            host.world.note(&host.name, || format!("begins anew: {note}"));
+            let code = note
+                .rsplit_once('[')
+                .map(|(_, code)| code.trim_end_matches(']'))
+                .unwrap_or_default();
+            host.world
+                .note(&host.name, || format!("begins anew: {note}"));
             host.world.stopped_with(code, note);
         }
     }

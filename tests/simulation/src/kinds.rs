@@ -276,7 +276,10 @@ impl Kind {
             (codes::NARROW_LIMIT, Self::TooManyLetters),
             (codes::UNSETTLED_OBLIGATIONS, Self::CannotLeaveOut),
         ];
-        kinds.into_iter().find(|(known, _)| known.text == code).map(|(_, kind)| kind)
+        kinds
+            .into_iter()
+            .find(|(known, _)| known.text == code)
+            .map(|(_, kind)| kind)
     }
 }
 
@@ -316,6 +319,10 @@ impl Tally {
 
     /// What never happened.
     pub fn never(&self) -> Vec<Kind> {
-        Kind::ALL.iter().copied().filter(|kind| self.of(*kind) == 0).collect()
+        Kind::ALL
+            .iter()
+            .copied()
+            .filter(|kind| self.of(*kind) == 0)
+            .collect()
     }
 }

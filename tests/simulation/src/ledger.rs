@@ -11,8 +11,9 @@ use weir_ledger::{Decided, Holder, LeaseAnswer, Ledger, LedgerError, PipelineSum
 use weir_pipeline::deferred::Note;
 use weir_protocol::invariants::Event;
 use weir_protocol::{
-    AttemptRecord, Confirmation, Decision, Durable, Generation, Head, Label, Labels, LedgerId, Manifest, PipelineFacts, PipelineId,
-    PipelineState, Positions, Replacement, Resolution, SplitId,
+    AttemptRecord, Confirmation, Decision, Durable, Generation, Head, Label, Labels, LedgerId,
+    Manifest, PipelineFacts, PipelineId, PipelineState, Positions, Replacement, Resolution,
+    SplitId,
 };
 
 use crate::Sabotage;
@@ -41,25 +42,43 @@ impl Ledger for HostLedger {
         self.host.world.ledger.id()
     }
 
-    async fn take_lease(&self, holder: &Holder, stale: Option<&LeaseAnswer>) -> Result<LeaseAnswer, LedgerError> {
+    async fn take_lease(
+        &self,
+        holder: &Holder,
+        stale: Option<&LeaseAnswer>,
+    ) -> Result<LeaseAnswer, LedgerError> {
         let (holder, stale) = (holder.clone(), stale.cloned());
         let (candidate, was_silent) = (holder.clone(), stale.is_some());
-        let asked = call(&self.host, "take lease".to_owned(), move |world| Ok(world.ledger.ask_for_lease(&candidate, stale.as_ref())));
+        let asked = call(&self.host, "take lease".to_owned(), move |world| {
+            Ok(world.ledger.ask_for_lease(&candidate, stale.as_ref()))
+        });
         let (mut answer, silence) = asked.await?;
         if let Some(silence) = silence {
             tokio::time::sleep(silence).await;
-            answer = call(&self.host, "take lease".to_owned(), move |world| Ok(world.ledger.ask_again_for_lease(&holder, &answer))).await?;
+            answer = call(&self.host, "take lease".to_owned(), move |world| {
+                Ok(world.ledger.ask_again_for_lease(&holder, &answer))
+            })
+            .await?;
         }
         if answer == LeaseAnswer::Taken {
-            self.host.world.count(if was_silent { Kind::TakenOver } else { Kind::Taken });
-            self.host.world.note(&self.host.name, || "holds the lease".to_owned());
+            self.host.world.count(if was_silent {
+                Kind::TakenOver
+            } else {
+                Kind::Taken
+            });
+            self.host
+                .world
+                .note(&self.host.name, || "holds the lease".to_owned());
         }
         Ok(answer)
     }
 
     async fn heartbeat(&self, holder: &Holder) -> Result<(), LedgerError> {
         let holder = holder.clone();
-        let answer = call(&self.host, "heartbeat".to_owned(), move |world| now(world.ledger.heartbeat(&holder))).await;
+        let answer = call(&self.host, "heartbeat".to_owned(), move |world| {
+            now(world.ledger.heartbeat(&holder))
+        })
+        .await;
         if matches!(answer, Err(LedgerError::LeaseLost { .. })) {
             self.host.world.count(Kind::LeaseLost);
         }
@@ -68,16 +87,25 @@ impl Ledger for HostLedger {
 
     async fn release_lease(&self, holder: &Holder) -> Result<(), LedgerError> {
         let holder = holder.clone();
-        call(&self.host, "release lease".to_owned(), move |world| now(world.ledger.release_lease(&holder))).await
+        call(&self.host, "release lease".to_owned(), move |world| {
+            now(world.ledger.release_lease(&holder))
+        })
+        .await
     }
 
     async fn peek(&self, pipeline: &PipelineId) -> Result<Option<PipelineFacts>, LedgerError> {
         let pipeline = pipeline.clone();
-        call(&self.host, "peek".to_owned(), move |world| now(world.ledger.peek(&pipeline))).await
+        call(&self.host, "peek".to_owned(), move |world| {
+            now(world.ledger.peek(&pipeline))
+        })
+        .await
     }
 
     async fn pipelines(&self) -> Result<Vec<PipelineSummary>, LedgerError> {
-        call(&self.host, "pipelines".to_owned(), |world| now(world.ledger.pipelines())).await
+        call(&self.host, "pipelines".to_owned(), |world| {
+            now(world.ledger.pipelines())
+        })
+        .await
     }
 
     async fn raise_generation(
@@ -97,11 +125,19 @@ impl Ledger for HostLedger {
                         world.count(Kind::DebtOwed);
                         world.observe(&Event::DebtOwed(seen));
                     }
-                    before.iter().for_each(|before| changed(world, &before.manifest, &manifest));
+                    before
+                        .iter()
+                        .for_each(|before| changed(world, &before.manifest, &manifest));
                     world.count(Kind::GenerationRaised);
                     world.observe(&Event::GenerationRaised(facts.get().generation));
                     world.delivers(facts.get().generation, &facts.get().manifest);
-                    world.note("ledger", || format!("generation {} raised, head {}", facts.get().generation, facts.get().head.epoch));
+                    world.note("ledger", || {
+                        format!(
+                            "generation {} raised, head {}",
+                            facts.get().generation,
+                            facts.get().head.epoch
+                        )
+                    });
                 }
                 Err(error) => fenced(world, error, Kind::RaiseFenced),
             }
@@ -112,32 +148,54 @@ impl Ledger for HostLedger {
         Ok(raised)
     }
 
-    async fn decide(&self, decision: &Decision, confirmations: &[Confirmation]) -> Result<Decided, LedgerError> {
+    async fn decide(
+        &self,
+        decision: &Decision,
+        confirmations: &[Confirmation],
+    ) -> Result<Decided, LedgerError> {
         self.about_to_write().await;
         let (mut decision, confirmations) = (decision.clone(), confirmations.to_vec());
         self.host.world.tamper(&mut decision);
         self.host.world.observe(&Event::DecisionSent(&decision));
-        let what = format!("decide {} with {} handles", decision.epoch, decision.handles.len());
+        let what = format!(
+            "decide {} with {} handles",
+            decision.epoch,
+            decision.handles.len()
+        );
         let handles = decision.handles.clone();
         let answer = call(&self.host, what, move |world| {
             let mut decided = now(world.ledger.decide(&decision, &confirmations));
             if let Ok(Decided::Refused { generation, head }) = &decided
                 && world.sabotages(Sabotage::LedgerWithoutFence)
-                && *head == (Head { epoch: decision.base, hash: decision.base_hash })
+                && *head
+                    == (Head {
+                        epoch: decision.base,
+                        hash: decision.base_hash,
+                    })
             {
-                let unfenced = Decision { generation: *generation, ..decision.clone() };
+                let unfenced = Decision {
+                    generation: *generation,
+                    ..decision.clone()
+                };
                 // One that has stepped down is refused all the same.
                 decided = now(world.ledger.decide(&unfenced, &[])).or(decided);
             }
             match &decided {
                 Ok(Decided::Made(_)) => {
                     made(world, &decision);
-                    confirmations.iter().for_each(|confirmation| world.confirmed(&confirmation.label));
+                    confirmations
+                        .iter()
+                        .for_each(|confirmation| world.confirmed(&confirmation.label));
                 }
                 Ok(Decided::Refused { .. }) => {
                     world.count(Kind::DecisionRefused);
                     world.observe(&Event::DecisionRefused(&decision));
-                    world.note("ledger", || format!("epoch {} of generation {} refused", decision.epoch, decision.generation));
+                    world.note("ledger", || {
+                        format!(
+                            "epoch {} of generation {} refused",
+                            decision.epoch, decision.generation
+                        )
+                    });
                 }
                 Err(_) => {}
             }
@@ -152,13 +210,20 @@ impl Ledger for HostLedger {
         answer
     }
 
-    async fn confirm(&self, pipeline: &PipelineId, generation: Generation, confirmations: &[Confirmation]) -> Result<(), LedgerError> {
+    async fn confirm(
+        &self,
+        pipeline: &PipelineId,
+        generation: Generation,
+        confirmations: &[Confirmation],
+    ) -> Result<(), LedgerError> {
         self.about_to_write().await;
         let (pipeline, confirmations) = (pipeline.clone(), confirmations.to_vec());
         let confirmed = call(&self.host, "confirm".to_owned(), move |world| {
             let result = now(world.ledger.confirm(&pipeline, generation, &confirmations));
             match &result {
-                Ok(()) => confirmations.iter().for_each(|confirmation| world.confirmed(&confirmation.label)),
+                Ok(()) => confirmations
+                    .iter()
+                    .for_each(|confirmation| world.confirmed(&confirmation.label)),
                 Err(error) => fenced(world, error, Kind::ConfirmFenced),
             }
             result
@@ -182,14 +247,18 @@ impl Ledger for HostLedger {
             replacement.rest.pop();
         }
         let label: Label = replacement.handle.transaction.label.clone();
-        let replaced = call(&self.host, format!("replace {} by {label}", replacement.lost), move |world| {
-            let result = now(world.ledger.replace(&pipeline, generation, &replacement));
-            match &result {
-                Ok(_) => world.replacement_made(&replacement),
-                Err(error) => fenced(world, error, Kind::ReplaceFenced),
-            }
-            result
-        });
+        let replaced = call(
+            &self.host,
+            format!("replace {} by {label}", replacement.lost),
+            move |world| {
+                let result = now(world.ledger.replace(&pipeline, generation, &replacement));
+                match &result {
+                    Ok(_) => world.replacement_made(&replacement),
+                    Err(error) => fenced(world, error, Kind::ReplaceFenced),
+                }
+                result
+            },
+        );
         replaced.await
     }
 
@@ -208,17 +277,32 @@ impl Ledger for HostLedger {
         }
         self.about_to_write().await;
         let labels = Labels::new(self.id(), pipeline.clone());
-        let transaction = labels.transaction(&attempt.sink, generation, attempt.epoch, attempt.lane, attempt.attempt)?;
-        world.attempts.borrow_mut().insert(transaction.label.clone(), attempt.attempt);
+        let transaction = labels.transaction(
+            &attempt.sink,
+            generation,
+            attempt.epoch,
+            attempt.lane,
+            attempt.attempt,
+        )?;
+        world
+            .attempts
+            .borrow_mut()
+            .insert(transaction.label.clone(), attempt.attempt);
         let (pipeline, attempt, aborted) = (pipeline.clone(), attempt.clone(), aborted.to_vec());
-        let recorded = call(&self.host, format!("record attempt {}", transaction.label), move |world| {
-            let result = now(world.ledger.record_attempt(&pipeline, generation, &attempt, &aborted));
-            match &result {
-                Ok(()) => world.observe(&Event::AttemptRecorded(&transaction)),
-                Err(error) => fenced(world, error, Kind::AttemptFenced),
-            }
-            result
-        });
+        let recorded = call(
+            &self.host,
+            format!("record attempt {}", transaction.label),
+            move |world| {
+                let result = now(world
+                    .ledger
+                    .record_attempt(&pipeline, generation, &attempt, &aborted));
+                match &result {
+                    Ok(()) => world.observe(&Event::AttemptRecorded(&transaction)),
+                    Err(error) => fenced(world, error, Kind::AttemptFenced),
+                }
+                result
+            },
+        );
         recorded.await
     }
 
@@ -248,17 +332,34 @@ impl Ledger for HostLedger {
             return Ok(());
         }
         if !notes_matter(world) {
-            return now(world.ledger.write_notes(pipeline, generation, added, removed));
+            return now(world
+                .ledger
+                .write_notes(pipeline, generation, added, removed));
         }
-        if self.host.world.deferred.borrow().holds_splits && added.iter().any(|note| note.starts_with("split")) {
+        if self.host.world.deferred.borrow().holds_splits
+            && added.iter().any(|note| note.starts_with("split"))
+        {
             self.host.world.deferred.borrow_mut().held_notes = added.to_vec();
             return Err(unavailable());
         }
-        let (what, pipeline, added, removed) = (format!("note {added:?}"), pipeline.clone(), added.to_vec(), removed.to_vec());
+        let (what, pipeline, added, removed) = (
+            format!("note {added:?}"),
+            pipeline.clone(),
+            added.to_vec(),
+            removed.to_vec(),
+        );
         let written = call(&self.host, what, move |world| {
-            added.iter().filter(|note| note.starts_with("split")).for_each(|_| world.count(Kind::PartSplit));
-            now(world.ledger.write_notes(&pipeline, generation, &added, &removed))?;
-            for (label, _) in added.iter().filter_map(|note| note.strip_prefix("withdrawn ")?.split_once('/')) {
+            added
+                .iter()
+                .filter(|note| note.starts_with("split"))
+                .for_each(|_| world.count(Kind::PartSplit));
+            now(world
+                .ledger
+                .write_notes(&pipeline, generation, &added, &removed))?;
+            for (label, _) in added
+                .iter()
+                .filter_map(|note| note.strip_prefix("withdrawn ")?.split_once('/'))
+            {
                 world.observe(&Event::Withdrawn(&label.to_owned().try_into()?));
             }
             Ok(())
@@ -266,12 +367,22 @@ impl Ledger for HostLedger {
         written.await
     }
 
-    async fn finished(&self, pipeline: &PipelineId, after: Option<&SplitId>) -> Result<Positions, LedgerError> {
+    async fn finished(
+        &self,
+        pipeline: &PipelineId,
+        after: Option<&SplitId>,
+    ) -> Result<Positions, LedgerError> {
         let ledger = &self.host.world.ledger;
         let table = now(ledger.finished(pipeline, after))?;
-        let mut ended = PipelineState::from_facts(&now(ledger.peek(pipeline))?.unwrap())?.positions().clone();
-        ended.retain(|split, position| Some(split) > after && crate::records::is_past_end(position));
-        assert_eq!(table, ended, "the table of finished splits differs from the decisions");
+        let mut ended = PipelineState::from_facts(&now(ledger.peek(pipeline))?.unwrap())?
+            .positions()
+            .clone();
+        ended
+            .retain(|split, position| Some(split) > after && crate::records::is_past_end(position));
+        assert_eq!(
+            table, ended,
+            "the table of finished splits differs from the decisions"
+        );
         Ok(table)
     }
 
@@ -280,20 +391,42 @@ impl Ledger for HostLedger {
         if !notes_matter(world) {
             return now(world.ledger.notes(&pipeline));
         }
-        let mut notes = call(&self.host, "notes".to_owned(), move |world| now(world.ledger.notes(&pipeline))).await?;
-        let invented = [(Sabotage::SplitsWhatAnotherHostSent, Note::Waits), (Sabotage::RekeysUnasked, Note::Rekeyed)];
-        if let Some((_, note)) = invented.iter().find(|(sabotage, _)| world.sabotages(*sabotage)) {
-            notes.extend(world.deferred.borrow().bodies.keys().map(|key| note.text(key, weir_protocol::Epoch(u64::MAX))));
+        let mut notes = call(&self.host, "notes".to_owned(), move |world| {
+            now(world.ledger.notes(&pipeline))
+        })
+        .await?;
+        let invented = [
+            (Sabotage::SplitsWhatAnotherHostSent, Note::Waits),
+            (Sabotage::RekeysUnasked, Note::Rekeyed),
+        ];
+        if let Some((_, note)) = invented
+            .iter()
+            .find(|(sabotage, _)| world.sabotages(*sabotage))
+        {
+            notes.extend(
+                world
+                    .deferred
+                    .borrow()
+                    .bodies
+                    .keys()
+                    .map(|key| note.text(key, weir_protocol::Epoch(u64::MAX))),
+            );
         }
         Ok(notes)
     }
 
-    async fn discharge(&self, pipeline: &PipelineId, generation: Generation, owed_by: Generation) -> Result<(), LedgerError> {
+    async fn discharge(
+        &self,
+        pipeline: &PipelineId,
+        generation: Generation,
+        owed_by: Generation,
+    ) -> Result<(), LedgerError> {
         self.about_to_write().await;
         let pipeline = pipeline.clone();
         let discharged = call(&self.host, format!("discharge {owed_by}"), move |world| {
             let owed = now(world.ledger.peek(&pipeline)).ok().flatten();
-            let owed = owed.is_some_and(|facts| facts.debts.iter().any(|debt| debt.generation == owed_by));
+            let owed =
+                owed.is_some_and(|facts| facts.debts.iter().any(|debt| debt.generation == owed_by));
             let result = now(world.ledger.discharge(&pipeline, generation, owed_by));
             match &result {
                 Ok(()) if owed => {
@@ -316,12 +449,17 @@ impl Ledger for HostLedger {
     ) -> Result<(), LedgerError> {
         self.about_to_write().await;
         let (pipeline, names) = (pipeline.clone(), names.clone());
-        let replaced =
-            call(&self.host, "replace names".to_owned(), move |world| now(world.ledger.replace_names(&pipeline, generation, &names)));
+        let replaced = call(&self.host, "replace names".to_owned(), move |world| {
+            now(world.ledger.replace_names(&pipeline, generation, &names))
+        });
         replaced.await
     }
 
-    async fn step_down(&self, pipeline: &PipelineId, generation: Generation) -> Result<(), LedgerError> {
+    async fn step_down(
+        &self,
+        pipeline: &PipelineId,
+        generation: Generation,
+    ) -> Result<(), LedgerError> {
         self.about_to_write().await;
         let pipeline = pipeline.clone();
         let stepped_down = call(&self.host, "step down".to_owned(), move |world| {
@@ -334,7 +472,11 @@ impl Ledger for HostLedger {
         stepped_down.await
     }
 
-    async fn resolve(&self, _pipeline: &PipelineId, _resolution: &Resolution) -> Result<(), LedgerError> {
+    async fn resolve(
+        &self,
+        _pipeline: &PipelineId,
+        _resolution: &Resolution,
+    ) -> Result<(), LedgerError> {
         panic!("nothing is given up in a simulated configuration")
     }
 }
@@ -360,7 +502,10 @@ fn changed(world: &World, before: &Manifest, now: &Manifest) {
         (now.delivery != before.delivery, Kind::OtherDelivery),
         (now.after_silence, Kind::AfterSilence),
     ];
-    kinds.into_iter().filter(|(is_so, _)| *is_so).for_each(|(_, kind)| world.count(kind));
+    kinds
+        .into_iter()
+        .filter(|(is_so, _)| *is_so)
+        .for_each(|(_, kind)| world.count(kind));
 }
 
 /// A decision is durable.
@@ -369,15 +514,32 @@ fn made(world: &World, decision: &Decision) {
         world.count(Kind::DecidedBefore);
         return;
     }
-    world.note("ledger", || format!("epoch {} decided by generation {}", decision.epoch, decision.generation));
+    world.note("ledger", || {
+        format!(
+            "epoch {} decided by generation {}",
+            decision.epoch, decision.generation
+        )
+    });
     let is_rewind = decision.rewound_to.is_some();
     let kinds = [
-        (decision.snapshot && decision.epoch.0 > 1 && !is_rewind, Kind::Snapshot),
-        (decision.prepared().next().is_none() && !is_rewind, Kind::DecidedEmpty),
+        (
+            decision.snapshot && decision.epoch.0 > 1 && !is_rewind,
+            Kind::Snapshot,
+        ),
+        (
+            decision.prepared().next().is_none() && !is_rewind,
+            Kind::DecidedEmpty,
+        ),
         (!decision.once.is_empty(), Kind::DecidedOnce),
-        (world.books.borrow().has_begun_after(decision.epoch), Kind::DecidedBeside),
+        (
+            world.books.borrow().has_begun_after(decision.epoch),
+            Kind::DecidedBeside,
+        ),
     ];
-    kinds.into_iter().filter(|(is_so, _)| *is_so).for_each(|(_, kind)| world.count(kind));
+    kinds
+        .into_iter()
+        .filter(|(is_so, _)| *is_so)
+        .for_each(|(_, kind)| world.count(kind));
 }
 
 fn fenced(world: &World, error: &LedgerError, kind: Kind) {
@@ -406,8 +568,13 @@ async fn call<T: Send + 'static>(
     if let Some(arrives) = arrives {
         let (host, mute) = (host.clone(), fails.is_some());
         world.at(arrives, move |world| {
-            let apart = world.now() < world.ledger_down_until.get() || world.now() < host.apart_until.get();
-            let result = if apart { Err(unavailable()) } else { effect(world) };
+            let apart =
+                world.now() < world.ledger_down_until.get() || world.now() < host.apart_until.get();
+            let result = if apart {
+                Err(unavailable())
+            } else {
+                effect(world)
+            };
             if !mute {
                 let back = world.now() + world.dice.between(1..=10);
                 world.at(back, move |_| drop(answer.send(result)));
@@ -425,15 +592,24 @@ async fn call<T: Send + 'static>(
     if let Err(error) = &result {
         world.note(&host.name, || format!("ledger {what}: {error}"));
         // A correct host never contradicts the protocol.
-        if matches!(error, LedgerError::Protocol(_) | LedgerError::Corrupt { .. }) {
-            world.fail(invariant_in(&error.to_string()), By::Protocol, error.to_string());
+        if matches!(
+            error,
+            LedgerError::Protocol(_) | LedgerError::Corrupt { .. }
+        ) {
+            world.fail(
+                invariant_in(&error.to_string()),
+                By::Protocol,
+                error.to_string(),
+            );
         }
     }
     result
 }
 
 fn unavailable() -> LedgerError {
-    LedgerError::Unavailable { message: "the connection was lost".to_owned() }
+    LedgerError::Unavailable {
+        message: "the connection was lost".to_owned(),
+    }
 }
 
 /// When the call arrives, and when its caller is told that it failed.

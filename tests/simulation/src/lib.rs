@@ -13,10 +13,15 @@
 //! process), [`endpoints`] and [`sink`] (its source and sinks), [`calls`] and [`ledger`] (faults in
 //! its requests), [`nemesis`] (external faults), [`sabotage`] (deliberate bugs in hosts). For steps
 //! and windows: [`flow`] and [`step`] (the steps), [`folder`] (state files), [`sums`] (the model),
-//! and `scripts` (tests that play chosen events in the same world). Some runs also have a [`deferred`]
-//! sink, and some are [`limited`].
+//! and `scripts` (tests that play chosen events in the same world). Some runs also have a
+//! [`deferred`] sink, and some are [`limited`].
 
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test that cannot go on must say so and end")]
+#![allow(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::panic,
+    reason = "a test that cannot go on must say so and end"
+)]
 
 mod books;
 mod calls;
@@ -100,11 +105,15 @@ async fn play(world: Arc<World>) {
 fn runtime(seed: u64) -> tokio::runtime::Runtime {
     // The pauses of a host and the names of its files are drawn, too.
     fastrand::seed(seed);
-    tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap()
+    tokio::runtime::Builder::new_current_thread()
+        .enable_time()
+        .start_paused(true)
+        .build()
+        .unwrap()
 }
 
-/// Plays one seed to its end, or to its first failure. A seed that ends in 7 has a deferred sink, and one that ends in 3 has
-/// targets with a limit.
+/// Plays one seed to its end, or to its first failure. A seed that ends in 7 has a deferred sink,
+/// and one that ends in 3 has targets with a limit.
 pub fn run(seed: u64, log: bool, sabotage: Option<Sabotage>) -> Report {
     let runtime = runtime(seed);
     let _inside = runtime.enter();
@@ -116,7 +125,9 @@ pub fn run(seed: u64, log: bool, sabotage: Option<Sabotage>) -> Report {
         plan.promise_exactly_once();
     }
     let world = World::new(plan, dice, log, sabotage);
-    world.limit.set(has_limit.then(|| limited::Limit::draw(&world.dice)));
+    world
+        .limit
+        .set(has_limit.then(|| limited::Limit::draw(&world.dice)));
     if has_deferred {
         world.has_deferred.set(true);
         *world.deferred.borrow_mut() = Deferred::draw(&world.dice);
@@ -124,5 +135,11 @@ pub fn run(seed: u64, log: bool, sabotage: Option<Sabotage>) -> Report {
     if let Err(panic) = catch_unwind(AssertUnwindSafe(|| runtime.block_on(play(world.clone())))) {
         world.panicked(panic.as_ref());
     }
-    Report { failure: world.failure(), tally: world.tally(), steps: world.steps(), took_ms: world.now(), log: world.log() }
+    Report {
+        failure: world.failure(),
+        tally: world.tally(),
+        steps: world.steps(),
+        took_ms: world.now(),
+        log: world.log(),
+    }
 }

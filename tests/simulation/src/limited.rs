@@ -1,4 +1,5 @@
-//! Runs whose targets commit only small transactions. Their sinks have a joint commit, and a person asks for rewrites.
+//! Runs whose targets commit only small transactions. Their sinks have a joint commit, and a person
+//! asks for rewrites.
 
 use std::sync::Arc;
 
@@ -23,47 +24,102 @@ pub(crate) struct Limit {
 
 impl Limit {
     pub(crate) fn draw(dice: &Dice) -> Self {
-        Self { records: dice.between(4..=12), is_declared: dice.percent(30), labels_kept_s: None }
+        Self {
+            records: dice.between(4..=12),
+            is_declared: dice.percent(30),
+            labels_kept_s: None,
+        }
     }
 }
 
 impl World {
     /// Until the calm, a large commit sometimes succeeds, so that it can race with its abort.
     pub(crate) fn is_too_large(&self, target: &Target, label: &Label) -> bool {
-        let Some((limit, held)) = self.limit.get().zip(target.transactions.get(label)) else { return false };
-        if !matches!(held.stage, Stage::Prepared { .. }) || held.records.len() as u64 <= limit.records {
+        let Some((limit, held)) = self.limit.get().zip(target.transactions.get(label)) else {
+            return false;
+        };
+        if !matches!(held.stage, Stage::Prepared { .. })
+            || held.records.len() as u64 <= limit.records
+        {
             return false;
         }
         if limit.is_declared && self.plan.flow.window.is_none() && !target.plan.dead_letters {
-            self.fail(None, By::Contents, format!("{label} has {} records, and its sink takes {}", held.records.len(), limit.records));
+            self.fail(
+                None,
+                By::Contents,
+                format!(
+                    "{label} has {} records, and its sink takes {}",
+                    held.records.len(),
+                    limit.records
+                ),
+            );
         }
         self.calm.get() || self.dice.percent(80)
     }
 
     /// As `weir rewrite` does, but without its checks.
     pub(crate) fn ask_for_rewrite(&self, transaction: &Transaction, records: u64) {
-        let Some(Ok(Some(facts))) = self.ledger.peek(&self.pipeline).now_or_never() else { return };
+        let Some(Ok(Some(facts))) = self.ledger.peek(&self.pipeline).now_or_never() else {
+            return;
+        };
         let note = [rewrite::request(transaction, records)];
-        self.ledger.write_notes(&self.pipeline, facts.generation, &note, &[]).now_or_never().unwrap().unwrap();
+        self.ledger
+            .write_notes(&self.pipeline, facts.generation, &note, &[])
+            .now_or_never()
+            .unwrap()
+            .unwrap();
     }
 }
 
-/// Looks at the open transactions from time to time. Some pieces that the person asks for are still too large.
+/// Looks at the open transactions from time to time. Some pieces that the person asks for are still
+/// too large.
 pub(crate) async fn person(world: Arc<World>, limit: Limit) {
     loop {
         world.clock.sleep(world.dice.between(100..=1_000)).await;
-        let Some(Ok(Some(facts))) = world.ledger.peek(&world.pipeline).now_or_never() else { continue };
-        let notes = world.ledger.notes(&world.pipeline).now_or_never().unwrap().unwrap();
-        for handle in PipelineState::from_facts(&facts).unwrap().due().into_iter().filter(|handle| handle.records() > limit.records) {
+        let Some(Ok(Some(facts))) = world.ledger.peek(&world.pipeline).now_or_never() else {
+            continue;
+        };
+        let notes = world
+            .ledger
+            .notes(&world.pipeline)
+            .now_or_never()
+            .unwrap()
+            .unwrap();
+        for handle in PipelineState::from_facts(&facts)
+            .unwrap()
+            .due()
+            .into_iter()
+            .filter(|handle| handle.records() > limit.records)
+        {
             let label = handle.transaction.label.clone();
             if !limit.is_declared {
-                world.ask_for_rewrite(&handle.transaction, world.dice.one_of([limit.records, limit.records, handle.records().div_ceil(2)]));
+                world.ask_for_rewrite(
+                    &handle.transaction,
+                    world
+                        .dice
+                        .one_of([limit.records, limit.records, handle.records().div_ceil(2)]),
+                );
             }
-            if world.calm.get() && !world.is_confirmed(&label) && Noted::read(&world.pipeline, &notes, &label).unwrap().was_unknown {
-                let resolution = Resolution { label, answer: Answer::Lost };
+            if world.calm.get()
+                && !world.is_confirmed(&label)
+                && Noted::read(&world.pipeline, &notes, &label)
+                    .unwrap()
+                    .was_unknown
+            {
+                let resolution = Resolution {
+                    label,
+                    answer: Answer::Lost,
+                };
                 if !facts.resolutions.contains(&resolution) {
-                    world.ledger.resolve(&world.pipeline, &resolution).now_or_never().unwrap().unwrap();
-                    crate::nemesis::hosts(&world).iter().for_each(|host| host.kill(crate::Kind::Crash));
+                    world
+                        .ledger
+                        .resolve(&world.pipeline, &resolution)
+                        .now_or_never()
+                        .unwrap()
+                        .unwrap();
+                    crate::nemesis::hosts(&world)
+                        .iter()
+                        .for_each(|host| host.kill(crate::Kind::Crash));
                 }
             }
         }

@@ -29,7 +29,10 @@ impl Summary {
         self.simulated_ms += report.took_ms;
         self.tally.add(&report.tally);
         if let Some(failure) = report.failure
-            && self.failed.as_ref().is_none_or(|(lowest, _)| seed < *lowest)
+            && self
+                .failed
+                .as_ref()
+                .is_none_or(|(lowest, _)| seed < *lowest)
         {
             self.failed = Some((seed, failure));
         }

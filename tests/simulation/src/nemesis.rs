@@ -35,11 +35,24 @@ pub(crate) fn unleash(world: &Arc<World>) -> JoinSet<()> {
 
 /// Keeps one host running on a machine until one has seen the end of the input.
 async fn machine(world: Arc<World>, number: usize) {
-    let Some(machine) = world.machines.get(number) else { return };
+    let Some(machine) = world.machines.get(number) else {
+        return;
+    };
     loop {
         let first = machine.starts.get() == 0;
-        let longest = if world.calm.get() { 2_000 } else { world.dice.one_of([100, 1_000, 8_000, 30_000]) };
-        world.clock.sleep(if first { number as Millis * 300 } else { world.dice.between(10..=longest) }).await;
+        let longest = if world.calm.get() {
+            2_000
+        } else {
+            world.dice.one_of([100, 1_000, 8_000, 30_000])
+        };
+        world
+            .clock
+            .sleep(if first {
+                number as Millis * 300
+            } else {
+                world.dice.between(10..=longest)
+            })
+            .await;
         machine.starts.set(machine.starts.get() + 1);
         let host = Host::new(&world, number, machine.starts.get());
         machine.host.set(Some(host.clone()));
@@ -64,9 +77,13 @@ pub(crate) fn help(world: &World, code: Code) {
         world.any_letters.set(true);
     }
     if code == codes::TRANSACTION_UNKNOWN {
-        let Some(Ok(Some(facts))) = world.ledger.peek(&world.pipeline).now_or_never() else { return };
+        let Some(Ok(Some(facts))) = world.ledger.peek(&world.pipeline).now_or_never() else {
+            return;
+        };
         let state = PipelineState::from_facts(&facts).unwrap();
-        state.unconfirmed().for_each(|handle| resolve(world, &handle.transaction));
+        state
+            .unconfirmed()
+            .for_each(|handle| resolve(world, &handle.transaction));
     }
 }
 
@@ -78,17 +95,34 @@ fn sets_back(world: &World) -> bool {
 /// A person looks at a target that no longer remembers a transaction. One that only lags behind is
 /// waited for.
 fn resolve(world: &World, transaction: &Transaction) {
-    let Some(target) = world.targets.get(&transaction.sink).map(|target| target.borrow()) else { return };
+    let Some(target) = world
+        .targets
+        .get(&transaction.sink)
+        .map(|target| target.borrow())
+    else {
+        return;
+    };
     let label = &transaction.label;
     if target.transactions.contains_key(label) {
         return;
     }
     // Of a transaction without records nothing is missing.
     let visible = world.books.borrow().shows(label) || world.is_confirmed(label);
-    let answer = if visible { Answer::Committed } else { Answer::Lost };
+    let answer = if visible {
+        Answer::Committed
+    } else {
+        Answer::Lost
+    };
     world.note("person", || format!("{label}: {answer:?}"));
-    let resolution = Resolution { label: label.clone(), answer };
-    match world.ledger.resolve(&world.pipeline, &resolution).now_or_never() {
+    let resolution = Resolution {
+        label: label.clone(),
+        answer,
+    };
+    match world
+        .ledger
+        .resolve(&world.pipeline, &resolution)
+        .now_or_never()
+    {
         Some(Ok(())) if visible => {
             world.count(Kind::ResolvedCommitted);
             world.confirmed(label);
@@ -137,7 +171,12 @@ fn calm(world: &Arc<World>) {
 }
 
 pub(crate) fn hosts(world: &World) -> Vec<Arc<Host>> {
-    world.machines.iter().filter_map(|machine| machine.host.get()).filter(|host| !host.is_dead()).collect()
+    world
+        .machines
+        .iter()
+        .filter_map(|machine| machine.host.get())
+        .filter(|host| !host.is_dead())
+        .collect()
 }
 
 fn perform(world: &Arc<World>, act: Act) {
@@ -145,7 +184,9 @@ fn perform(world: &Arc<World>, act: Act) {
     let lasting = |most: Millis| world.now() + world.dice.between(100..=most);
     match act {
         Act::Crash => to_a_host(world, |host| host.kill(Kind::Crash)),
-        Act::Freeze => to_a_host(world, |host| host.freeze(100..=world.dice.one_of([2_000, 40_000]))),
+        Act::Freeze => to_a_host(world, |host| {
+            host.freeze(100..=world.dice.one_of([2_000, 40_000]))
+        }),
         Act::Shutdown => to_a_host(world, |host| {
             world.count(Kind::ShutdownAsked);
             host.stopper.ask();
@@ -159,8 +200,12 @@ fn perform(world: &Arc<World>, act: Act) {
             world.count(Kind::LedgerApart);
             host.apart_until.set(lasting(25_000));
         }),
-        Act::TargetDown => to_a_target(world, Kind::TargetDown, |target| target.down_until = lasting(30_000)),
-        Act::TargetLags => to_a_target(world, Kind::TargetLags, |target| target.lags_until = lasting(6_000)),
+        Act::TargetDown => to_a_target(world, Kind::TargetDown, |target| {
+            target.down_until = lasting(30_000)
+        }),
+        Act::TargetLags => to_a_target(world, Kind::TargetLags, |target| {
+            target.lags_until = lasting(6_000)
+        }),
         Act::TargetForgets => to_a_target(world, Kind::TargetForgets, Target::give_up_everything),
         // A rewrite trusts the profile, which says that labels stay.
         Act::TargetForgetsLabels if world.limit.get().is_some() => {}
@@ -196,16 +241,26 @@ fn to_a_target(world: &World, kind: Kind, act: impl FnOnce(&mut Target)) {
 /// Makes a target accept every record until then. Often it also stops committing, and then drops
 /// its prepared transactions.
 fn be_lenient(world: &Arc<World>, until: Millis) {
-    to_a_target(world, Kind::TargetIsLenient, |target| target.lenient_until = until);
+    to_a_target(world, Kind::TargetIsLenient, |target| {
+        target.lenient_until = until
+    });
     if world.dice.percent(80) {
         let takes_until = move |target: &Target| target.lenient_until == until;
         world.at(until.saturating_sub(LAGS_BEFORE), move |world| {
-            for target in world.targets.values().filter(|target| takes_until(&target.borrow())) {
+            for target in world
+                .targets
+                .values()
+                .filter(|target| takes_until(&target.borrow()))
+            {
                 target.borrow_mut().lags_until = until;
             }
         });
         world.at(until, move |world| {
-            for target in world.targets.values().filter(|target| takes_until(&target.borrow())) {
+            for target in world
+                .targets
+                .values()
+                .filter(|target| takes_until(&target.borrow()))
+            {
                 target.borrow_mut().give_up_everything();
             }
         });
@@ -217,16 +272,30 @@ fn be_lenient(world: &Arc<World>, until: Millis) {
 fn change_source(world: &Arc<World>) {
     let facts = world.ledger.peek(&world.pipeline).now_or_never();
     let Some(Ok(Some(facts))) = facts else { return };
-    let decided: Vec<_> = facts.decisions.iter().flat_map(|decision| &decision.positions).collect();
-    let Some((split, to)) = world.dice.pick(&decided).map(|(split, position)| ((*split).clone(), record_at(position))) else { return };
+    let decided: Vec<_> = facts
+        .decisions
+        .iter()
+        .flat_map(|decision| &decision.positions)
+        .collect();
+    let Some((split, to)) = world
+        .dice
+        .pick(&decided)
+        .map(|(split, position)| ((*split).clone(), record_at(position)))
+    else {
+        return;
+    };
     if to == 0 {
         return;
     }
     world.count(Kind::SourceChanged);
     let from = world.dice.between(0..=to - 1).max(to.saturating_sub(30));
-    world.note("nemesis", || format!("records {from}-{} of {split} change", to - 1));
+    world.note("nemesis", || {
+        format!("records {from}-{} of {split} change", to - 1)
+    });
     world.records.borrow_mut().change(split, from, to);
-    world.at(world.now() + world.dice.between(2_000..=20_000), |world| world.records.borrow_mut().restore());
+    world.at(world.now() + world.dice.between(2_000..=20_000), |world| {
+        world.records.borrow_mut().restore()
+    });
 }
 
 /// May kill or freeze a host at an external call.

@@ -155,7 +155,9 @@ impl Plan {
             plan.sinks.values_mut().for_each(|sink| sink.settle = 100);
         }
         if plan.deliveries != [Delivery::AtLeastOnce; 2] {
-            plan.sinks.values_mut().for_each(|sink| sink.shows_at_once = false);
+            plan.sinks
+                .values_mut()
+                .for_each(|sink| sink.shows_at_once = false);
         }
         plan
     }
@@ -166,18 +168,30 @@ impl Plan {
         if has_window || sabotage.is_none() && dice.percent(20) {
             self.flow = Flow::draw(dice, has_window, self.has_letters());
         }
-        let Some(window) = &self.flow.window else { return };
+        let Some(window) = &self.flow.window else {
+            return;
+        };
         (self.deliveries, self.left_out) = ([Delivery::ExactlyOnce; 2], None);
         if window.keeps_late {
             let sink = SinkPlan::draw(dice);
-            let sink = if self.has_letters() { sink } else { SinkPlan { rejects_one_in: 0, refuses_one_in: 0, ..sink } };
+            let sink = if self.has_letters() {
+                sink
+            } else {
+                SinkPlan {
+                    rejects_one_in: 0,
+                    refuses_one_in: 0,
+                    ..sink
+                }
+            };
             self.sinks.insert(name(LATE_SINK), sink);
         }
     }
 
     pub(crate) fn promise_exactly_once(&mut self) {
         self.deliveries = [Delivery::ExactlyOnce; 2];
-        self.sinks.values_mut().for_each(|sink| sink.shows_at_once = false);
+        self.sinks
+            .values_mut()
+            .for_each(|sink| sink.shows_at_once = false);
     }
 
     pub(crate) fn has_letters(&self) -> bool {
@@ -185,24 +199,41 @@ impl Plan {
     }
 
     fn draw_any(dice: &Dice) -> Self {
-        let mut sinks: BTreeMap<_, _> =
-            (1..=dice.between(1..=3)).map(|number| (name(&format!("s{number}")), SinkPlan::draw(dice))).collect();
+        let mut sinks: BTreeMap<_, _> = (1..=dice.between(1..=3))
+            .map(|number| (name(&format!("s{number}")), SinkPlan::draw(dice)))
+            .collect();
         let undecodable_one_in = dice.one_of([0, 0, 0, 20]);
         // What is refused has to go somewhere; where nothing is, there may be a sink for it all the
         // same.
-        if undecodable_one_in > 0 || sinks.values().any(|sink| sink.rejects_one_in + sink.refuses_one_in > 0) || dice.percent(20) {
+        if undecodable_one_in > 0
+            || sinks
+                .values()
+                .any(|sink| sink.rejects_one_in + sink.refuses_one_in > 0)
+            || dice.percent(20)
+        {
             sinks.insert(
                 name(DEAD_LETTER_SINK),
-                SinkPlan { rejects_one_in: 0, refuses_one_in: 0, dead_letters: true, ..SinkPlan::draw(dice) },
+                SinkPlan {
+                    rejects_one_in: 0,
+                    refuses_one_in: 0,
+                    dead_letters: true,
+                    ..SinkPlan::draw(dice)
+                },
             );
         }
         // A few runs are long enough for a second snapshot.
         let long = dice.percent(2);
-        let splits: BTreeMap<_, _> =
-            (1..=dice.between(1..=5)).map(|number| (split(&format!("p{number}")), dice.between(0..=100))).collect();
+        let splits: BTreeMap<_, _> = (1..=dice.between(1..=5))
+            .map(|number| (split(&format!("p{number}")), dice.between(0..=100)))
+            .collect();
         let acts = ACTS.iter().copied().filter(|_| dice.percent(50)).collect();
         // Always keep the first regular sink, so that one sink still receives the records.
-        let others: Vec<_> = sinks.iter().filter(|(_, sink)| !sink.dead_letters).map(|(id, _)| id.clone()).skip(1).collect();
+        let others: Vec<_> = sinks
+            .iter()
+            .filter(|(_, sink)| !sink.dead_letters)
+            .map(|(id, _)| id.clone())
+            .skip(1)
+            .collect();
         let left_out = dice.pick(&others).filter(|_| dice.percent(30)).cloned();
         Self {
             sinks,
@@ -231,7 +262,13 @@ impl Plan {
 
 /// Exactly-once in most runs; in some another one, or another one after a restart.
 fn draw_deliveries(dice: &Dice) -> [Delivery; 2] {
-    let any = || dice.one_of([Delivery::ExactlyOnce, Delivery::AtLeastOnce, Delivery::AtMostOnce]);
+    let any = || {
+        dice.one_of([
+            Delivery::ExactlyOnce,
+            Delivery::AtLeastOnce,
+            Delivery::AtMostOnce,
+        ])
+    };
     match dice.between(0..=9) {
         0..=5 => [Delivery::ExactlyOnce; 2],
         6..=7 => [any(); 2],

@@ -43,7 +43,12 @@ pub(crate) struct Record {
 
 /// A number that looks random. The same record and reason always give the same.
 pub(crate) fn scatter(split: &SplitId, number: u64, reason: &str) -> u64 {
-    let sum = reason.bytes().chain(split.as_str().bytes()).map(u64::from).sum::<u64>() + number;
+    let sum = reason
+        .bytes()
+        .chain(split.as_str().bytes())
+        .map(u64::from)
+        .sum::<u64>()
+        + number;
     sum.wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(17)
 }
 
@@ -54,7 +59,14 @@ pub(crate) fn is_one_in(split: &SplitId, number: u64, one_in: u64, reason: &str)
 
 impl Record {
     pub(crate) fn new(split: &SplitId, number: u64) -> Self {
-        Self { split: split.clone(), number, changed: false, refused_by: Vec::new(), json: String::new(), key: None }
+        Self {
+            split: split.clone(),
+            number,
+            changed: false,
+            refused_by: Vec::new(),
+            json: String::new(),
+            key: None,
+        }
     }
 
     pub(crate) fn is_one_in(&self, one_in: u64, reason: &str) -> bool {
@@ -63,11 +75,16 @@ impl Record {
 
     /// As it stands in a source of lines.
     pub(crate) fn id(&self) -> String {
-        format!("{}:{}{}", self.split, self.number, if self.changed { '!' } else { '.' })
+        format!(
+            "{}:{}{}",
+            self.split,
+            self.number,
+            if self.changed { '!' } else { '.' }
+        )
     }
 
-    /// The records or dead letters that a sink gets. A line names its own record, and JSON takes its
-    /// number from the batch.
+    /// The records or dead letters that a sink gets. A line names its own record, and JSON takes
+    /// its number from the batch.
     pub(crate) fn all_in(batch: &Batch, plan: &Plan) -> Vec<Self> {
         let text = |bytes| std::str::from_utf8(bytes).unwrap();
         let lines: Vec<&str> = match batch.framing {
@@ -75,16 +92,37 @@ impl Record {
             Framing::Bare => batch.values().map(|value| text(value.unwrap())).collect(),
         };
         let read = |(number, line): (u64, &str)| {
-            let Letter { value, key, refusals } =
-                serde_json::from_str(line).unwrap_or_else(|_| Letter { value: line.to_owned(), key: None, refusals: Vec::new() });
+            let Letter {
+                value,
+                key,
+                refusals,
+            } = serde_json::from_str(line).unwrap_or_else(|_| Letter {
+                value: line.to_owned(),
+                key: None,
+                refusals: Vec::new(),
+            });
             let refused_by: Vec<_> = refusals.into_iter().map(|refusal| refusal.sink).collect();
             if value.starts_with('{') {
-                return Self { refused_by, changed: value.contains('!'), json: value, key, ..Self::new(&batch.split, number) };
+                return Self {
+                    refused_by,
+                    changed: value.contains('!'),
+                    json: value,
+                    key,
+                    ..Self::new(&batch.split, number)
+                };
             }
             let record = Self::plain(&value);
             // A dead letter that no sink got holds the input of the steps.
-            let number = if refused_by == [None] { plan.first_output(&record.split, record.number) } else { record.number };
-            Self { number, refused_by, ..record }
+            let number = if refused_by == [None] {
+                plan.first_output(&record.split, record.number)
+            } else {
+                record.number
+            };
+            Self {
+                number,
+                refused_by,
+                ..record
+            }
         };
         (batch.first..).zip(lines).map(read).collect()
     }
@@ -92,7 +130,13 @@ impl Record {
     /// The inverse of [`Record::id`].
     pub(crate) fn plain(line: &str) -> Self {
         let (name, rest) = line.trim_end().rsplit_once(':').unwrap();
-        Self { changed: rest.ends_with('!'), ..Self::new(&split(name), rest.trim_end_matches(['.', '!']).parse().unwrap()) }
+        Self {
+            changed: rest.ends_with('!'),
+            ..Self::new(
+                &split(name),
+                rest.trim_end_matches(['.', '!']).parse().unwrap(),
+            )
+        }
     }
 }
 
@@ -115,7 +159,11 @@ pub(crate) struct SourceChanged(pub(crate) String);
 
 impl Records {
     pub(crate) fn new(lengths: BTreeMap<SplitId, u64>, undecodable_one_in: u64) -> Self {
-        Self { lengths, undecodable_one_in, changed: None }
+        Self {
+            lengths,
+            undecodable_one_in,
+            changed: None,
+        }
     }
 
     pub(crate) fn splits(&self) -> Vec<SplitId> {
@@ -132,8 +180,14 @@ impl Records {
     }
 
     fn record(&self, split: &SplitId, number: u64) -> Record {
-        let changed = self.changed.as_ref().is_some_and(|(of, from, to)| of == split && (*from..*to).contains(&number));
-        Record { changed, ..Record::new(split, number) }
+        let changed = self
+            .changed
+            .as_ref()
+            .is_some_and(|(of, from, to)| of == split && (*from..*to).contains(&number));
+        Record {
+            changed,
+            ..Record::new(split, number)
+        }
     }
 
     fn decodes(&self, record: &Record) -> bool {
@@ -141,18 +195,41 @@ impl Records {
     }
 
     /// Opens a split where reading goes on. What was read before must still be there.
-    pub(crate) fn open(&self, split: &SplitId, from: Option<&Position>) -> Result<Reader, SourceChanged> {
-        let Some(from) = from else { return Ok(Reader::at(split, 0)) };
+    pub(crate) fn open(
+        &self,
+        split: &SplitId,
+        from: Option<&Position>,
+    ) -> Result<Reader, SourceChanged> {
+        let Some(from) = from else {
+            return Ok(Reader::at(split, 0));
+        };
         let next = record_at(from);
-        let before = (next.saturating_sub(LOOKS_BACK)..next).map(|number| self.record(split, number)).collect();
-        let reader = Reader { split: split.clone(), next, before, past_end: is_past_end(from) };
-        if reader.position() == *from { Ok(reader) } else { Err(SourceChanged(format!("split {split} has changed before record {next}"))) }
+        let before = (next.saturating_sub(LOOKS_BACK)..next)
+            .map(|number| self.record(split, number))
+            .collect();
+        let reader = Reader {
+            split: split.clone(),
+            next,
+            before,
+            past_end: is_past_end(from),
+        };
+        if reader.position() == *from {
+            Ok(reader)
+        } else {
+            Err(SourceChanged(format!(
+                "split {split} has changed before record {next}"
+            )))
+        }
     }
 }
 
 /// The number of the input record that a position is before.
 pub(crate) fn record_at(position: &Position) -> u64 {
-    String::from_utf8_lossy(&of_source(position).0).split(' ').next().and_then(|number| number.parse().ok()).unwrap_or_default()
+    String::from_utf8_lossy(&of_source(position).0)
+        .split(' ')
+        .next()
+        .and_then(|number| number.parse().ok())
+        .unwrap_or_default()
 }
 
 pub(crate) fn is_past_end(position: &Position) -> bool {
@@ -183,7 +260,12 @@ pub(crate) enum Reading {
 impl Reader {
     /// At a record, whatever lies before it.
     pub(crate) fn at(split: &SplitId, next: u64) -> Self {
-        Self { split: split.clone(), next, before: VecDeque::new(), past_end: false }
+        Self {
+            split: split.clone(),
+            next,
+            before: VecDeque::new(),
+            past_end: false,
+        }
     }
 
     pub(crate) fn next(&self) -> u64 {
@@ -194,15 +276,28 @@ impl Reader {
         let before: String = self.before.iter().map(Record::id).collect();
         let hash = Hash::of(before.as_bytes()).to_string();
         let end = if self.past_end { PAST_END } else { "" };
-        Position(format!("{} {} {end}", self.next, hash.get(..8).unwrap_or_default()).into_bytes().into())
+        Position(
+            format!("{} {} {end}", self.next, hash.get(..8).unwrap_or_default())
+                .into_bytes()
+                .into(),
+        )
     }
 
     pub(crate) fn read(&mut self, records: &Records, most: u64) -> Reading {
-        let end = records.lengths.get(&self.split).copied().unwrap_or_default();
+        let end = records
+            .lengths
+            .get(&self.split)
+            .copied()
+            .unwrap_or_default();
         if self.next < end {
             let to = end.min(self.next + most.max(1));
-            let mut batch: Vec<Record> = (self.next..to).map(|number| records.record(&self.split, number)).collect();
-            let decodable = batch.iter().take_while(|record| records.decodes(record)).count();
+            let mut batch: Vec<Record> = (self.next..to)
+                .map(|number| records.record(&self.split, number))
+                .collect();
+            let decodable = batch
+                .iter()
+                .take_while(|record| records.decodes(record))
+                .count();
             batch.truncate(decodable.max(1));
             self.next += batch.len() as u64;
             self.before.extend(batch.iter().cloned());

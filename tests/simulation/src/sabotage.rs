@@ -157,7 +157,9 @@ impl Sabotage {
 impl World {
     /// Changes a decision on its way to the ledger, if that is what is wrong with a run.
     pub(crate) fn tamper(&self, decision: &mut Decision) {
-        let Some(sabotage) = self.sabotage else { return };
+        let Some(sabotage) = self.sabotage else {
+            return;
+        };
         if decision.rewound_to.is_some() {
             if sabotage == Sabotage::SetsBackToOtherPositions {
                 self.go_further(decision);
@@ -165,7 +167,9 @@ impl World {
             return;
         }
         match sabotage {
-            Sabotage::ForgetsThePositions if !decision.handles.is_empty() => decision.positions.clear(),
+            Sabotage::ForgetsThePositions if !decision.handles.is_empty() => {
+                decision.positions.clear()
+            }
             Sabotage::ForgetsAHandle => drop(decision.handles.pop()),
             Sabotage::DecidesTooFar => self.go_further(decision),
             _ => tamper_with_state(sabotage, decision),
@@ -185,9 +189,15 @@ impl World {
 }
 
 fn tamper_with_state(sabotage: Sabotage, decision: &mut Decision) {
-    let Some(state) = decision.state.as_deref_mut() else { return };
-    let Some(change) = &mut state.change else { return };
-    let Some(records) = change.read.first().map(|slice| slice.records) else { return };
+    let Some(state) = decision.state.as_deref_mut() else {
+        return;
+    };
+    let Some(change) = &mut state.change else {
+        return;
+    };
+    let Some(records) = change.read.first().map(|slice| slice.records) else {
+        return;
+    };
     match sabotage {
         Sabotage::LeavesOutSums => state.held = state.held.saturating_sub(records),
         Sabotage::LeavesOutTheBase if state.files.len() > 2 => drop(state.files.remove(0)),

@@ -36,12 +36,18 @@ impl<T> Value<T> {
     }
 
     pub(crate) fn replace(&self, value: T) -> T {
-        std::mem::replace(&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner), value)
+        std::mem::replace(
+            &mut *self.0.lock().unwrap_or_else(PoisonError::into_inner),
+            value,
+        )
     }
 }
 
 impl<T: Clone> Value<T> {
     pub(crate) fn get(&self) -> T {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.0
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone()
     }
 }

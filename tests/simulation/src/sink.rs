@@ -12,8 +12,8 @@ use weir_pipeline::deferred::DeferredSink;
 use weir_protocol::invariants::Event;
 use weir_protocol::{Code, Hash, Label, Lane, SinkId, SinkManifest, Transaction, Verdict};
 use weir_records::{
-    AbortCall, Batch, Bounds, Call, Cause, CommitCall, Committer, Input, OpenRequest, PluginError, Prepared, Profile, Rejection,
-    SinkInstance, Writer, codes,
+    AbortCall, Batch, Bounds, Call, Cause, CommitCall, Committer, Input, OpenRequest, PluginError,
+    Prepared, Profile, Rejection, SinkInstance, Writer, codes,
 };
 
 use crate::Sabotage;
@@ -37,19 +37,39 @@ pub(crate) struct HostSink {
 
 impl HostSink {
     pub(crate) fn new(host: &Arc<Host>, id: &SinkId, plan: &SinkPlan) -> Self {
-        Self { host: host.clone(), id: id.clone(), plan: plan.clone() }
+        Self {
+            host: host.clone(),
+            id: id.clone(),
+            plan: plan.clone(),
+        }
     }
 
     fn profile(&self) -> Profile {
-        let settle = if self.host.world.sabotages(Sabotage::SettlesTooEarly) { 0 } else { self.plan.settle };
-        let limit = self.host.world.limit.get().filter(|_| self.id.as_str() != HOOK);
+        let settle = if self.host.world.sabotages(Sabotage::SettlesTooEarly) {
+            0
+        } else {
+            self.plan.settle
+        };
+        let limit = self
+            .host
+            .world
+            .limit
+            .get()
+            .filter(|_| self.id.as_str() != HOOK);
         Profile {
             target: format!("target of {}", self.id),
             prepared_lifetime: self.plan.lifetime.map(Duration::from_millis),
             settle_ms: u32::try_from(settle).unwrap(),
             joint_commit: limit.is_some(),
-            bounds: Bounds { records: limit.filter(|limit| limit.is_declared).map(|limit| limit.records), bytes: None },
-            labels_kept: limit.and_then(|limit| limit.labels_kept_s).map(Duration::from_secs),
+            bounds: Bounds {
+                records: limit
+                    .filter(|limit| limit.is_declared)
+                    .map(|limit| limit.records),
+                bytes: None,
+            },
+            labels_kept: limit
+                .and_then(|limit| limit.labels_kept_s)
+                .map(Duration::from_secs),
             ..Profile::default()
         }
     }
@@ -60,14 +80,22 @@ impl HostSink {
             sink: self.id.clone(),
             lane,
             lanes: self.host.lanes.max(lane.0 + 1),
-            input: Input { format: weir_records::Format::Lines, columns: Vec::new() },
+            input: Input {
+                format: weir_records::Format::Lines,
+                columns: Vec::new(),
+            },
             arrival: Default::default(),
             config_json: "{}".to_owned(),
         }
     }
 
     async fn open(&self) -> Result<Box<dyn SinkInstance>, PluginError> {
-        let instance = Instance { host: self.host.clone(), sink: self.id.clone(), transaction: None, alive: true };
+        let instance = Instance {
+            host: self.host.clone(),
+            sink: self.id.clone(),
+            transaction: None,
+            alive: true,
+        };
         match calls::open(&self.host, &self.id).await {
             Ok(()) => Ok(Box::new(instance)),
             Err(trouble) => Err(failed(Call::Open, &trouble)),
@@ -94,7 +122,11 @@ impl Sink for HostSink {
     }
 
     fn deferred(self: Arc<Self>) -> Option<Arc<dyn DeferredSink>> {
-        if self.id.as_str() == HOOK { Some(self) } else { None }
+        if self.id.as_str() == HOOK {
+            Some(self)
+        } else {
+            None
+        }
     }
 
     fn manifest(&self, profile: &Profile) -> SinkManifest {
@@ -111,16 +143,29 @@ impl Sink for HostSink {
             also_known_as: Vec::new(),
             labels_kept_s: profile.labels_kept.map(|kept| kept.as_secs()),
             dead_letters: self.plan.dead_letters,
-            call_ms: if self.host.world.sabotages(Sabotage::ForgetsWhoIsSilent) { 0 } else { CALL_LIMIT },
+            call_ms: if self.host.world.sabotages(Sabotage::ForgetsWhoIsSilent) {
+                0
+            } else {
+                CALL_LIMIT
+            },
         }
     }
 
     async fn open_writer(&self, lane: Lane) -> Result<Writer, PluginError> {
-        Ok(Writer::new(self.open().await?, self.profile(), &self.request(lane)))
+        Ok(Writer::new(
+            self.open().await?,
+            self.profile(),
+            &self.request(lane),
+        ))
     }
 
     async fn open_committer(&self) -> Result<Committer, PluginError> {
-        Ok(Committer::new(self.open().await?, self.profile(), &self.request(Lane(0)), vec![FORMAT.to_owned()]))
+        Ok(Committer::new(
+            self.open().await?,
+            self.profile(),
+            &self.request(Lane(0)),
+            vec![FORMAT.to_owned()],
+        ))
     }
 }
 
@@ -144,15 +189,21 @@ impl Instance {
 
     /// Under at-most-once, the committing host must learn the result.
     fn hears_of_once(&self, event: &Event<'_>) {
-        let (Event::Confirmed(label) | Event::Aborted(label)) = event else { return };
+        let (Event::Confirmed(label) | Event::Aborted(label)) = event else {
+            return;
+        };
         let is_once = self.host.world.books.borrow().is_committed_once_now(label);
         if is_once {
-            self.host.world.answered_once(self.host.generation.get(), event);
+            self.host
+                .world
+                .answered_once(self.host.generation.get(), event);
         }
     }
 
     fn open(&self) -> Transaction {
-        self.transaction.clone().expect("the pipeline begins a transaction before it writes")
+        self.transaction
+            .clone()
+            .expect("the pipeline begins a transaction before it writes")
     }
 }
 
@@ -177,7 +228,12 @@ impl SinkInstance for Instance {
         self.check(Call::Begin, answer)
     }
 
-    async fn invoke(&mut self, _label: &Label, batch: &Batch, _profile: &Profile) -> Result<Vec<Rejection>, PluginError> {
+    async fn invoke(
+        &mut self,
+        _label: &Label,
+        batch: &Batch,
+        _profile: &Profile,
+    ) -> Result<Vec<Rejection>, PluginError> {
         let world = &self.host.world;
         let mut records = Record::all_in(batch, &world.plan);
         let is_letter = records.iter().any(|record| !record.refused_by.is_empty());
@@ -195,7 +251,10 @@ impl SinkInstance for Instance {
         let rejected = self.check(Call::Invoke, answer)?;
         Ok(rejected
             .into_iter()
-            .map(|index| Rejection { index: u32::try_from(index).unwrap(), reason: "it does not fit".to_owned() })
+            .map(|index| Rejection {
+                index: u32::try_from(index).unwrap(),
+                reason: "it does not fit".to_owned(),
+            })
             .collect())
     }
 
@@ -203,10 +262,17 @@ impl SinkInstance for Instance {
         let transaction = self.open();
         let answer = calls::precommit(&self.host, &transaction).await;
         let prepared = self.check(Call::Precommit, answer)?;
-        if self.host.world.sabotages(Sabotage::CommitsBeforeTheDecision) {
+        if self
+            .host
+            .world
+            .sabotages(Sabotage::CommitsBeforeTheDecision)
+        {
             let _ = calls::commit(&self.host, &transaction).await;
         }
-        Ok(Prepared { handle: prepared.handle, records: prepared.held })
+        Ok(Prepared {
+            handle: prepared.handle,
+            records: prepared.held,
+        })
     }
 
     async fn commit(&mut self, right: CommitCall<'_>) -> Result<Verdict, PluginError> {
@@ -219,7 +285,9 @@ impl SinkInstance for Instance {
             answer = calls::commit(&self.host, transaction).await;
         }
         match &answer {
-            Ok(Verdict::Committed | Verdict::AlreadyCommitted) => self.hears_of_once(&Event::Confirmed(&transaction.label)),
+            Ok(Verdict::Committed | Verdict::AlreadyCommitted) => {
+                self.hears_of_once(&Event::Confirmed(&transaction.label))
+            }
             Ok(Verdict::Lost) => self.hears_of_once(&Event::Aborted(&transaction.label)),
             Ok(Verdict::Unknown) | Err(_) => {}
         }
@@ -230,12 +298,23 @@ impl SinkInstance for Instance {
     async fn commit_all(&mut self, rights: &[CommitCall<'_>]) -> Result<Vec<Verdict>, PluginError> {
         let world = &self.host.world;
         world.count(crate::Kind::JointCommit);
-        let asked = if world.sabotages(Sabotage::JoinsOnlyTheFirst) { 1 } else { rights.len() };
-        let calls: Vec<_> = rights.iter().take(asked).map(|right| calls::commit(&self.host, right.transaction())).collect();
+        let asked = if world.sabotages(Sabotage::JoinsOnlyTheFirst) {
+            1
+        } else {
+            rights.len()
+        };
+        let calls: Vec<_> = rights
+            .iter()
+            .take(asked)
+            .map(|right| calls::commit(&self.host, right.transaction()))
+            .collect();
         let mut answers = futures_util::future::join_all(calls).await;
         answers.resize(rights.len(), Ok(Verdict::Committed));
         if world.sabotages(Sabotage::CallsAFailedJointCommitLost) {
-            answers = answers.into_iter().map(|answer| answer.or(Ok(Verdict::Lost))).collect();
+            answers = answers
+                .into_iter()
+                .map(|answer| answer.or(Ok(Verdict::Lost)))
+                .collect();
         }
         self.check(Call::Commit, answers.into_iter().collect())
     }
@@ -247,7 +326,11 @@ impl SinkInstance for Instance {
         let label = &right.transaction().label;
         let answer = calls::abort(&self.host, right.transaction()).await;
         match &answer {
-            Err(Trouble::Conflict) if self.host.world.sabotages(Sabotage::RewritesWhatIsCommitted) => return Ok(()),
+            Err(Trouble::Conflict)
+                if self.host.world.sabotages(Sabotage::RewritesWhatIsCommitted) =>
+            {
+                return Ok(());
+            }
             Ok(_) => self.hears_of_once(&Event::Aborted(label)),
             Err(Trouble::Conflict) => self.hears_of_once(&Event::Confirmed(label)),
             Err(_) => {}
@@ -265,7 +348,11 @@ impl SinkInstance for Instance {
     }
 
     fn misuse(&self, call: Call, code: Code, message: String) -> PluginError {
-        self.host.world.fail(None, By::Host, format!("{call} of {} against the contract: {message}", self.sink));
+        self.host.world.fail(
+            None,
+            By::Host,
+            format!("{call} of {} against the contract: {message}", self.sink),
+        );
         PluginError::new(self.sink.as_str(), call, code, message)
     }
 

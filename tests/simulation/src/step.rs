@@ -19,11 +19,21 @@ pub(crate) struct TextStep {
 
 impl TextStep {
     pub(crate) fn filter(keeps: impl Fn(&str) -> bool + Send + Sync + 'static) -> Arc<dyn Step> {
-        Arc::new(Self { is_filter: true, function: Arc::new(move |line| Ok(keeps(line).then(|| line.to_owned()).into_iter().collect())) })
+        Arc::new(Self {
+            is_filter: true,
+            function: Arc::new(move |line| {
+                Ok(keeps(line).then(|| line.to_owned()).into_iter().collect())
+            }),
+        })
     }
 
-    pub(crate) fn map(function: impl Fn(&str) -> Result<Vec<String>, String> + Send + Sync + 'static) -> Arc<dyn Step> {
-        Arc::new(Self { is_filter: false, function: Arc::new(function) })
+    pub(crate) fn map(
+        function: impl Fn(&str) -> Result<Vec<String>, String> + Send + Sync + 'static,
+    ) -> Arc<dyn Step> {
+        Arc::new(Self {
+            is_filter: false,
+            function: Arc::new(function),
+        })
     }
 }
 
@@ -44,7 +54,10 @@ impl Step for TextStep {
     }
 
     async fn open(&self, input: &Input) -> Result<Box<dyn StepInstance>, SourceError> {
-        Ok(Box::new(Instance { function: self.function.clone(), format: input.clone() }))
+        Ok(Box::new(Instance {
+            function: self.function.clone(),
+            format: input.clone(),
+        }))
     }
 }
 
@@ -64,12 +77,19 @@ impl StepInstance for Instance {
         for (index, record) in (0..).zip(records.values()) {
             match (self.function)(std::str::from_utf8(record.unwrap()).unwrap()) {
                 Ok(lines) => {
-                    lines.iter().for_each(|line| values.push(Some(line.as_bytes())));
-                    passed.origins.extend(std::iter::repeat_n(index, lines.len()));
+                    lines
+                        .iter()
+                        .for_each(|line| values.push(Some(line.as_bytes())));
+                    passed
+                        .origins
+                        .extend(std::iter::repeat_n(index, lines.len()));
                 }
                 Err(reason) => passed.rejected.push(Rejection { index, reason }),
             }
         }
-        Ok(Passed { values: values.finish(), ..passed })
+        Ok(Passed {
+            values: values.finish(),
+            ..passed
+        })
     }
 }

@@ -94,12 +94,16 @@ impl Target {
     /// the target is lenient.
     fn rejects(&self, record: &Record, now: Millis) -> bool {
         let has_no_column = self.plan.lacks_key_column && record.key.is_some();
-        has_no_column || now >= self.lenient_until && record.is_one_in(self.plan.rejects_one_in, self.sink.as_str())
+        has_no_column
+            || now >= self.lenient_until
+                && record.is_one_in(self.plan.rejects_one_in, self.sink.as_str())
     }
 
     /// Gives up what was prepared too long ago.
     fn expire(&mut self, label: &Label, now: Millis) {
-        let Some(lifetime) = self.plan.lifetime.filter(|_| !self.plan.shows_at_once) else { return };
+        let Some(lifetime) = self.plan.lifetime.filter(|_| !self.plan.shows_at_once) else {
+            return;
+        };
         if let Some(held) = self.transactions.get_mut(label)
             && let Stage::Prepared { since } = held.stage
             && now >= since + lifetime
@@ -114,7 +118,11 @@ impl Target {
         if self.plan.shows_at_once {
             return;
         }
-        for held in self.transactions.values_mut().filter(|held| matches!(held.stage, Stage::Prepared { .. })) {
+        for held in self
+            .transactions
+            .values_mut()
+            .filter(|held| matches!(held.stage, Stage::Prepared { .. }))
+        {
             held.stage = Stage::Aborted;
         }
     }
@@ -131,33 +139,72 @@ impl Target {
             Some(Stage::Aborted) if self.plan.reuses_aborted => {}
             Some(_) => return Err(Trouble::Conflict),
         }
-        self.transactions.insert(label.clone(), Held { stage: Stage::Open, records: Vec::new() });
+        self.transactions.insert(
+            label.clone(),
+            Held {
+                stage: Stage::Open,
+                records: Vec::new(),
+            },
+        );
         Ok(())
     }
 
     /// Answers with the indexes of the records that it can never take.
-    pub(crate) fn invoke(&mut self, label: &Label, batch: &[Record], now: Millis) -> Result<Vec<usize>, Trouble> {
-        let rejected: Vec<usize> =
-            batch.iter().enumerate().filter(|(_, record)| self.rejects(record, now)).map(|(index, _)| index).collect();
-        let Some(held) = self.transactions.get_mut(label).filter(|held| held.stage == Stage::Open) else {
+    pub(crate) fn invoke(
+        &mut self,
+        label: &Label,
+        batch: &[Record],
+        now: Millis,
+    ) -> Result<Vec<usize>, Trouble> {
+        let rejected: Vec<usize> = batch
+            .iter()
+            .enumerate()
+            .filter(|(_, record)| self.rejects(record, now))
+            .map(|(index, _)| index)
+            .collect();
+        let Some(held) = self
+            .transactions
+            .get_mut(label)
+            .filter(|held| held.stage == Stage::Open)
+        else {
             return Err(Trouble::Refused("the transaction is not open"));
         };
-        held.records.extend(batch.iter().enumerate().filter(|(index, _)| !rejected.contains(index)).map(|(_, record)| record.clone()));
+        held.records.extend(
+            batch
+                .iter()
+                .enumerate()
+                .filter(|(index, _)| !rejected.contains(index))
+                .map(|(_, record)| record.clone()),
+        );
         Ok(rejected)
     }
 
     pub(crate) fn precommit(&mut self, label: &Label, now: Millis) -> Result<Prepared, Trouble> {
-        let Some(held) = self.transactions.get_mut(label).filter(|held| held.stage == Stage::Open) else {
+        let Some(held) = self
+            .transactions
+            .get_mut(label)
+            .filter(|held| held.stage == Stage::Open)
+        else {
             return Err(Trouble::Refused("the transaction is not open"));
         };
-        let refuses = |record: &Record| now >= self.lenient_until && record.is_one_in(self.plan.refuses_one_in, "together");
-        self.refused = held.records.iter().filter(|record| refuses(record)).cloned().collect();
+        let refuses = |record: &Record| {
+            now >= self.lenient_until && record.is_one_in(self.plan.refuses_one_in, "together")
+        };
+        self.refused = held
+            .records
+            .iter()
+            .filter(|record| refuses(record))
+            .cloned()
+            .collect();
         if !self.refused.is_empty() {
             return Err(Trouble::BadData);
         }
         held.stage = Stage::Prepared { since: now };
         let held = self.plan.says_held.then_some(held.records.len() as u64);
-        Ok(Prepared { handle: label.as_str().as_bytes().to_vec(), held })
+        Ok(Prepared {
+            handle: label.as_str().as_bytes().to_vec(),
+            held,
+        })
     }
 
     /// The verdict, and the records that became visible by it.
@@ -166,7 +213,9 @@ impl Target {
         if now < self.lags_until {
             return (Verdict::Unknown, Vec::new());
         }
-        let Some(held) = self.transactions.get_mut(label) else { return (Verdict::Unknown, Vec::new()) };
+        let Some(held) = self.transactions.get_mut(label) else {
+            return (Verdict::Unknown, Vec::new());
+        };
         match held.stage {
             Stage::Committed => (Verdict::AlreadyCommitted, Vec::new()),
             Stage::Aborted => (Verdict::Lost, Vec::new()),
@@ -178,7 +227,14 @@ impl Target {
             }
             Stage::Prepared { .. } => {
                 held.stage = Stage::Committed;
-                (Verdict::Committed, if self.plan.shows_at_once { Vec::new() } else { held.records.clone() })
+                (
+                    Verdict::Committed,
+                    if self.plan.shows_at_once {
+                        Vec::new()
+                    } else {
+                        held.records.clone()
+                    },
+                )
             }
         }
     }
@@ -190,7 +246,9 @@ impl Target {
                 Stage::Committed => Err(Trouble::Conflict),
                 Stage::Aborted => Ok(Leftover::Nothing),
                 // Visible records cannot be rolled back.
-                Stage::Open | Stage::Prepared { .. } if self.plan.shows_at_once && !held.records.is_empty() => {
+                Stage::Open | Stage::Prepared { .. }
+                    if self.plan.shows_at_once && !held.records.is_empty() =>
+                {
                     held.stage = Stage::Committed;
                     Err(Trouble::Conflict)
                 }

@@ -14,7 +14,10 @@ use weir_pipeline::codes;
 use weir_pipeline::window::FileName;
 use weir_protocol::decide::Rewind;
 use weir_protocol::invariants::{Event, Monitor, Violation};
-use weir_protocol::{Attempt, Code, Decision, Delivery, Epoch, Generation, Label, LedgerId, Manifest, PipelineId, Replacement, SinkId};
+use weir_protocol::{
+    Attempt, Code, Decision, Delivery, Epoch, Generation, Label, LedgerId, Manifest, PipelineId,
+    Replacement, SinkId,
+};
 
 use crate::Sabotage;
 use crate::books::{Balance, Books, Problem};
@@ -60,7 +63,13 @@ pub struct Failure {
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}, seen by {:?}: {}", self.invariant.unwrap_or("no invariant"), self.by, self.what)
+        write!(
+            f,
+            "{}, seen by {:?}: {}",
+            self.invariant.unwrap_or("no invariant"),
+            self.by,
+            self.what
+        )
     }
 }
 
@@ -108,7 +117,16 @@ pub(crate) struct Machine {
 
 impl World {
     pub(crate) fn new(plan: Plan, dice: Dice, log: bool, sabotage: Option<Sabotage>) -> Arc<Self> {
-        let targets = plan.sinks.iter().map(|(id, sink)| (id.clone(), Shared::new(Target::new(id.clone(), sink.clone())))).collect();
+        let targets = plan
+            .sinks
+            .iter()
+            .map(|(id, sink)| {
+                (
+                    id.clone(),
+                    Shared::new(Target::new(id.clone(), sink.clone())),
+                )
+            })
+            .collect();
         let world = Self {
             sabotage,
             pipeline: "orders".parse().unwrap(),
@@ -122,7 +140,13 @@ impl World {
             machines: (0..plan.machines).map(|_| Machine::default()).collect(),
             attempts: Shared::default(),
             monitor: Shared::default(),
-            books: Shared::new(Books::new(plan.sinks.iter().filter(|(_, sink)| !sink.dead_letters).map(|(id, _)| id.clone()).collect())),
+            books: Shared::new(Books::new(
+                plan.sinks
+                    .iter()
+                    .filter(|(_, sink)| !sink.dead_letters)
+                    .map(|(id, _)| id.clone())
+                    .collect(),
+            )),
             sums: Shared::default(),
             folder: Shared::default(),
             has_deferred: Value::new(false),
@@ -148,7 +172,11 @@ impl World {
 
     /// Does something at that time, whatever becomes of the host that asks for it: a request that
     /// has left.
-    pub(crate) fn at(self: &Arc<Self>, time: Millis, effect: impl FnOnce(&Arc<Self>) + Send + 'static) {
+    pub(crate) fn at(
+        self: &Arc<Self>,
+        time: Millis,
+        effect: impl FnOnce(&Arc<Self>) + Send + 'static,
+    ) {
         let world = self.clone();
         tokio::spawn(async move {
             world.clock.sleep_until(time).await;
@@ -171,7 +199,10 @@ impl World {
 
     /// A panic belongs to its seed like any other failure.
     pub(crate) fn panicked(&self, panic: &(dyn std::any::Any + Send)) {
-        let said = panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref::<&str>().copied());
+        let said = panic
+            .downcast_ref::<String>()
+            .map(String::as_str)
+            .or_else(|| panic.downcast_ref::<&str>().copied());
         self.fail(None, By::Panic, said.unwrap_or("no words"));
     }
 
@@ -196,12 +227,20 @@ impl World {
     pub(crate) fn note(&self, who: &str, what: impl FnOnce() -> String) {
         if let Some(log) = &self.log {
             let now = self.now();
-            log.borrow_mut().push_str(&format!("{:>4}.{:03} {who:<10} {}\n", now / 1000, now % 1000, what()));
+            log.borrow_mut().push_str(&format!(
+                "{:>4}.{:03} {who:<10} {}\n",
+                now / 1000,
+                now % 1000,
+                what()
+            ));
         }
     }
 
     pub(crate) fn log(&self) -> String {
-        self.log.as_ref().map(|log| log.borrow().clone()).unwrap_or_default()
+        self.log
+            .as_ref()
+            .map(|log| log.borrow().clone())
+            .unwrap_or_default()
     }
 
     pub(crate) fn failure(&self) -> Option<Failure> {
@@ -210,7 +249,11 @@ impl World {
 
     /// The first one counts; what comes after follows from it.
     pub(crate) fn fail(&self, invariant: Option<&'static str>, by: By, what: impl Into<String>) {
-        let failure = Failure { invariant, by, what: what.into() };
+        let failure = Failure {
+            invariant,
+            by,
+            what: what.into(),
+        };
         self.note("judge", || format!("FAILURE {failure}"));
         let first = self.failure.get().unwrap_or(failure);
         self.failure.set(Some(first));
@@ -244,7 +287,8 @@ impl World {
         if let Some(to) = decision.rewound_to {
             self.count(Kind::Rewound);
             self.note("ledger", || format!("set back to epoch {to}"));
-            self.rewinds_left.set(self.rewinds_left.get().saturating_sub(1));
+            self.rewinds_left
+                .set(self.rewinds_left.get().saturating_sub(1));
             // An operator who rewinds has checked the source first.
             self.records.borrow_mut().restore();
         }
@@ -258,47 +302,114 @@ impl World {
     fn steps_decided(&self, decision: &Decision) {
         self.sums.borrow_mut().decided(decision);
         if let Some(name) = self.folder.borrow().lacks(decision) {
-            self.fail(Some("EO-3"), By::Contents, format!("epoch {} names {name}, which is not durable", decision.epoch));
+            self.fail(
+                Some("EO-3"),
+                By::Contents,
+                format!(
+                    "epoch {} names {name}, which is not durable",
+                    decision.epoch
+                ),
+            );
         }
-        let has_read = || decision.positions.iter().any(|(split, position)| self.plan.output_at(split, position) > 0);
+        let has_read = || {
+            decision
+                .positions
+                .iter()
+                .any(|(split, position)| self.plan.output_at(split, position) > 0)
+        };
         if self.plan.flow.window.is_some() && decision.state.is_none() && has_read() {
-            self.fail(Some("EO-3"), By::Contents, format!("epoch {} has positions without a state", decision.epoch));
+            self.fail(
+                Some("EO-3"),
+                By::Contents,
+                format!("epoch {} has positions without a state", decision.epoch),
+            );
         }
-        let change = decision.state.as_ref().and_then(|state| state.change.as_ref());
+        let change = decision
+            .state
+            .as_ref()
+            .and_then(|state| state.change.as_ref());
         let files = decision.state.as_ref().map_or(0, |state| state.files.len());
         let kinds = [
             (change.is_some() && files > 1, Kind::ChangeDecided),
-            (change.is_some_and(|change| (2..=change.base.len()).contains(&files)), Kind::ChangesFolded),
-            (self.plan.flow.has_stateless_steps(), Kind::DecidedBehindSteps),
-            (change.is_some_and(|change| change.rows > 0), Kind::WindowClosed),
-            (change.is_some_and(|change| change.late > 0 && change.keeps_late), Kind::LateKept),
-            (change.is_some_and(|change| change.late > 0 && !change.keeps_late), Kind::LateDropped),
-            (decision.state.is_some() && decision.rewound_to.is_some(), Kind::StateRewound),
+            (
+                change.is_some_and(|change| (2..=change.base.len()).contains(&files)),
+                Kind::ChangesFolded,
+            ),
+            (
+                self.plan.flow.has_stateless_steps(),
+                Kind::DecidedBehindSteps,
+            ),
+            (
+                change.is_some_and(|change| change.rows > 0),
+                Kind::WindowClosed,
+            ),
+            (
+                change.is_some_and(|change| change.late > 0 && change.keeps_late),
+                Kind::LateKept,
+            ),
+            (
+                change.is_some_and(|change| change.late > 0 && !change.keeps_late),
+                Kind::LateDropped,
+            ),
+            (
+                decision.state.is_some() && decision.rewound_to.is_some(),
+                Kind::StateRewound,
+            ),
         ];
-        kinds.into_iter().filter(|(is_so, _)| *is_so).for_each(|(_, kind)| self.count(kind));
+        kinds
+            .into_iter()
+            .filter(|(is_so, _)| *is_so)
+            .for_each(|(_, kind)| self.count(kind));
     }
 
-    pub(crate) fn replacement_made(&self, replacement @ Replacement { lost, handle, rest }: &Replacement) {
+    pub(crate) fn replacement_made(
+        &self,
+        replacement @ Replacement { lost, handle, rest }: &Replacement,
+    ) {
         if !self.books.borrow_mut().replaced(replacement) {
             return;
         }
         let kinds = [
             (true, Kind::Replaced),
             (!rest.is_empty(), Kind::Rewritten),
-            (handle.piece.is_some_and(|piece| piece.first > 0), Kind::PieceReplaced),
-            (handle.slices.iter().any(|slice| weir_steps::position::is_behind_steps(&slice.to)), Kind::StepsRefilled),
-            (handle.slices.iter().any(|slice| FileName::of_split(&slice.split).is_some()), Kind::OutputRefilled),
+            (
+                handle.piece.is_some_and(|piece| piece.first > 0),
+                Kind::PieceReplaced,
+            ),
+            (
+                handle
+                    .slices
+                    .iter()
+                    .any(|slice| weir_steps::position::is_behind_steps(&slice.to)),
+                Kind::StepsRefilled,
+            ),
+            (
+                handle
+                    .slices
+                    .iter()
+                    .any(|slice| FileName::of_split(&slice.split).is_some()),
+                Kind::OutputRefilled,
+            ),
             (!handle.dead_letters.is_empty(), Kind::LettersRefilled),
             (!handle.rejected.is_empty(), Kind::RejectedRefilled),
-            (self.attempts.borrow().contains_key(lost), Kind::ReplacementLost),
+            (
+                self.attempts.borrow().contains_key(lost),
+                Kind::ReplacementLost,
+            ),
         ];
-        kinds.into_iter().filter(|(is_so, _)| *is_so).for_each(|(_, kind)| self.count(kind));
+        kinds
+            .into_iter()
+            .filter(|(is_so, _)| *is_so)
+            .for_each(|(_, kind)| self.count(kind));
         self.observe(&Event::from(replacement));
     }
 
     /// Does another host hold the lease by now?
     pub(crate) fn is_replaced(&self, holder: &Holder) -> bool {
-        self.ledger.heartbeat(holder).now_or_never().is_some_and(|answer| answer.is_err())
+        self.ledger
+            .heartbeat(holder)
+            .now_or_never()
+            .is_some_and(|answer| answer.is_err())
     }
 
     /// A generation or a host ended with that code. A correct host never comes to some of them,
@@ -317,7 +428,9 @@ impl World {
         if BUGS.iter().any(|bug| bug.text == code) {
             self.fail(invariant_in(message), By::Host, message);
         }
-        Kind::of_code(code).into_iter().for_each(|kind| self.count(kind));
+        Kind::of_code(code)
+            .into_iter()
+            .for_each(|kind| self.count(kind));
     }
 
     /// Was something decided, and has become visible?
@@ -364,7 +477,10 @@ impl World {
     pub(crate) fn aborted(&self, label: &Label, was_committed: bool) {
         let (heard_by_its_host, may_be_committed) = {
             let books = self.books.borrow();
-            (books.is_committed_once_now(label), books.delivery_of(label).commits_without_decided_handle())
+            (
+                books.is_committed_once_now(label),
+                books.delivery_of(label).commits_without_decided_handle(),
+            )
         };
         if !heard_by_its_host && (may_be_committed || !was_committed) {
             self.observe(&Event::Aborted(label));
@@ -378,20 +494,42 @@ impl World {
         }
         if let Some(epoch) = self.books.borrow().epoch_of(label) {
             let json = records.iter().filter(|record| !record.json.is_empty());
-            self.sums.borrow_mut().shown.extend(json.map(|record| Shown { epoch, at: at.clone(), record: record.clone() }));
+            self.sums
+                .borrow_mut()
+                .shown
+                .extend(json.map(|record| Shown {
+                    epoch,
+                    at: at.clone(),
+                    record: record.clone(),
+                }));
         }
     }
 
     /// Checks the number of duplicates that a rewind reports for each sink.
     pub(crate) fn check_what_is_doubled(&self, found: &Rewind, to: Epoch) {
-        let Some(shown) = self.books.borrow().shown_since(to).filter(|_| found.counted) else { return };
-        let in_books = found.doubled.iter().filter(|(sink, records)| **records > 0 && sink.as_str() != HOOK);
-        let doubled: BTreeMap<_, _> = in_books.map(|(sink, records)| (sink.clone(), *records)).collect();
+        let Some(shown) = self
+            .books
+            .borrow()
+            .shown_since(to)
+            .filter(|_| found.counted)
+        else {
+            return;
+        };
+        let in_books = found
+            .doubled
+            .iter()
+            .filter(|(sink, records)| **records > 0 && sink.as_str() != HOOK);
+        let doubled: BTreeMap<_, _> = in_books
+            .map(|(sink, records)| (sink.clone(), *records))
+            .collect();
         if doubled != shown {
             self.fail(
                 None,
                 By::Contents,
-                format!("a rewind to epoch {to} says that it doubles {doubled:?}, and the targets show {shown:?}"),
+                format!(
+                    "a rewind to epoch {to} says that it doubles {doubled:?}, and the targets \
+                     show {shown:?}"
+                ),
             );
         }
     }
@@ -399,9 +537,20 @@ impl World {
     fn balance(&self) -> Result<Balance, Problem> {
         let plan = &self.plan;
         if let Some(window) = &plan.flow.window {
-            return self.sums.borrow().balance(plan, window).map(|()| Balance::default()).map_err(|what| ("EO-10", what));
+            return self
+                .sums
+                .borrow()
+                .balance(plan, window)
+                .map(|()| Balance::default())
+                .map_err(|what| ("EO-10", what));
         }
-        self.books.borrow().balance(&plan.splits.iter().map(|(split, length)| (split.clone(), plan.first_output(split, *length))).collect())
+        self.books.borrow().balance(
+            &plan
+                .splits
+                .iter()
+                .map(|(split, length)| (split.clone(), plan.first_output(split, *length)))
+                .collect(),
+        )
     }
 
     /// The end: nothing is under way any more. What do the targets show, and what is left in them?
@@ -410,7 +559,12 @@ impl World {
             self.fail(Some(invariant), By::Monitor, what);
         }
         match self.balance() {
-            Ok(Balance { missing, doubled, on_purpose, not_given }) => {
+            Ok(Balance {
+                missing,
+                doubled,
+                on_purpose,
+                not_given,
+            }) => {
                 (0..not_given).for_each(|_| self.count(Kind::NotGivenAtTheEnd));
                 (0..on_purpose).for_each(|_| self.count(Kind::RewoundAtTheEnd));
                 (0..missing).for_each(|_| self.count(Kind::MissingAtTheEnd));
@@ -421,21 +575,42 @@ impl World {
         self.judge_parts();
         for target in self.targets.values() {
             let target = target.borrow();
-            let left = target.transactions.iter().find(|(_, held)| !held.stage.is_over());
+            let left = target
+                .transactions
+                .iter()
+                .find(|(_, held)| !held.stage.is_over());
             if let Some((label, held)) = left {
-                self.fail(Some("EO-7"), By::Contents, format!("{label} is left {:?} at {}, and no debt is", held.stage, target.sink));
+                self.fail(
+                    Some("EO-7"),
+                    By::Contents,
+                    format!(
+                        "{label} is left {:?} at {}, and no debt is",
+                        held.stage, target.sink
+                    ),
+                );
             }
         }
         let facts = self.ledger.peek(&self.pipeline).now_or_never();
         if let Some(Ok(Some(facts))) = facts
             && !facts.debts.is_empty()
         {
-            self.fail(Some("EO-7"), By::Liveness, format!("{} debts are left after a successful end", facts.debts.len()));
+            self.fail(
+                Some("EO-7"),
+                By::Liveness,
+                format!(
+                    "{} debts are left after a successful end",
+                    facts.debts.len()
+                ),
+            );
         }
     }
 }
 
 /// The invariant that an error's words name.
 pub(crate) fn invariant_in(error: &str) -> Option<&'static str> {
-    ["EO-10", "EO-1", "EO-2", "EO-3", "EO-4", "EO-5", "EO-6", "EO-7", "EO-8", "EO-9"].into_iter().find(|name| error.contains(name))
+    [
+        "EO-10", "EO-1", "EO-2", "EO-3", "EO-4", "EO-5", "EO-6", "EO-7", "EO-8", "EO-9",
+    ]
+    .into_iter()
+    .find(|name| error.contains(name))
 }

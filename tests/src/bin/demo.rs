@@ -1,7 +1,12 @@
 //! The main job, end to end: a real table and a million orders through both plugins, with the host
 //! killed on the way, and a comparison by content.
 
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a demo that cannot go on must say so and end")]
+#![allow(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::panic,
+    reason = "a demo that cannot go on must say so and end"
+)]
 
 use std::io::{BufReader, Read};
 use std::path::Path;
@@ -27,9 +32,14 @@ async fn main() -> ExitCode {
     emulator.speak("4.1").await;
     let flights = flights();
     let (header, rows) = split_header(&flights);
-    let columns: Vec<_> = header.split(',').map(|name| (name, doris_emulator::ColumnType::String)).collect();
+    let columns: Vec<_> = header
+        .split(',')
+        .map(|name| (name, doris_emulator::ColumnType::String))
+        .collect();
     emulator.create_table("demo", "flights", &columns).await;
-    emulator.create_table("demo", "orders", ORDERS_COLUMNS).await;
+    emulator
+        .create_table("demo", "orders", ORDERS_COLUMNS)
+        .await;
     let mut read_flights = Records::default();
     read_flights.add_lines(rows);
     let mut read_orders = read_flights.same_hashes();
@@ -42,24 +52,47 @@ async fn main() -> ExitCode {
     kills += run(&config, "orders", read_orders.len(), 4, &emulator).await;
     eprintln!("demo: the host was killed {kills} times");
 
-    let flights = compare(&read_flights, "flights", Some(header.as_bytes()), &project, &emulator).await;
+    let flights = compare(
+        &read_flights,
+        "flights",
+        Some(header.as_bytes()),
+        &project,
+        &emulator,
+    )
+    .await;
     let orders = compare(&read_orders, "orders", None, &project, &emulator).await;
     let sum = |part: fn(&Comparison) -> u64| flights.iter().chain(&orders).map(part).sum::<u64>();
     let read = read_flights.len() + read_orders.len();
-    let (in_doris, in_files) = (flights[0].found + orders[0].found, flights[1].found + orders[1].found);
+    let (in_doris, in_files) = (
+        flights[0].found + orders[0].found,
+        flights[1].found + orders[1].found,
+    );
     let (missing, duplicated) = (sum(|part| part.missing), sum(|part| part.duplicated));
     let unfinished = emulator.unfinished().await;
-    let temporary = temporary_files(&project.join("flights")).len() + temporary_files(&project.join("orders")).len();
-    eprintln!("demo: {unfinished} transactions are left unfinished at doris, and {temporary} temporary files");
-    println!("demo: {read} read, {in_doris} visible in doris, {in_files} in files, {missing} missing, {duplicated} duplicated");
+    let temporary = temporary_files(&project.join("flights")).len()
+        + temporary_files(&project.join("orders")).len();
+    eprintln!(
+        "demo: {unfinished} transactions are left unfinished at doris, and {temporary} temporary \
+         files"
+    );
+    println!(
+        "demo: {read} read, {in_doris} visible in doris, {in_files} in files, {missing} missing, \
+         {duplicated} duplicated"
+    );
     let exact = in_doris == read && in_files == read && missing == 0 && duplicated == 0;
-    if exact && kills >= 3 && unfinished == 0 && temporary == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    if exact && kills >= 3 && unfinished == 0 && temporary == 0 {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::FAILURE
+    }
 }
 
 fn flights() -> String {
     let file = std::fs::File::open(paths::root().join(FLIGHTS)).unwrap();
     let mut text = String::new();
-    GzDecoder::new(BufReader::new(file)).read_to_string(&mut text).unwrap();
+    GzDecoder::new(BufReader::new(file))
+        .read_to_string(&mut text)
+        .unwrap();
     text
 }
 
@@ -70,8 +103,18 @@ fn split_header(csv: &str) -> (String, &[u8]) {
 
 fn pipelines(project: &Project, emulator: &Emulator) -> String {
     let mut all = String::new();
-    let flights = format!("file: {{ path: \"{}\", format: csv }}", paths::root().join(FLIGHTS).display());
-    for (name, source, records) in [("flights", flights, 3_000), ("orders", format!("generate: {{ records: {ORDERS} }}"), 40_000)] {
+    let flights = format!(
+        "file: {{ path: \"{}\", format: csv }}",
+        paths::root().join(FLIGHTS).display()
+    );
+    for (name, source, records) in [
+        ("flights", flights, 3_000),
+        (
+            "orders",
+            format!("generate: {{ records: {ORDERS} }}"),
+            40_000,
+        ),
+    ] {
         project.folder(name);
         all.push_str(&format!(
             r#"{name}:
@@ -98,8 +141,16 @@ fn pipelines(project: &Project, emulator: &Emulator) -> String {
 /// Has no deadline, because an unoptimised host on a slow machine needs minutes.
 fn compile_sinks(config: &Path) {
     eprintln!("demo: compiling the sinks");
-    let check = Command::new(paths::binary("weir")).args(["check", "--config"]).arg(config).output().unwrap();
-    assert!(check.status.success(), "{}", String::from_utf8_lossy(&check.stderr));
+    let check = Command::new(paths::binary("weir"))
+        .args(["check", "--config"])
+        .arg(config)
+        .output()
+        .unwrap();
+    assert!(
+        check.status.success(),
+        "{}",
+        String::from_utf8_lossy(&check.stderr)
+    );
 }
 
 /// Runs one pipeline to its end and kills the host on the way, each time when some more of its
@@ -110,11 +161,17 @@ async fn run(config: &Path, pipeline: &str, records: u64, kills: u64, emulator: 
     for kill in 1..=kills {
         let mut host = Host::start(config, &arguments);
         let enough = records * kill / (kills + 2);
-        eventually("the pipeline goes on", async || host.has_ended() || emulator.visible_rows("demo", pipeline).await >= enough).await;
+        eventually("the pipeline goes on", async || {
+            host.has_ended() || emulator.visible_rows("demo", pipeline).await >= enough
+        })
+        .await;
         if host.kill().await {
             killed += 1;
             let visible = emulator.visible_rows("demo", pipeline).await;
-            eprintln!("demo: {pipeline}: killed the host when {visible} of {records} records were visible");
+            eprintln!(
+                "demo: {pipeline}: killed the host when {visible} of {records} records were \
+                 visible"
+            );
         }
     }
     let end = Host::start(config, &arguments).wait().await;
@@ -123,7 +180,13 @@ async fn run(config: &Path, pipeline: &str, records: u64, kills: u64, emulator: 
 }
 
 /// Compares both targets with the input: Doris, then files.
-async fn compare(read: &Records, pipeline: &str, header: Option<&[u8]>, project: &Project, emulator: &Emulator) -> [Comparison; 2] {
+async fn compare(
+    read: &Records,
+    pipeline: &str,
+    header: Option<&[u8]>,
+    project: &Project,
+    emulator: &Emulator,
+) -> [Comparison; 2] {
     let mut doris = read.same_hashes();
     emulator.add_visible("demo", pipeline, &mut doris).await;
     let mut files = read.same_hashes();

@@ -10,13 +10,36 @@ use weir_tests::kafka::job::Job;
 async fn main() -> anyhow::Result<()> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     match arguments.iter().map(String::as_str).collect::<Vec<_>>()[..] {
-        ["demo"] => println!("demo: {}", Job { orders: 1_000_000, host_kills: 4, broker_kills: 1, brokers: 1 }.run().await),
+        ["demo"] => println!(
+            "demo: {}",
+            Job {
+                orders: 1_000_000,
+                host_kills: 4,
+                broker_kills: 1,
+                brokers: 1
+            }
+            .run()
+            .await
+        ),
         ["soak"] => {
             for brokers in [1, 2] {
-                println!("soak: {}", Job { orders: 2_400_000, host_kills: 100, broker_kills: 20, brokers }.run().await);
+                println!(
+                    "soak: {}",
+                    Job {
+                        orders: 2_400_000,
+                        host_kills: 100,
+                        broker_kills: 20,
+                        brokers
+                    }
+                    .run()
+                    .await
+                );
             }
         }
-        ["restarts"] => println!("soak: {}", tokio::task::spawn_blocking(|| weir_tests::kafka::restarts::run(10)).await?),
+        ["restarts"] => println!(
+            "soak: {}",
+            tokio::task::spawn_blocking(|| weir_tests::kafka::restarts::run(10)).await?
+        ),
         ["read", brokers, topic] => {
             let mut lines = Vec::new();
             Kafka::at(brokers).scan(topic, |_, record| {

@@ -27,7 +27,8 @@ const KILLS_PER_LOSS: usize = 20;
 /// How large the job is.
 #[derive(Clone, Copy, Debug)]
 pub struct Job {
-    /// How often the host is killed. Transactions are lost after the first kill, and after every twentieth.
+    /// How often the host is killed. Transactions are lost after the first kill, and after every
+    /// twentieth.
     pub kills: usize,
     /// Statements for each table, before each kill.
     pub statements: usize,
@@ -47,7 +48,10 @@ struct Run<'a> {
 impl Job {
     /// Panics unless each copy equals its table, value by value. Returns a line for people.
     pub async fn run(self, replicas: &[&dyn Replica]) -> String {
-        let (server, mut moments) = (Server::start_with(&["wal_level=logical"]), Moments::new("debezium"));
+        let (server, mut moments) = (
+            Server::start_with(&["wal_level=logical"]),
+            Moments::new("debezium"),
+        );
         let mut run = Run::new(self, replicas, Database::on(&server), moments.seed());
         run.change();
         let mut debezium = run.start_debezium();
@@ -56,7 +60,10 @@ impl Job {
             run.change();
             run.await_events(&mut debezium);
             let mut host = Host::start(&run.configure(true), &[]);
-            host.runs_until("the host decides an epoch", async || pause().await && run.decisions() > loads).await;
+            host.runs_until("the host decides an epoch", async || {
+                pause().await && run.decisions() > loads
+            })
+            .await;
             run.change();
             tokio::time::sleep(moments.within(KILL_WITHIN)).await;
             assert!(host.kill().await);
@@ -66,48 +73,106 @@ impl Job {
         }
         run.await_events(&mut debezium);
         let log = run.catch_up_and_compare().await;
-        let repairs = |name| log.lines().filter(|line| line.contains("repairing a lost") && line.contains(&format!("sink={name}"))).count();
-        let repairs: Vec<_> = replicas.iter().map(|replica| (replica.name(), repairs(replica.name()))).collect();
-        assert!(repairs.iter().all(|(_, count)| *count > 0), "{repairs:?}\n{log}");
-        let rows: u64 = TABLES.iter().map(|table| run.source.count(table.name)).sum();
-        format!("{rows} rows equal in each copy, from Avro and from JSON; {} kills of the host; repairs: {repairs:?}", self.kills)
+        let repairs = |name| {
+            log.lines()
+                .filter(|line| {
+                    line.contains("repairing a lost") && line.contains(&format!("sink={name}"))
+                })
+                .count()
+        };
+        let repairs: Vec<_> = replicas
+            .iter()
+            .map(|replica| (replica.name(), repairs(replica.name())))
+            .collect();
+        assert!(
+            repairs.iter().all(|(_, count)| *count > 0),
+            "{repairs:?}\n{log}"
+        );
+        let rows: u64 = TABLES
+            .iter()
+            .map(|table| run.source.count(table.name))
+            .sum();
+        format!(
+            "{rows} rows equal in each copy, from Avro and from JSON; {} kills of the host; \
+             repairs: {repairs:?}",
+            self.kills
+        )
     }
 }
 
 impl<'a> Run<'a> {
     fn new(job: Job, replicas: &'a [&'a dyn Replica], source: Database, seed: u64) -> Self {
         let (prefix, mut rng) = (unique_name().replace('-', "_"), Rng::with_seed(seed));
-        source.admin(&format!("select setseed({}); {TYPES}; create table marks (id serial primary key)", rng.f64()));
+        source.admin(&format!(
+            "select setseed({}); {TYPES}; create table marks (id serial primary key)",
+            rng.f64()
+        ));
         for table in &TABLES {
-            source.admin(&format!("create table {} ({})", table.name, table.definition()));
+            source.admin(&format!(
+                "create table {} ({})",
+                table.name,
+                table.definition()
+            ));
             for format in FORMATS {
                 Kafka::shared().create(&format!("{prefix}.public.{}.{format}", table.name), 3, &[]);
-                replicas.iter().for_each(|replica| replica.create(&format!("{format}_{}", table.name), table, format == "avro"));
+                replicas.iter().for_each(|replica| {
+                    replica.create(&format!("{format}_{}", table.name), table, format == "avro")
+                });
             }
         }
-        source.admin("alter table items replica identity full, alter note set storage external; create temporary table shown (r jsonb)");
-        Self { job, replicas, source, prefix, registry: Registry::start(None), project: Project::default(), rng }
+        source.admin(
+            "alter table items replica identity full, alter note set storage external; create \
+             temporary table shown (r jsonb)",
+        );
+        Self {
+            job,
+            replicas,
+            source,
+            prefix,
+            registry: Registry::start(None),
+            project: Project::default(),
+            rng,
+        }
     }
 
     /// Returns once the snapshot has begun, so that later changes are streamed.
     fn start_debezium(&self) -> Program {
         self.source.admin("insert into marks default values");
-        Program::debezium(&self.prefix, &self.registry, &reading_postgres(&self.source))
+        Program::debezium(
+            &self.prefix,
+            &self.registry,
+            &reading_postgres(&self.source),
+        )
     }
 
     /// Runs statements, in transactions of different lengths.
     fn change(&mut self) {
         let mut script = "begin".to_owned();
-        for table in TABLES.iter().cycle().take(TABLES.len() * self.job.statements) {
-            let end = if self.rng.u8(..5) == 0 { "; commit; begin" } else { "" };
-            script += &format!("; {}{end}", table.statement(&mut self.rng, self.job.statements as u64 / 3));
+        for table in TABLES
+            .iter()
+            .cycle()
+            .take(TABLES.len() * self.job.statements)
+        {
+            let end = if self.rng.u8(..5) == 0 {
+                "; commit; begin"
+            } else {
+                ""
+            };
+            script += &format!(
+                "; {}{end}",
+                table.statement(&mut self.rng, self.job.statements as u64 / 3)
+            );
         }
         self.source.admin(&format!("{script}; commit"));
     }
 
     /// Waits until Kafka has the events of all statements so far.
     fn await_events(&self, debezium: &mut Program) {
-        assert_eq!(self.source.admin("insert into marks default values returning id"), [debezium.line()]);
+        assert_eq!(
+            self.source
+                .admin("insert into marks default values returning id"),
+            [debezium.line()]
+        );
     }
 
     /// The newest epoch of one pipeline.
@@ -117,18 +182,31 @@ impl<'a> Run<'a> {
 
     fn configure(&self, follow: bool) -> PathBuf {
         let pipelines = FORMATS.map(|format| {
-            let mut keys = json!({ "table": format!("{format}_${{each}}"), "deleted": "__deleted" });
+            let mut keys =
+                json!({ "table": format!("{format}_${{each}}"), "deleted": "__deleted" });
             let mut decoding = "format: connect-json".to_owned();
             if format == "avro" {
-                (keys["version"], decoding) = ("__version".into(), format!("{}, metadata: {{ version: __version }}", self.registry.keys()));
+                (keys["version"], decoding) = (
+                    "__version".into(),
+                    format!(
+                        "{}, metadata: {{ version: __version }}",
+                        self.registry.keys()
+                    ),
+                );
             }
             let topic = format!("{}.public.${{each}}.{format}", self.prefix);
-            let source = Kafka::shared().source(&format!("topics: ['{topic}'], changes: debezium, follow: {follow}, {decoding}"));
-            let sinks: Vec<_> =
-                self.replicas.iter().map(|replica| format!("{}: {{ {} }}", replica.name(), replica.sink(keys.clone()))).collect();
+            let source = Kafka::shared().source(&format!(
+                "topics: ['{topic}'], changes: debezium, follow: {follow}, {decoding}"
+            ));
+            let sinks: Vec<_> = self
+                .replicas
+                .iter()
+                .map(|replica| format!("{}: {{ {} }}", replica.name(), replica.sink(keys.clone())))
+                .collect();
             format!(
-                "{format}: {{ each: {:?}, source: {{ {source} }}, lanes: 2, sinks: {{ {} }}, checkpoint: {{ interval: 200ms }}, \
-                 restart: {{ backoff: 100ms, max_backoff: 1s }} }}",
+                "{format}: {{ each: {:?}, source: {{ {source} }}, lanes: 2, sinks: {{ {} }}, \
+                 checkpoint: {{ interval: 200ms }}, restart: {{ backoff: 100ms, max_backoff: 1s \
+                 }} }}",
                 TABLES.map(|table| table.name),
                 sinks.join(", ")
             )
@@ -147,8 +225,10 @@ impl<'a> Run<'a> {
         self.await_events(debezium);
         let (config, before) = (self.configure(true), self.decisions());
         let mut host = Host::start(&config, &["--pipeline", "avro-items"]);
-        host.runs_until("a commit is owed", async || pause().await && self.decisions() > before && is_owed(&config, "avro-items").await)
-            .await;
+        host.runs_until("a commit is owed", async || {
+            pause().await && self.decisions() > before && is_owed(&config, "avro-items").await
+        })
+        .await;
         self.change();
         assert!(host.kill().await);
         for replica in self.replicas {
@@ -160,9 +240,18 @@ impl<'a> Run<'a> {
     async fn catch_up_and_compare(&self) -> String {
         self.configure(false);
         let log = self.project.run(0).await;
-        for (replica, table) in self.replicas.iter().flat_map(|replica| TABLES.iter().map(move |table| (replica, table))) {
+        for (replica, table) in self
+            .replicas
+            .iter()
+            .flat_map(|replica| TABLES.iter().map(move |table| (replica, table)))
+        {
             for copy in FORMATS.map(|format| format!("{format}_{}", table.name)) {
-                assert_eq!(table.differences(&self.source, &replica.rows(&copy)), [""; 0], "{copy} at {}", replica.name());
+                assert_eq!(
+                    table.differences(&self.source, &replica.rows(&copy)),
+                    [""; 0],
+                    "{copy} at {}",
+                    replica.name()
+                );
             }
         }
         log

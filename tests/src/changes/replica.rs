@@ -1,4 +1,5 @@
-//! The targets of the Debezium [`Job`](super::job::Job). Another sink joins it with one `impl Replica`.
+//! The targets of the Debezium [`Job`](super::job::Job). Another sink joins it with one
+//! `impl Replica`.
 
 use std::cell::RefCell;
 use std::io::BufRead as _;
@@ -20,7 +21,8 @@ pub trait Replica {
     /// Creates an empty copy of a table, perhaps with a column `__version` for 64-bit versions.
     fn create(&self, name: &str, table: &Table, has_version: bool);
 
-    /// Its sink, as the contents of a YAML flow mapping. `keys` has `table`, `deleted`, and perhaps `version`.
+    /// Its sink, as the contents of a YAML flow mapping. `keys` has `table`, `deleted`, and perhaps
+    /// `version`.
     fn sink(&self, keys: Value) -> String;
 
     /// A table's rows as JSON objects, with values that PostgreSQL can read. Bytes may be base64.
@@ -45,7 +47,10 @@ impl Default for Postgres {
     fn default() -> Self {
         let db = Database::default();
         db.sql(TYPES);
-        Self { db, holder: RefCell::default() }
+        Self {
+            db,
+            holder: RefCell::default(),
+        }
     }
 }
 
@@ -56,7 +61,15 @@ impl Replica for Postgres {
     }
 
     fn create(&self, name: &str, table: &Table, has_version: bool) {
-        self.db.sql(&format!("create table {name} ({}{})", table.definition(), if has_version { ", __version bigint" } else { "" }));
+        self.db.sql(&format!(
+            "create table {name} ({}{})",
+            table.definition(),
+            if has_version {
+                ", __version bigint"
+            } else {
+                ""
+            }
+        ));
     }
 
     fn sink(&self, mut keys: Value) -> String {
@@ -69,11 +82,17 @@ impl Replica for Postgres {
     }
 
     async fn hold_commits(&self, name: &str) {
-        self.holder.borrow_mut().insert(Session::connect(&self.db.url)).run(&format!("begin; select from {name} for update"));
+        self.holder
+            .borrow_mut()
+            .insert(Session::connect(&self.db.url))
+            .run(&format!("begin; select from {name} for update"));
     }
 
     async fn lose_transactions(&self) {
-        self.db.sessions("case when datname = current_database() and application_name like 'weir%' then pg_terminate_backend(pid) end");
+        self.db.sessions(
+            "case when datname = current_database() and application_name like 'weir%' then \
+             pg_terminate_backend(pid) end",
+        );
         self.db.roll_back_by_hand().await;
         self.holder.take();
     }
@@ -87,7 +106,11 @@ impl Replica for Emulator {
     }
 
     fn create(&self, name: &str, table: &Table, has_version: bool) {
-        let all = table.columns.iter().map(|(name, kind, _)| (*name, *kind)).chain(has_version.then_some(("__version", "bigint")));
+        let all = table
+            .columns
+            .iter()
+            .map(|(name, kind, _)| (*name, *kind))
+            .chain(has_version.then_some(("__version", "bigint")));
         let columns = all.enumerate().map(|(index, (name, kind))| {
             let kind = match kind {
                 "bigint" | "boolean" => kind,
@@ -97,19 +120,35 @@ impl Replica for Emulator {
             };
             json!({ "name": name, "type": kind, "nullable": index >= table.keys })
         });
-        let (columns, keys, sequence) = (columns.collect::<Value>(), &table.names()[..table.keys], has_version.then_some("__version"));
+        let (columns, keys, sequence) = (
+            columns.collect::<Value>(),
+            &table.names()[..table.keys],
+            has_version.then_some("__version"),
+        );
         let spec = json!({ "db": "shop", "table": name, "key_type": "UNIQUE", "keys": keys, "sequence": sequence, "columns": columns });
-        self.client.create_table(&serde_json::from_value(spec).unwrap()).unwrap();
+        self.client
+            .create_table(&serde_json::from_value(spec).unwrap())
+            .unwrap();
     }
 
     fn sink(&self, mut keys: Value) -> String {
         let server = json!({ "fe": [self.fe()], "database": "shop", "user": "root", "settle": 1 });
-        keys.as_object_mut().unwrap().extend(server.as_object().unwrap().clone());
-        format!("plugin: doris, config: {keys}, grant: {{ http: {} }}", self.grants())
+        keys.as_object_mut()
+            .unwrap()
+            .extend(server.as_object().unwrap().clone());
+        format!(
+            "plugin: doris, config: {keys}, grant: {{ http: {} }}",
+            self.grants()
+        )
     }
 
     fn rows(&self, name: &str) -> Vec<String> {
-        self.client.row_stream("shop", name).unwrap().lines().map(Result::unwrap).collect()
+        self.client
+            .row_stream("shop", name)
+            .unwrap()
+            .lines()
+            .map(Result::unwrap)
+            .collect()
     }
 
     async fn hold_commits(&self, _name: &str) {

@@ -12,7 +12,11 @@ use crate::project::Project;
 /// Runs a command, and returns its output. The error has its messages.
 pub fn outcome(command: &mut Command) -> anyhow::Result<String> {
     let output = command.output()?;
-    ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    ensure!(
+        output.status.success(),
+        "{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
     Ok(String::from_utf8(output.stdout)?.trim().to_owned())
 }
 
@@ -21,41 +25,65 @@ impl Cluster {
     pub fn submit(&self, project: &Project) -> Command {
         let weir = paths::binary("weir");
         let mut command = self.client(&weir);
-        command.args(["flink", "submit"]).arg(project.join("weir.yaml"));
-        command.arg("--checkpoints").arg(project.folder("checkpoints")).arg("--jar").arg(paths::connector());
+        command
+            .args(["flink", "submit"])
+            .arg(project.join("weir.yaml"));
+        command
+            .arg("--checkpoints")
+            .arg(project.folder("checkpoints"))
+            .arg("--jar")
+            .arg(paths::connector());
         // The workers are the binary under test, and find the plugins that the host has compiled.
-        command.arg(format!("--option=binary={}", weir.display())).arg(format!("--option=cache={}", paths::compiled().display()));
+        command
+            .arg(format!("--option=binary={}", weir.display()))
+            .arg(format!("--option=cache={}", paths::compiled().display()));
         command
     }
 
     /// `weir flink revert`, likewise.
     pub fn revert(&self, project: &Project, pipeline: &str) -> Command {
         let mut command = self.client(&paths::binary("weir"));
-        command.args(["flink", "revert", pipeline, "--yes", "--config"]).arg(project.join("weir.yaml"));
+        command
+            .args(["flink", "revert", pipeline, "--yes", "--config"])
+            .arg(project.join("weir.yaml"));
         command
     }
 
     /// Stops a job with a savepoint, and returns the savepoint's path.
     pub fn stop(&self, job: &str, drains: bool) -> anyhow::Result<String> {
-        let path = self.trigger(job, "stop", &json!({ "targetDirectory": self.savepoints(), "drain": drains }))?;
+        let path = self.trigger(
+            job,
+            "stop",
+            &json!({ "targetDirectory": self.savepoints(), "drain": drains }),
+        )?;
         self.reaches(job, "FINISHED").map(|()| path)
     }
 
     /// The same, but the job goes on.
     pub fn savepoint(&self, job: &str) -> anyhow::Result<String> {
-        self.trigger(job, "savepoints", &json!({ "target-directory": self.savepoints() }))
+        self.trigger(
+            job,
+            "savepoints",
+            &json!({ "target-directory": self.savepoints() }),
+        )
     }
 
     /// Returns the path of its last checkpoint, if it has one.
     pub fn cancel(&self, job: &str) -> anyhow::Result<Option<String>> {
         ureq::patch(self.url(&format!("jobs/{job}"))).send_empty()?;
         self.reaches(job, "CANCELED")?;
-        Ok(self.get(&format!("jobs/{job}/checkpoints"))["latest"]["completed"]["external_path"].as_str().map(str::to_owned))
+        Ok(
+            self.get(&format!("jobs/{job}/checkpoints"))["latest"]["completed"]["external_path"]
+                .as_str()
+                .map(str::to_owned),
+        )
     }
 
     /// Waits for a state of a job.
     pub fn reaches(&self, job: &str, state: &str) -> anyhow::Result<()> {
-        self.until(&format!("the job is {state}"), || Ok((self.get(&format!("jobs/{job}/status"))["status"] == state).then_some(())))
+        self.until(&format!("the job is {state}"), || {
+            Ok((self.get(&format!("jobs/{job}/status"))["status"] == state).then_some(()))
+        })
     }
 
     /// The latest exceptions of a job, as text.
@@ -70,10 +98,21 @@ impl Cluster {
     /// Retries while the job restarts.
     fn trigger(&self, job: &str, action: &str, request: &Value) -> anyhow::Result<String> {
         self.until("the job has a savepoint", || {
-            let trigger = body(ureq::post(self.url(&format!("jobs/{job}/{action}"))).send(request.to_string()));
-            let Some(trigger) = trigger["request-id"].as_str() else { return Ok(None) };
-            let status = || Some(self.get(&format!("jobs/{job}/savepoints/{trigger}"))).filter(|now| now["status"]["id"] == "COMPLETED");
-            Ok(self.until("the savepoint ends", || Ok(status()))?["operation"]["location"].as_str().map(str::to_owned))
+            let trigger = body(
+                ureq::post(self.url(&format!("jobs/{job}/{action}"))).send(request.to_string()),
+            );
+            let Some(trigger) = trigger["request-id"].as_str() else {
+                return Ok(None);
+            };
+            let status = || {
+                Some(self.get(&format!("jobs/{job}/savepoints/{trigger}")))
+                    .filter(|now| now["status"]["id"] == "COMPLETED")
+            };
+            Ok(
+                self.until("the savepoint ends", || Ok(status()))?["operation"]["location"]
+                    .as_str()
+                    .map(str::to_owned),
+            )
         })
     }
 }

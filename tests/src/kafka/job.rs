@@ -55,10 +55,14 @@ impl Job {
         let mut broker_kills = 0;
         for kill in 0..kills {
             // Each kill has its own share of the orders, so it finds the host at work.
-            let label = run.feed(&lines[lines.len() * kill / kills..lines.len() * (kill + 1) / kills]);
+            let label =
+                run.feed(&lines[lines.len() * kill / kills..lines.len() * (kill + 1) / kills]);
             let loads = run.emulator.loads_begun().await;
             run.kafka.end(&label, true);
-            host.runs_until("the host writes", async || run.emulator.loads_begun().await > loads).await;
+            host.runs_until("the host writes", async || {
+                run.emulator.loads_begun().await > loads
+            })
+            .await;
             tokio::time::sleep(moments.within(KILL_WITHIN)).await;
             if (2 * kill + 1) * self.broker_kills >= (2 * broker_kills + 1) * kills {
                 run.outage(1 + broker_kills % self.brokers, &mut host).await;
@@ -69,11 +73,19 @@ impl Job {
             }
         }
         run.finish(host).await;
-        let marked = std::fs::read_to_string(run.config.with_extension("log")).unwrap().matches("without a marker").count();
-        let Comparison { found, missing, duplicated } = run.compare().await;
+        let marked = std::fs::read_to_string(run.config.with_extension("log"))
+            .unwrap()
+            .matches("without a marker")
+            .count();
+        let Comparison {
+            found,
+            missing,
+            duplicated,
+        } = run.compare().await;
         format!(
-            "{} read, {found} visible in each of kafka, doris and files, {missing} missing, {duplicated} duplicated; {} kills of the host, \
-             {broker_kills} of a broker (of {}); {marked} missing markers written again; no transaction left open",
+            "{} read, {found} visible in each of kafka, doris and files, {missing} missing, \
+             {duplicated} duplicated; {} kills of the host, {broker_kills} of a broker (of {}); \
+             {marked} missing markers written again; no transaction left open",
             self.orders,
             kills - broker_kills,
             self.brokers
@@ -84,27 +96,59 @@ impl Job {
 impl Run {
     async fn new(brokers: usize, epoch_records: usize) -> Self {
         let kafka = Kafka::start(&["--brokers", &brokers.to_string()]);
-        let (input, output, project) = (kafka.topic(PARTITIONS), kafka.topic(4), Project::default());
+        let (input, output, project) =
+            (kafka.topic(PARTITIONS), kafka.topic(4), Project::default());
         let emulator = Emulator::start(&project.folder("doris")).await;
-        emulator.create_table("shop", PIPELINE, ORDERS_COLUMNS).await;
+        emulator
+            .create_table("shop", PIPELINE, ORDERS_COLUMNS)
+            .await;
         project.folder("out");
         let source = kafka.source(&format!("topics: [{input}], format: json, follow: true"));
-        let others = Orders::new(&source, &format!("interval: 200ms, records: {epoch_records}")).yaml(&emulator);
-        let config = project.config(&paths::plugins(), &format!("{others}    kafka: {{ {} }}", kafka.sink(&format!("topic: {output}"))));
+        let others = Orders::new(
+            &source,
+            &format!("interval: 200ms, records: {epoch_records}"),
+        )
+        .yaml(&emulator);
+        let config = project.config(
+            &paths::plugins(),
+            &format!(
+                "{others}    kafka: {{ {} }}",
+                kafka.sink(&format!("topic: {output}"))
+            ),
+        );
         set_lanes(&config, 3);
-        Self { kafka, input, output, emulator, config, project, written: Records::default() }
+        Self {
+            kafka,
+            input,
+            output,
+            emulator,
+            config,
+            project,
+            written: Records::default(),
+        }
     }
 
     /// Writes orders into an open transaction, behind an aborted one. An order's timestamp is its
     /// number.
     fn feed(&mut self, orders: &[&str]) -> String {
-        let never = (0..PARTITIONS).map(|partition| Record { partition, ..Record::of(orders[0]) });
-        self.kafka.end(&self.kafka.write_open(&self.input, never), false);
-        let records = (self.written.len() as usize..).zip(orders).map(|(number, order)| {
-            self.written.add(order.as_bytes());
-            let key = number % KEYS;
-            Record { partition: key as i32 % PARTITIONS, key: Some(key.to_string()), timestamp: number as i64, ..Record::of(order) }
+        let never = (0..PARTITIONS).map(|partition| Record {
+            partition,
+            ..Record::of(orders[0])
         });
+        self.kafka
+            .end(&self.kafka.write_open(&self.input, never), false);
+        let records = (self.written.len() as usize..)
+            .zip(orders)
+            .map(|(number, order)| {
+                self.written.add(order.as_bytes());
+                let key = number % KEYS;
+                Record {
+                    partition: key as i32 % PARTITIONS,
+                    key: Some(key.to_string()),
+                    timestamp: number as i64,
+                    ..Record::of(order)
+                }
+            });
         self.kafka.write_open(&self.input, records)
     }
 
@@ -119,13 +163,22 @@ impl Run {
     }
 
     async fn await_all(&self, host: &mut Host) {
-        host.runs_until("the host catches up", async || self.emulator.visible_rows("shop", PIPELINE).await >= self.written.len()).await;
+        host.runs_until("the host catches up", async || {
+            self.emulator.visible_rows("shop", PIPELINE).await >= self.written.len()
+        })
+        .await;
     }
 
     /// A last run that does not follow reads the rest, and ends once everything is settled.
     async fn finish(&self, mut host: Host) {
         host.kill().await;
-        std::fs::write(&self.config, std::fs::read_to_string(&self.config).unwrap().replace("follow: true", "follow: false")).unwrap();
+        std::fs::write(
+            &self.config,
+            std::fs::read_to_string(&self.config)
+                .unwrap()
+                .replace("follow: true", "follow: false"),
+        )
+        .unwrap();
         let end = Host::start(&self.config, &[]).wait().await;
         assert_eq!(end.code, Some(0), "{}", end.log);
     }
@@ -134,22 +187,49 @@ impl Run {
     async fn compare(&self) -> Comparison {
         let [mut kafka, mut doris, mut files] = [(); 3].map(|()| self.written.same_hashes());
         let consume = format!(
-            "consumer.ConsoleConsumer --topic {} --from-beginning --isolation-level read_committed --timeout-ms 20000",
+            "consumer.ConsoleConsumer --topic {} --from-beginning --isolation-level \
+             read_committed --timeout-ms 20000",
             self.output
         );
         kafka.add_lines(self.kafka.tool(&consume, "").as_bytes());
-        self.emulator.add_visible("shop", PIPELINE, &mut doris).await;
+        self.emulator
+            .add_visible("shop", PIPELINE, &mut doris)
+            .await;
         files.add_folder(&self.project.join("out"), None);
         let compared = [kafka, doris, files].map(|shown| self.written.compare(&shown));
-        assert_eq!(compared, [Comparison { found: self.written.len(), missing: 0, duplicated: 0 }; 3], "kafka, doris, files");
+        assert_eq!(
+            compared,
+            [Comparison {
+                found: self.written.len(),
+                missing: 0,
+                duplicated: 0
+            }; 3],
+            "kafka, doris, files"
+        );
         let mut newest = HashMap::new();
         self.kafka.scan(&self.output, |_, record| {
-            assert!(newest.insert(record.key.unwrap().to_vec(), record.timestamp) < Some(record.timestamp), "out of order: {record:?}");
+            assert!(
+                newest.insert(record.key.unwrap().to_vec(), record.timestamp)
+                    < Some(record.timestamp),
+                "out of order: {record:?}"
+            );
         });
         let listed = self.kafka.tool("TransactionsCommand list", "");
-        let open: Vec<&str> = listed.lines().filter(|line| line.contains("Ongoing") || line.contains("Prepare")).collect();
-        assert!(open.is_empty() && listed.contains("CompleteCommit"), "{open:?}");
-        assert_eq!((self.emulator.unfinished().await, temporary_files(&self.project.join("out")).len()), (0, 0));
+        let open: Vec<&str> = listed
+            .lines()
+            .filter(|line| line.contains("Ongoing") || line.contains("Prepare"))
+            .collect();
+        assert!(
+            open.is_empty() && listed.contains("CompleteCommit"),
+            "{open:?}"
+        );
+        assert_eq!(
+            (
+                self.emulator.unfinished().await,
+                temporary_files(&self.project.join("out")).len()
+            ),
+            (0, 0)
+        );
         compared[0]
     }
 }

@@ -22,7 +22,12 @@ pub struct Pipe<'a> {
 impl<'a> Pipe<'a> {
     /// Makes the topics.
     pub fn new(kafka: &'a Kafka) -> Self {
-        Self { kafka, input: kafka.topic(1), output: kafka.topic(1), project: Project::default() }
+        Self {
+            kafka,
+            input: kafka.topic(1),
+            output: kafka.topic(1),
+            project: Project::default(),
+        }
     }
 
     /// Writes the configuration, with more keys of the source.
@@ -32,7 +37,8 @@ impl<'a> Pipe<'a> {
 
     /// The source, with more keys.
     pub fn source(&self, keys: &str) -> String {
-        self.kafka.source(&format!("topics: [{}], {keys}", self.input))
+        self.kafka
+            .source(&format!("topics: [{}], {keys}", self.input))
     }
 
     /// The sink, with more keys.
@@ -64,7 +70,11 @@ impl<'a> Pipe<'a> {
 
     /// The committed values of the output, which are numbers.
     pub fn numbers(&self) -> Vec<u32> {
-        self.kafka.values(&self.output).iter().map(|value| value.parse().unwrap()).collect()
+        self.kafka
+            .values(&self.output)
+            .iter()
+            .map(|value| value.parse().unwrap())
+            .collect()
     }
 
     /// Waits until the output shows `records` records.

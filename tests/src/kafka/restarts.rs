@@ -21,13 +21,24 @@ impl Drop for Load<'_> {
     }
 }
 
-/// Panics unless one host runs throughout, and each record arrives once and in order. Returns a line
-/// for people.
+/// Panics unless one host runs throughout, and each record arrives once and in order. Returns a
+/// line for people.
 pub fn run(rounds: usize) -> String {
-    let kafka = Kafka::start(&["--brokers", "3", "min.insync.replicas=2", "transaction.state.log.min.isr=2"]);
+    let kafka = Kafka::start(&[
+        "--brokers",
+        "3",
+        "min.insync.replicas=2",
+        "transaction.state.log.min.isr=2",
+    ]);
     let pipe = Pipe::new(&kafka);
-    [&pipe.input, &pipe.output].into_iter().for_each(|topic| kafka.grow(topic, PARTITIONS as i32));
-    let config = pipe.config_of(&pipe.source("discover_every: 1s"), &pipe.sink("partition_by: source"), "lanes: 2");
+    [&pipe.input, &pipe.output]
+        .into_iter()
+        .for_each(|topic| kafka.grow(topic, PARTITIONS as i32));
+    let config = pipe.config_of(
+        &pipe.source("discover_every: 1s"),
+        &pipe.sink("partition_by: source"),
+        "lanes: 2",
+    );
     let (is_loaded, written) = (AtomicBool::new(true), AtomicU32::new(0));
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let mut host = runtime.block_on(async { Host::start(&config, &[]) });
@@ -36,7 +47,10 @@ pub fn run(rounds: usize) -> String {
         scope.spawn(|| {
             while is_loaded.load(Ordering::Relaxed) {
                 let first = written.load(Ordering::Relaxed);
-                let record = |number: u32| Record { partition: (number % PARTITIONS) as i32, ..Record::of(number) };
+                let record = |number: u32| Record {
+                    partition: (number % PARTITIONS) as i32,
+                    ..Record::of(number)
+                };
                 kafka.write(&pipe.input, (first..first + 120).map(record));
                 written.store(first + 120, Ordering::Relaxed);
                 std::thread::sleep(Duration::from_millis(100));
@@ -51,12 +65,20 @@ pub fn run(rounds: usize) -> String {
         host.terminate();
         host.wait().await
     });
-    assert!(end.code == Some(0) && !end.log.contains("abandon"), "{}", end.log);
+    assert!(
+        end.code == Some(0) && !end.log.contains("abandon"),
+        "{}",
+        end.log
+    );
     let output = kafka.read(&pipe.output);
-    let differs = input.iter().zip(&output).find(|(read, copied)| read != copied);
+    let differs = input
+        .iter()
+        .zip(&output)
+        .find(|(read, copied)| read != copied);
     assert_eq!((output.len(), differs), (input.len(), None));
     format!(
-        "{} records arrived once and in order, across {rounds} rolling restarts of three brokers and {rounds} of the cluster",
+        "{} records arrived once and in order, across {rounds} rolling restarts of three brokers \
+         and {rounds} of the cluster",
         input.len()
     )
 }
@@ -66,20 +88,39 @@ async fn restart(pipe: &Pipe<'_>, host: &mut Host, written: &AtomicU32, rounds: 
     let mut goes_on = async || {
         // Each partition must deliver a record that is written from now on.
         let from = written.load(Ordering::Relaxed) + 120;
-        let is_new = |record: &&Record| record.value.as_ref().is_some_and(|value| value.parse::<u32>().unwrap() >= from);
-        let has_all =
-            |output: &[Record]| (0..PARTITIONS).all(|index| output.iter().filter(is_new).any(|new| new.partition == index as i32));
+        let is_new = |record: &&Record| {
+            record
+                .value
+                .as_ref()
+                .is_some_and(|value| value.parse::<u32>().unwrap() >= from)
+        };
+        let has_all = |output: &[Record]| {
+            (0..PARTITIONS).all(|index| {
+                output
+                    .iter()
+                    .filter(is_new)
+                    .any(|new| new.partition == index as i32)
+            })
+        };
         await_output(pipe, host, has_all).await;
     };
     goes_on().await;
-    for [one_by_one, all_at_once] in [["stop", "kill"], ["kill", "stop"]].into_iter().cycle().take(rounds) {
+    for [one_by_one, all_at_once] in [["stop", "kill"], ["kill", "stop"]]
+        .into_iter()
+        .cycle()
+        .take(rounds)
+    {
         for broker in BROKERS.split(' ') {
             pipe.kafka.order(&format!("{one_by_one} {broker}"));
             goes_on().await;
             pipe.kafka.order(&format!("start {broker}"));
             pipe.kafka.await_replicas();
         }
-        for order in [format!("{all_at_once} {BROKERS}"), format!("{all_at_once} 0"), format!("start {ALL_NODES}")] {
+        for order in [
+            format!("{all_at_once} {BROKERS}"),
+            format!("{all_at_once} 0"),
+            format!("start {ALL_NODES}"),
+        ] {
             pipe.kafka.order(&order);
         }
         pipe.kafka.await_replicas();

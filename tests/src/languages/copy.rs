@@ -30,10 +30,17 @@ pub struct Change {
 impl Change {
     /// A third are deletes. A key changes several times in most batches.
     fn new(number: u64) -> Self {
-        let mixed = number.wrapping_mul(0x9E37_79B9_7F4A_7C15).rotate_left(29).wrapping_mul(0xBF58_476D_1CE4_E5B9) >> 32;
+        let mixed = number
+            .wrapping_mul(0x9E37_79B9_7F4A_7C15)
+            .rotate_left(29)
+            .wrapping_mul(0xBF58_476D_1CE4_E5B9)
+            >> 32;
         let id = FIRST_KEY + (mixed % KEYS) as i64;
         let row = json!({ "id": id, "name": format!("Grüße {number}"), "cents": i64::MAX - number as i64 });
-        Self { id, row: (!(mixed / KEYS).is_multiple_of(3)).then_some(row) }
+        Self {
+            id,
+            row: (!(mixed / KEYS).is_multiple_of(3)).then_some(row),
+        }
     }
 
     /// With the mark of deletes.
@@ -44,9 +51,11 @@ impl Change {
     }
 }
 
-/// The pipeline `orders`. Its source, its sink and its other keys are the contents of YAML flow mappings.
+/// The pipeline `orders`. Its source, its sink and its other keys are the contents of YAML flow
+/// mappings.
 pub fn pipeline(source: &str, sink: &str, keys: &str) -> String {
-    let own = "types: { id: long key, name: string, cents: long }, checkpoint: { interval: 300ms }, lanes: 2";
+    let own = "types: { id: long key, name: string, cents: long }, checkpoint: { interval: 300ms \
+               }, lanes: 2";
     format!("orders: {{ source: {{ {source} }}, sinks: {{ out: {{ {sink} }} }}, {own}, {keys} }}")
 }
 
@@ -55,15 +64,23 @@ pub fn table(lines: &str) -> Table {
     let mut table = Table::new();
     for line in lines.lines() {
         let mut row: Value = serde_json::from_str(line).unwrap();
-        row.as_object_mut().unwrap().retain(|name, _| !["_id", "_key"].contains(&name.as_str()));
+        row.as_object_mut()
+            .unwrap()
+            .retain(|name, _| !["_id", "_key"].contains(&name.as_str()));
         assert_eq!(table.insert(row["id"].as_i64().unwrap(), row), None);
     }
     table
 }
 
-/// Gives the source more changes before each start, and kills each host soon after the copy has changed. The last host
-/// does not follow its source, and must leave an equal copy. `config` writes the file for that choice.
-pub async fn stays_equal(kills: u32, config: impl Fn(bool) -> PathBuf, mut write: impl FnMut(&[Change]), rows: impl Fn() -> String) {
+/// Gives the source more changes before each start, and kills each host soon after the copy has
+/// changed. The last host does not follow its source, and must leave an equal copy. `config` writes
+/// the file for that choice.
+pub async fn stays_equal(
+    kills: u32,
+    config: impl Fn(bool) -> PathBuf,
+    mut write: impl FnMut(&[Change]),
+    rows: impl Fn() -> String,
+) {
     let (mut moments, mut wanted) = (Moments::new("kills of a copy"), Table::new());
     for round in 0..u64::from(kills) {
         let changes = Vec::from_iter((round * ROUND..(round + 1) * ROUND).map(Change::new));
@@ -73,7 +90,8 @@ pub async fn stays_equal(kills: u32, config: impl Fn(bool) -> PathBuf, mut write
         }
         write(&changes);
         let (before, mut host) = (rows(), Host::start(&config(true), &[]));
-        host.runs_until("the copy changes", async || rows() != before).await;
+        host.runs_until("the copy changes", async || rows() != before)
+            .await;
         tokio::time::sleep(moments.within(Duration::from_millis(100))).await;
         assert!(host.kill().await, "{}", host.read_log());
     }

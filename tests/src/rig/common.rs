@@ -33,21 +33,36 @@ macro_rules! sink_tests {
 }
 
 /// A repeated commit, a late abort and a second writer change nothing.
-pub async fn records_are_invisible_until_the_commit_and_a_committed_label_is_final(mut rig: Rig<impl Target>) {
+pub async fn records_are_invisible_until_the_commit_and_a_committed_label_is_final(
+    mut rig: Rig<impl Target>,
+) {
     assert_eq!(rig.prepare(&RECORDS).await, []);
     assert_eq!(rig.visible(), [""; 0]);
     assert_ne!(rig.leftovers(), [""; 0]);
-    assert_eq!([rig.commit().await, rig.commit().await], [Committed, AlreadyCommitted]);
+    assert_eq!(
+        [rig.commit().await, rig.commit().await],
+        [Committed, AlreadyCommitted]
+    );
     assert!(!rig.abort().await);
-    assert_eq!(rig.send(&[bare(&RECORDS)]).await.unwrap_err().code(), codes::PLUGIN_CONFLICT);
+    assert_eq!(
+        rig.send(&[bare(&RECORDS)]).await.unwrap_err().code(),
+        codes::PLUGIN_CONFLICT
+    );
     shows(&rig, &RECORDS);
 }
 
 /// An abort can be repeated, and a later commit does not claim success.
-pub async fn an_abort_leaves_nothing_of_a_transaction_that_is_new_open_or_prepared(mut rig: Rig<impl Target>) {
+pub async fn an_abort_leaves_nothing_of_a_transaction_that_is_new_open_or_prepared(
+    mut rig: Rig<impl Target>,
+) {
     assert!(rig.abort().await);
     rig.next_epoch();
-    rig.fill(rig.writer().await, &[bare(&RECORDS)]).await.unwrap().close().await.unwrap();
+    rig.fill(rig.writer().await, &[bare(&RECORDS)])
+        .await
+        .unwrap()
+        .close()
+        .await
+        .unwrap();
     assert!(rig.abort().await);
     rig.next_epoch();
     assert_eq!(rig.prepare(&RECORDS).await, []);
@@ -61,7 +76,10 @@ pub async fn three_commits_at_once_all_succeed(mut rig: Rig<impl Target>) {
     assert_eq!(rig.prepare(&RECORDS).await, []);
     let verdicts = <[_; 3]>::from(tokio::join!(rig.commit(), rig.commit(), rig.commit()));
     assert!(
-        verdicts.contains(&Committed) && verdicts.iter().all(|verdict| [Committed, AlreadyCommitted].contains(verdict)),
+        verdicts.contains(&Committed)
+            && verdicts
+                .iter()
+                .all(|verdict| [Committed, AlreadyCommitted].contains(verdict)),
         "{verdicts:?}"
     );
     shows(&rig, &RECORDS);

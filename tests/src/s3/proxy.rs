@@ -47,7 +47,11 @@ impl Proxy {
             let fault = shared.lock().unwrap()(request);
             handle(&behind, request, fault)
         });
-        Self { server, bucket: bucket.clone(), rule }
+        Self {
+            server,
+            bucket: bucket.clone(),
+            rule,
+        }
     }
 
     /// Like [`Bucket::config`], through the proxy.
@@ -97,18 +101,41 @@ fn handle(bucket: &Bucket, request: &Seen, fault: Option<Fault>) -> Option<Respo
             gate.pass(|| response)
         }
         Some(Fault::IgnoreConditions) => {
-            let etag = bucket.run(Call::put(&request.key(), request.body.clone())).etag;
-            Some(Response { headers: vec![("etag".to_owned(), etag)], ..answer(200, "") })
+            let etag = bucket
+                .run(Call::put(&request.key(), request.body.clone()))
+                .etag;
+            Some(Response {
+                headers: vec![("etag".to_owned(), etag)],
+                ..answer(200, "")
+            })
         }
     }
 }
 
 /// `None` while the store is down.
 fn forward(bucket: &Bucket, seen: &Seen) -> Option<Response> {
-    let method = [Method::Get, Method::Put, Method::Post, Method::Delete].into_iter().find(|method| method.name() == seen.method).unwrap();
-    let headers = seen.headers.iter().filter(|(name, _)| name != "expect").cloned().collect();
+    let method = [Method::Get, Method::Put, Method::Post, Method::Delete]
+        .into_iter()
+        .find(|method| method.name() == seen.method)
+        .unwrap();
+    let headers = seen
+        .headers
+        .iter()
+        .filter(|(name, _)| name != "expect")
+        .cloned()
+        .collect();
     let server = bucket.client.bucket().server().clone();
-    bucket.transport.exchange(&Request { method, server, path: seen.path.clone(), headers, body: seen.body.clone(), is_login: false }).ok()
+    bucket
+        .transport
+        .exchange(&Request {
+            method,
+            server,
+            path: seen.path.clone(),
+            headers,
+            body: seen.body.clone(),
+            is_login: false,
+        })
+        .ok()
 }
 
 /// Holds requests until the test opens it. Its clones are the same gate.
@@ -140,14 +167,26 @@ impl Gate {
         let waiting = counts.arrived;
         counts.is_open = true;
         changed.notify_all();
-        assert!(!changed.wait_timeout_while(counts, PATIENCE, |counts| counts.finished < waiting).unwrap().1.timed_out());
+        assert!(
+            !changed
+                .wait_timeout_while(counts, PATIENCE, |counts| counts.finished < waiting)
+                .unwrap()
+                .1
+                .timed_out()
+        );
     }
 
     /// If the gate never opens, the request is lost.
     fn pass(&self, then: impl FnOnce() -> Option<Response>) -> Option<Response> {
         let (counts, changed) = self.0.as_ref();
         counts.lock().unwrap().arrived += 1;
-        let is_open = changed.wait_timeout_while(counts.lock().unwrap(), PATIENCE * 2, |counts| !counts.is_open).unwrap().0.is_open;
+        let is_open = changed
+            .wait_timeout_while(counts.lock().unwrap(), PATIENCE * 2, |counts| {
+                !counts.is_open
+            })
+            .unwrap()
+            .0
+            .is_open;
         let response = if is_open { then() } else { None };
         counts.lock().unwrap().finished += 1;
         changed.notify_all();

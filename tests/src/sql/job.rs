@@ -29,20 +29,32 @@ pub struct Job {
 impl Job {
     /// Panics unless each table has each order once, and nothing is left open. Returns a line for
     /// people.
-    pub async fn run<P: Product>(self, db: &Database<P>, server: &mut Served, modes: &[&str]) -> String {
-        let Self { orders, rate, host_kills, server_stops } = self;
+    pub async fn run<P: Product>(
+        self,
+        db: &Database<P>,
+        server: &mut Served,
+        modes: &[&str],
+    ) -> String {
+        let Self {
+            orders,
+            rate,
+            host_kills,
+            server_stops,
+        } = self;
         let (project, mut moments) = (Project::default(), Moments::new(P::PLUGIN));
         let sinks = create_tables(db, modes);
         let configure = |rate: &str, interval: &str| {
             let pipeline = format!(
-                "orders: {{ source: {{ generate: {{ records: {orders}, splits: 2, {rate} }} }}, lanes: 2, sinks: {{ {sinks} }}, \
-                 checkpoint: {{ interval: {interval} }}, restart: {{ backoff: 100ms, max_backoff: 500ms }} }}"
+                "orders: {{ source: {{ generate: {{ records: {orders}, splits: 2, {rate} }} }}, \
+                 lanes: 2, sinks: {{ {sinks} }}, checkpoint: {{ interval: {interval} }}, restart: \
+                 {{ backoff: 100ms, max_backoff: 500ms }} }}"
             );
             project.config(&paths::plugins(), &pipeline)
         };
         let config = configure(&format!("rate: {rate}"), "50ms");
         let mut host = Host::start(&config, &[]);
-        host.runs_until("the first commit", async || db.count(modes[0]) > 0).await;
+        host.runs_until("the first commit", async || db.count(modes[0]) > 0)
+            .await;
         let (mut stops, mut interrupted) = (0, 0);
         for kill in 1..=host_kills {
             if stops * host_kills < kill * server_stops {
@@ -74,10 +86,14 @@ impl Job {
             db.assert_exactly_once(table, orders).await;
         }
         // This binds only the soak. A few random kills may all miss, so the first one is aimed.
-        assert!(interrupted >= host_kills / 10, "only {interrupted} kills came between a precommit and its commit");
+        assert!(
+            interrupted >= host_kills / 10,
+            "only {interrupted} kills came between a precommit and its commit"
+        );
         format!(
-            "{orders} orders once in each of the modes {}; {host_kills} kills of the host ({interrupted} left a prepared or staged \
-             transaction), {stops} crashes of {:?}; no transaction left open",
+            "{orders} orders once in each of the modes {}; {host_kills} kills of the host \
+             ({interrupted} left a prepared or staged transaction), {stops} crashes of {:?}; no \
+             transaction left open",
             modes.join(", "),
             db.product
         )
@@ -100,8 +116,15 @@ fn create_tables<P: Product>(db: &Database<P>, modes: &[&str]) -> String {
 }
 
 async fn await_new_commit<P: Product>(db: &Database<P>, host: &mut Host) {
-    let new = format!("{} where state = 'committed' and began_at > '{}'", P::LABELS, db.admin("select current_timestamp(6)")[0]);
-    host.runs_until("a new transaction is committed", async || db.count(&new) > 0).await;
+    let new = format!(
+        "{} where state = 'committed' and began_at > '{}'",
+        P::LABELS,
+        db.admin("select current_timestamp(6)")[0]
+    );
+    host.runs_until("a new transaction is committed", async || {
+        db.count(&new) > 0
+    })
+    .await;
 }
 
 /// Leaves the host frozen at a moment when a transaction is prepared or staged.
@@ -114,5 +137,9 @@ async fn freeze_before_a_commit(db: &Database<impl Product>, host: &Host) {
         }
         is_caught
     };
-    eventually("the host is frozen between a precommit and its commit", is_caught).await;
+    eventually(
+        "the host is frozen between a precommit and its commit",
+        is_caught,
+    )
+    .await;
 }

@@ -47,12 +47,18 @@ pub struct Table<D> {
 impl<D: Holder> Table<D> {
     /// `keys` go into the sink's config.
     pub fn of(holder: D, keys: &Value) -> Self {
-        Self { holder, keys: keys.clone() }
+        Self {
+            holder,
+            keys: keys.clone(),
+        }
     }
 
     /// A new table with the columns [`NOTES`], which is named after its mode.
     pub fn notes(holder: D, mode: &str) -> Self {
-        Self { keys: holder.db().table(mode, NOTES, mode), holder }
+        Self {
+            keys: holder.db().table(mode, NOTES, mode),
+            holder,
+        }
     }
 
     /// The rows, sorted, as the server's client shows them.
@@ -61,7 +67,11 @@ impl<D: Holder> Table<D> {
     }
 
     fn select(&self, as_json: bool) -> Vec<String> {
-        D::Product::rows(self.holder.db(), self.config()["table"].as_str().unwrap(), as_json)
+        D::Product::rows(
+            self.holder.db(),
+            self.config()["table"].as_str().unwrap(),
+            as_json,
+        )
     }
 }
 
@@ -73,7 +83,10 @@ impl<D: Holder> Target for Table<D> {
     }
 
     fn grants(&self) -> Grants {
-        Grants { tcp: vec![self.holder.db().config(&self.keys).1.parse().unwrap()], ..Grants::default() }
+        Grants {
+            tcp: vec![self.holder.db().config(&self.keys).1.parse().unwrap()],
+            ..Grants::default()
+        }
     }
 
     fn visible(&self) -> Vec<String> {
@@ -90,7 +103,13 @@ impl<D: Holder> States for Table<D> {
 
     /// The state in the label's row; empty if no row is visible.
     fn state_of(&self, label: &str) -> String {
-        self.holder.db().admin(&format!("select state from {} where label = '{label}'", D::Product::LABELS)).concat()
+        self.holder
+            .db()
+            .admin(&format!(
+                "select state from {} where label = '{label}'",
+                D::Product::LABELS
+            ))
+            .concat()
     }
 }
 
@@ -104,7 +123,15 @@ pub fn project() -> Project {
 /// Runs `weir check --connect`, and returns all that it prints.
 pub async fn check(sink: &str, passes: bool) -> String {
     let project = project();
-    let end = weir(&project.quick_config(JSON_FILE, sink, ""), &["check", "--connect"]).await;
-    assert_eq!(end.code, Some(if passes { 0 } else { 8 }), "{sink}: {end:?}");
+    let end = weir(
+        &project.quick_config(JSON_FILE, sink, ""),
+        &["check", "--connect"],
+    )
+    .await;
+    assert_eq!(
+        end.code,
+        Some(if passes { 0 } else { 8 }),
+        "{sink}: {end:?}"
+    );
     end.stdout + &end.stderr
 }

@@ -22,12 +22,18 @@ use super::{Reply, Request, State};
 pub(super) struct Server(Option<(oneshot::Sender<()>, JoinHandle<()>)>);
 
 impl Server {
-    pub(super) fn start(state: Arc<Mutex<State>>, released: watch::Sender<()>) -> (Self, SocketAddr) {
+    pub(super) fn start(
+        state: Arc<Mutex<State>>,
+        released: watch::Sender<()>,
+    ) -> (Self, SocketAddr) {
         let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         listener.set_nonblocking(true).unwrap();
         let (address, (stop, stopped)) = (listener.local_addr().unwrap(), oneshot::channel());
         let thread = std::thread::spawn(move || {
-            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+            let runtime = tokio::runtime::Builder::new_current_thread()
+                .enable_all()
+                .build()
+                .unwrap();
             runtime.spawn(listen(listener, state, released));
             let _ = runtime.block_on(stopped);
         });
@@ -44,13 +50,20 @@ impl Drop for Server {
     }
 }
 
-async fn listen(listener: std::net::TcpListener, state: Arc<Mutex<State>>, released: watch::Sender<()>) {
+async fn listen(
+    listener: std::net::TcpListener,
+    state: Arc<Mutex<State>>,
+    released: watch::Sender<()>,
+) {
     let listener = TcpListener::from_std(listener).unwrap();
     loop {
         // A client that is killed while it connects fails one call.
-        let Ok((socket, _)) = listener.accept().await else { continue };
+        let Ok((socket, _)) = listener.accept().await else {
+            continue;
+        };
         let (state, released) = (state.clone(), released.clone());
-        let service = service_fn(move |request| answer(request, state.clone(), released.subscribe()));
+        let service =
+            service_fn(move |request| answer(request, state.clone(), released.subscribe()));
         tokio::spawn(http1::Builder::new().serve_connection(TokioIo::new(socket), service));
     }
 }
@@ -63,9 +76,21 @@ async fn answer(
 ) -> io::Result<Response<Full<Bytes>>> {
     match (request.method(), request.uri().path()) {
         (&Method::HEAD, _) => return response(405, &[], ""),
-        (&Method::GET, "/count") => return response(200, &[], format!("{}\n", state.lock().unwrap().lines().count())),
+        (&Method::GET, "/count") => {
+            return response(
+                200,
+                &[],
+                format!("{}\n", state.lock().unwrap().lines().count()),
+            );
+        }
         (&Method::GET, _) => {
-            let lines: Vec<u8> = state.lock().unwrap().lines().flat_map(|line| line.iter().chain(b"\n")).copied().collect();
+            let lines: Vec<u8> = state
+                .lock()
+                .unwrap()
+                .lines()
+                .flat_map(|line| line.iter().chain(b"\n"))
+                .copied()
+                .collect();
             return response(200, &[], lines);
         }
         _ => {}
@@ -76,7 +101,11 @@ async fn answer(
     match reply {
         Reply::Accept | Reply::Discard => response(200, &[], ""),
         Reply::DropAnswer => Err(io::ErrorKind::ConnectionAborted.into()),
-        Reply::Hold => released.changed().await.map_err(io::Error::other).and_then(|()| response(200, &[], "")),
+        Reply::Hold => released
+            .changed()
+            .await
+            .map_err(io::Error::other)
+            .and_then(|()| response(200, &[], "")),
         Reply::Answer(status, headers, body) => response(status, &headers, body),
     }
 }
@@ -85,24 +114,49 @@ async fn answer(
 async fn read(request: hyper::Request<Incoming>) -> io::Result<Request> {
     let (head, body) = request.into_parts();
     let mut body = Vec::from(body.collect().await.map_err(io::Error::other)?.to_bytes());
-    if head.headers.get("content-encoding").is_some_and(|encoding| encoding == "gzip") {
+    if head
+        .headers
+        .get("content-encoding")
+        .is_some_and(|encoding| encoding == "gzip")
+    {
         let packed = std::mem::take(&mut body);
         GzDecoder::new(packed.as_slice()).read_to_end(&mut body)?;
     }
-    let in_header = head.headers.get("idempotency-key").and_then(|key| key.to_str().ok());
-    let in_query = head.uri.query().and_then(|query| query.split('&').find_map(|pair| pair.strip_prefix("key=")));
-    let headers = head.headers.iter().map(|(name, value)| (name.to_string(), String::from_utf8_lossy(value.as_bytes()).into_owned()));
+    let in_header = head
+        .headers
+        .get("idempotency-key")
+        .and_then(|key| key.to_str().ok());
+    let in_query = head
+        .uri
+        .query()
+        .and_then(|query| query.split('&').find_map(|pair| pair.strip_prefix("key=")));
+    let headers = head.headers.iter().map(|(name, value)| {
+        (
+            name.to_string(),
+            String::from_utf8_lossy(value.as_bytes()).into_owned(),
+        )
+    });
     Ok(Request {
         method: head.method.to_string(),
         path: head.uri.to_string(),
         headers: headers.collect(),
-        key: in_header.or(in_query).map(|key| key.trim_matches('"').to_owned()),
+        key: in_header
+            .or(in_query)
+            .map(|key| key.trim_matches('"').to_owned()),
         body,
         at: Instant::now(),
     })
 }
 
-fn response(status: u16, headers: &[(&str, String)], body: impl Into<Bytes>) -> io::Result<Response<Full<Bytes>>> {
-    let head = headers.iter().fold(Response::builder().status(status), |head, (name, value)| head.header(*name, value.as_str()));
+fn response(
+    status: u16,
+    headers: &[(&str, String)],
+    body: impl Into<Bytes>,
+) -> io::Result<Response<Full<Bytes>>> {
+    let head = headers
+        .iter()
+        .fold(Response::builder().status(status), |head, (name, value)| {
+            head.header(*name, value.as_str())
+        });
     head.body(Full::new(body.into())).map_err(io::Error::other)
 }

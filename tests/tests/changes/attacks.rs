@@ -18,20 +18,38 @@ const SOFT: &str = "__deleted boolean, primary key (id)";
 async fn the_repair_of_an_insert_comes_before_a_later_delete_of_its_partition() {
     let stream = Stream::hard(1);
     let doris = Emulator::start(&stream.project.folder("doris")).await;
-    doris.create("t", &Table { name: "t", keys: 1, columns: &[("id", "bigint", &[]), ("v", "text", &[])] }, false);
+    doris.create(
+        "t",
+        &Table {
+            name: "t",
+            keys: 1,
+            columns: &[("id", "bigint", &[]), ("v", "text", &[])],
+        },
+        false,
+    );
     // Without a version, only the order can keep the row away.
     let sink = doris.sink(json!({ "table": "t", "deleted": "__deleted" }));
     let config = stream.configure_with("metadata: {}, follow: true", &sink, "");
     doris.hold_commits("t").await;
     stream.send(0, 1, &[("c", 1, "old"), ("c", 2, "stays")]);
     let mut host = Host::start(&config, &[]);
-    host.runs_until("the inserts are decided", async || doris.unfinished().await > 0 && is_owed(&config, "copy").await).await;
+    host.runs_until("the inserts are decided", async || {
+        doris.unfinished().await > 0 && is_owed(&config, "copy").await
+    })
+    .await;
     stream.send(0, 2, &[("d", 1, "")]);
     assert!(host.kill().await);
     doris.lose_transactions().await;
     stream.configure_with("metadata: {}", &sink, "");
-    says(&stream.project.run(0).await, &["repairing a lost transaction"]);
-    assert!(matches!(&doris.rows("t")[..], [row] if row.contains("stays")), "{:?}", doris.rows("t"));
+    says(
+        &stream.project.run(0).await,
+        &["repairing a lost transaction"],
+    );
+    assert!(
+        matches!(&doris.rows("t")[..], [row] if row.contains("stays")),
+        "{:?}",
+        doris.rows("t")
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -59,10 +77,13 @@ async fn a_changed_primary_key_moves_its_row_in_any_order() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_old_row_of_a_wider_key_stays_unless_a_map_deletes_it() {
-    let map =
-        "steps: [map: 'old = del(.old); if old != null && old.v != .v { gone = .; gone.v = old.v; gone.__deleted = true; . = [gone, .] }']";
+    let map = "steps: [map: 'old = del(.old); if old != null && old.v != .v { gone = .; gone.v = \
+               old.v; gone.__deleted = true; . = [gone, .] }']";
     let with_before = "tombstones: skip, metadata: { version: version, before: old }";
-    for (source, steps, rows) in [("tombstones: skip", "", &["1|a", "1|b"][..]), (with_before, map, &["1|b"])] {
+    for (source, steps, rows) in [
+        ("tombstones: skip", "", &["1|a", "1|b"][..]),
+        (with_before, map, &["1|b"]),
+    ] {
         let stream = Stream::new(1, "primary key (id, v)");
         stream.send(0, 1, &[("c", 1, "a"), ("c", 2, "a"), ("d", 2, "a")]);
         Kafka::shared()
@@ -75,14 +96,22 @@ async fn the_old_row_of_a_wider_key_stays_unless_a_map_deletes_it() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_stream_follows_the_snapshot_and_a_second_snapshot_removes_no_row() {
     let stream = Stream::hard(1);
-    stream.db.sql("drop table t; create table t (shop text, item bigint, count int, version bigint, primary key (shop, item))");
+    stream.db.sql(
+        "drop table t; create table t (shop text, item bigint, count int, version bigint, primary \
+         key (shop, item))",
+    );
     let events = recorded("json-with-schema.jsonl", "stock");
     let north_again = events[0].clone();
     for (events, north) in [(events, "north|1|6"), (vec![north_again], "north|1|5")] {
         Kafka::shared().write_bytes(&stream.topic, events);
         stream.configure("format: connect-json", "");
         stream.project.run(0).await;
-        assert_eq!(stream.db.admin("select shop, item, count from t order by 1, 2"), ["east|1|1", "east|2|2", north]);
+        assert_eq!(
+            stream
+                .db
+                .admin("select shop, item, count from t order by 1, 2"),
+            ["east|1|1", "east|2|2", north]
+        );
     }
 }
 
@@ -96,13 +125,24 @@ async fn after_partitions_are_added_the_newer_change_wins_and_the_log_warns() {
     stream.run("", "").await;
     stream.send(0, 2, &[("u", 1, "old")]);
     let log = stream.project.run(0).await;
-    assert_eq!((stream.rows(), log.matches("has grown from 1 to 2 partitions").count()), (vec!["1|new".to_owned()], 1), "{log}");
+    assert_eq!(
+        (
+            stream.rows(),
+            log.matches("has grown from 1 to 2 partitions").count()
+        ),
+        (vec!["1|new".to_owned()], 1),
+        "{log}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_topic_that_is_made_again_stops_and_then_its_versions_continue_by_time() {
     let stream = Stream::hard(1);
-    stream.send(0, 1, &[("c", 2, "deleted in the gap"), ("c", 1, "a"), ("u", 1, "b")]);
+    stream.send(
+        0,
+        1,
+        &[("c", 2, "deleted in the gap"), ("c", 1, "a"), ("u", 1, "b")],
+    );
     stream.run("", "").await;
     stream.send(0, 2, &[("d", 2, "")]);
     Kafka::shared().delete(&stream.topic);
@@ -110,7 +150,10 @@ async fn a_topic_that_is_made_again_stops_and_then_its_versions_continue_by_time
     stream.send(0, 3, &[("u", 1, "new")]);
     let (log, abandon) = stream.stop().await;
     says(&log, &["kafka-topic-replaced"]);
-    assert_eq!(stream.run(&abandon, "").await, ["1|new", "2|deleted in the gap"]);
+    assert_eq!(
+        stream.run(&abandon, "").await,
+        ["1|new", "2|deleted in the gap"]
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -122,26 +165,68 @@ async fn a_truncate_stops_and_the_advice_of_its_error_gives_the_right_table() {
     let (log, abandon) = stream.stop().await;
     says(&log, &["change-truncate"]);
     assert_eq!(stream.run(&abandon, "").await.len(), 4);
-    stream.db.sql(&log.split('`').find(|quoted| quoted.starts_with("DELETE")).unwrap().replace('…', "t"));
+    stream.db.sql(
+        &log.split('`')
+            .find(|quoted| quoted.starts_with("DELETE"))
+            .unwrap()
+            .replace('…', "t"),
+    );
     assert_eq!(stream.rows(), ["3|after", "4|after"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_dead_letter_leaves_the_old_row_and_with_its_version_cannot_undo_a_newer_change() {
-    let stream = Stream::new(1, "primary key (id), constraint short check (length(v) < 5)");
-    let (dead, keys) = (stream.project.folder("dead"), format!("dead_letter: {{ {} }}", pipeline::letters_into_files()));
-    stream.send(0, 1, &[("c", 1, "old"), ("c", 2, "old"), ("u", 1, "too long"), ("u", 2, "too long"), ("u", 2, "new")]);
+    let stream = Stream::new(
+        1,
+        "primary key (id), constraint short check (length(v) < 5)",
+    );
+    let (dead, keys) = (
+        stream.project.folder("dead"),
+        format!("dead_letter: {{ {} }}", pipeline::letters_into_files()),
+    );
+    stream.send(
+        0,
+        1,
+        &[
+            ("c", 1, "old"),
+            ("c", 2, "old"),
+            ("u", 1, "too long"),
+            ("u", 2, "too long"),
+            ("u", 2, "new"),
+        ],
+    );
     stream.send(0, 1, &[("u", 1, "__debezium_unavailable_value")]);
-    assert_eq!(stream.run(&format!("abandon: ['incomplete:{}']", stream.topic), &keys).await, ["1|old", "2|new"]);
+    assert_eq!(
+        stream
+            .run(&format!("abandon: ['incomplete:{}']", stream.topic), &keys)
+            .await,
+        ["1|old", "2|new"]
+    );
     let mut letters = letters::in_folder(&dead);
     let incomplete = letters.pop().unwrap();
-    says(&incomplete.0.to_string(), &["change-incomplete", r#"\"op\":\"u\""#, r#""key":"{\"id\":1}""#]);
+    says(
+        &incomplete.0.to_string(),
+        &[
+            "change-incomplete",
+            r#"\"op\":\"u\""#,
+            r#""key":"{\"id\":1}""#,
+        ],
+    );
     stream.db.sql("alter table t drop constraint short");
-    stream.project.write("again.jsonl", letters.iter().flat_map(|letter| [letter.value(), b"\n".to_vec()].concat()).collect::<Vec<_>>());
+    stream.project.write(
+        "again.jsonl",
+        letters
+            .iter()
+            .flat_map(|letter| [letter.value(), b"\n".to_vec()].concat())
+            .collect::<Vec<_>>(),
+    );
     let mut sink = Stream::keys();
     sink["mode"] = "upsert".into();
-    let again =
-        format!("again: {{ source: {{ file: {{ path: again.jsonl, format: json }} }}, sinks: {{ db: {{ {} }} }} }}", stream.db.sink(&sink));
+    let again = format!(
+        "again: {{ source: {{ file: {{ path: again.jsonl, format: json }} }}, sinks: {{ db: {{ {} \
+         }} }} }}",
+        stream.db.sink(&sink)
+    );
     stream.project.config(&weir_tests::paths::steps(), &again);
     stream.project.run(0).await;
     assert_eq!(stream.rows(), ["1|too long", "2|new"]);

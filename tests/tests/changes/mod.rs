@@ -24,7 +24,15 @@ use weir_tests::project::Project;
 async fn a_real_debezium_gives_equal_tables_through_kills_and_lost_transactions() {
     let project = Project::default();
     let doris = Emulator::start(&project.folder("doris")).await;
-    println!("{}", Job { kills: 2, statements: 120 }.run(&[&Postgres::default(), &doris]).await);
+    println!(
+        "{}",
+        Job {
+            kills: 2,
+            statements: 120
+        }
+        .run(&[&Postgres::default(), &doris])
+        .await
+    );
 }
 
 /// A topic of Debezium's envelopes, and the pipeline `copy` into the table `t`.
@@ -38,8 +46,14 @@ impl Stream {
     /// `columns` come after `id`, `v` and `version`.
     fn new(partitions: i32, columns: &str) -> Self {
         let db = Database::default();
-        db.sql(&format!("create table t (id int, v text, version bigint, {columns})"));
-        Self { topic: Kafka::shared().topic(partitions), db, project: Project::default() }
+        db.sql(&format!(
+            "create table t (id int, v text, version bigint, {columns})"
+        ));
+        Self {
+            topic: Kafka::shared().topic(partitions),
+            db,
+            project: Project::default(),
+        }
     }
 
     fn hard(partitions: i32) -> Self {
@@ -68,11 +82,22 @@ impl Stream {
     }
 
     fn configure_with(&self, source: &str, sink: &str, keys: &str) -> PathBuf {
-        let usual = [("format", "json"), ("changes", "debezium"), ("metadata", "{ version: version }"), ("follow", "false")];
-        let usual: String = usual.iter().filter(|(key, _)| !source.contains(key)).map(|(key, value)| format!("{key}: {value}, ")).collect();
+        let usual = [
+            ("format", "json"),
+            ("changes", "debezium"),
+            ("metadata", "{ version: version }"),
+            ("follow", "false"),
+        ];
+        let usual: String = usual
+            .iter()
+            .filter(|(key, _)| !source.contains(key))
+            .map(|(key, value)| format!("{key}: {value}, "))
+            .collect();
         let source = Kafka::shared().source(&format!("topics: [{}], {usual}{source}", self.topic));
-        let pipeline =
-            format!("copy: {{ source: {{ {source} }}, sinks: {{ db: {{ {sink} }} }}, checkpoint: {{ interval: 100ms }}, {keys} }}");
+        let pipeline = format!(
+            "copy: {{ source: {{ {source} }}, sinks: {{ db: {{ {sink} }} }}, checkpoint: {{ \
+             interval: 100ms }}, {keys} }}"
+        );
         self.project.config(&paths::steps(), &pipeline)
     }
 
@@ -87,7 +112,11 @@ impl Stream {
     async fn stop(&self) -> (String, String) {
         self.configure("", "");
         let log = self.project.run(5).await;
-        let advice = log.rsplit('`').find(|quoted| quoted.starts_with("abandon: ")).unwrap().to_owned();
+        let advice = log
+            .rsplit('`')
+            .find(|quoted| quoted.starts_with("abandon: "))
+            .unwrap()
+            .to_owned();
         (log, advice)
     }
 

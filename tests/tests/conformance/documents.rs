@@ -1,6 +1,7 @@
 //! The target of `faithless-copy`: rows under keys. It refuses a row with a negative quantity.
 //!
-//! A connection carries one line: a verb, and a tab before each item. An item is `ACTION KEY VERSION ROW`.
+//! A connection carries one line: a verb, and a tab before each item. An item is
+//! `ACTION KEY VERSION ROW`.
 //!
 //! | verb | answer |
 //! | --- | --- |
@@ -34,7 +35,10 @@ struct Store {
 
 impl Documents {
     pub(crate) async fn start() -> Self {
-        let (store, listener) = (Arc::<Mutex<Store>>::default(), TcpListener::bind("127.0.0.1:0").await.unwrap());
+        let (store, listener) = (
+            Arc::<Mutex<Store>>::default(),
+            TcpListener::bind("127.0.0.1:0").await.unwrap(),
+        );
         let address = listener.local_addr().unwrap();
         let accepting = tokio::spawn(async move {
             while let Ok((client, _)) = listener.accept().await {
@@ -46,7 +50,10 @@ impl Documents {
 
     /// The key `read` of a verification.
     pub(crate) fn read(&self) -> String {
-        format!("read: [bash, -c, 'exec 3<>/dev/tcp/127.0.0.1/{} && echo all >&3 && cat <&3']", self.address.port())
+        format!(
+            "read: [bash, -c, 'exec 3<>/dev/tcp/127.0.0.1/{} && echo all >&3 && cat <&3']",
+            self.address.port()
+        )
     }
 }
 
@@ -62,7 +69,10 @@ async fn serve(client: TcpStream, store: Arc<Mutex<Store>>) -> Option<()> {
     client.read_line(&mut line).await.ok()?;
     let words: Vec<&str> = line.strip_suffix('\n')?.split('\t').collect();
     let answer = store.lock().unwrap().answer(words[0], &words[1..]);
-    client.write_all(format!("{answer}\n").as_bytes()).await.ok()
+    client
+        .write_all(format!("{answer}\n").as_bytes())
+        .await
+        .ok()
 }
 
 impl Store {
@@ -77,14 +87,24 @@ impl Store {
                 self.tasks.push(succeeds);
                 (self.tasks.len() - 1).to_string()
             }
-            "await" => if self.tasks[items[0].parse::<usize>().unwrap()] { "succeeded" } else { "failed" }.to_owned(),
+            "await" => if self.tasks[items[0].parse::<usize>().unwrap()] {
+                "succeeded"
+            } else {
+                "failed"
+            }
+            .to_owned(),
             _ => Vec::from_iter(self.rows.values().map(|(_, row)| row.as_str())).join("\n"),
         }
     }
 
     fn apply(&mut self, item: &str) -> &'static str {
-        let [action, key, version, row] = item.splitn(4, ' ').collect::<Vec<_>>()[..] else { panic!("{item}") };
-        let (version, stored) = (version.parse().unwrap(), self.rows.get(key).map(|(version, _)| *version));
+        let [action, key, version, row] = item.splitn(4, ' ').collect::<Vec<_>>()[..] else {
+            panic!("{item}")
+        };
+        let (version, stored) = (
+            version.parse().unwrap(),
+            self.rows.get(key).map(|(version, _)| *version),
+        );
         match action {
             _ if is_refused(item) => return "refused",
             _ if stored.is_some_and(|stored| stored > version) => {}

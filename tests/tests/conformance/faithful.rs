@@ -19,11 +19,25 @@ use weir_tests::sql::{self, MODES, Product as _};
 use weir_tests::valkey::{LIST, Valkey};
 use weir_tests::webhook::Webhook;
 
-use crate::conformance::verification::{AWKWARD, REPLAYS, WISHES, components, sender_cases, sink_cases, verify};
+use crate::conformance::verification::{
+    AWKWARD, REPLAYS, WISHES, components, sender_cases, sink_cases, verify,
+};
 use crate::s3_plugin::stores;
 
-/// What this file, `steps.rs` and the tests in `languages/` test. A component that is missing here fails a test below.
-const PLUGINS: &[&str] = &["clickhouse", "doris", "doris-decoupled", "file", "http", "iceberg", "kafka", "mysql", "postgres", "s3"];
+/// What this file, `steps.rs` and the tests in `languages/` test. A component that is missing here
+/// fails a test below.
+const PLUGINS: &[&str] = &[
+    "clickhouse",
+    "doris",
+    "doris-decoupled",
+    "file",
+    "http",
+    "iceberg",
+    "kafka",
+    "mysql",
+    "postgres",
+    "s3",
+];
 const EXAMPLES: &[&str] = &[
     "boto3-python",
     "count-rust",
@@ -49,23 +63,53 @@ const READ_FILES: &str = r#"read: [find, out, -name, "orders-*", -exec, cat, "{}
 async fn passes(plugin: &Path, project: &Project, config: &str, not_applicable: &[&str]) {
     let reads = config.lines().any(|line| line.starts_with("read:"));
     let config = project.write("verify.yaml", config);
-    let run = verify(&[plugin.to_str().unwrap(), "--config", config.to_str().unwrap(), "--json"]).await;
+    let run = verify(&[
+        plugin.to_str().unwrap(),
+        "--config",
+        config.to_str().unwrap(),
+        "--json",
+    ])
+    .await;
     let skipped = run.cases("not-applicable");
     assert_eq!(run.cases("failed"), [""; 0], "{run:#?}");
-    let others: Vec<&str> =
-        skipped.iter().map(String::as_str).filter(|case| !REPLAYS.contains(case) && !WISHES[1..].contains(case)).collect();
+    let others: Vec<&str> = skipped
+        .iter()
+        .map(String::as_str)
+        .filter(|case| !REPLAYS.contains(case) && !WISHES[1..].contains(case))
+        .collect();
     assert_eq!(others, not_applicable, "{run:#?}");
     let all = sink_cases().await;
-    assert_eq!(run.cases("passed").len() + skipped.len(), all.len(), "{run:#?}");
-    assert_eq!((run.code, run.report()["counted"].as_bool()), (Some(0), Some(true)), "{run:#?}");
-    assert!(run.not_checked().iter().all(|what| !what.starts_with("a record with")), "{run:#?}");
+    assert_eq!(
+        run.cases("passed").len() + skipped.len(),
+        all.len(),
+        "{run:#?}"
+    );
+    assert_eq!(
+        (run.code, run.report()["counted"].as_bool()),
+        (Some(0), Some(true)),
+        "{run:#?}"
+    );
+    assert!(
+        run.not_checked()
+            .iter()
+            .all(|what| !what.starts_with("a record with")),
+        "{run:#?}"
+    );
     assert_eq!(run.report()["compared"], reads, "{run:#?}");
     // The suite has seen the plugin's way to its target, be it files, sockets or HTTP.
     for points in ["writes", "answers"] {
         let report = run.report();
-        let notes = report["cases"].as_array().unwrap().iter().filter_map(|case| case["notes"].as_array()).flatten();
+        let notes = report["cases"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .filter_map(|case| case["notes"].as_array())
+            .flatten();
         let mut notes = notes.map(|note| note.as_str().unwrap());
-        assert!(notes.any(|note| note.starts_with("interrupted commit at") && note.ends_with(points)), "{run:#?}");
+        assert!(
+            notes.any(|note| note.starts_with("interrupted commit at") && note.ends_with(points)),
+            "{run:#?}"
+        );
     }
 }
 
@@ -73,9 +117,19 @@ async fn passes(plugin: &Path, project: &Project, config: &str, not_applicable: 
 async fn passes_as_sender(plugin: &str, project: &Project, config: &str) -> String {
     let config = project.write("verify.yaml", config);
     let run = verify(&[plugin, "--config", config.to_str().unwrap(), "--json"]).await;
-    assert_eq!((run.cases("failed"), run.cases("not-applicable"), run.code), (vec![], vec![], Some(0)), "{run:#?}");
+    assert_eq!(
+        (run.cases("failed"), run.cases("not-applicable"), run.code),
+        (vec![], vec![], Some(0)),
+        "{run:#?}"
+    );
     let passed = run.cases("passed");
-    assert!(sender_cases().await.iter().all(|case| passed.contains(case)), "{run:#?}");
+    assert!(
+        sender_cases()
+            .await
+            .iter()
+            .all(|case| passed.contains(case)),
+        "{run:#?}"
+    );
     assert_eq!(run.report()["compared"], true, "{run:#?}");
     run.stdout
 }
@@ -84,10 +138,16 @@ async fn file(input: &str, more: &str, not_applicable: &[&str]) {
     let project = Project::default();
     project.folder("out");
     let config = format!(
-        "config: {{ directory: /out, prefix: orders{more} }}\ngrant: {{ folders: {{ /out: ./out }} }}\nlimits: {{ memory: 64MiB, call: 30s }}\n\
-         input: {input}\n{READ_FILES}\n"
+        "config: {{ directory: /out, prefix: orders{more} }}\ngrant: {{ folders: {{ /out: ./out \
+         }} }}\nlimits: {{ memory: 64MiB, call: 30s }}\ninput: {input}\n{READ_FILES}\n"
     );
-    passes(&paths::plugins().join("file.wasm"), &project, &config, not_applicable).await;
+    passes(
+        &paths::plugins().join("file.wasm"),
+        &project,
+        &config,
+        not_applicable,
+    )
+    .await;
     let left: Vec<String> = weir_tests::compare::temporary_files(&project.join("out"));
     assert_eq!(left, [""; 0], "the suite leaves transactions behind");
 }
@@ -109,7 +169,12 @@ async fn the_file_sink_with_lines() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_file_sink_with_bytes() {
-    file("{ format: opaque }", "", &["records-with-and-without-line-feeds-are-taken"]).await;
+    file(
+        "{ format: opaque }",
+        "",
+        &["records-with-and-without-line-feeds-are-taken"],
+    )
+    .await;
 }
 
 /// `keys` has more keys of the sink's config.
@@ -117,10 +182,19 @@ async fn http(format: &str, keys: &str) {
     let (project, webhook) = (Project::default(), Webhook::start());
     let read = serde_json::json!(webhook.read_command());
     let (url, grant) = (webhook.url("/orders"), webhook.grant());
-    let config = format!("config: {{ url: '{url}', {keys} }}\n{grant}\ninput: {{ format: {format} }}\nread: {read}\n");
+    let config = format!(
+        "config: {{ url: '{url}', {keys} }}\n{grant}\ninput: {{ format: {format} }}\nread: \
+         {read}\n"
+    );
     let report = passes_as_sender("http", &project, &config).await;
-    assert!(report.contains("interrupted send at 1 of 1 answers"), "{report}");
-    assert!(webhook.keys_with_two_bodies().is_empty(), "a repeat had other bytes");
+    assert!(
+        report.contains("interrupted send at 1 of 1 answers"),
+        "{report}"
+    );
+    assert!(
+        webhook.keys_with_two_bodies().is_empty(),
+        "a repeat had other bytes"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -130,7 +204,11 @@ async fn the_http_sink_with_json() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_http_sink_with_compressed_lines_and_the_key_in_the_query() {
-    http("lines", "max_records: 100, gzip: true, chunked: true, nulls: skip, key: { query: key }").await;
+    http(
+        "lines",
+        "max_records: 100, gzip: true, chunked: true, nulls: skip, key: { query: key }",
+    )
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -138,17 +216,26 @@ async fn the_file_sink_with_parquet() {
     let project = Project::default();
     let (out, columns) = (project.folder("out"), parquet::ORDERS);
     let config = format!(
-        "config: {{ directory: /out, prefix: orders, format: parquet, columns: {columns} }}\ngrant: {{ folders: {{ /out: ./out }} }}\n\
-         limits: {{ memory: 64MiB, call: 30s }}\nread: {:?}\n",
+        "config: {{ directory: /out, prefix: orders, format: parquet, columns: {columns} \
+         }}\ngrant: {{ folders: {{ /out: ./out }} }}\nlimits: {{ memory: 64MiB, call: 30s \
+         }}\nread: {:?}\n",
         Place::folder(&out).read_command()
     );
     passes(&paths::plugins().join("file.wasm"), &project, &config, &[]).await;
-    assert_eq!(weir_tests::compare::temporary_files(&out), [""; 0], "the suite leaves transactions behind");
+    assert_eq!(
+        weir_tests::compare::temporary_files(&out),
+        [""; 0],
+        "the suite leaves transactions behind"
+    );
 }
 
 /// In every dialect of Doris that the sink writes to.
 async fn doris(input: &str, columns: &[(&str, ColumnType)]) {
-    tokio::join!(doris_of("2.1", input, columns), doris_of("4.0", input, columns), doris_of("4.1", input, columns));
+    tokio::join!(
+        doris_of("2.1", input, columns),
+        doris_of("4.0", input, columns),
+        doris_of("4.1", input, columns)
+    );
 }
 
 async fn doris_of(dialect: &str, input: &str, columns: &[(&str, ColumnType)]) {
@@ -171,11 +258,33 @@ read: ["{read}", "{control}", shop, orders]
         control = emulator.control(),
     );
     if dialect == "cloud" {
-        passes_as_sender(paths::plugins().join("doris-decoupled.wasm").to_str().unwrap(), &project, &config).await;
+        passes_as_sender(
+            paths::plugins()
+                .join("doris-decoupled.wasm")
+                .to_str()
+                .unwrap(),
+            &project,
+            &config,
+        )
+        .await;
     } else {
-        passes(&paths::plugins().join("doris.wasm"), &project, &config, if input.contains("records:") { &[AWKWARD] } else { &[] }).await;
+        passes(
+            &paths::plugins().join("doris.wasm"),
+            &project,
+            &config,
+            if input.contains("records:") {
+                &[AWKWARD]
+            } else {
+                &[]
+            },
+        )
+        .await;
     }
-    assert_eq!(emulator.unfinished().await, 0, "the suite leaves transactions behind");
+    assert_eq!(
+        emulator.unfinished().await,
+        0,
+        "the suite leaves transactions behind"
+    );
 }
 
 mod on_decoupled_doris {
@@ -193,7 +302,11 @@ async fn the_doris_sink_with_json() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_doris_sink_with_csv_of_ones_own() {
     let columns = [("id", ColumnType::Bigint), ("note", ColumnType::String)];
-    doris(r#"{ format: csv, columns: [id, note], records: ["1,one", "2,\"two, and more\"", "3,"] }"#, &columns).await;
+    doris(
+        r#"{ format: csv, columns: [id, note], records: ["1,one", "2,\"two, and more\"", "3,"] }"#,
+        &columns,
+    )
+    .await;
 }
 
 /// It stores no records, so it can only be counted.
@@ -201,9 +314,16 @@ async fn the_doris_sink_with_csv_of_ones_own() {
 async fn the_example_that_counts() {
     let project = Project::default();
     project.folder("out");
-    let config = "config: { directory: /out }\ngrant: { folders: { /out: ./out } }\nlimits: { memory: 128MiB, call: 30s }\n\
-                  count: [\"sh\", \"-c\", \"cat out/*.count 2>/dev/null | awk '{ sum += $1 } END { print sum + 0 }'\"]\n";
-    passes(&paths::guests().join("count-rust.wasm"), &project, config, &[]).await;
+    let config = "config: { directory: /out }\ngrant: { folders: { /out: ./out } }\nlimits: { \
+                  memory: 128MiB, call: 30s }\ncount: [\"sh\", \"-c\", \"cat out/*.count \
+                  2>/dev/null | awk '{ sum += $1 } END { print sum + 0 }'\"]\n";
+    passes(
+        &paths::guests().join("count-rust.wasm"),
+        &project,
+        config,
+        &[],
+    )
+    .await;
     let left: Vec<String> = weir_tests::compare::temporary_files(&project.join("out"));
     assert_eq!(left, [""; 0], "the suite leaves transactions behind");
 }
@@ -211,18 +331,46 @@ async fn the_example_that_counts() {
 async fn valkey(language: &str) {
     let (valkey, script) = (Valkey::start(), paths::root().join("scripts/valkey.sh"));
     let read = [script.to_str().unwrap(), "list", &valkey.address, LIST];
-    let config = format!("{}\nread: {read:?}\n", valkey.sink().replace(", grant:", "\ngrant:"));
-    passes(&paths::guests().join(format!("valkey-{language}.wasm")), &Project::default(), &config, &[]).await;
-    assert_eq!(valkey.staged(), [""; 0], "the suite leaves transactions behind");
+    let config = format!(
+        "{}\nread: {read:?}\n",
+        valkey.sink().replace(", grant:", "\ngrant:")
+    );
+    passes(
+        &paths::guests().join(format!("valkey-{language}.wasm")),
+        &Project::default(),
+        &config,
+        &[],
+    )
+    .await;
+    assert_eq!(
+        valkey.staged(),
+        [""; 0],
+        "the suite leaves transactions behind"
+    );
 }
 
 /// `keys` replace the prefix in the sink's config.
 async fn s3(keys: &str, read: impl Fn(&Lake) -> Vec<String>) {
     for store in stores() {
         let lake = Lake::new(store.bucket(), &serde_json::json!({ "settle": "3s" }));
-        let config = format!("config: {}\ngrant: {}\nread: {:?}\n", lake.config, lake.grant, read(&lake));
-        passes(&paths::plugins().join("s3.wasm"), &Project::default(), &config.replace(lake::PREFIX, keys), &[]).await;
-        assert_eq!(lake.leftovers(), [""; 0], "the suite leaves transactions behind");
+        let config = format!(
+            "config: {}\ngrant: {}\nread: {:?}\n",
+            lake.config,
+            lake.grant,
+            read(&lake)
+        );
+        passes(
+            &paths::plugins().join("s3.wasm"),
+            &Project::default(),
+            &config.replace(lake::PREFIX, keys),
+            &[],
+        )
+        .await;
+        assert_eq!(
+            lake.leftovers(),
+            [""; 0],
+            "the suite leaves transactions behind"
+        );
     }
 }
 
@@ -231,7 +379,8 @@ async fn s3(keys: &str, read: impl Fn(&Lake) -> Vec<String>) {
 const COPY_MOVES: &str = "
     create table moves (like orders);
     create function copy_move() returns trigger language plpgsql as $$ begin
-        execute 'insert into moves select id, customer, product, quantity, price, created from weir.' || (
+        execute 'insert into moves select id, customer, product, quantity, price, created from \
+                          weir.' || (
             select distinct relname from pg_locks join pg_class on oid = relation
             where pid = pg_backend_pid() and relname ~ '^stage_' and relkind = 'r');
         return null;
@@ -250,7 +399,10 @@ async fn postgres(mode: &str, format: &str) {
     };
     let query = match format {
         "csv" => format!("copy {table} to stdout csv"),
-        _ => format!("select row_to_json(o) from (select id, customer, product, quantity, price, created::text from {table}) o"),
+        _ => format!(
+            "select row_to_json(o) from (select id, customer, product, quantity, price, \
+             created::text from {table}) o"
+        ),
     };
     passes_at(&db, &keys, format, &["-c", &query]).await;
 }
@@ -261,8 +413,10 @@ async fn mysql(flavor: Flavor, mode: &str) {
     let mut keys = db.table("orders", mysql::ORDERS, mode);
     if mode == "upsert" {
         db.sql(&format!(
-            "create table moves ({}); create trigger copy_move before insert on orders for each row
-             insert into moves values (new.id, new.customer, new.product, new.quantity, new.price, new.created)",
+            "create table moves ({}); create trigger copy_move before insert on orders for each \
+             row
+             insert into moves values (new.id, new.customer, new.product, new.quantity, new.price, \
+             new.created)",
             mysql::ORDERS
         ));
         (keys["trust_triggers"], keys["missing_fields"]) = (true.into(), "default".into());
@@ -272,11 +426,28 @@ async fn mysql(flavor: Flavor, mode: &str) {
 }
 
 /// `read` has the arguments of the server's client.
-async fn passes_at<P: sql::Product>(db: &sql::Database<P>, keys: &serde_json::Value, format: &str, read: &[&str]) {
-    let ((config, address), script) = (db.config(keys), paths::root().join(format!("scripts/{}.sh", P::PLUGIN)));
+async fn passes_at<P: sql::Product>(
+    db: &sql::Database<P>,
+    keys: &serde_json::Value,
+    format: &str,
+    read: &[&str],
+) {
+    let ((config, address), script) = (
+        db.config(keys),
+        paths::root().join(format!("scripts/{}.sh", P::PLUGIN)),
+    );
     let read = [&[script.to_str().unwrap(), "sql", &db.url], read].concat();
-    let config = format!("config: {config}\ngrant: {{ tcp: ['{address}'] }}\ninput: {{ format: {format} }}\nread: {read:?}\n");
-    passes(&paths::plugins().join(format!("{}.wasm", P::PLUGIN)), &Project::default(), &config, &[]).await;
+    let config = format!(
+        "config: {config}\ngrant: {{ tcp: ['{address}'] }}\ninput: {{ format: {format} }}\nread: \
+         {read:?}\n"
+    );
+    passes(
+        &paths::plugins().join(format!("{}.wasm", P::PLUGIN)),
+        &Project::default(),
+        &config,
+        &[],
+    )
+    .await;
     assert_eq!(db.unfinished(), 0, "the suite leaves transactions behind");
 }
 
@@ -285,8 +456,16 @@ mod with_all_plugins {
 
     #[test]
     fn every_plugin_and_every_example_is_put_to_the_test() {
-        assert_eq!(components(&paths::plugins()), PLUGINS, "a shipped plugin is not in this file's lists");
-        assert_eq!(components(&paths::guests()), EXAMPLES, "an example is not in this file's lists");
+        assert_eq!(
+            components(&paths::plugins()),
+            PLUGINS,
+            "a shipped plugin is not in this file's lists"
+        );
+        assert_eq!(
+            components(&paths::guests()),
+            EXAMPLES,
+            "an example is not in this file's lists"
+        );
     }
 
     #[tokio::test(flavor = "multi_thread")]
@@ -304,11 +483,29 @@ mod on_kafka {
     async fn the_kafka_sink() {
         let kafka = Kafka::shared();
         let (brokers, topic) = (&kafka.brokers, kafka.topic(3));
-        let read = [env!("CARGO_BIN_EXE_kafka"), "read", &brokers.join(","), &topic].map(str::to_owned);
-        let config =
-            format!("config: {{ brokers: {brokers:?}, topic: {topic}, timestamp: now }}\ngrant: {{ tcp: {brokers:?} }}\nread: {read:?}\n");
-        passes(&paths::plugins().join("kafka.wasm"), &Project::default(), &config, &[]).await;
-        assert_eq!(kafka.open_labels(&topic), [""; 0], "the suite leaves transactions behind");
+        let read = [
+            env!("CARGO_BIN_EXE_kafka"),
+            "read",
+            &brokers.join(","),
+            &topic,
+        ]
+        .map(str::to_owned);
+        let config = format!(
+            "config: {{ brokers: {brokers:?}, topic: {topic}, timestamp: now }}\ngrant: {{ tcp: \
+             {brokers:?} }}\nread: {read:?}\n"
+        );
+        passes(
+            &paths::plugins().join("kafka.wasm"),
+            &Project::default(),
+            &config,
+            &[],
+        )
+        .await;
+        assert_eq!(
+            kafka.open_labels(&topic),
+            [""; 0],
+            "the suite leaves transactions behind"
+        );
     }
 }
 
@@ -322,7 +519,14 @@ mod on_s3 {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn the_s3_sink_with_parquet() {
-        s3(&format!("prefix: orders, format: parquet, columns: {}", weir_tests::parquet::ORDERS), |lake| lake.place().read_command()).await;
+        s3(
+            &format!(
+                "prefix: orders, format: parquet, columns: {}",
+                weir_tests::parquet::ORDERS
+            ),
+            |lake| lake.place().read_command(),
+        )
+        .await;
     }
 }
 
@@ -333,12 +537,25 @@ mod on_iceberg {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn the_iceberg_sink() {
-        let table = Catalog::shared().table(&serde_json::json!({ "partition_by": ["bucket(2, id)"] }));
+        let table =
+            Catalog::shared().table(&serde_json::json!({ "partition_by": ["bucket(2, id)"] }));
         let servers = table.servers();
-        let (keys, rows) =
-            (table.sink_without_grant(weir_tests::parquet::ORDERS).replace("plugin: iceberg, ", ""), table.engine_url("rows"));
-        let config = format!("{keys}\ngrant: {{ http: {servers:?} }}\nread: [curl, -sf, --noproxy, '*', '{rows}']\n");
-        passes(&paths::plugins().join("iceberg.wasm"), &Project::default(), &config, &[]).await;
+        let (keys, rows) = (
+            table
+                .sink_without_grant(weir_tests::parquet::ORDERS)
+                .replace("plugin: iceberg, ", ""),
+            table.engine_url("rows"),
+        );
+        let config = format!(
+            "{keys}\ngrant: {{ http: {servers:?} }}\nread: [curl, -sf, --noproxy, '*', '{rows}']\n"
+        );
+        passes(
+            &paths::plugins().join("iceberg.wasm"),
+            &Project::default(),
+            &config,
+            &[],
+        )
+        .await;
     }
 }
 
@@ -350,14 +567,32 @@ mod on_clickhouse {
     #[tokio::test(flavor = "multi_thread")]
     async fn the_clickhouse_sink() {
         let (project, server) = (Project::default(), ClickHouse::start());
-        server.sql(&std::fs::read_to_string(paths::root().join("examples/files-to-clickhouse/orders.sql")).unwrap());
+        server.sql(
+            &std::fs::read_to_string(paths::root().join("examples/files-to-clickhouse/orders.sql"))
+                .unwrap(),
+        );
         let (address, query) = (&server.address, "SELECT * FROM orders FORMAT JSONEachRow");
         let config = format!(
-            "config: {{ url: 'http://{address}', table: orders, user: weir, password: {PASSWORD}, max_records: 1000 }}\n\
-             grant: {{ http: ['{address}'] }}\nread: [curl, -sf, --noproxy, '*', -u, 'weir:{PASSWORD}', -d, '{query}', '{address}']\n"
+            "config: {{ url: 'http://{address}', table: orders, user: weir, password: {PASSWORD}, \
+             max_records: 1000 }}\ngrant: {{ http: ['{address}'] }}\nread: [curl, -sf, --noproxy, \
+             '*', -u, 'weir:{PASSWORD}', -d, '{query}', '{address}']\n"
         );
-        let run = verify(&["clickhouse", "--config", project.write("verify.yaml", config).to_str().unwrap(), "--json"]).await;
-        assert_eq!((run.cases("failed"), run.code, run.report()["compared"].as_bool()), (vec![], Some(0), Some(true)), "{run:#?}");
+        let run = verify(&[
+            "clickhouse",
+            "--config",
+            project.write("verify.yaml", config).to_str().unwrap(),
+            "--json",
+        ])
+        .await;
+        assert_eq!(
+            (
+                run.cases("failed"),
+                run.code,
+                run.report()["compared"].as_bool()
+            ),
+            (vec![], Some(0), Some(true)),
+            "{run:#?}"
+        );
     }
 }
 

@@ -1,7 +1,7 @@
 //! The target of `faithless-remote`.
 //!
-//! A connection carries one line: a verb, a space, a label, and for `stage` a tab before each record.
-//! The answer is the label's state before the request.
+//! A connection carries one line: a verb, a space, a label, and for `stage` a tab before each
+//! record. The answer is the label's state before the request.
 //!
 //! | verb | effect on a label that has not ended |
 //! | --- | --- |
@@ -43,7 +43,10 @@ enum State {
 impl Server {
     /// The file gets the visible records, one on each line.
     pub(crate) async fn start(file: &Path) -> Self {
-        let store = Arc::new(Mutex::new(Store { labels: HashMap::new(), visible: File::create(file).unwrap() }));
+        let store = Arc::new(Mutex::new(Store {
+            labels: HashMap::new(),
+            visible: File::create(file).unwrap(),
+        }));
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let accepting = tokio::spawn(async move {
@@ -68,7 +71,10 @@ async fn serve(client: TcpStream, store: Arc<Mutex<Store>>) -> Option<()> {
     let (verb, rest) = line.strip_suffix('\n')?.split_once(' ')?;
     let (label, records) = rest.split_once('\t').unwrap_or((rest, ""));
     let before = store.lock().unwrap().apply(verb, label, records);
-    client.write_all(format!("{before}\n").as_bytes()).await.ok()
+    client
+        .write_all(format!("{before}\n").as_bytes())
+        .await
+        .ok()
 }
 
 impl Store {
@@ -83,7 +89,11 @@ impl Store {
             self.visible.write_all(hidden.as_bytes()).unwrap();
         }
         let next = match (verb, hidden) {
-            ("stage", _) => State::Staged(format!("{}{}\n", hidden.map_or("", String::as_str), records.replace('\t', "\n"))),
+            ("stage", _) => State::Staged(format!(
+                "{}{}\n",
+                hidden.map_or("", String::as_str),
+                records.replace('\t', "\n")
+            )),
             ("note" | "commit", Some(_)) => State::Committed,
             ("abort", _) => State::Aborted,
             _ => return before,

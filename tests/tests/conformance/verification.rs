@@ -48,11 +48,21 @@ pub(crate) struct Verification {
 pub(crate) async fn verify(arguments: &[&str]) -> Verification {
     let mut command = Command::new(paths::binary("weir"));
     command.arg("verify").args(arguments);
-    command.env("NO_COLOR", "1").env_remove("WEIR_LOG").stdin(Stdio::null()).kill_on_drop(true);
+    command
+        .env("NO_COLOR", "1")
+        .env_remove("WEIR_LOG")
+        .stdin(Stdio::null())
+        .kill_on_drop(true);
     let output = tokio::time::timeout(PATIENCE, command.output()).await;
-    let output = output.unwrap_or_else(|_| panic!("weir verify did not end within {PATIENCE:?}")).unwrap();
+    let output = output
+        .unwrap_or_else(|_| panic!("weir verify did not end within {PATIENCE:?}"))
+        .unwrap();
     let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).unwrap();
-    Verification { code: output.status.code(), stdout: text(&output.stdout), stderr: text(&output.stderr) }
+    Verification {
+        code: output.status.code(),
+        stdout: text(&output.stdout),
+        stderr: text(&output.stderr),
+    }
 }
 
 impl Verification {
@@ -64,23 +74,44 @@ impl Verification {
     /// The cases that ended so, in their order.
     pub(crate) fn cases(&self, outcome: &str) -> Vec<String> {
         let report = self.report();
-        let cases = report["cases"].as_array().unwrap_or_else(|| panic!("{self:?}")).iter();
-        cases.filter(|case| case["outcome"] == outcome).map(|case| case["case"].as_str().unwrap().to_owned()).collect()
+        let cases = report["cases"]
+            .as_array()
+            .unwrap_or_else(|| panic!("{self:?}"))
+            .iter();
+        cases
+            .filter(|case| case["outcome"] == outcome)
+            .map(|case| case["case"].as_str().unwrap().to_owned())
+            .collect()
     }
 
     /// The behaviours that the report lists as not checked.
     pub(crate) fn not_checked(&self) -> Vec<String> {
-        self.report()["not_checked"].as_array().unwrap().iter().map(|entry| entry["what"].as_str().unwrap().to_owned()).collect()
+        self.report()["not_checked"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .map(|entry| entry["what"].as_str().unwrap().to_owned())
+            .collect()
     }
 }
 
 pub(crate) async fn sink_cases() -> Vec<String> {
-    all_cases().await.1.into_iter().filter(|name| !name.starts_with(SENDER) && !needs_set_up(name)).collect()
+    all_cases()
+        .await
+        .1
+        .into_iter()
+        .filter(|name| !name.starts_with(SENDER) && !needs_set_up(name))
+        .collect()
 }
 
 /// The cases that run only with `types` or `refused`.
 pub(crate) async fn table_cases() -> Vec<String> {
-    all_cases().await.1.into_iter().filter(|name| needs_set_up(name)).collect()
+    all_cases()
+        .await
+        .1
+        .into_iter()
+        .filter(|name| needs_set_up(name))
+        .collect()
 }
 
 fn needs_set_up(case: &str) -> bool {
@@ -89,7 +120,12 @@ fn needs_set_up(case: &str) -> bool {
 
 /// The cases that only deferred sinks have.
 pub(crate) async fn sender_cases() -> Vec<String> {
-    all_cases().await.1.into_iter().filter(|name| name.starts_with(SENDER)).collect()
+    all_cases()
+        .await
+        .1
+        .into_iter()
+        .filter(|name| name.starts_with(SENDER))
+        .collect()
 }
 
 pub(crate) async fn step_cases() -> Vec<String> {
@@ -100,14 +136,23 @@ pub(crate) async fn step_cases() -> Vec<String> {
 async fn all_cases() -> (Vec<String>, Vec<String>) {
     let listed = verify(&["--list"]).await;
     assert_eq!(listed.code, Some(0), "{listed:?}");
-    listed.stdout.lines().map(str::to_owned).partition(|name| name.starts_with("a-step-"))
+    listed
+        .stdout
+        .lines()
+        .map(str::to_owned)
+        .partition(|name| name.starts_with("a-step-"))
 }
 
 /// The components of a folder, by name.
 pub(crate) fn components(folder: &Path) -> Vec<String> {
-    let files = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    let files = std::fs::read_dir(folder)
+        .unwrap()
+        .map(|entry| entry.unwrap().path());
     let mut names: Vec<String> = files
-        .filter(|path: &PathBuf| path.extension().is_some_and(|extension| extension == "wasm"))
+        .filter(|path: &PathBuf| {
+            path.extension()
+                .is_some_and(|extension| extension == "wasm")
+        })
         .map(|path| path.file_stem().unwrap().to_str().unwrap().to_owned())
         .collect();
     names.sort();

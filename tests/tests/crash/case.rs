@@ -34,13 +34,32 @@ impl Case {
         let mut cases = Vec::new();
         for step in Step::all() {
             let databases = [Database::Sqlite, Database::Postgres];
-            for (database, point) in databases.iter().flat_map(|database| step.points().map(|point| (*database, point))) {
-                let is_tried = |scenario| database == Database::Sqlite || matches!(step, Step::Ledger(_)) || scenario == Scenario::Chain;
-                for (scenario, passes) in step.passed().iter().filter(|(scenario, _)| is_tried(*scenario)) {
+            for (database, point) in databases
+                .iter()
+                .flat_map(|database| step.points().map(|point| (*database, point)))
+            {
+                let is_tried = |scenario| {
+                    database == Database::Sqlite
+                        || matches!(step, Step::Ledger(_))
+                        || scenario == Scenario::Chain
+                };
+                for (scenario, passes) in step
+                    .passed()
+                    .iter()
+                    .filter(|(scenario, _)| is_tried(*scenario))
+                {
                     let last = passes.last().copied();
                     let once = passes.iter().map(|pass| (*pass, false));
                     for (pass, again) in once.chain(last.map(|pass| (pass, true))) {
-                        cases.push(Self { order: cases.len(), database, point, scenario: *scenario, pass, again, is_short: false });
+                        cases.push(Self {
+                            order: cases.len(),
+                            database,
+                            point,
+                            scenario: *scenario,
+                            pass,
+                            again,
+                            is_short: false,
+                        });
                     }
                 }
             }
@@ -49,13 +68,20 @@ impl Case {
         cases
     }
 
-    /// One case for each point and ledger, with the second crash. The points take turns at their scenarios.
+    /// One case for each point and ledger, with the second crash. The points take turns at their
+    /// scenarios.
     fn choose_short(cases: &mut [Self]) {
         let mut by_point = BTreeMap::<_, Vec<&mut Self>>::new();
         for case in cases.iter_mut().filter(|case| case.again) {
-            by_point.entry((case.database.name(), case.point.name)).or_default().push(case);
+            by_point
+                .entry((case.database.name(), case.point.name))
+                .or_default()
+                .push(case);
         }
-        by_point.into_values().enumerate().for_each(|(turn, mut cases)| cases.swap_remove(turn % cases.len()).is_short = true);
+        by_point
+            .into_values()
+            .enumerate()
+            .for_each(|(turn, mut cases)| cases.swap_remove(turn % cases.len()).is_short = true);
     }
 
     /// The name as a test.
@@ -80,7 +106,11 @@ impl Case {
             scenario: self.scenario.name(),
             found: String::new(),
             again: "",
-            outcome: if self.scenario.copies() == 1 { "exactly once" } else { "exactly twice" },
+            outcome: if self.scenario.copies() == 1 {
+                "exactly once"
+            } else {
+                "exactly twice"
+            },
         };
         let result = self.crash_and_go_on(&mut row).await;
         if result.is_err() {
@@ -94,10 +124,21 @@ impl Case {
         let found = Found::look(&rig).await?;
         row.found = found.to_string();
         found.check()?;
-        self.point.check(self.scenario, self.pass, &order, &found, &rig.notes).await?;
+        self.point
+            .check(self.scenario, self.pass, &order, &found, &rig.notes)
+            .await?;
         if self.again {
-            let ended = rig.weir_until(&format!("{}:1", self.point.name), &self.scenario.next(&rig).await?).await;
-            row.again = if ended.crashed() { "crashed" } else { "not passed" };
+            let ended = rig
+                .weir_until(
+                    &format!("{}:1", self.point.name),
+                    &self.scenario.next(&rig).await?,
+                )
+                .await;
+            row.again = if ended.crashed() {
+                "crashed"
+            } else {
+                "not passed"
+            };
             if !ended.crashed() && ended.code != Some(0) {
                 return Err(format!("the restart failed: {ended:?}"));
             }

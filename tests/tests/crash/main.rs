@@ -9,11 +9,16 @@
 //! Modules in reading order: [`point`] lists the points, and the scenarios that pass each;
 //! [`scenario`] is what leads up to the crash; [`case`] is one crash with its restart; [`rig`] the
 //! pipeline and its two targets; [`found`] what a crash leaves, and [`expect`] what it must;
-//! [`kafka`] the same for Kafka, and [`deferred`] for a deferred sink; [`notes`] what a ledger holds
-//! besides its facts; [`window`] the input and files of a window; [`table`] the results;
+//! [`kafka`] the same for Kafka, and [`deferred`] for a deferred sink; [`notes`] what a ledger
+//! holds besides its facts; [`window`] the input and files of a window; [`table`] the results;
 //! [`sources`] reads the sources, so that no step is without points and no point without a step.
 
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test that cannot go on must say so and end")]
+#![allow(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::panic,
+    reason = "a test that cannot go on must say so and end"
+)]
 
 mod case;
 mod deferred;
@@ -55,7 +60,9 @@ fn main() {
     }
     let runtime = Arc::new(tokio::runtime::Runtime::new().unwrap());
     let rows = Arc::new(Mutex::new(Vec::new()));
-    let cases = Case::all().into_iter().map(|case| trial(case, runtime.clone(), rows.clone()));
+    let cases = Case::all()
+        .into_iter()
+        .map(|case| trial(case, runtime.clone(), rows.clone()));
     let on_kafka = kafka::Case::all().into_iter().map(|case| {
         let (runtime, rows) = (runtime.clone(), rows.clone());
         // On the test's own thread, since its Kafka client blocks.
@@ -68,7 +75,12 @@ fn main() {
     let on_sql = sql::trials(&runtime, &rows);
     let on_webhook = deferred::trials(&runtime, &rows);
     let on_s3 = s3::trials(&runtime, &rows);
-    let all = cases.chain(on_kafka).chain(on_sql).chain(on_webhook).chain(on_s3).chain(sources::trials());
+    let all = cases
+        .chain(on_kafka)
+        .chain(on_sql)
+        .chain(on_webhook)
+        .chain(on_s3)
+        .chain(sources::trials());
     let conclusion = libtest_mimic::run(&arguments, all.collect());
     let mut rows = std::mem::take(&mut *rows.lock().unwrap());
     rows.sort_by_key(|row: &Row| row.order);
@@ -76,16 +88,22 @@ fn main() {
     conclusion.exit();
 }
 
-/// The modules in a case's name, by which tests/suites.txt gives it to a suite or to the long tests.
+/// The modules in a case's name, by which tests/suites.txt gives it to a suite or to the long
+/// tests.
 fn modules(is_short: bool, server: &str) -> String {
-    format!("crash::{}::on_{server}", if is_short { "short" } else { "further" })
+    format!(
+        "crash::{}::on_{server}",
+        if is_short { "short" } else { "further" }
+    )
 }
 
 /// One case as a test.
 fn trial(case: Case, runtime: Arc<tokio::runtime::Runtime>, rows: Arc<Mutex<Vec<Row>>>) -> Trial {
     Trial::test(case.name(), move || {
         // A separate task turns a panic in the case into a result.
-        let (row, result) = runtime.block_on(async { tokio::spawn(case.run()).await }).map_err(|panic| Failed::from(panic.to_string()))?;
+        let (row, result) = runtime
+            .block_on(async { tokio::spawn(case.run()).await })
+            .map_err(|panic| Failed::from(panic.to_string()))?;
         rows.lock().unwrap().push(row);
         result.map_err(Failed::from)
     })

@@ -4,7 +4,9 @@
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
-use weir_ledger::{Ledger as _, LedgerError, LedgerReader as _, PostgresLedger, PostgresUrl, SqliteLedger};
+use weir_ledger::{
+    Ledger as _, LedgerError, LedgerReader as _, PostgresLedger, PostgresUrl, SqliteLedger,
+};
 
 use crate::rig::PIPELINE;
 
@@ -35,13 +37,19 @@ impl Notes {
     pub(crate) async fn has_status(&self) -> Result<bool, LedgerError> {
         let status = match self {
             Self::Sqlite(file) => SqliteLedger::open_read_only(file).await?.standing().await?,
-            Self::Postgres(url) => PostgresLedger::open_read_only(url).await?.expect("the ledger exists").standing().await?,
+            Self::Postgres(url) => {
+                PostgresLedger::open_read_only(url)
+                    .await?
+                    .expect("the ledger exists")
+                    .standing()
+                    .await?
+            }
         };
         Ok(status.is_some())
     }
 
-    /// Only a writer can ask for the sighting. For SQLite it opens a copy, so that the restart finds
-    /// the files as the crash left them.
+    /// Only a writer can ask for the sighting. For SQLite it opens a copy, so that the restart
+    /// finds the files as the crash left them.
     pub(crate) async fn has_sighting(&self) -> Result<bool, LedgerError> {
         let pipeline = PIPELINE.parse().unwrap();
         let sighting = match self {
@@ -49,22 +57,44 @@ impl Notes {
                 let folder = tempfile::tempdir().unwrap();
                 let copy = folder.path().join("copy.db");
                 SqliteLedger::backup(file, &copy).await.unwrap();
-                SqliteLedger::open(&copy, false).await?.0.sighting(&pipeline).await?
+                SqliteLedger::open(&copy, false)
+                    .await?
+                    .0
+                    .sighting(&pipeline)
+                    .await?
             }
-            Self::Postgres(url) => PostgresLedger::open(url, false).await?.0.sighting(&pipeline).await?,
+            Self::Postgres(url) => {
+                PostgresLedger::open(url, false)
+                    .await?
+                    .0
+                    .sighting(&pipeline)
+                    .await?
+            }
         };
         Ok(sighting.is_some())
     }
 
     /// `None` for PostgreSQL, which has no witness.
     pub(crate) fn witness(&self) -> Option<Witness> {
-        let Self::Sqlite(ledger) = self else { return None };
-        let mut files = std::fs::read_dir(ledger.parent().unwrap()).unwrap().map(|entry| entry.unwrap().path());
-        let file = files.find(|file| file.extension().is_some_and(|extension| extension == "witness"));
-        let text = file.map(|file| std::fs::read_to_string(file).unwrap()).unwrap_or_default();
+        let Self::Sqlite(ledger) = self else {
+            return None;
+        };
+        let mut files = std::fs::read_dir(ledger.parent().unwrap())
+            .unwrap()
+            .map(|entry| entry.unwrap().path());
+        let file = files.find(|file| {
+            file.extension()
+                .is_some_and(|extension| extension == "witness")
+        });
+        let text = file
+            .map(|file| std::fs::read_to_string(file).unwrap())
+            .unwrap_or_default();
         Some(text.lines().next().map_or_else(Witness::default, |marks| {
             let mark = &serde_json::from_str::<Value>(marks).unwrap()[PIPELINE];
-            Witness { generation: mark["generation"].as_u64().unwrap(), decided: mark["head"]["epoch"].as_u64().unwrap() }
+            Witness {
+                generation: mark["generation"].as_u64().unwrap(),
+                decided: mark["head"]["epoch"].as_u64().unwrap(),
+            }
         }))
     }
 }

@@ -36,7 +36,11 @@ pub(crate) type Passed = (Scenario, &'static [u64]);
 impl Step {
     /// Every step of the host.
     pub(crate) fn all() -> impl Iterator<Item = Step> {
-        Effect::ALL.iter().copied().map(Step::Effect).chain(LedgerStep::ALL.iter().copied().map(Step::Ledger))
+        Effect::ALL
+            .iter()
+            .copied()
+            .map(Step::Effect)
+            .chain(LedgerStep::ALL.iter().copied().map(Step::Ledger))
     }
 
     /// Its two points.
@@ -45,7 +49,18 @@ impl Step {
             Step::Effect(step) => step.points(),
             Step::Ledger(step) => [step.before(), step.after()],
         };
-        [Point { step: self, side: Side::Before, name: before }, Point { step: self, side: Side::After, name: after }]
+        [
+            Point {
+                step: self,
+                side: Side::Before,
+                name: before,
+            },
+            Point {
+                step: self,
+                side: Side::After,
+                name: after,
+            },
+        ]
     }
 
     /// Where it is passed.
@@ -67,7 +82,11 @@ impl Step {
 fn effect(step: Effect) -> &'static [Passed] {
     match step {
         Effect::Begin => &[(Scenario::Run, &[1, 7]), (Scenario::Narrow, &[3])],
-        Effect::Precommit => &[(Scenario::Run, &[1, 7]), (Scenario::Narrow, &[3]), (Scenario::Window, &[5])],
+        Effect::Precommit => &[
+            (Scenario::Run, &[1, 7]),
+            (Scenario::Narrow, &[3]),
+            (Scenario::Window, &[5]),
+        ],
         Effect::Invoke => &[(Scenario::Run, &[1, 7]), (Scenario::Narrow, &[7])],
         // In the last one of a run, another sink's handle of the same epoch is visible already. Of
         // lost handles each is asked for twice.
@@ -80,15 +99,24 @@ fn effect(step: Effect) -> &'static [Passed] {
         ],
         // Two handles were lost: of two epochs of one sink, where the first is of an epoch that the
         // other sink has seen confirmed; or of one epoch, one of them of the dead letters.
-        Effect::RefillBegin | Effect::RefillPrecommit => {
-            &[(Scenario::Lost, &[1, 2]), (Scenario::Narrow, &[1, 2, 4]), (Scenario::LostLetters, &[1, 2]), (Scenario::LostWindow, &[3])]
-        }
-        Effect::RefillInvoke => {
-            &[(Scenario::Lost, &[1, 2]), (Scenario::Narrow, &[1, 7]), (Scenario::LostLetters, &[1, 2]), (Scenario::LostWindow, &[1, 3])]
-        }
+        Effect::RefillBegin | Effect::RefillPrecommit => &[
+            (Scenario::Lost, &[1, 2]),
+            (Scenario::Narrow, &[1, 2, 4]),
+            (Scenario::LostLetters, &[1, 2]),
+            (Scenario::LostWindow, &[3]),
+        ],
+        Effect::RefillInvoke => &[
+            (Scenario::Lost, &[1, 2]),
+            (Scenario::Narrow, &[1, 7]),
+            (Scenario::LostLetters, &[1, 2]),
+            (Scenario::LostWindow, &[1, 3]),
+        ],
         // Four labels are aborted in the first pass of a sweep, and again in the second. While a
         // host narrows: what was refused at first, and after the tries.
-        Effect::Abort => &[(Scenario::Leftovers, &[1, 2, 7]), (Scenario::Narrow, &[1, 3])],
+        Effect::Abort => &[
+            (Scenario::Leftovers, &[1, 2, 7]),
+            (Scenario::Narrow, &[1, 3]),
+        ],
         // The first tick finds nothing to join.
         Effect::Tick => &[(Scenario::Roll, &[1, 2, 3])],
         // The first rows, and the first late records.
@@ -105,7 +133,11 @@ fn ledger(step: LedgerStep) -> &'static [Passed] {
     match step {
         LedgerStep::Create => &[(Scenario::Run, &[1])],
         LedgerStep::TakeLease => &[(Scenario::Run, &[1]), (Scenario::Rewind, &[1])],
-        LedgerStep::RaiseGeneration => &[(Scenario::Run, &[1]), (Scenario::Leftovers, &[1]), (Scenario::Rewind, &[1])],
+        LedgerStep::RaiseGeneration => &[
+            (Scenario::Run, &[1]),
+            (Scenario::Leftovers, &[1]),
+            (Scenario::Rewind, &[1]),
+        ],
         LedgerStep::Heartbeat | LedgerStep::WriteStatus => &[(Scenario::Slow, &[1])],
         LedgerStep::Decide => &[
             (Scenario::Run, &[1, 4]),
@@ -116,15 +148,27 @@ fn ledger(step: LedgerStep) -> &'static [Passed] {
         ],
         // Once because no decision carries them within a second, and once at the end.
         LedgerStep::Confirm => &[(Scenario::Slow, &[1]), (Scenario::Run, &[1])],
-        LedgerStep::Replace => &[(Scenario::Lost, &[1, 2]), (Scenario::LostLetters, &[1, 2]), (Scenario::LostWindow, &[3])],
-        LedgerStep::RecordAttempt => &[(Scenario::Lost, &[1, 2]), (Scenario::Narrow, &[1, 4]), (Scenario::LostLetters, &[1, 2])],
+        LedgerStep::Replace => &[
+            (Scenario::Lost, &[1, 2]),
+            (Scenario::LostLetters, &[1, 2]),
+            (Scenario::LostWindow, &[3]),
+        ],
+        LedgerStep::RecordAttempt => &[
+            (Scenario::Lost, &[1, 2]),
+            (Scenario::Narrow, &[1, 4]),
+            (Scenario::LostLetters, &[1, 2]),
+        ],
         // Of a source of files, at the end of its generation at the latest. The ledger must be new,
         // so that it has no earlier sighting.
         LedgerStep::SaveSighting => &[(Scenario::Window, &[1])],
         // Only the pipeline of `crate::deferred` passes it.
         LedgerStep::WriteNotes => &[],
         LedgerStep::Discharge => &[(Scenario::Leftovers, &[1])],
-        LedgerStep::StepDown | LedgerStep::ReleaseLease => &[(Scenario::Run, &[1]), (Scenario::Leftovers, &[1]), (Scenario::Rewind, &[1])],
+        LedgerStep::StepDown | LedgerStep::ReleaseLease => &[
+            (Scenario::Run, &[1]),
+            (Scenario::Leftovers, &[1]),
+            (Scenario::Rewind, &[1]),
+        ],
         LedgerStep::Resolve => &[(Scenario::Resolve, &[1])],
     }
 }

@@ -101,15 +101,22 @@ pub(crate) fn check_binaries() -> Result<(), String> {
 }
 
 fn check_binary(name: &str) -> Result<(), String> {
-    let changed =
-        |path: &Path| std::fs::metadata(path).and_then(|found| found.modified()).map_err(|error| format!("{}: {error}", path.display()));
+    let changed = |path: &Path| {
+        std::fs::metadata(path)
+            .and_then(|found| found.modified())
+            .map_err(|error| format!("{}: {error}", path.display()))
+    };
     let binary = paths::binary(name);
     let built = changed(&binary)?;
     let sources = binary.with_extension("d");
-    let sources = std::fs::read_to_string(&sources).map_err(|error| format!("{}: {error}", sources.display()))?;
+    let sources = std::fs::read_to_string(&sources)
+        .map_err(|error| format!("{}: {error}", sources.display()))?;
     for source in sources.split_whitespace().skip(1) {
         if changed(Path::new(source))? > built {
-            return Err(format!("{} is older than {source}; run `make crash`", binary.display()));
+            return Err(format!(
+                "{} is older than {source}; run `make crash`",
+                binary.display()
+            ));
         }
     }
     Ok(())
@@ -153,7 +160,13 @@ impl Rig {
     pub(crate) async fn new(database: Database, input: Input, copies: u64) -> Self {
         let project = Project::default();
         let emulator = Emulator::start(&project.folder("doris")).await;
-        emulator.create_strict_table("shop", PIPELINE, if input.window { &[] } else { ORDERS_COLUMNS }).await;
+        emulator
+            .create_strict_table(
+                "shop",
+                PIPELINE,
+                if input.window { &[] } else { ORDERS_COLUMNS },
+            )
+            .await;
         emulator.create_table("shop", LATE, &[]).await;
         letters::create_table(&emulator, "shop", "letters").await;
         for folder in ["in", "out", "dead", window::STATE_FOLDER] {
@@ -162,7 +175,10 @@ impl Rig {
         let (read, late) = if input.window {
             window::write_input(&project, input.records, input.chained)
         } else {
-            (write_input(&project, input, copies).await, Records::default())
+            (
+                write_input(&project, input, copies).await,
+                Records::default(),
+            )
         };
         let dead_letter = input.dead_letters.map(|target| match target {
             Buried::InFiles => pipeline::letters_into_files(),
@@ -173,16 +189,36 @@ impl Rig {
             dead_letter: dead_letter.as_deref(),
             ..Orders::new(input.source, input.checkpoint)
         };
-        let window = if input.window { window::yaml(&emulator, input.chained) } else { String::new() };
+        let window = if input.window {
+            window::yaml(&emulator, input.chained)
+        } else {
+            String::new()
+        };
         let url = database.url();
         let notes = Notes::of(&url, project.path());
-        let config = project.config_with(&format!("ledger: {url}"), &paths::plugins(), &(orders.yaml(&emulator) + &window));
-        Self { project, emulator, notes, config, read, late, dead_letters: input.dead_letters }
+        let config = project.config_with(
+            &format!("ledger: {url}"),
+            &paths::plugins(),
+            &(orders.yaml(&emulator) + &window),
+        );
+        Self {
+            project,
+            emulator,
+            notes,
+            config,
+            read,
+            late,
+            dead_letters: input.dead_letters,
+        }
     }
 
     /// Gives the file sink a `roll_interval`.
     pub(crate) fn roll_files_every(&self, interval: &str) {
-        pipeline::edit(&self.config, "prefix: orders", &format!("prefix: orders, roll_interval: {interval}"));
+        pipeline::edit(
+            &self.config,
+            "prefix: orders",
+            &format!("prefix: orders, roll_interval: {interval}"),
+        );
     }
 
     /// Runs `weir` as it is shipped.
@@ -198,14 +234,24 @@ impl Rig {
     async fn process(&self, binary: &str, crash_at: Option<&str>, arguments: &[String]) -> Ended {
         // Without a core file: the shell sets the limit, and becomes the process.
         let mut command = Command::new("sh");
-        command.args(["-c", "ulimit -c 0; exec \"$0\" \"$@\""]).arg(paths::binary(binary)).args(arguments);
-        command.arg("--config").arg(&self.config).env("NO_COLOR", "1").stdin(Stdio::null()).kill_on_drop(true);
+        command
+            .args(["-c", "ulimit -c 0; exec \"$0\" \"$@\""])
+            .arg(paths::binary(binary))
+            .args(arguments);
+        command
+            .arg("--config")
+            .arg(&self.config)
+            .env("NO_COLOR", "1")
+            .stdin(Stdio::null())
+            .kill_on_drop(true);
         match crash_at {
             Some(crash_at) => command.env(CRASH_AT, crash_at),
             None => command.env_remove(CRASH_AT),
         };
         let ended = tokio::time::timeout(PATIENCE, command.output()).await;
-        let output = ended.unwrap_or_else(|_| panic!("{binary} {arguments:?} did not end within {PATIENCE:?}")).unwrap();
+        let output = ended
+            .unwrap_or_else(|_| panic!("{binary} {arguments:?} did not end within {PATIENCE:?}"))
+            .unwrap();
         Ended {
             code: output.status.code(),
             signal: std::os::unix::process::ExitStatusExt::signal(&output.status),
@@ -227,11 +273,16 @@ impl Rig {
             Some(Buried::InDoris) => letters::in_doris(&self.emulator, "shop", "letters").await,
         };
         let with_letters = |mut shown: Records, sink: &str| {
-            letters.iter().filter(|letter| letter.refused_by(sink)).for_each(|letter| shown.add(&letter.value()));
+            letters
+                .iter()
+                .filter(|letter| letter.refused_by(sink))
+                .for_each(|letter| shown.add(&letter.value()));
             self.read.compare(&shown)
         };
         let mut doris = self.read.same_hashes();
-        self.emulator.add_visible("shop", PIPELINE, &mut doris).await;
+        self.emulator
+            .add_visible("shop", PIPELINE, &mut doris)
+            .await;
         let mut files = self.read.same_hashes();
         files.add_folder(&self.project.join("out"), None);
         let mut late = self.late.same_hashes();
@@ -242,7 +293,10 @@ impl Rig {
             late: self.late.compare(&late),
             letters,
             unfinished: self.emulator.unfinished().await,
-            temporary: ["out", "dead"].map(|folder| temporary_files(&self.project.join(folder)).len()).iter().sum(),
+            temporary: ["out", "dead"]
+                .map(|folder| temporary_files(&self.project.join(folder)).len())
+                .iter()
+                .sum(),
         }
     }
 
@@ -259,11 +313,20 @@ impl Rig {
 
 /// Writes two files of orders, and returns what the targets must show.
 async fn write_input(project: &Project, input: Input, copies: u64) -> Records {
-    let others = input.dead_letters.map_or_else(BTreeMap::new, |_| others(input.records));
+    let others = input
+        .dead_letters
+        .map_or_else(BTreeMap::new, |_| others(input.records));
     let mut lines = Vec::new();
-    orders::each_with(input.records, &others, |line| lines.push([line, b"\n"].concat())).await;
+    orders::each_with(input.records, &others, |line| {
+        lines.push([line, b"\n"].concat())
+    })
+    .await;
     let mut read = Records::default();
-    (0..copies).for_each(|_| lines.iter().for_each(|line| read.add(&line[..line.len() - 1])));
+    (0..copies).for_each(|_| {
+        lines
+            .iter()
+            .for_each(|line| read.add(&line[..line.len() - 1]))
+    });
     let (first, second) = lines.split_at(lines.len() / 2);
     project.write("in/1.jsonl", first.concat());
     project.write("in/2.jsonl", second.concat());

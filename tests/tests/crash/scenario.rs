@@ -47,8 +47,8 @@ pub(crate) enum Scenario {
     /// Two of those epochs are decided, and Doris forgets their rows and late records. The next
     /// start fills them again from the window's files.
     LostWindow,
-    /// Twenty epochs add to a window's state, and the seventeenth folds the changes. With PostgreSQL,
-    /// the state is in the ledger.
+    /// Twenty epochs add to a window's state, and the seventeenth folds the changes. With
+    /// PostgreSQL, the state is in the ledger.
     Chain,
 }
 
@@ -86,11 +86,26 @@ impl Scenario {
             Scenario::Run => input(2_000, "generate: { records: 2000, rate: 8000 }"),
             Scenario::Slow => input(200, "generate: { records: 200, rate: 60 }"),
             Scenario::Roll => input(1_500, "generate: { records: 1500, rate: 600 }"),
-            Scenario::Leftovers | Scenario::Lost | Scenario::Rewind | Scenario::Resolve => input(3_000, FILES),
-            Scenario::Narrow => Input { dead_letters: Some(Buried::InFiles), ..input(6, FILES) },
-            Scenario::LostLetters => Input { dead_letters: Some(Buried::InDoris), ..input(6, FILES) },
-            Scenario::Window | Scenario::LostWindow => Input { window: true, ..input(550, FILES) },
-            Scenario::Chain => Input { window: true, chained: true, ..input(1_950, FILES) },
+            Scenario::Leftovers | Scenario::Lost | Scenario::Rewind | Scenario::Resolve => {
+                input(3_000, FILES)
+            }
+            Scenario::Narrow => Input {
+                dead_letters: Some(Buried::InFiles),
+                ..input(6, FILES)
+            },
+            Scenario::LostLetters => Input {
+                dead_letters: Some(Buried::InDoris),
+                ..input(6, FILES)
+            },
+            Scenario::Window | Scenario::LostWindow => Input {
+                window: true,
+                ..input(550, FILES)
+            },
+            Scenario::Chain => Input {
+                window: true,
+                chained: true,
+                ..input(1_950, FILES)
+            },
         }
     }
 
@@ -98,15 +113,28 @@ impl Scenario {
     pub(crate) fn copies(self) -> u64 {
         match self {
             Scenario::Rewind => 2,
-            Scenario::Run | Scenario::Slow | Scenario::Leftovers | Scenario::Lost | Scenario::Resolve | Scenario::Chain => 1,
-            Scenario::Narrow | Scenario::LostLetters | Scenario::Roll | Scenario::Window | Scenario::LostWindow => 1,
+            Scenario::Run
+            | Scenario::Slow
+            | Scenario::Leftovers
+            | Scenario::Lost
+            | Scenario::Resolve
+            | Scenario::Chain => 1,
+            Scenario::Narrow
+            | Scenario::LostLetters
+            | Scenario::Roll
+            | Scenario::Window
+            | Scenario::LostWindow => 1,
         }
     }
 
     /// Brings the pipeline to the start that is to crash.
     pub(crate) async fn lead_up(self, rig: &Rig) -> Result<bool, String> {
         match self {
-            Scenario::Run | Scenario::Slow | Scenario::Narrow | Scenario::Window | Scenario::Chain => Ok(true),
+            Scenario::Run
+            | Scenario::Slow
+            | Scenario::Narrow
+            | Scenario::Window
+            | Scenario::Chain => Ok(true),
             Scenario::Roll => {
                 rig.roll_files_every("1s");
                 Ok(true)
@@ -119,7 +147,12 @@ impl Scenario {
                 if !crash(rig, "ledger.confirm.before:1", &words(RUN)).await? {
                     return Ok(false);
                 }
-                block_in_place(|| rig.emulator.client.advance_clock(LONGER_THAN_DORIS_REMEMBERS)).map_err(|error| error.to_string())?;
+                block_in_place(|| {
+                    rig.emulator
+                        .client
+                        .advance_clock(LONGER_THAN_DORIS_REMEMBERS)
+                })
+                .map_err(|error| error.to_string())?;
                 // Doris no longer knows the label, so the pipeline stops with
                 // `transaction-unknown`.
                 run_to_exit(rig, 5).await
@@ -130,14 +163,34 @@ impl Scenario {
     /// What is started next, asked again after each end: a person gives an order until it is done,
     /// and then runs the pipeline.
     pub(crate) async fn next(self, rig: &Rig) -> Result<Vec<String>, String> {
-        let known = || async { Ledger::look(rig).await?.ok_or_else(|| "the pipeline is not in the ledger".to_owned()) };
+        let known = || async {
+            Ledger::look(rig)
+                .await?
+                .ok_or_else(|| "the pipeline is not in the ledger".to_owned())
+        };
         match self {
-            Scenario::Run | Scenario::Slow | Scenario::Leftovers | Scenario::Lost | Scenario::Chain => Ok(words(RUN)),
-            Scenario::Narrow | Scenario::LostLetters | Scenario::Roll | Scenario::Window | Scenario::LostWindow => Ok(words(RUN)),
+            Scenario::Run
+            | Scenario::Slow
+            | Scenario::Leftovers
+            | Scenario::Lost
+            | Scenario::Chain => Ok(words(RUN)),
+            Scenario::Narrow
+            | Scenario::LostLetters
+            | Scenario::Roll
+            | Scenario::Window
+            | Scenario::LostWindow => Ok(words(RUN)),
             Scenario::Rewind if known().await?.rewound => Ok(words(RUN)),
             Scenario::Rewind => Ok(words(&["rewind", PIPELINE, "--to", "0", "--yes"])),
-            Scenario::Resolve => match known().await?.open.iter().find(|(sink, _)| sink == "doris") {
-                Some((_, label)) => Ok(words(&["resolve", PIPELINE, label, "--as", "committed", "--yes"])),
+            Scenario::Resolve => match known().await?.open.iter().find(|(sink, _)| sink == "doris")
+            {
+                Some((_, label)) => Ok(words(&[
+                    "resolve",
+                    PIPELINE,
+                    label,
+                    "--as",
+                    "committed",
+                    "--yes",
+                ])),
                 None => Ok(words(RUN)),
             },
         }
@@ -180,5 +233,9 @@ async fn lose(rig: &Rig, at: &str) -> Result<bool, String> {
 /// Runs the pipeline until it ends by itself.
 async fn run_to_exit(rig: &Rig, code: i32) -> Result<bool, String> {
     let ended = rig.weir(&words(RUN)).await;
-    if ended.code == Some(code) { Ok(true) } else { Err(format!("the lead-up did not end with {code}: {ended:?}")) }
+    if ended.code == Some(code) {
+        Ok(true)
+    } else {
+        Err(format!("the lead-up did not end with {code}: {ended:?}"))
+    }
 }

@@ -22,8 +22,14 @@ const READS: &[(&str, &str)] = &[
     ("sighting", "reads"),
     ("notes", "reads"),
     ("finished", "reads"),
-    ("withdraw", "has the points of `write_notes`, and is crashed by the tests of `weir rewrite`"),
-    ("replace_names", "has the points of `raise_generation`, and the next start repeats it"),
+    (
+        "withdraw",
+        "has the points of `write_notes`, and is crashed by the tests of `weir rewrite`",
+    ),
+    (
+        "replace_names",
+        "has the points of `raise_generation`, and the next start repeats it",
+    ),
 ];
 
 /// A step of the ledger that is no method of it: opening one makes or migrates it.
@@ -38,22 +44,34 @@ const HARMLESS_CALLS: &[(&str, &str)] = &[
     ("Writer::announce", "changes the host's own memory"),
     ("Writer::announce_repairs", "changes the host's own memory"),
     ("Writer::look", "only compares a schema with the table"),
-    ("Writer::close", "drops an instance; what it has begun stays owed"),
+    (
+        "Writer::close",
+        "drops an instance; what it has begun stays owed",
+    ),
     ("OpenWriter::profile", "asks the host's own memory"),
     ("OpenWriter::transaction", "asks the host's own memory"),
     ("OpenWriter::look", "only compares a schema with the table"),
-    ("OpenWriter::close", "drops an instance; what it has begun stays owed"),
+    (
+        "OpenWriter::close",
+        "drops an instance; what it has begun stays owed",
+    ),
     ("Committer::profile", "asks the host's own memory"),
     ("Committer::has_timer", "asks the host's own memory"),
     ("Committer::usable", "asks the host's own memory"),
-    ("Committer::close", "drops an instance; what it has begun stays owed"),
+    (
+        "Committer::close",
+        "drops an instance; what it has begun stays owed",
+    ),
     ("Sender::profile", "asks the host's own memory"),
     ("Sender::usable", "asks the host's own memory"),
     ("Sender::close", "drops an instance"),
     ("Unordered::profile", "asks the host's own memory"),
     ("Unordered::plan", "changes only the host's own memory"),
     ("Unordered::announce", "changes the host's own memory"),
-    ("Unordered::announce_repairs", "changes the host's own memory"),
+    (
+        "Unordered::announce_repairs",
+        "changes the host's own memory",
+    ),
     ("Unordered::activity", "asks the host's own memory"),
     ("Unordered::memory_bytes", "asks the host's own memory"),
     ("Unordered::log", "asks the host's own memory"),
@@ -63,28 +81,52 @@ const HARMLESS_CALLS: &[(&str, &str)] = &[
 
 /// The only functions that pass a point whose name is not written out in the call: each gets it
 /// from a step.
-const PASSES: &[&str] = &["host/pipeline/src/base/faults.rs::point", "host/ledger/src/step.rs::pass"];
+const PASSES: &[&str] = &[
+    "host/pipeline/src/base/faults.rs::point",
+    "host/ledger/src/step.rs::pass",
+];
 
 /// The only file that calls `faults::point`.
 const CALLS_POINT: &str = "host/pipeline/src/effects/effect.rs";
 
 /// The checks as tests.
 pub(crate) fn trials() -> Vec<Trial> {
-    let test =
-        |name: &str, check: fn() -> Result<(), String>| Trial::test(format!("sources::{name}"), move || check().map_err(Failed::from));
+    let test = |name: &str, check: fn() -> Result<(), String>| {
+        Trial::test(format!("sources::{name}"), move || {
+            check().map_err(Failed::from)
+        })
+    };
     vec![
         test("every_step_has_a_scenario", every_step_has_a_scenario),
-        test("every_write_of_the_ledger_is_a_step", every_write_of_the_ledger_is_a_step),
-        test("nothing_is_committed_to_a_ledger_outside_of_a_step", nothing_is_committed_outside_of_a_step),
-        test("every_call_that_changes_a_target_is_refused_outside_of_a_step", every_call_that_changes_a_target_is_refused),
-        test("every_point_in_the_sources_is_one_of_a_step", every_point_is_one_of_a_step),
+        test(
+            "every_write_of_the_ledger_is_a_step",
+            every_write_of_the_ledger_is_a_step,
+        ),
+        test(
+            "nothing_is_committed_to_a_ledger_outside_of_a_step",
+            nothing_is_committed_outside_of_a_step,
+        ),
+        test(
+            "every_call_that_changes_a_target_is_refused_outside_of_a_step",
+            every_call_that_changes_a_target_is_refused,
+        ),
+        test(
+            "every_point_in_the_sources_is_one_of_a_step",
+            every_point_is_one_of_a_step,
+        ),
     ]
 }
 
 fn every_step_has_a_scenario() -> Result<(), String> {
-    let is_passed = |step: Step| step.passed().iter().any(|(_, passes)| !passes.is_empty()) || deferred::passes(step);
+    let is_passed = |step: Step| {
+        step.passed().iter().any(|(_, passes)| !passes.is_empty()) || deferred::passes(step)
+    };
     let without: Vec<Step> = Step::all().filter(|step| !is_passed(*step)).collect();
-    if without.is_empty() { Ok(()) } else { Err(format!("no scenario passes {without:?}")) }
+    if without.is_empty() {
+        Ok(())
+    } else {
+        Err(format!("no scenario passes {without:?}"))
+    }
 }
 
 fn every_write_of_the_ledger_is_a_step() -> Result<(), String> {
@@ -102,9 +144,17 @@ fn every_write_of_the_ledger_is_a_step() -> Result<(), String> {
             _ => None,
         })
         .collect();
-    let steps = LedgerStep::ALL.iter().filter(|step| **step != NOT_A_METHOD).map(|step| snake(&format!("{step:?}")));
+    let steps = LedgerStep::ALL
+        .iter()
+        .filter(|step| **step != NOT_A_METHOD)
+        .map(|step| snake(&format!("{step:?}")));
     let reads = READS.iter().map(|(name, _)| (*name).to_owned());
-    same("methods of the ledger", &methods, &steps.chain(reads).collect(), "steps and reads")
+    same(
+        "methods of the ledger",
+        &methods,
+        &steps.chain(reads).collect(),
+        "steps and reads",
+    )
 }
 
 fn nothing_is_committed_outside_of_a_step() -> Result<(), String> {
@@ -116,7 +166,14 @@ fn nothing_is_committed_outside_of_a_step() -> Result<(), String> {
     if found.within == 0 {
         return Err("no commit was found at all, so this looks for the wrong thing".to_owned());
     }
-    if found.outside.is_empty() { Ok(()) } else { Err(format!("committed without fault points in {:?}", found.outside)) }
+    if found.outside.is_empty() {
+        Ok(())
+    } else {
+        Err(format!(
+            "committed without fault points in {:?}",
+            found.outside
+        ))
+    }
 }
 
 /// Commits of transactions: `….commit()`, or the word itself as SQL.
@@ -156,7 +213,11 @@ impl<'ast> Visit<'ast> for Commits {
 
     fn visit_lit_str(&mut self, text: &'ast syn::LitStr) {
         let text = text.value().to_uppercase();
-        let first = text.trim_start().split(|letter: char| !letter.is_alphabetic()).next().unwrap_or_default();
+        let first = text
+            .trim_start()
+            .split(|letter: char| !letter.is_alphabetic())
+            .next()
+            .unwrap_or_default();
         if matches!(first, "COMMIT" | "END" | "RELEASE") {
             self.note();
         }
@@ -175,31 +236,61 @@ impl<'ast> Visit<'ast> for Commits {
 fn every_call_that_changes_a_target_is_refused() -> Result<(), String> {
     let mut calls = BTreeSet::new();
     for folder in ["host/records/src", "host/engine/src"] {
-        each_source(folder, |_, file| calls.extend(file.items.iter().flat_map(calls_of_an_instance)))?;
+        each_source(folder, |_, file| {
+            calls.extend(file.items.iter().flat_map(calls_of_an_instance))
+        })?;
     }
-    let clippy = std::fs::read_to_string(paths::root().join("host/runtime/clippy.toml")).map_err(|error| error.to_string())?;
+    let clippy = std::fs::read_to_string(paths::root().join("host/runtime/clippy.toml"))
+        .map_err(|error| error.to_string())?;
     let refused = clippy.lines().filter_map(|line| {
-        let (_, call) = line.split_once("\"weir_records::").or_else(|| line.split_once("\"weir_engine::"))?;
+        let (_, call) = line
+            .split_once("\"weir_records::")
+            .or_else(|| line.split_once("\"weir_engine::"))?;
         Some(call.split_once('"')?.0.to_owned())
     });
     let harmless = HARMLESS_CALLS.iter().map(|(name, _)| (*name).to_owned());
-    same("calls of an instance", &calls, &refused.chain(harmless).collect(), "calls that clippy.toml refuses and harmless ones")
+    same(
+        "calls of an instance",
+        &calls,
+        &refused.chain(harmless).collect(),
+        "calls that clippy.toml refuses and harmless ones",
+    )
 }
 
 /// The public methods of what stands for an instance of a plugin, as `Type::method`.
 fn calls_of_an_instance(item: &syn::Item) -> Vec<String> {
-    let syn::Item::Impl(block) = item else { return Vec::new() };
-    let syn::Type::Path(of) = &*block.self_ty else { return Vec::new() };
-    let Some(of) = of.path.get_ident().filter(|of| INSTANCES.iter().any(|name| of == name)) else { return Vec::new() };
+    let syn::Item::Impl(block) = item else {
+        return Vec::new();
+    };
+    let syn::Type::Path(of) = &*block.self_ty else {
+        return Vec::new();
+    };
+    let Some(of) = of
+        .path
+        .get_ident()
+        .filter(|of| INSTANCES.iter().any(|name| of == name))
+    else {
+        return Vec::new();
+    };
     let public = block.items.iter().filter_map(|item| match item {
-        syn::ImplItem::Fn(method) if matches!(method.vis, syn::Visibility::Public(_)) && method.sig.receiver().is_some() => Some(method),
+        syn::ImplItem::Fn(method)
+            if matches!(method.vis, syn::Visibility::Public(_))
+                && method.sig.receiver().is_some() =>
+        {
+            Some(method)
+        }
         _ => None,
     });
-    public.map(|method| format!("{of}::{}", method.sig.ident)).collect()
+    public
+        .map(|method| format!("{of}::{}", method.sig.ident))
+        .collect()
 }
 
 fn every_point_is_one_of_a_step() -> Result<(), String> {
-    let listed: BTreeSet<&str> = Step::all().flat_map(Step::points).map(|point| point.name).collect();
+    let listed: BTreeSet<&str> = Step::all()
+        .flat_map(Step::points)
+        .map(|point| point.name)
+        .collect();
     let mut found = Points::default();
     each_source("host", |path, file| {
         found.file = path.to_owned();
@@ -211,7 +302,13 @@ fn every_point_is_one_of_a_step() -> Result<(), String> {
         .iter()
         .filter(|place| !passes.contains(place.as_str()))
         .map(|place| format!("{place} passes a fault point of its own"))
-        .chain(found.calls.iter().filter(|file| *file != CALLS_POINT).map(|file| format!("{file} passes a point outside of a step")))
+        .chain(
+            found
+                .calls
+                .iter()
+                .filter(|file| *file != CALLS_POINT)
+                .map(|file| format!("{file} passes a point outside of a step")),
+        )
         .chain(
             found
                 .names
@@ -221,10 +318,20 @@ fn every_point_is_one_of_a_step() -> Result<(), String> {
         )
         .collect();
     if found.macros.len() != PASSES.len() || found.calls.is_empty() {
-        return Err(format!("points are passed elsewhere than this looks: {:?}, {:?}", found.macros, found.calls));
+        return Err(format!(
+            "points are passed elsewhere than this looks: {:?}, {:?}",
+            found.macros, found.calls
+        ));
     }
-    let unnamed: Vec<&&str> = listed.iter().filter(|name| !found.names.contains_key(**name)).collect();
-    if problems.is_empty() && unnamed.is_empty() { Ok(()) } else { Err(format!("{problems:?}; not in the sources: {unnamed:?}")) }
+    let unnamed: Vec<&&str> = listed
+        .iter()
+        .filter(|name| !found.names.contains_key(**name))
+        .collect();
+    if problems.is_empty() && unnamed.is_empty() {
+        Ok(())
+    } else {
+        Err(format!("{problems:?}; not in the sources: {unnamed:?}"))
+    }
 }
 
 /// Fault points as the sources have them.
@@ -249,14 +356,21 @@ impl<'ast> Visit<'ast> for Points {
     }
 
     fn visit_macro(&mut self, called: &'ast syn::Macro) {
-        if called.path.segments.last().is_some_and(|last| last.ident == "fail_point") {
-            self.macros.insert(format!("{}::{}", self.file, self.function));
+        if called
+            .path
+            .segments
+            .last()
+            .is_some_and(|last| last.ident == "fail_point")
+        {
+            self.macros
+                .insert(format!("{}::{}", self.file, self.function));
         }
         visit::visit_macro(self, called);
     }
 
     fn visit_expr_call(&mut self, call: &'ast syn::ExprCall) {
-        if matches!(&*call.func, syn::Expr::Path(path) if ends_with(&path.path, &["faults", "point"])) {
+        if matches!(&*call.func, syn::Expr::Path(path) if ends_with(&path.path, &["faults", "point"]))
+        {
             self.calls.insert(self.file.clone());
         }
         visit::visit_expr_call(self, call);
@@ -264,8 +378,15 @@ impl<'ast> Visit<'ast> for Points {
 
     fn visit_lit_str(&mut self, text: &'ast syn::LitStr) {
         let text = text.value();
-        let sides = text.strip_suffix(".before").or_else(|| text.strip_suffix(".after"));
-        if sides.is_some_and(|name| name.contains('.') && name.chars().all(|letter| letter.is_ascii_lowercase() || "-.".contains(letter))) {
+        let sides = text
+            .strip_suffix(".before")
+            .or_else(|| text.strip_suffix(".after"));
+        if sides.is_some_and(|name| {
+            name.contains('.')
+                && name
+                    .chars()
+                    .all(|letter| letter.is_ascii_lowercase() || "-.".contains(letter))
+        }) {
             self.names.insert(text, self.file.clone());
         }
     }
@@ -276,14 +397,19 @@ fn each_source(below: &str, mut take: impl FnMut(&str, &syn::File)) -> Result<()
     let root = paths::root();
     let mut folders = vec![root.join(below)];
     while let Some(folder) = folders.pop() {
-        let entries = std::fs::read_dir(&folder).map_err(|error| format!("{}: {error}", folder.display()))?;
+        let entries =
+            std::fs::read_dir(&folder).map_err(|error| format!("{}: {error}", folder.display()))?;
         for entry in entries {
             let path: PathBuf = entry.map_err(|error| error.to_string())?.path();
             if path.is_dir() {
                 folders.push(path);
-            } else if path.extension().is_some_and(|extension| extension == "rs") && path.components().any(|part| part.as_os_str() == "src")
+            } else if path.extension().is_some_and(|extension| extension == "rs")
+                && path.components().any(|part| part.as_os_str() == "src")
             {
-                take(&path.strip_prefix(&root).unwrap_or(&path).to_string_lossy(), &parse(&path)?);
+                take(
+                    &path.strip_prefix(&root).unwrap_or(&path).to_string_lossy(),
+                    &parse(&path)?,
+                );
             }
         }
     }
@@ -291,19 +417,32 @@ fn each_source(below: &str, mut take: impl FnMut(&str, &syn::File)) -> Result<()
 }
 
 fn parse(path: &Path) -> Result<syn::File, String> {
-    let text = std::fs::read_to_string(path).map_err(|error| format!("{}: {error}", path.display()))?;
+    let text =
+        std::fs::read_to_string(path).map_err(|error| format!("{}: {error}", path.display()))?;
     syn::parse_file(&text).map_err(|error| format!("{}: {error}", path.display()))
 }
 
 fn ends_with(path: &syn::Path, last: &[&str]) -> bool {
-    let names: Vec<String> = path.segments.iter().map(|segment| segment.ident.to_string()).collect();
-    names.ends_with(&last.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>())
+    let names: Vec<String> = path
+        .segments
+        .iter()
+        .map(|segment| segment.ident.to_string())
+        .collect();
+    names.ends_with(
+        &last
+            .iter()
+            .map(|name| (*name).to_owned())
+            .collect::<Vec<_>>(),
+    )
 }
 
 fn is_test(attributes: &[syn::Attribute]) -> bool {
-    attributes
-        .iter()
-        .any(|attribute| attribute.path().is_ident("cfg") && attribute.parse_args::<syn::Path>().is_ok_and(|path| path.is_ident("test")))
+    attributes.iter().any(|attribute| {
+        attribute.path().is_ident("cfg")
+            && attribute
+                .parse_args::<syn::Path>()
+                .is_ok_and(|path| path.is_ident("test"))
+    })
 }
 
 /// `RaiseGeneration` as `raise_generation`.
@@ -318,11 +457,18 @@ fn snake(name: &str) -> String {
     words
 }
 
-fn same(what: &str, found: &BTreeSet<String>, listed: &BTreeSet<String>, lists: &str) -> Result<(), String> {
+fn same(
+    what: &str,
+    found: &BTreeSet<String>,
+    listed: &BTreeSet<String>,
+    lists: &str,
+) -> Result<(), String> {
     let unlisted: Vec<&String> = found.difference(listed).collect();
     let gone: Vec<&String> = listed.difference(found).collect();
     if unlisted.is_empty() && gone.is_empty() {
         return Ok(());
     }
-    Err(format!("{what}: {unlisted:?} are not among the {lists}; {gone:?} are listed there and are no more"))
+    Err(format!(
+        "{what}: {unlisted:?} are not among the {lists}; {gone:?} are listed there and are no more"
+    ))
 }

@@ -22,7 +22,16 @@ pub(crate) fn render(rows: &[Row]) -> String {
     if rows.is_empty() {
         return String::new();
     }
-    let head = ["POINT", "LEDGER", "PASS", "SCENARIO", "THE RESTART FOUND", "AGAIN", "OUTCOME"].map(str::to_owned);
+    let head = [
+        "POINT",
+        "LEDGER",
+        "PASS",
+        "SCENARIO",
+        "THE RESTART FOUND",
+        "AGAIN",
+        "OUTCOME",
+    ]
+    .map(str::to_owned);
     let mut lines = vec![head];
     for row in rows {
         lines.push([
@@ -35,10 +44,22 @@ pub(crate) fn render(rows: &[Row]) -> String {
             row.outcome.to_owned(),
         ]);
     }
-    let widths: Vec<usize> = (0..7).map(|column| lines.iter().map(|line| line[column].len()).max().unwrap_or_default()).collect();
+    let widths: Vec<usize> = (0..7)
+        .map(|column| {
+            lines
+                .iter()
+                .map(|line| line[column].len())
+                .max()
+                .unwrap_or_default()
+        })
+        .collect();
     let mut text = String::from("\n");
     for line in &lines {
-        let cells: Vec<String> = line.iter().zip(&widths).map(|(cell, width)| format!("{cell:width$}")).collect();
+        let cells: Vec<String> = line
+            .iter()
+            .zip(&widths)
+            .map(|(cell, width)| format!("{cell:width$}"))
+            .collect();
         text.push_str(cells.join("  ").trim_end());
         text.push('\n');
     }

@@ -20,27 +20,57 @@ fn read(example: &str, file: &str) -> String {
 fn copy(example: &str, variable: &str, address: &str) -> Project {
     let project = Project::default();
     project.write("orders.jsonl", read(example, "orders.jsonl"));
-    edit(&project.write("weir.yaml", read(example, "weir.yaml")), &format!("${{{variable}}}"), address);
+    edit(
+        &project.write("weir.yaml", read(example, "weir.yaml")),
+        &format!("${{{variable}}}"),
+        address,
+    );
     project
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_webhook_gets_wrapped_arrays_and_a_rejected_part_is_set_aside() {
     let webhook = Webhook::start();
-    webhook.reply(|_, request| if request.text().contains("saw") { Reply::status(422, "no saws") } else { Reply::Accept });
+    webhook.reply(|_, request| {
+        if request.text().contains("saw") {
+            Reply::status(422, "no saws")
+        } else {
+            Reply::Accept
+        }
+    });
     let project = copy("files-to-webhook", "WEBHOOK", &webhook.address);
     project.write("token", "a-token\n");
     let refused = project.folder("refused");
     project.run(0).await;
 
     let lines = read("files-to-webhook", "orders.jsonl");
-    let orders: Vec<Value> = lines.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+    let orders: Vec<Value> = lines
+        .lines()
+        .map(|line| serde_json::from_str(line).unwrap())
+        .collect();
     let stored = webhook.stored();
-    let bodies: Vec<Value> = stored.iter().map(|request| serde_json::from_slice(&request.body).unwrap()).collect();
-    assert_eq!(bodies, [json!({ "orders": orders[..2] }), json!({ "orders": orders[4..] })]);
-    assert_eq!((stored[0].header("authorization"), stored[0].header("content-type")), (Some("Bearer a-token"), Some("application/json")));
-    let aside: Vec<Value> =
-        letters::visible_in_folder(&refused).iter().map(|letter| serde_json::from_slice(&letter.value()).unwrap()).collect();
+    let bodies: Vec<Value> = stored
+        .iter()
+        .map(|request| serde_json::from_slice(&request.body).unwrap())
+        .collect();
+    assert_eq!(
+        bodies,
+        [
+            json!({ "orders": orders[..2] }),
+            json!({ "orders": orders[4..] })
+        ]
+    );
+    assert_eq!(
+        (
+            stored[0].header("authorization"),
+            stored[0].header("content-type")
+        ),
+        (Some("Bearer a-token"), Some("application/json"))
+    );
+    let aside: Vec<Value> = letters::visible_in_folder(&refused)
+        .iter()
+        .map(|letter| serde_json::from_slice(&letter.value()).unwrap())
+        .collect();
     assert_eq!(aside, orders[2..4]);
 }
 
@@ -61,8 +91,16 @@ mod on_clickhouse {
         let project = into_clickhouse(server);
         let keys = r#"/?async_insert=0&query=INSERT+INTO+orders+FORMAT+JSONEachRow", key: { query: insert_deduplication_token },
             max_records: 50, chunked: true, headers: { X-ClickHouse-User: weir, X-ClickHouse-Key: "${file:password}" }"#;
-        edit(&project.join("weir.yaml"), r#"", table: orders, user: weir, password: "${file:password}""#, keys);
-        edit(&project.join("weir.yaml"), "plugin: clickhouse", "plugin: http");
+        edit(
+            &project.join("weir.yaml"),
+            r#"", table: orders, user: weir, password: "${file:password}""#,
+            keys,
+        );
+        edit(
+            &project.join("weir.yaml"),
+            "plugin: clickhouse",
+            "plugin: http",
+        );
         project
     }
 
@@ -71,22 +109,42 @@ mod on_clickhouse {
         let server = ClickHouse::start();
         let project = into_clickhouse(&server);
         let check = weir(&project.join("weir.yaml"), &["check", "--connect"]).await;
-        assert!(check.code == Some(0) && !format!("{check:?}").contains("double"), "{check:?}");
+        assert!(
+            check.code == Some(0) && !format!("{check:?}").contains("double"),
+            "{check:?}"
+        );
         project.crash_at("sink.send.after").await;
         project.run(0).await;
         assert_eq!(
             server.sql("SELECT id, product, price, created FROM orders ORDER BY id"),
-            ["1\tdrill\t347.72\t2024-01-01 09:00:00", "2\tscrews, 4 mm\t0.05\t2024-01-31 23:30:00", "3\tladder\t89\t2024-02-01 10:00:00"]
+            [
+                "1\tdrill\t347.72\t2024-01-01 09:00:00",
+                "2\tscrews, 4 mm\t0.05\t2024-01-31 23:30:00",
+                "3\tladder\t89\t2024-02-01 10:00:00"
+            ]
         );
 
         let project = through_http(&server);
         server.sql("ALTER TABLE orders MODIFY SETTING non_replicated_deduplication_window = 0");
         project.crash_at("sink.send.after").await;
         says(&project.run(0).await, &["`plugin: clickhouse`"]);
-        assert_eq!(server.sql("SELECT count(), uniqExact(id) FROM orders"), ["6\t3"]);
+        assert_eq!(
+            server.sql("SELECT count(), uniqExact(id) FROM orders"),
+            ["6\t3"]
+        );
 
-        edit(&project.join("weir.yaml"), "{ query: insert_deduplication_token }", "{ header: Idempotency-Key }");
-        says(&format!("{:?}", weir(&project.join("weir.yaml"), &["check", "--connect"]).await), &["ClickHouse ignores this key"]);
+        edit(
+            &project.join("weir.yaml"),
+            "{ query: insert_deduplication_token }",
+            "{ header: Idempotency-Key }",
+        );
+        says(
+            &format!(
+                "{:?}",
+                weir(&project.join("weir.yaml"), &["check", "--connect"]).await
+            ),
+            &["ClickHouse ignores this key"],
+        );
     }
 
     #[tokio::test(flavor = "multi_thread")]
@@ -96,8 +154,13 @@ mod on_clickhouse {
         project.write("orders.jsonl", orders::lines(200).await);
         server.drop_answers(3);
         project.crash_at("sink.send.after:2").await;
-        with_extension(project.path(), "spool").iter().for_each(|spool| fs::remove_file(spool).unwrap());
+        with_extension(project.path(), "spool")
+            .iter()
+            .for_each(|spool| fs::remove_file(spool).unwrap());
         says(&project.run(0).await, &[REPAIR, "broke"]);
-        assert_eq!(server.sql("SELECT count(), uniqExact(id), max(id) FROM orders"), ["200\t200\t199"]);
+        assert_eq!(
+            server.sql("SELECT count(), uniqExact(id), max(id) FROM orders"),
+            ["200\t200\t199"]
+        );
     }
 }

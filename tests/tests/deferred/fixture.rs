@@ -59,7 +59,12 @@ impl Pipeline {
         for folder in ["in", "dead", "refused"] {
             project.folder(folder);
         }
-        let pipeline = Self { config: project.join("weir.yaml"), project, webhook: Webhook::start(), read: Records::default() };
+        let pipeline = Self {
+            config: project.join("weir.yaml"),
+            project,
+            webhook: Webhook::start(),
+            read: Records::default(),
+        };
         pipeline.configure(keys);
         pipeline
     }
@@ -73,14 +78,34 @@ impl Pipeline {
         pipeline
     }
 
-    pub(super) fn configure(&self, Keys { head, source, lanes, checkpoint, config, sink, more }: Keys<'_>) {
+    pub(super) fn configure(
+        &self,
+        Keys {
+            head,
+            source,
+            lanes,
+            checkpoint,
+            config,
+            sink,
+            more,
+        }: Keys<'_>,
+    ) {
         let http = self.webhook.sink(config);
         let pipeline = format!(
-            "orders:\n  source: {{ {source} }}\n  lanes: {lanes}\n  checkpoint: {{ {checkpoint} }}\n  \
-             restart: {{ backoff: 100ms, max_backoff: 1s }}\n  sinks: {{ out: {{ {http}, {sink} }} }}\n{more}"
+            "orders:\n  source: {{ {source} }}\n  lanes: {lanes}\n  checkpoint: {{ {checkpoint} \
+             }}\n  restart: {{ backoff: 100ms, max_backoff: 1s }}\n  sinks: {{ out: {{ {http}, \
+             {sink} }} }}\n{more}"
         );
-        let plugins = if more.contains("filter:") { paths::steps() } else { paths::plugins() };
-        self.project.config_with(&format!("ledger: sqlite://weir.db\n{head}"), &plugins, &pipeline);
+        let plugins = if more.contains("filter:") {
+            paths::steps()
+        } else {
+            paths::plugins()
+        };
+        self.project.config_with(
+            &format!("ledger: sqlite://weir.db\n{head}"),
+            &plugins,
+            &pipeline,
+        );
     }
 
     /// Adds a file with these [records](record).
@@ -97,7 +122,9 @@ impl Pipeline {
     }
 
     pub(super) fn delete_spools(&self) {
-        self.files("spool").iter().for_each(|spool| fs::remove_file(spool).unwrap());
+        self.files("spool")
+            .iter()
+            .for_each(|spool| fs::remove_file(spool).unwrap());
     }
 
     /// The requests that the webhook did not store.
@@ -123,7 +150,10 @@ impl Pipeline {
     #[track_caller]
     pub(super) fn assert_done(&self) {
         self.webhook.assert_exactly_once(&self.read);
-        assert_eq!([self.files("spool"), self.files("mark")].concat(), Vec::<PathBuf>::new());
+        assert_eq!(
+            [self.files("spool"), self.files("mark")].concat(),
+            Vec::<PathBuf>::new()
+        );
     }
 }
 
@@ -133,11 +163,26 @@ pub(super) fn record(id: u64) -> String {
 }
 
 pub(super) fn with_extension(folder: &Path, extension: &str) -> Vec<PathBuf> {
-    files_below(folder).into_iter().filter(|file| file.extension().is_some_and(|found| found == extension)).collect()
+    files_below(folder)
+        .into_iter()
+        .filter(|file| file.extension().is_some_and(|found| found == extension))
+        .collect()
 }
 
 /// A running host may remove files and folders meanwhile.
 pub(super) fn files_below(folder: &Path) -> Vec<PathBuf> {
-    let paths = fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
-    paths.flat_map(|path| if path.is_dir() { files_below(&path) } else { vec![path] }).collect()
+    let paths = fs::read_dir(folder)
+        .into_iter()
+        .flatten()
+        .flatten()
+        .map(|entry| entry.path());
+    paths
+        .flat_map(|path| {
+            if path.is_dir() {
+                files_below(&path)
+            } else {
+                vec![path]
+            }
+        })
+        .collect()
 }

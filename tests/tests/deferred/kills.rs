@@ -11,7 +11,13 @@ use weir_tests::webhook::{Reply, Webhook};
 use super::fixture::{Keys, Pipeline, REPAIR, USUAL};
 
 fn drop_every_fifth(webhook: &Webhook) {
-    webhook.reply(|number, _| if number.is_multiple_of(5) { Reply::DropAnswer } else { Reply::Accept });
+    webhook.reply(|number, _| {
+        if number.is_multiple_of(5) {
+            Reply::DropAnswer
+        } else {
+            Reply::Accept
+        }
+    });
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -19,8 +25,12 @@ async fn kills_lost_answers_and_deleted_spools_lose_and_double_nothing() {
     let kills: u32 = size(5, 100);
     let records = 1_000 + 200 * u64::from(kills);
     // So slow that the source outlasts the kills.
-    let [slow, fast] = [", rate: 100", ""].map(|rate| format!("generate: {{ records: {records}, splits: 4{rate} }}"));
-    let pipeline = Pipeline { read: orders::first(records).await, ..Pipeline::new(USUAL) };
+    let [slow, fast] = [", rate: 100", ""]
+        .map(|rate| format!("generate: {{ records: {records}, splits: 4{rate} }}"));
+    let pipeline = Pipeline {
+        read: orders::first(records).await,
+        ..Pipeline::new(USUAL)
+    };
     let (webhook, mut moments) = (&pipeline.webhook, Moments::new("kills of a deferred sink"));
     drop_every_fifth(webhook);
     for kill in 0..kills {
@@ -33,14 +43,20 @@ async fn kills_lost_answers_and_deleted_spools_lose_and_double_nothing() {
             ..USUAL
         });
         let (before, mut host) = (webhook.stored().len(), Host::start(&pipeline.config, &[]));
-        host.runs_until("a new part arrives", async || webhook.stored().len() > before).await;
+        host.runs_until("a new part arrives", async || {
+            webhook.stored().len() > before
+        })
+        .await;
         tokio::time::sleep(moments.within(Duration::from_millis(300))).await;
         let loses_spools = kill % 3 == 1;
         if loses_spools {
             // So that one of them is owed, and partly at the target.
             webhook.reply(|_, _| Reply::DropAnswer);
             let before = webhook.requests().len();
-            host.runs_until("an answer is lost", async || webhook.requests().len() > before).await;
+            host.runs_until("an answer is lost", async || {
+                webhook.requests().len() > before
+            })
+            .await;
         }
         assert!(host.kill().await, "the source ended before the kill");
         if loses_spools {
@@ -49,13 +65,23 @@ async fn kills_lost_answers_and_deleted_spools_lose_and_double_nothing() {
         }
     }
 
-    pipeline.configure(Keys { source: &fast, lanes: 2, checkpoint: "interval: 1s", config: "max_records: 100", ..USUAL });
+    pipeline.configure(Keys {
+        source: &fast,
+        lanes: 2,
+        checkpoint: "interval: 1s",
+        config: "max_records: 100",
+        ..USUAL
+    });
     let host = Host::start(&pipeline.config, &[]);
     eventually("the rest arrives", async || webhook.count() >= records).await;
     let end = host.wait().await;
     assert_eq!(end.code, Some(0), "{}", end.log);
     pipeline.assert_done();
     let repairs = end.log.matches(REPAIR).count();
-    println!("{kills} kills, {repairs} repairs, {} repeated requests: {records} records, 0 lost, 0 doubled", pipeline.repeats());
+    println!(
+        "{kills} kills, {repairs} repairs, {} repeated requests: {records} records, 0 lost, 0 \
+         doubled",
+        pipeline.repeats()
+    );
     assert!(repairs >= kills as usize / 3, "{}", end.log);
 }

@@ -12,7 +12,8 @@ use weir_tests::paths;
 use weir_tests::project::Project;
 use weir_tests::soak::size;
 
-const ENGINE: &str = "ENGINE = MergeTree ORDER BY tuple() SETTINGS non_replicated_deduplication_window = 10000";
+const ENGINE: &str =
+    "ENGINE = MergeTree ORDER BY tuple() SETTINGS non_replicated_deduplication_window = 10000";
 
 /// Loads the folder `in` into the table `t`. `keys` has more keys of the sink's config.
 fn configure(project: &Project, server: &ClickHouse, format: &str, epoch: u64, keys: &str) {
@@ -35,23 +36,37 @@ fn aside(project: &Project) -> Vec<Letter> {
 async fn the_printed_statements_mend_a_table_and_its_views() {
     let (server, project) = (ClickHouse::start(), Project::default());
     server.sql("CREATE TABLE t (id UInt64) ENGINE = MergeTree ORDER BY id");
-    server.sql("CREATE TABLE `a sum` (n UInt64) ENGINE = SummingMergeTree ORDER BY tuple() SETTINGS allow_suspicious_primary_key = 1");
+    server.sql(
+        "CREATE TABLE `a sum` (n UInt64) ENGINE = SummingMergeTree ORDER BY tuple() SETTINGS \
+         allow_suspicious_primary_key = 1",
+    );
     server.sql("CREATE MATERIALIZED VIEW outer TO `a sum` AS SELECT count() AS n FROM t");
     server.sql("CREATE MATERIALIZED VIEW twin TO `a sum` AS SELECT count() AS n FROM t");
-    server.sql("CREATE MATERIALIZED VIEW chained ENGINE = MergeTree ORDER BY n AS SELECT n FROM `a sum`");
+    server.sql(
+        "CREATE MATERIALIZED VIEW chained ENGINE = MergeTree ORDER BY n AS SELECT n FROM `a sum`",
+    );
     configure(&project, &server, "csv", 1000, "max_records: 2");
     project.write("in/a.csv", "ID \n1\n2\n3\n4\n");
     let check = async || weir(&project.join("weir.yaml"), &["check", "--connect"]).await;
     let refused = check().await;
     let said = refused.stdout + &refused.stderr;
-    let statements: BTreeSet<_> = said.split("; run ").skip(1).map(|rest| rest.split_inclusive("= 10000").next().unwrap()).collect();
+    let statements: BTreeSet<_> = said
+        .split("; run ")
+        .skip(1)
+        .map(|rest| rest.split_inclusive("= 10000").next().unwrap())
+        .collect();
     assert!(refused.code != Some(0) && statements.len() == 3, "{said}");
     for statement in statements {
         server.sql(statement);
     }
     project.crash_at("sink.send.after").await;
     project.run(0).await;
-    assert_eq!(server.sql("SELECT count(), (SELECT sum(n) FROM `a sum`), (SELECT sum(n) FROM chained) FROM t"), ["4\t8\t8"]);
+    assert_eq!(
+        server.sql(
+            "SELECT count(), (SELECT sum(n) FROM `a sum`), (SELECT sum(n) FROM chained) FROM t"
+        ),
+        ["4\t8\t8"]
+    );
 
     server.sql("CREATE MATERIALIZED VIEW late ENGINE = Log AS SELECT id FROM t");
     says(&format!("{:?}", check().await), &["the engine Log"]);
@@ -60,19 +75,32 @@ async fn the_printed_statements_mend_a_table_and_its_views() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_early_bad_cell_in_a_large_insert_is_set_aside_alone() {
     let (server, project) = (ClickHouse::start(), Project::default());
-    server.sql(&format!("CREATE TABLE t (id Int64, speed Nullable(Float64), note String) {ENGINE}"));
+    server.sql(&format!(
+        "CREATE TABLE t (id Int64, speed Nullable(Float64), note String) {ENGINE}"
+    ));
     configure(&project, &server, "csv", 100_000, "");
-    let rows = (1..=10_000).map(|id| format!("{id},{},n{id:080}\n", if id == 100 { "NA" } else { "1.5" }));
-    project.write("in/a.csv", "id,speed,note\n".to_owned() + &String::from_iter(rows));
+    let rows =
+        (1..=10_000).map(|id| format!("{id},{},n{id:080}\n", if id == 100 { "NA" } else { "1.5" }));
+    project.write(
+        "in/a.csv",
+        "id,speed,note\n".to_owned() + &String::from_iter(rows),
+    );
     project.run(0).await;
-    assert_eq!((server.sql("SELECT count(), uniqExact(id) FROM t").concat(), aside(&project).len()), ("9999\t9999".to_owned(), 1));
+    assert_eq!(
+        (
+            server.sql("SELECT count(), uniqExact(id) FROM t").concat(),
+            aside(&project).len()
+        ),
+        ("9999\t9999".to_owned(), 1)
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_value_changes_in_silence() {
     let (server, project) = (ClickHouse::start(), Project::default());
-    let columns = "id UInt8, price Nullable(Decimal(6, 2)), at Nullable(DateTime64(3, 'UTC')), day Nullable(Date), n Int8 DEFAULT 7, \
-         deep Array(Tuple(`a, b` Enum8(')' = 1), m Map(String, UInt8))) DEFAULT [], CONSTRAINT lucky CHECK id != 13";
+    let columns = "id UInt8, price Nullable(Decimal(6, 2)), at Nullable(DateTime64(3, 'UTC')), \
+                   day Nullable(Date), n Int8 DEFAULT 7, deep Array(Tuple(`a, b` Enum8(')' = 1), \
+                   m Map(String, UInt8))) DEFAULT [], CONSTRAINT lucky CHECK id != 13";
     server.sql(&format!("CREATE TABLE t ({columns}) {ENGINE}"));
     configure(&project, &server, "json", 1000, "");
     let bad = [
@@ -86,25 +114,56 @@ async fn no_value_changes_in_silence() {
         (r#"{"id":8,"at":1772366400}"#, "the column's unit"),
         (r#"{"id":9,"at":"01/02/2026"}"#, "order is unclear"),
         (r#"{"id":10,"n":null}"#, "a null would become"),
-        (r#"{"id":11,"deep":[{"a, b":")","m":{"x":300}}]}"#, "no integer that fits"),
-        (r#"{"id":12,"deep":[{"a, b":")","m":{},"z":1}]}"#, "the tuple lacks"),
+        (
+            r#"{"id":11,"deep":[{"a, b":")","m":{"x":300}}]}"#,
+            "no integer that fits",
+        ),
+        (
+            r#"{"id":12,"deep":[{"a, b":")","m":{},"z":1}]}"#,
+            "the tuple lacks",
+        ),
         (r#"{"id":13}"#, "lucky"),
     ];
     let good = [
         r#"{"id":1,"price":"0.50","at":"2026-03-01T12:00:00+01:00"}"#,
         r#"{"id":2,"at":1772366400123,"day":20513,"deep":[{"m":{"x":255},"a, b":")"}]}"#,
     ];
-    project.write("in/a.jsonl", [good[0], &bad.map(|(record, _)| record).join("\n"), good[1], ""].join("\n"));
+    project.write(
+        "in/a.jsonl",
+        [
+            good[0],
+            &bad.map(|(record, _)| record).join("\n"),
+            good[1],
+            "",
+        ]
+        .join("\n"),
+    );
     says(&project.run(0).await, &["13 set aside"]);
     assert_eq!(
         server.sql("SELECT * FROM t ORDER BY id"),
-        ["1\t0.5\t2026-03-01 11:00:00.000\t\\N\t7\t[]", "2\t\\N\t2026-03-01 12:00:00.123\t2026-03-01\t7\t[(')',{'x':255})]"]
+        [
+            "1\t0.5\t2026-03-01 11:00:00.000\t\\N\t7\t[]",
+            "2\t\\N\t2026-03-01 12:00:00.123\t2026-03-01\t7\t[(')',{'x':255})]"
+        ]
     );
     for (record, reason) in bad {
-        says(aside(&project).iter().find(|letter| letter.value() == record.as_bytes()).expect(record).reason(), &[reason]);
+        says(
+            aside(&project)
+                .iter()
+                .find(|letter| letter.value() == record.as_bytes())
+                .expect(record)
+                .reason(),
+            &[reason],
+        );
     }
 
-    configure(&project, &server, "json", 1000, "unknown_fields: ignore, missing_fields: default, round: [price]");
+    configure(
+        &project,
+        &server,
+        "json",
+        1000,
+        "unknown_fields: ignore, missing_fields: default, round: [price]",
+    );
     project.write("in/b.jsonl", "{\"ID\":3,\"price\":1.001}\n");
     says(&project.run(0).await, &["is dropped"]);
     assert_eq!(server.sql("SELECT price FROM t WHERE id = 0"), ["1"]);
@@ -112,19 +171,55 @@ async fn no_value_changes_in_silence() {
 
 /// One record in 10,000 is bad. Returns how many are set aside.
 async fn load(records: u64, kills: u64) -> usize {
-    let (server, project, mut moments) = (ClickHouse::start(), Project::default(), Moments::new("kills of the ClickHouse sink"));
+    let (server, project, mut moments) = (
+        ClickHouse::start(),
+        Project::default(),
+        Moments::new("kills of the ClickHouse sink"),
+    );
     server.sql(&format!("CREATE TABLE t (id UInt64, day Date) {ENGINE}"));
-    server.sql(&format!("CREATE MATERIALIZED VIEW v {ENGINE} AS SELECT id FROM t"));
+    server.sql(&format!(
+        "CREATE MATERIALIZED VIEW v {ENGINE} AS SELECT id FROM t"
+    ));
     server.drop_answers(if kills > 0 { 7 } else { 0 });
     let is_bad = |id: u64| id % 10_000 == 1234;
     let share = records / kills.max(1);
-    configure(&project, &server, if kills > 0 { "json, follow: true" } else { "json" }, share / 2, "max_records: 500");
-    for round in 0..kills.max(1) {
-        let line = |id| format!("{{\"id\":{id},\"day\":\"{}\"}}\n", if is_bad(id) { "9999-12-31" } else { "2026-03-01" });
-        project.write(&format!("in/{round:03}.jsonl"), (round * share..(round + 1) * share).map(line).collect::<String>());
+    configure(
+        &project,
+        &server,
         if kills > 0 {
-            let (before, mut host) = (server.sql("SELECT count() FROM t"), Host::start(&project.join("weir.yaml"), &[]));
-            host.runs_until("a new part arrives", async || server.sql("SELECT count() FROM t") != before).await;
+            "json, follow: true"
+        } else {
+            "json"
+        },
+        share / 2,
+        "max_records: 500",
+    );
+    for round in 0..kills.max(1) {
+        let line = |id| {
+            format!(
+                "{{\"id\":{id},\"day\":\"{}\"}}\n",
+                if is_bad(id) {
+                    "9999-12-31"
+                } else {
+                    "2026-03-01"
+                }
+            )
+        };
+        project.write(
+            &format!("in/{round:03}.jsonl"),
+            (round * share..(round + 1) * share)
+                .map(line)
+                .collect::<String>(),
+        );
+        if kills > 0 {
+            let (before, mut host) = (
+                server.sql("SELECT count() FROM t"),
+                Host::start(&project.join("weir.yaml"), &[]),
+            );
+            host.runs_until("a new part arrives", async || {
+                server.sql("SELECT count() FROM t") != before
+            })
+            .await;
             tokio::time::sleep(moments.within(Duration::from_millis(600))).await;
             assert!(host.kill().await);
         }
@@ -133,21 +228,43 @@ async fn load(records: u64, kills: u64) -> usize {
     let mut host = Host::start(&project.join("weir.yaml"), &[]);
     while !host.has_ended() {
         let before = aside(&project).len();
-        eventually("the run goes on", async || host.has_ended() || aside(&project).len() > before).await;
+        eventually("the run goes on", async || {
+            host.has_ended() || aside(&project).len() > before
+        })
+        .await;
     }
     assert_eq!(host.wait().await.code, Some(0));
 
-    let [rows, in_view] = ["t", "v"].map(|table| server.sql(&format!("SELECT id FROM {table} ORDER BY id")));
+    let [rows, in_view] =
+        ["t", "v"].map(|table| server.sql(&format!("SELECT id FROM {table} ORDER BY id")));
     let mut ids: BTreeSet<u64> = rows.iter().map(|id| id.parse().unwrap()).collect();
-    assert!(rows == in_view && ids.len() == rows.len(), "{} rows with {} ids, and {} in the view", rows.len(), ids.len(), in_view.len());
+    assert!(
+        rows == in_view && ids.len() == rows.len(),
+        "{} rows with {} ids, and {} in the view",
+        rows.len(),
+        ids.len(),
+        in_view.len()
+    );
     let letters = aside(&project);
     for letter in &letters {
-        let id = serde_json::from_slice::<Value>(&letter.value()).unwrap()["id"].as_u64().unwrap();
-        says(letter.reason(), &[if is_bad(id) { "key day" } else { "an earlier answer was lost" }]);
+        let id = serde_json::from_slice::<Value>(&letter.value()).unwrap()["id"]
+            .as_u64()
+            .unwrap();
+        says(
+            letter.reason(),
+            &[if is_bad(id) {
+                "key day"
+            } else {
+                "an earlier answer was lost"
+            }],
+        );
         assert!(ids.insert(id), "{id} is there twice");
     }
     assert!(ids.into_iter().eq(0..records));
-    println!("{kills} kills, {records} records: {} set aside, 0 lost, 0 doubled", letters.len());
+    println!(
+        "{kills} kills, {records} records: {} set aside, 0 lost, 0 doubled",
+        letters.len()
+    );
     letters.len()
 }
 

@@ -1,4 +1,5 @@
-//! A rewind, and a ledger from a backup. Both send records again, and the target must not drop them.
+//! A rewind, and a ledger from a backup. Both send records again, and the target must not drop
+//! them.
 
 use std::fs;
 
@@ -11,17 +12,32 @@ use super::fixture::{Keys, Pipeline, RECORDS, USUAL};
 async fn after_a_rewind_every_record_arrives_again() {
     let pipeline = Pipeline::with_files(USUAL);
     pipeline.finish().await;
-    pipeline.command(&["rewind", "orders", "--to", "0", "--yes"]).await;
+    pipeline
+        .command(&["rewind", "orders", "--to", "0", "--yes"])
+        .await;
     pipeline.project.run(0).await;
-    assert_eq!(pipeline.webhook.compare(&pipeline.read), Comparison { found: 2 * RECORDS, missing: 0, duplicated: RECORDS });
+    assert_eq!(
+        pipeline.webhook.compare(&pipeline.read),
+        Comparison {
+            found: 2 * RECORDS,
+            missing: 0,
+            duplicated: RECORDS
+        }
+    );
     assert_eq!(pipeline.repeats(), 0);
 }
 
 /// The restored ledger uses the numbers of epochs again, for other records.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_older_ledger_without_its_witness_loses_no_record() {
-    let mut pipeline = Pipeline::new(Keys { checkpoint: "interval: 1h, records: 25", ..USUAL });
-    let (ledger, copy) = (pipeline.project.join("weir.db"), pipeline.project.join("copy"));
+    let mut pipeline = Pipeline::new(Keys {
+        checkpoint: "interval: 1h, records: 25",
+        ..USUAL
+    });
+    let (ledger, copy) = (
+        pipeline.project.join("weir.db"),
+        pipeline.project.join("copy"),
+    );
     pipeline.add_file(0..20);
     pipeline.finish().await;
     other_program::into_one_file(&ledger);
@@ -31,10 +47,16 @@ async fn an_older_ledger_without_its_witness_loses_no_record() {
 
     other_program::into_one_file(&ledger);
     fs::copy(&copy, &ledger).unwrap();
-    pipeline.files("witness").iter().for_each(|witness| fs::remove_file(witness).unwrap());
+    pipeline
+        .files("witness")
+        .iter()
+        .for_each(|witness| fs::remove_file(witness).unwrap());
     // Records that the target has never seen.
     pipeline.add_file(20..55);
-    pipeline.configure(Keys { checkpoint: "interval: 1h, records: 15", ..USUAL });
+    pipeline.configure(Keys {
+        checkpoint: "interval: 1h, records: 15",
+        ..USUAL
+    });
     pipeline.project.run(0).await;
     let found = pipeline.webhook.compare(&pipeline.read);
     assert!(found.missing == 0 && found.duplicated <= 60, "{found:?}");

@@ -6,8 +6,18 @@ use weir_tests::webhook::Reply;
 use super::fixture::{Keys, Pipeline, RECORDS, USUAL, record};
 
 fn refusing(config: &str) -> Pipeline {
-    let pipeline = Pipeline::with_files(Keys { config, sink: "set_aside: { folder: ./refused, at_most: 9 }", ..USUAL });
-    pipeline.webhook.reply(|_, request| if request.text().contains(&record(27)) { Reply::status(400, "") } else { Reply::Accept });
+    let pipeline = Pipeline::with_files(Keys {
+        config,
+        sink: "set_aside: { folder: ./refused, at_most: 9 }",
+        ..USUAL
+    });
+    pipeline.webhook.reply(|_, request| {
+        if request.text().contains(&record(27)) {
+            Reply::status(400, "")
+        } else {
+            Reply::Accept
+        }
+    });
     pipeline
 }
 
@@ -15,7 +25,10 @@ fn refusing(config: &str) -> Pipeline {
 async fn a_part_that_is_set_aside_is_not_repeated_after_a_crash() {
     let pipeline = refusing("max_records: 10, split: true");
     pipeline.project.crash_at("sink.commit.after").await;
-    pipeline.files("mark").iter().for_each(|mark| std::fs::remove_file(mark).unwrap());
+    pipeline
+        .files("mark")
+        .iter()
+        .for_each(|mark| std::fs::remove_file(mark).unwrap());
     pipeline.webhook.accept();
     pipeline.project.run(0).await;
     assert_eq!(pipeline.webhook.count(), RECORDS - 1);
@@ -25,10 +38,19 @@ async fn a_part_that_is_set_aside_is_not_repeated_after_a_crash() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_part_that_may_be_stored_needs_a_flag() {
-    let (pipeline, with_flag) = (refusing("max_records: 10"), ["replay", "orders", "--accept", "maybe-stored"]);
+    let (pipeline, with_flag) = (
+        refusing("max_records: 10"),
+        ["replay", "orders", "--accept", "maybe-stored"],
+    );
     pipeline.project.run(0).await;
-    says(&weir(&pipeline.config, &with_flag[..2]).await.stderr, &["left out 10", "--accept maybe-stored"]);
-    says(&weir(&pipeline.config, &with_flag).await.stderr, &["refused 10 records again"]);
+    says(
+        &weir(&pipeline.config, &with_flag[..2]).await.stderr,
+        &["left out 10", "--accept maybe-stored"],
+    );
+    says(
+        &weir(&pipeline.config, &with_flag).await.stderr,
+        &["refused 10 records again"],
+    );
     pipeline.webhook.accept();
     pipeline.command(&with_flag).await;
     pipeline.assert_done();

@@ -18,12 +18,25 @@ async fn a_refusal_is_red_until_the_target_takes_the_part() {
     pipeline.webhook.reply(|_, _| Reply::status(503, "busy"));
     let host = Host::start(&pipeline.config, &[]);
     let address = host.admin().await;
-    let get = |path: &str| ureq::get(format!("http://{address}{path}")).call().unwrap().body_mut().read_to_string().unwrap();
-    eventually("the page has the answer", async || get("/").contains("busy")).await;
+    let get = |path: &str| {
+        ureq::get(format!("http://{address}{path}"))
+            .call()
+            .unwrap()
+            .body_mut()
+            .read_to_string()
+            .unwrap()
+    };
+    eventually("the page has the answer", async || {
+        get("/").contains("busy")
+    })
+    .await;
     says(&get("/"), &[r#"<section class="troubled">"#]);
 
     pipeline.webhook.reply(|_, _| Reply::status(401, ""));
-    eventually("it counts as refused", async || get("/health").contains(r#""refused""#)).await;
+    eventually("it counts as refused", async || {
+        get("/health").contains(r#""refused""#)
+    })
+    .await;
     let before = pipeline.repeats();
     eventually("the part is repeated", async || {
         says(&get("/"), &[r#"<section class="failed">"#, "refused for "]);
@@ -31,29 +44,50 @@ async fn a_refusal_is_red_until_the_target_takes_the_part() {
     })
     .await;
     pipeline.webhook.accept();
-    eventually("the reason goes", async || !get("/health").contains("refused")).await;
-    says(&get("/metrics"), &["weir_sink_refused_seconds{pipeline=\"orders\",sink=\"out\"} 0.0\n"]);
+    eventually("the reason goes", async || {
+        !get("/health").contains("refused")
+    })
+    .await;
+    says(
+        &get("/metrics"),
+        &["weir_sink_refused_seconds{pipeline=\"orders\",sink=\"out\"} 0.0\n"],
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_mistake_that_only_the_sink_sees_fails_the_check_and_the_reload() {
     let mut pipeline = Pipeline::with_files(SERVICE);
     let mut host = Host::start(&pipeline.config, &[]);
-    host.runs_until("the records arrive", async || pipeline.webhook.count() == RECORDS).await;
-    pipeline.configure(Keys { config: "timeout: 2m", ..SERVICE });
+    host.runs_until("the records arrive", async || {
+        pipeline.webhook.count() == RECORDS
+    })
+    .await;
+    pipeline.configure(Keys {
+        config: "timeout: 2m",
+        ..SERVICE
+    });
     let check = weir(&pipeline.config, &["check"]).await;
-    assert!(check.code == Some(8) && check.stderr.contains("`timeout`"), "{check:?}");
+    assert!(
+        check.code == Some(8) && check.stderr.contains("`timeout`"),
+        "{check:?}"
+    );
     signal(host.pid(), "HUP");
     host.says("the old configuration stays in force").await;
     pipeline.add_file(RECORDS..RECORDS + 1);
-    host.runs_until("one more arrives", async || pipeline.webhook.count() > RECORDS).await;
+    host.runs_until("one more arrives", async || {
+        pipeline.webhook.count() > RECORDS
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_time_limit_ends_a_run_and_the_next_one_goes_on() {
     let pipeline = Pipeline::with_files(SERVICE);
     let late = weir(&pipeline.config, &["run", "--time-limit", "300ms"]).await;
-    assert!(late.code == Some(9) && late.stderr.contains("time limit of 300ms"), "{late:?}");
+    assert!(
+        late.code == Some(9) && late.stderr.contains("time limit of 300ms"),
+        "{late:?}"
+    );
     pipeline.configure(USUAL);
     pipeline.command(&["run", "--time-limit", "1h"]).await;
     pipeline.assert_done();

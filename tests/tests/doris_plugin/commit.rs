@@ -19,26 +19,52 @@ async fn prepared() -> Rig<Doris> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_fault_of_a_commit_ends_in_rows_that_are_visible_once() {
-    let thrift_undone = Fault { param: "not-done".into(), ..Fault::new(FaultName::CommitThriftError) };
+    let thrift_undone = Fault {
+        param: "not-done".into(),
+        ..Fault::new(FaultName::CommitThriftError)
+    };
     for (fault, verdict) in [
         (Fault::new(FaultName::CommitDropBefore), Verdict::Committed),
-        (Fault::new(FaultName::CommitDropAfter), Verdict::AlreadyCommitted),
-        (Fault::new(FaultName::CommitThriftError), Verdict::AlreadyCommitted),
+        (
+            Fault::new(FaultName::CommitDropAfter),
+            Verdict::AlreadyCommitted,
+        ),
+        (
+            Fault::new(FaultName::CommitThriftError),
+            Verdict::AlreadyCommitted,
+        ),
         (thrift_undone, Verdict::Committed),
-        (Fault::new(FaultName::CommitLockTimeout).times(3), Verdict::Committed),
-        (Fault::new(FaultName::CommitNotMaster).times(2), Verdict::Committed),
-        (Fault::new(FaultName::CommitDoubleSend), Verdict::AlreadyCommitted),
-        (Fault::new(FaultName::CommitDelay).delay(Duration::from_millis(300)), Verdict::Committed),
+        (
+            Fault::new(FaultName::CommitLockTimeout).times(3),
+            Verdict::Committed,
+        ),
+        (
+            Fault::new(FaultName::CommitNotMaster).times(2),
+            Verdict::Committed,
+        ),
+        (
+            Fault::new(FaultName::CommitDoubleSend),
+            Verdict::AlreadyCommitted,
+        ),
+        (
+            Fault::new(FaultName::CommitDelay).delay(Duration::from_millis(300)),
+            Verdict::Committed,
+        ),
         (Fault::new(FaultName::FeDrop), Verdict::Committed),
         (Fault::new(FaultName::FeUnavailable), Verdict::Committed),
-        (Fault::new(FaultName::FeRedirectDead).times(2), Verdict::Committed),
+        (
+            Fault::new(FaultName::FeRedirectDead).times(2),
+            Verdict::Committed,
+        ),
         (Fault::new(FaultName::Outage).times(3), Verdict::Committed),
     ] {
         // The last is not written to, and what an older version has left there is committed.
         for dialect in DIALECTS.into_iter().chain(["cloud"]) {
             let rig = prepared().await;
             // So that a second commit can find it committed and not visible yet.
-            rig.doris.change_settings(&json!({ "dialect": dialect, "publish_delay_ms": 50 })).unwrap();
+            rig.doris
+                .change_settings(&json!({ "dialect": dialect, "publish_delay_ms": 50 }))
+                .unwrap();
             rig.doris.arm(&fault).unwrap();
             assert_eq!(rig.commit().await, verdict, "{} of {dialect}", fault.name);
             rig.doris.advance_clock(Duration::from_secs(1)).unwrap();
@@ -64,12 +90,28 @@ async fn a_commit_is_repeated_from_two_processes_at_once() {
 async fn a_commit_that_cannot_get_through_is_unavailable_and_works_later() {
     let mut rig = prepared().await;
     rig.limits.call = Duration::from_secs(2);
-    rig.doris.arm(&Fault::new(FaultName::Outage).times(1_000_000)).unwrap();
-    let failure = rig.committer().await.commit(rig.permit()).await.unwrap_err();
-    let CommitProblem::Failed(error) = &failure.problem else { panic!("{failure:?}") };
-    assert_eq!((error.code(), error.instance()), (codes::PLUGIN_UNAVAILABLE, InstanceState::Usable), "{error}");
+    rig.doris
+        .arm(&Fault::new(FaultName::Outage).times(1_000_000))
+        .unwrap();
+    let failure = rig
+        .committer()
+        .await
+        .commit(rig.permit())
+        .await
+        .unwrap_err();
+    let CommitProblem::Failed(error) = &failure.problem else {
+        panic!("{failure:?}")
+    };
+    assert_eq!(
+        (error.code(), error.instance()),
+        (codes::PLUGIN_UNAVAILABLE, InstanceState::Usable),
+        "{error}"
+    );
     rig.doris.clear_faults().unwrap();
-    assert_eq!(rig.commit_by(failure.permit).await.unwrap(), Verdict::Committed);
+    assert_eq!(
+        rig.commit_by(failure.permit).await.unwrap(),
+        Verdict::Committed
+    );
     assert_eq!(rig.visible(), orders(0..10));
 }
 
@@ -77,7 +119,9 @@ async fn a_commit_that_cannot_get_through_is_unavailable_and_works_later() {
 async fn a_transaction_that_doris_gave_up_is_lost() {
     for dialect in DIALECTS.into_iter().chain(["cloud"]) {
         let rig = prepared().await;
-        rig.doris.change_settings(&json!({ "dialect": dialect })).unwrap();
+        rig.doris
+            .change_settings(&json!({ "dialect": dialect }))
+            .unwrap();
         rig.doris.advance_clock(Duration::from_secs(3_700)).unwrap();
         assert_eq!(rig.commit().await, Verdict::Lost, "{dialect}");
         assert_eq!(rig.state().unwrap().state, TransactionState::Aborted);
@@ -98,7 +142,11 @@ async fn a_transaction_that_doris_has_forgotten_is_unknown() {
             assert_eq!(rig.commit().await, Verdict::Lost);
         }
         rig.doris.advance_clock(twelve_hours).unwrap();
-        assert_eq!(rig.commit().await, Verdict::Unknown, "committed: {committed}");
+        assert_eq!(
+            rig.commit().await,
+            Verdict::Unknown,
+            "committed: {committed}"
+        );
     }
 }
 
@@ -132,5 +180,8 @@ async fn a_commit_into_a_dropped_table_stops_and_says_how_to_get_it_back() {
     rig.doris.drop_table(DB, TABLE).unwrap();
     let error = rig.try_commit().await.unwrap_err();
     assert_eq!(error.code(), codes::PLUGIN_REFUSED, "{error}");
-    assert!(error.message().contains("table not found") && error.message().contains("RECOVER TABLE"), "{error}");
+    assert!(
+        error.message().contains("table not found") && error.message().contains("RECOVER TABLE"),
+        "{error}"
+    );
 }

@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use doris_emulator::{Client, ColumnType, Dialect, Emulator, Options, TableSpec, Transaction, TransactionQuery, TransactionState};
+use doris_emulator::{
+    Client, ColumnType, Dialect, Emulator, Options, TableSpec, Transaction, TransactionQuery,
+    TransactionState,
+};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use weir_engine::{Grants, Limits};
@@ -40,12 +43,26 @@ impl Doris {
         let _ = tracing_subscriber::fmt().with_test_writer().try_init();
         let folder = TempDir::with_prefix("weir-doris-").unwrap();
         let mut options = Options::new(folder.path());
-        assert_eq!(options.settings.dialect, Dialect::V4_1, "the newest is what tests run on");
+        assert_eq!(
+            options.settings.dialect,
+            Dialect::V4_1,
+            "the newest is what tests run on"
+        );
         change(&mut options);
         let emulator = Emulator::start(options).unwrap();
         let doris = emulator.client();
-        doris.create_table(&TableSpec::any(DB, TABLE).column("id", ColumnType::Bigint).nullable("note", ColumnType::String)).unwrap();
-        Self { emulator, doris, _folder: folder }
+        doris
+            .create_table(
+                &TableSpec::any(DB, TABLE)
+                    .column("id", ColumnType::Bigint)
+                    .nullable("note", ColumnType::String),
+            )
+            .unwrap();
+        Self {
+            emulator,
+            doris,
+            _folder: folder,
+        }
     }
 
     /// Nothing was left behind, and no front end was ever sent a body.
@@ -59,15 +76,30 @@ impl Target for Doris {
     const PLUGIN: &'static str = "doris";
 
     fn config(&self) -> Value {
-        let fe: Vec<String> = self.emulator.addresses().fe.iter().map(|address| format!("http://{address}")).collect();
+        let fe: Vec<String> = self
+            .emulator
+            .addresses()
+            .fe
+            .iter()
+            .map(|address| format!("http://{address}"))
+            .collect();
         json!({ "fe": fe, "database": DB, "table": TABLE, "user": "root" })
     }
 
     fn grants(&self) -> Grants {
         let addresses = self.emulator.addresses();
-        let reachable = addresses.fe.iter().chain(&addresses.follower_fe).chain(&addresses.be);
-        let reachable = reachable.map(ToString::to_string).chain([NOBODY.to_owned()]);
-        Grants { http: reachable.map(|address| address.parse().unwrap()).collect(), ..Grants::default() }
+        let reachable = addresses
+            .fe
+            .iter()
+            .chain(&addresses.follower_fe)
+            .chain(&addresses.be);
+        let reachable = reachable
+            .map(ToString::to_string)
+            .chain([NOBODY.to_owned()]);
+        Grants {
+            http: reachable.map(|address| address.parse().unwrap()).collect(),
+            ..Grants::default()
+        }
     }
 
     fn visible(&self) -> Vec<String> {
@@ -75,13 +107,25 @@ impl Target for Doris {
     }
 
     fn leftovers(&self) -> Vec<String> {
-        let all = self.doris.transactions(&TransactionQuery::default()).unwrap().into_iter();
-        let unfinished = all.filter(|one| matches!(one.state, TransactionState::Prepare | TransactionState::Precommitted));
+        let all = self
+            .doris
+            .transactions(&TransactionQuery::default())
+            .unwrap()
+            .into_iter();
+        let unfinished = all.filter(|one| {
+            matches!(
+                one.state,
+                TransactionState::Prepare | TransactionState::Precommitted
+            )
+        });
         unfinished.map(|one| one.label).collect()
     }
 
     fn limits(&self) -> Limits {
-        Limits { call: Duration::from_secs(20), ..Limits::default() }
+        Limits {
+            call: Duration::from_secs(20),
+            ..Limits::default()
+        }
     }
 }
 
@@ -89,17 +133,26 @@ impl States for Doris {
     type State = Option<Transaction>;
 
     fn state_of(&self, label: &str) -> Option<Transaction> {
-        let query = TransactionQuery { label_prefix: Some(label.to_owned()), ..TransactionQuery::default() };
+        let query = TransactionQuery {
+            label_prefix: Some(label.to_owned()),
+            ..TransactionQuery::default()
+        };
         self.doris.transactions(&query).unwrap().pop()
     }
 }
 
 /// Lines as a batch.
 pub(crate) fn lines(records: &[String]) -> Batch {
-    batches::lines(&records.iter().flat_map(|record| [record.as_str(), "\n"]).collect::<String>())
+    batches::lines(
+        &records
+            .iter()
+            .flat_map(|record| [record.as_str(), "\n"])
+            .collect::<String>(),
+    )
 }
 
 /// Orders with the ids of a range.
 pub(crate) fn orders(ids: std::ops::Range<u64>) -> Vec<String> {
-    ids.map(|id| format!(r#"{{"id":{id},"note":"order {id}"}}"#)).collect()
+    ids.map(|id| format!(r#"{{"id":{id},"note":"order {id}"}}"#))
+        .collect()
 }

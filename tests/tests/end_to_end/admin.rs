@@ -12,12 +12,23 @@ pub(crate) fn serve_admin(config: &Path) {
 
 /// Status and body of a GET.
 pub(crate) fn get(address: &str, path: &str) -> (u16, String) {
-    let agent = ureq::Agent::new_with_config(ureq::Agent::config_builder().http_status_as_error(false).build());
-    let mut answer = block_in_place(|| agent.get(format!("http://{address}{path}")).call()).unwrap();
-    (answer.status().as_u16(), answer.body_mut().read_to_string().unwrap())
+    let agent = ureq::Agent::new_with_config(
+        ureq::Agent::config_builder()
+            .http_status_as_error(false)
+            .build(),
+    );
+    let mut answer =
+        block_in_place(|| agent.get(format!("http://{address}{path}")).call()).unwrap();
+    (
+        answer.status().as_u16(),
+        answer.body_mut().read_to_string().unwrap(),
+    )
 }
 
 /// The value of a metric, which is written with its labels.
 pub(crate) fn metric(address: &str, name: &str) -> Option<f64> {
-    get(address, "/metrics").1.lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok())
+    get(address, "/metrics")
+        .1
+        .lines()
+        .find_map(|line| line.strip_prefix(name)?.trim().parse().ok())
 }

@@ -1,5 +1,5 @@
-//! Each test causes an error of a run after some records were delivered, does what the error's page says, and
-//! compares the target with the input. `tests/advice.txt` names the test of each code.
+//! Each test causes an error of a run after some records were delivered, does what the error's page
+//! says, and compares the target with the input. `tests/advice.txt` names the test of each code.
 
 mod doris;
 mod files;
@@ -16,11 +16,17 @@ use super::job::{Job, STOPPED};
 async fn stops_with(job: &Job, code: &str) -> String {
     let log = job.run(STOPPED).await;
     says(&log, &[code]);
-    assert!(!job.files("out").is_empty(), "nothing was delivered before {code}");
+    assert!(
+        !job.files("out").is_empty(),
+        "nothing was delivered before {code}"
+    );
     log
 }
 
 /// The text between two others.
 fn between<'a>(text: &'a str, before: &str, after: &str) -> &'a str {
-    text.rsplit_once(before).and_then(|(_, rest)| rest.split_once(after)).unwrap_or_else(|| panic!("no {before:?} in {text}")).0
+    text.rsplit_once(before)
+        .and_then(|(_, rest)| rest.split_once(after))
+        .unwrap_or_else(|| panic!("no {before:?} in {text}"))
+        .0
 }

@@ -12,16 +12,33 @@ use weir_tests::project::Project;
 use crate::end_to_end::fixture::{assert_shown_once, orders_config};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_line_that_is_no_utf8_stops_the_pipeline_and_names_its_place_and_after_mending_nothing_is_lost() {
+async fn a_line_that_is_no_utf8_stops_the_pipeline_and_names_its_place_and_after_mending_nothing_is_lost()
+ {
     let project = Project::default();
     let emulator = Emulator::start(&project.folder("doris")).await;
-    emulator.create_table("shop", "orders", ORDERS_COLUMNS).await;
+    emulator
+        .create_table("shop", "orders", ORDERS_COLUMNS)
+        .await;
     let good = weir_tests::orders::lines(3_000).await;
-    let half = good[..good.len() / 2].iter().rposition(|byte| *byte == b'\n').unwrap() + 1;
+    let half = good[..good.len() / 2]
+        .iter()
+        .rposition(|byte| *byte == b'\n')
+        .unwrap()
+        + 1;
     project.folder("in");
-    let bad = [&good[..half], b"{\"customer\": \"\xff\xfe\"}\n", &good[half..]].concat();
+    let bad = [
+        &good[..half],
+        b"{\"customer\": \"\xff\xfe\"}\n",
+        &good[half..],
+    ]
+    .concat();
     project.write("in/a.jsonl", &bad);
-    let config = orders_config(&project, &emulator, "file: { path: in/*.jsonl, format: json }", "interval: 1h");
+    let config = orders_config(
+        &project,
+        &emulator,
+        "file: { path: in/*.jsonl, format: json }",
+        "interval: 1h",
+    );
 
     let end = Host::start(&config, &[]).wait().await;
     assert_eq!(end.code, Some(5), "{}", end.log);
@@ -29,7 +46,11 @@ async fn a_line_that_is_no_utf8_stops_the_pipeline_and_names_its_place_and_after
     for part in ["error[", "in/a.jsonl", &format!("line {line}")] {
         assert!(end.log.contains(part), "{part:?} is not in:\n{}", end.log);
     }
-    assert_eq!(emulator.unfinished().await, 0, "what was under way has been aborted");
+    assert_eq!(
+        emulator.unfinished().await,
+        0,
+        "what was under way has been aborted"
+    );
     assert_eq!(emulator.visible_rows("shop", "orders").await, 0);
 
     // Fix the line in place. No part of the file was decided, so it is re-read.
@@ -42,26 +63,48 @@ async fn a_line_that_is_no_utf8_stops_the_pipeline_and_names_its_place_and_after
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_row_that_doris_refuses_stops_the_pipeline_with_the_words_of_doris_and_shows_nothing_of_its_epoch() {
+async fn a_row_that_doris_refuses_stops_the_pipeline_with_the_words_of_doris_and_shows_nothing_of_its_epoch()
+ {
     let project = Project::default();
     let emulator = Emulator::start(&project.folder("doris")).await;
-    let strict =
-        ORDERS_COLUMNS.iter().fold(doris_emulator::TableSpec::any("shop", "orders"), |spec, (name, kind)| spec.column(*name, *kind));
+    let strict = ORDERS_COLUMNS.iter().fold(
+        doris_emulator::TableSpec::any("shop", "orders"),
+        |spec, (name, kind)| spec.column(*name, *kind),
+    );
     tokio::task::block_in_place(|| emulator.client.create_table(&strict)).unwrap();
     project.folder("in");
     let mut lines = weir_tests::orders::lines(100).await;
     lines.extend_from_slice(b"{\"id\": \"not a number\"}\n");
     project.write("in/a.jsonl", &lines);
-    let config = orders_config(&project, &emulator, "file: { path: in/*.jsonl, format: json }", "interval: 1h");
+    let config = orders_config(
+        &project,
+        &emulator,
+        "file: { path: in/*.jsonl, format: json }",
+        "interval: 1h",
+    );
 
     let end = Host::start(&config, &[]).wait().await;
     assert_eq!(end.code, Some(5), "{}", end.log);
-    for part in ["error[plugin-bad-data]", "too many filtered rows", "a.jsonl"] {
+    for part in [
+        "error[plugin-bad-data]",
+        "too many filtered rows",
+        "a.jsonl",
+    ] {
         assert!(end.log.contains(part), "{part:?} is not in:\n{}", end.log);
     }
-    let (before_the_pause, _) = end.log.split_once("settling open transactions").expect(&end.log);
-    assert!(before_the_pause.contains("too many filtered rows"), "{}", end.log);
+    let (before_the_pause, _) = end
+        .log
+        .split_once("settling open transactions")
+        .expect(&end.log);
+    assert!(
+        before_the_pause.contains("too many filtered rows"),
+        "{}",
+        end.log
+    );
     assert_eq!(emulator.visible_rows("shop", "orders").await, 0);
     assert_eq!(emulator.unfinished().await, 0);
-    assert_eq!(weir_tests::compare::temporary_files(&project.join("out")), Vec::<String>::new());
+    assert_eq!(
+        weir_tests::compare::temporary_files(&project.join("out")),
+        Vec::<String>::new()
+    );
 }

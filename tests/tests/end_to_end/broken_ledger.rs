@@ -24,7 +24,10 @@ async fn orders() -> Orders {
 async fn running(orders: &Orders) -> Host {
     let before = orders.visible().await;
     let host = Host::start(&orders.config, &[]);
-    eventually("some more epochs are visible", async || orders.visible().await > before + 5_000).await;
+    eventually("some more epochs are visible", async || {
+        orders.visible().await > before + 5_000
+    })
+    .await;
     host
 }
 
@@ -56,15 +59,29 @@ fn bring_back(orders: &Orders, kept: &Path) {
 
 /// Every outcome is a stop with a code and an exit code; here it is one of these.
 fn stopped_with(end: &HostEnd, codes: &[&str]) {
-    assert!(matches!(end.code, Some(4 | 5)), "{:?}: {}", end.code, end.log);
-    assert!(codes.iter().any(|code| end.log.contains(&format!("error[{code}]"))), "none of {codes:?}: {}", end.log);
+    assert!(
+        matches!(end.code, Some(4 | 5)),
+        "{:?}: {}",
+        end.code,
+        end.log
+    );
+    assert!(
+        codes
+            .iter()
+            .any(|code| end.log.contains(&format!("error[{code}]"))),
+        "none of {codes:?}: {}",
+        end.log
+    );
 }
 
 /// Nothing is shown twice, and nothing that was never read.
 async fn nothing_is_doubled(orders: &Orders) {
     let read = generated_orders(RECORDS).await;
     let mut shown = read.same_hashes();
-    orders.emulator.add_visible("shop", "orders", &mut shown).await;
+    orders
+        .emulator
+        .add_visible("shop", "orders", &mut shown)
+        .await;
     let Comparison { duplicated, .. } = read.compare(&shown);
     assert_eq!(duplicated, 0, "in doris");
     let mut files = read.same_hashes();
@@ -74,7 +91,9 @@ async fn nothing_is_doubled(orders: &Orders) {
 
 /// The good ledger is back: the rest is shown, each record once.
 async fn goes_on_to_the_end(orders: &Orders) {
-    let end = Host::start_as("mended", &orders.config, &[], &[]).wait().await;
+    let end = Host::start_as("mended", &orders.config, &[], &[])
+        .wait()
+        .await;
     assert_eq!(end.code, Some(0), "{}", end.log);
     orders.assert_exactly_once().await;
 }
@@ -90,11 +109,25 @@ async fn a_ledger_that_was_cut_while_no_host_ran_is_refused() {
     let kept = keep(&orders);
     let size = std::fs::metadata(ledger(&orders)).unwrap().len();
     for length in [0, 100, 4_096, size / 2, size - 4_096] {
-        File::options().write(true).open(ledger(&orders)).unwrap().set_len(length).unwrap();
+        File::options()
+            .write(true)
+            .open(ledger(&orders))
+            .unwrap()
+            .set_len(length)
+            .unwrap();
         let before = orders.emulator.traffic().await;
-        let end = Host::start_as(&format!("cut-{length}"), &orders.config, &[], &[]).wait().await;
-        stopped_with(&end, &["ledger-cannot-open", "ledger-corrupt", "ledger-unavailable"]);
-        assert_eq!(orders.emulator.traffic().await.loads_begun, before.loads_begun, "{length}");
+        let end = Host::start_as(&format!("cut-{length}"), &orders.config, &[], &[])
+            .wait()
+            .await;
+        stopped_with(
+            &end,
+            &["ledger-cannot-open", "ledger-corrupt", "ledger-unavailable"],
+        );
+        assert_eq!(
+            orders.emulator.traffic().await.loads_begun,
+            before.loads_begun,
+            "{length}"
+        );
         bring_back(&orders, &kept);
     }
     nothing_is_doubled(&orders).await;
@@ -153,11 +186,16 @@ async fn a_ledger_whose_log_was_lost_is_older_than_the_target_and_says_so() {
     let mut host = running(&orders).await;
     assert!(host.kill().await);
     let kept = keep(&orders);
-    assert!(std::fs::metadata(kept.join("weir.db-wal")).unwrap().len() > 0, "there is no log to lose");
+    assert!(
+        std::fs::metadata(kept.join("weir.db-wal")).unwrap().len() > 0,
+        "there is no log to lose"
+    );
     for name in ["weir.db-wal", "weir.db-shm"] {
         std::fs::remove_file(orders.project.join(name)).unwrap();
     }
-    let end = Host::start_as("lost", &orders.config, &[], &[]).wait().await;
+    let end = Host::start_as("lost", &orders.config, &[], &[])
+        .wait()
+        .await;
     stopped_with(&end, &["ledger-is-older"]);
     nothing_is_doubled(&orders).await;
     bring_back(&orders, &kept);
@@ -165,12 +203,16 @@ async fn a_ledger_whose_log_was_lost_is_older_than_the_target_and_says_so() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_flipped_byte_anywhere_in_the_ledger_is_harmless_or_stops_the_host_before_it_does_anything_wrong() {
+async fn a_flipped_byte_anywhere_in_the_ledger_is_harmless_or_stops_the_host_before_it_does_anything_wrong()
+ {
     let (mut noticed, mut harmless) = (0, 0);
     for number in 0..PLACES {
         let orders = Orders::new(FEW, ", rate: 15_000", "interval: 50ms").await;
         let host = Host::start(&orders.config, &[]);
-        eventually("some epochs are visible", async || orders.visible().await > FEW / 5).await;
+        eventually("some epochs are visible", async || {
+            orders.visible().await > FEW / 5
+        })
+        .await;
         host.terminate();
         let end = host.wait().await;
         assert_eq!(end.code, Some(0), "{}", end.log);
@@ -178,19 +220,38 @@ async fn a_flipped_byte_anywhere_in_the_ledger_is_harmless_or_stops_the_host_bef
         let kept = keep(&orders);
         let before = orders.visible().await;
         flip(&ledger(&orders), number);
-        let end = Host::start_as("flipped", &orders.config, &[], &[]).wait().await;
+        let end = Host::start_as("flipped", &orders.config, &[], &[])
+            .wait()
+            .await;
         if end.code == Some(0) {
             harmless += 1;
             orders.assert_exactly_once().await;
             continue;
         }
         noticed += 1;
-        stopped_with(&end, &["ledger-cannot-open", "ledger-corrupt", "ledger-is-older", "ledger-unavailable", "unsettled-obligations"]);
-        assert_eq!(orders.visible().await, before, "place {number}: it decided something first: {}", end.log);
+        stopped_with(
+            &end,
+            &[
+                "ledger-cannot-open",
+                "ledger-corrupt",
+                "ledger-is-older",
+                "ledger-unavailable",
+                "unsettled-obligations",
+            ],
+        );
+        assert_eq!(
+            orders.visible().await,
+            before,
+            "place {number}: it decided something first: {}",
+            end.log
+        );
         bring_back(&orders, &kept);
         goes_on_to_the_end(&orders).await;
     }
-    assert!(noticed > 0 && harmless > 0, "{noticed} noticed, {harmless} harmless");
+    assert!(
+        noticed > 0 && harmless > 0,
+        "{noticed} noticed, {harmless} harmless"
+    );
 }
 
 /// Records of one try.
@@ -204,7 +265,11 @@ fn flip(path: &Path, number: u64) {
     let bytes = std::fs::read(path).unwrap();
     let handle = || {
         let name = b"\"handles\":[{";
-        bytes.windows(name.len()).rposition(|window| window == name).unwrap() as u64 + 40
+        bytes
+            .windows(name.len())
+            .rposition(|window| window == name)
+            .unwrap() as u64
+            + 40
     };
     let at = match number {
         0 => 18,
@@ -212,5 +277,6 @@ fn flip(path: &Path, number: u64) {
         _ => (bytes.len() as u64 - 1) * (number - 1) / (PLACES - 1),
     };
     let file = File::options().write(true).open(path).unwrap();
-    file.write_all_at(&[!bytes[usize::try_from(at).unwrap()]], at).unwrap();
+    file.write_all_at(&[!bytes[usize::try_from(at).unwrap()]], at)
+        .unwrap();
 }

@@ -29,15 +29,20 @@ impl Shop {
 
     /// Writes more orders to a new file.
     fn write(&self, name: &str, first: u64) {
-        let lines: String = (first..first + RECORDS).map(|id| format!("{{\"id\":{id}}}\n")).collect();
+        let lines: String = (first..first + RECORDS)
+            .map(|id| format!("{{\"id\":{id}}}\n"))
+            .collect();
         self.project.write(name, lines);
     }
 
     /// A pipeline into a table. `more`: lines of the pipeline; `config`: keys of the sink's config.
     fn pipeline(&self, name: &str, files: &str, table: &str, more: &str, config: &str) -> String {
-        let sink = pipeline::doris(&self.emulator, "shop", table).join(", ").replacen("settle: 1", &format!("settle: 1{config}"), 1);
+        let sink = pipeline::doris(&self.emulator, "shop", table)
+            .join(", ")
+            .replacen("settle: 1", &format!("settle: 1{config}"), 1);
         format!(
-            "{name}:\n  source: {{ file: {{ path: \"{files}\", format: json }} }}\n  checkpoint: {{ interval: 200ms }}\n{more}  sinks:\n    doris: {{ {sink} }}\n"
+            "{name}:\n  source: {{ file: {{ path: \"{files}\", format: json }} }}\n  checkpoint: \
+             {{ interval: 200ms }}\n{more}  sinks:\n    doris: {{ {sink} }}\n"
         )
     }
 
@@ -46,8 +51,20 @@ impl Shop {
     fn through_localhost(&self, pipeline: &str, beside: bool) -> String {
         let known = format!("\"{}\"", self.emulator.fe());
         let port = known.rsplit_once(':').unwrap().1.trim_end_matches('"');
-        let (more, grant) = (if beside { format!(", {known}") } else { String::new() }, format!("http: [\"localhost:{port}\", "));
-        pipeline.replace(&format!("fe: [{known}"), &format!("fe: [\"http://localhost:{port}\"{more}")).replace("http: [", &grant)
+        let (more, grant) = (
+            if beside {
+                format!(", {known}")
+            } else {
+                String::new()
+            },
+            format!("http: [\"localhost:{port}\", "),
+        );
+        pipeline
+            .replace(
+                &format!("fe: [{known}"),
+                &format!("fe: [\"http://localhost:{port}\"{more}"),
+            )
+            .replace("http: [", &grant)
     }
 
     fn config(&self, pipelines: &[String]) -> PathBuf {
@@ -92,7 +109,8 @@ async fn a_pipeline_that_is_renamed_while_it_owes_commits_is_reported_and_the_ot
     shop.write("b.jsonl", RECORDS);
     let old = shop.pipeline("orders", "a.jsonl", "orders", "", "");
     let new = shop.pipeline("other", "b.jsonl", "others", "", "");
-    shop.die_owing(&shop.config(std::slice::from_ref(&old))).await;
+    shop.die_owing(&shop.config(std::slice::from_ref(&old)))
+        .await;
 
     let renamed = shop.config(std::slice::from_ref(&new));
     let told = check(&renamed).await;
@@ -103,25 +121,52 @@ async fn a_pipeline_that_is_renamed_while_it_owes_commits_is_reported_and_the_ot
         "its target keeps them for 59m",
     ];
     for words in says {
-        assert!(told.stderr.contains(words), "{words:?} is not in\n{}", told.stderr);
+        assert!(
+            told.stderr.contains(words),
+            "{words:?} is not in\n{}",
+            told.stderr
+        );
     }
     let before = log(&renamed);
     let end = run(&renamed, &[]).await;
     assert_eq!(end.code, Some(5), "{}", end.log);
-    assert!(says.iter().all(|words| since(&end, &before).contains(words)), "{}", end.log);
-    assert_eq!((shop.rows("orders").await, shop.rows("others").await), (0, RECORDS), "the other pipeline has run");
+    assert!(
+        says.iter()
+            .all(|words| since(&end, &before).contains(words)),
+        "{}",
+        end.log
+    );
+    assert_eq!(
+        (shop.rows("orders").await, shop.rows("others").await),
+        (0, RECORDS),
+        "the other pipeline has run"
+    );
 
     // One pipeline alone is asked for, so it is that one's success that counts.
     let end = run(&renamed, &["--pipeline", "other"]).await;
     assert_eq!(end.code, Some(0), "{}", end.log);
     let status = weir(&renamed, &["status"]).await;
-    assert!(status.stderr.contains("orders: the configuration lacks this pipeline"), "{status:?}");
+    assert!(
+        status
+            .stderr
+            .contains("orders: the configuration lacks this pipeline"),
+        "{status:?}"
+    );
 
     let both = shop.config(&[old, new.clone()]);
     let end = run(&both, &["--pipeline", "orders"]).await;
-    assert_eq!((end.code, shop.rows("orders").await), (Some(0), RECORDS), "{}", end.log);
+    assert_eq!(
+        (end.code, shop.rows("orders").await),
+        (Some(0), RECORDS),
+        "{}",
+        end.log
+    );
     let without = shop.config(&[new]);
-    assert_eq!((check(&without).await.code, run(&without, &[]).await.code), (Some(0), Some(0)), "nothing is owed any more");
+    assert_eq!(
+        (check(&without).await.code, run(&without, &[]).await.code),
+        (Some(0), Some(0)),
+        "nothing is owed any more"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -138,49 +183,100 @@ async fn files_that_share_a_ledger_warn_of_each_others_pipelines_and_run() {
     shop.die_owing(&first).await;
     let second = shop.config(&[shop.pipeline("other", "b.jsonl", "others", "", "")]);
     let told = check(&second).await;
-    assert!(told.code == Some(0) && told.stderr.contains("first.yaml") && told.stderr.contains("transaction orders-"), "{told:?}");
+    assert!(
+        told.code == Some(0)
+            && told.stderr.contains("first.yaml")
+            && told.stderr.contains("transaction orders-"),
+        "{told:?}"
+    );
     let end = run(&second, &[]).await;
-    assert!(end.code == Some(0) && end.log.contains("first.yaml") && end.log.contains("transaction orders-"), "{}", end.log);
+    assert!(
+        end.code == Some(0)
+            && end.log.contains("first.yaml")
+            && end.log.contains("transaction orders-"),
+        "{}",
+        end.log
+    );
     assert_eq!(run(&first, &[]).await.code, Some(0));
-    assert_eq!((shop.rows("orders").await, shop.rows("others").await), (RECORDS, RECORDS));
+    assert_eq!(
+        (shop.rows("orders").await, shop.rows("others").await),
+        (RECORDS, RECORDS)
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_pipeline_that_reads_everything_again_under_a_new_name_says_so() {
     let shop = Shop::open().await;
     shop.write("a.jsonl", 0);
-    let end = run(&shop.config(&[shop.pipeline("orders", "a.jsonl", "orders", "", "")]), &[]).await;
+    let end = run(
+        &shop.config(&[shop.pipeline("orders", "a.jsonl", "orders", "", "")]),
+        &[],
+    )
+    .await;
     assert_eq!(end.code, Some(0), "{}", end.log);
-    let told = check(&shop.config(&[shop.pipeline("shop-orders", "a.jsonl", "orders", "", "")])).await;
+    let told =
+        check(&shop.config(&[shop.pipeline("shop-orders", "a.jsonl", "orders", "", "")])).await;
     assert!(
-        told.code == Some(0) && told.stderr.contains("If shop-orders is orders under another name, every record is written again"),
+        told.code == Some(0)
+            && told.stderr.contains(
+                "If shop-orders is orders under another name, every record is written again"
+            ),
         "{told:?}"
     );
-    let elsewhere = check(&shop.config(&[shop.pipeline("shop-orders", "b.jsonl", "orders", "", "")])).await;
-    assert!(!elsewhere.stderr.contains("under another name"), "{elsewhere:?}");
+    let elsewhere =
+        check(&shop.config(&[shop.pipeline("shop-orders", "b.jsonl", "orders", "", "")])).await;
+    assert!(
+        !elsewhere.stderr.contains("under another name"),
+        "{elsewhere:?}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_target_with_another_name_settles_what_is_owed_once_the_configuration_says_that_it_is_the_same() {
+async fn a_target_with_another_name_settles_what_is_owed_once_the_configuration_says_that_it_is_the_same()
+ {
     let shop = Shop::open().await;
     shop.write("a.jsonl", 0);
-    shop.die_owing(&shop.config(&[shop.pipeline("orders", "a.jsonl", "orders", "", "")])).await;
+    shop.die_owing(&shop.config(&[shop.pipeline("orders", "a.jsonl", "orders", "", "")]))
+        .await;
 
-    let renamed = |more: &str| shop.config(&[shop.through_localhost(&shop.pipeline("orders", "a.jsonl", "orders", more, ""), false)]);
+    let renamed = |more: &str| {
+        shop.config(&[shop.through_localhost(
+            &shop.pipeline("orders", "a.jsonl", "orders", more, ""),
+            false,
+        )])
+    };
     let refused = run(&renamed(""), &[]).await;
     assert_eq!(refused.code, Some(5), "{}", refused.log);
-    let line = refused.log.rsplit_once("say so in the pipeline: `").unwrap().1.split_once('`').unwrap().0;
+    let line = refused
+        .log
+        .rsplit_once("say so in the pipeline: `")
+        .unwrap()
+        .1
+        .split_once('`')
+        .unwrap()
+        .0;
     assert!(
-        line.starts_with("same_target: [{ was: \"doris://shop.orders@") && line.contains("now: \"doris://shop.orders@localhost:"),
+        line.starts_with("same_target: [{ was: \"doris://shop.orders@")
+            && line.contains("now: \"doris://shop.orders@localhost:"),
         "{line}"
     );
     let same = renamed(&format!("  {line}\n"));
     let told = check(&same).await;
     assert_eq!(told.code, Some(0), "{told:?}");
     let end = run(&same, &[]).await;
-    assert_eq!((end.code, shop.rows("orders").await), (Some(0), RECORDS), "{}", end.log);
+    assert_eq!(
+        (end.code, shop.rows("orders").await),
+        (Some(0), RECORDS),
+        "{}",
+        end.log
+    );
     let end = run(&renamed(""), &[]).await;
-    assert_eq!((end.code, shop.rows("orders").await), (Some(0), RECORDS), "the line can go: {}", end.log);
+    assert_eq!(
+        (end.code, shop.rows("orders").await),
+        (Some(0), RECORDS),
+        "the line can go: {}",
+        end.log
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -188,15 +284,22 @@ async fn another_front_end_of_the_same_cluster_makes_no_other_target() {
     let shop = Shop::open().await;
     shop.write("a.jsonl", 0);
     let alone = shop.pipeline("orders", "a.jsonl", "orders", "", "");
-    shop.die_owing(&shop.config(std::slice::from_ref(&alone))).await;
+    shop.die_owing(&shop.config(std::slice::from_ref(&alone)))
+        .await;
     let both = shop.config(&[shop.through_localhost(&alone, true)]);
     assert_eq!(check(&both).await.code, Some(0));
     let end = run(&both, &[]).await;
-    assert_eq!((end.code, shop.rows("orders").await), (Some(0), RECORDS), "{}", end.log);
+    assert_eq!(
+        (end.code, shop.rows("orders").await),
+        (Some(0), RECORDS),
+        "{}",
+        end.log
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_ledger_that_was_quiet_for_longer_than_a_target_remembers_labels_is_named_unless_its_witness_is_there() {
+async fn a_ledger_that_was_quiet_for_longer_than_a_target_remembers_labels_is_named_unless_its_witness_is_there()
+ {
     quiet(true).await;
     quiet(false).await;
 }
@@ -205,25 +308,59 @@ async fn quiet(witness: bool) {
     let shop = Shop::open().await;
     let kept = Duration::from_secs(2);
     shop.write("a.jsonl", 0);
-    let config = shop.config(&[shop.pipeline("orders", "*.jsonl", "orders", "", &format!(", labels_kept: {}", kept.as_secs()))]);
+    let config = shop.config(&[shop.pipeline(
+        "orders",
+        "*.jsonl",
+        "orders",
+        "",
+        &format!(", labels_kept: {}", kept.as_secs()),
+    )]);
     let end = run(&config, &[]).await;
-    assert!(end.code == Some(0) && !end.log.contains("nothing was written to this ledger"), "{}", end.log);
+    assert!(
+        end.code == Some(0) && !end.log.contains("nothing was written to this ledger"),
+        "{}",
+        end.log
+    );
     // As on another machine: nothing but the ledger is there.
-    for file in std::fs::read_dir(shop.project.path()).unwrap().map(|entry| entry.unwrap().path()) {
-        if file.extension().is_some_and(|extension| !witness && extension == "witness") {
+    for file in std::fs::read_dir(shop.project.path())
+        .unwrap()
+        .map(|entry| entry.unwrap().path())
+    {
+        if file
+            .extension()
+            .is_some_and(|extension| !witness && extension == "witness")
+        {
             std::fs::remove_file(file).unwrap();
         }
     }
     tokio::time::sleep(kept + Duration::from_secs(1)).await;
     let end = run(&config, &[]).await;
     assert_eq!(
-        (end.code, end.log.matches("nothing was written to this ledger for").count()),
+        (
+            end.code,
+            end.log
+                .matches("nothing was written to this ledger for")
+                .count()
+        ),
         (Some(0), usize::from(!witness)),
         "{}",
         end.log
     );
-    assert_eq!(end.log.contains("records after epoch 1 may be written twice"), !witness, "{}", end.log);
-    assert!(witness || end.log.contains("everything that was read after epoch 1 is written there a second time"), "{}", end.log);
+    assert_eq!(
+        end.log
+            .contains("records after epoch 1 may be written twice"),
+        !witness,
+        "{}",
+        end.log
+    );
+    assert!(
+        witness
+            || end
+                .log
+                .contains("everything that was read after epoch 1 is written there a second time"),
+        "{}",
+        end.log
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -238,7 +375,12 @@ async fn an_old_line_under_abandon_gives_up_nothing_that_is_owed_later() {
     shop.write("a.jsonl", 0);
     for starts in 1..=2 {
         let end = run(&into("others", ""), &[]).await;
-        assert_eq!((end.code, end.log.matches("has no effect").count()), (Some(0), starts), "{}", end.log);
+        assert_eq!(
+            (end.code, end.log.matches("has no effect").count()),
+            (Some(0), starts),
+            "{}",
+            end.log
+        );
     }
 
     shop.write("b.jsonl", RECORDS);
@@ -249,12 +391,26 @@ async fn an_old_line_under_abandon_gives_up_nothing_that_is_owed_later() {
     let end = run(&back, &[]).await;
     assert_eq!(end.code, Some(5), "{}", end.log);
     let line = format!("abandon: [{{ sink: doris, target: \"{target}\", up_to: 2 }}]");
-    assert!(told.stderr.contains(&line) && end.log.contains(&line), "{}", end.log);
+    assert!(
+        told.stderr.contains(&line) && end.log.contains(&line),
+        "{}",
+        end.log
+    );
 
     // Follow the message's advice to make the change anyway.
     let end = run(&into("others", ", up_to: 2"), &[]).await;
-    assert!(end.code == Some(0) && end.log.contains("given up, as `abandon` says: sink doris: transaction orders-"), "{}", end.log);
-    assert_eq!((shop.rows("orders").await, shop.rows("others").await), (0, RECORDS));
+    assert!(
+        end.code == Some(0)
+            && end
+                .log
+                .contains("given up, as `abandon` says: sink doris: transaction orders-"),
+        "{}",
+        end.log
+    );
+    assert_eq!(
+        (shop.rows("orders").await, shop.rows("others").await),
+        (0, RECORDS)
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -266,12 +422,18 @@ async fn a_sink_that_comes_back_or_is_new_is_told_with_the_epochs_that_it_misses
     let config = |sinks: &[&str]| {
         let sink = |name: &&str| {
             format!(
-                "    {name}: {{ plugin: file, config: {{ directory: /out, prefix: o }}, grant: {{ folders: {{ /out: ./{name} }} }} }}\n"
+                "    {name}: {{ plugin: file, config: {{ directory: /out, prefix: o }}, grant: {{ \
+                 folders: {{ /out: ./{name} }} }} }}\n"
             )
         };
         let sinks: String = sinks.iter().map(sink).collect();
-        project
-            .config(&paths::plugins(), &format!("orders:\n  source: {{ file: {{ path: \"*.jsonl\", format: json }} }}\n  sinks:\n{sinks}"))
+        project.config(
+            &paths::plugins(),
+            &format!(
+                "orders:\n  source: {{ file: {{ path: \"*.jsonl\", format: json }} }}\n  \
+                 sinks:\n{sinks}"
+            ),
+        )
     };
     let add = |name: &str| project.write(name, "{\"id\":1}\n".repeat(10));
     let mut before = String::new();
@@ -283,22 +445,47 @@ async fn a_sink_that_comes_back_or_is_new_is_told_with_the_epochs_that_it_misses
         said
     };
     add("a.jsonl");
-    assert!(!start(&["one", "two"]).await.contains("sink two"), "nothing was read yet");
+    assert!(
+        !start(&["one", "two"]).await.contains("sink two"),
+        "nothing was read yet"
+    );
     add("b.jsonl");
     assert!(!start(&["one"]).await.contains("WARN"));
-    let words = "sink two was out of this pipeline for a while and gets records from epoch 3 on. It never gets epoch 2, read until ";
+    let words = "sink two was out of this pipeline for a while and gets records from epoch 3 on. \
+                 It never gets epoch 2, read until ";
     let told = check(&config(&["one", "two"])).await;
-    let file = format!("ago: 10 records of {}, line 1, byte 0", project.join("b.jsonl").display());
-    assert!(told.code == Some(0) && told.stderr.contains(words) && told.stderr.contains(&file), "{told:?}");
+    let file = format!(
+        "ago: 10 records of {}, line 1, byte 0",
+        project.join("b.jsonl").display()
+    );
+    assert!(
+        told.code == Some(0) && told.stderr.contains(words) && told.stderr.contains(&file),
+        "{told:?}"
+    );
     add("c.jsonl");
     let said = start(&["one", "two"]).await;
     assert!(said.contains(words), "{said}");
-    assert!(!start(&["one", "two"]).await.contains("sink two"), "it is said once");
+    assert!(
+        !start(&["one", "two"]).await.contains("sink two"),
+        "it is said once"
+    );
 
-    let status = weir(&config(&["one", "two"]), &["status", "--json"]).await.json();
+    let status = weir(&config(&["one", "two"]), &["status", "--json"])
+        .await
+        .json();
     let sinks = &status["pipelines"]["orders"]["sinks"];
-    assert_eq!((&sinks["one"]["complete_from_epoch"], &sinks["two"]["complete_from_epoch"]), (&1.into(), &3.into()), "{status}");
+    assert_eq!(
+        (
+            &sinks["one"]["complete_from_epoch"],
+            &sinks["two"]["complete_from_epoch"]
+        ),
+        (&1.into(), &3.into()),
+        "{status}"
+    );
 
     let said = start(&["one", "two", "three"]).await;
-    assert!(said.contains("sink three is new in this pipeline and gets records from epoch 4 on"), "{said}");
+    assert!(
+        said.contains("sink three is new in this pipeline and gets records from epoch 4 on"),
+        "{said}"
+    );
 }

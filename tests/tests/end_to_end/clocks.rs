@@ -23,7 +23,10 @@ struct WallClock {
 
 impl WallClock {
     fn new(file: PathBuf, offset: &str) -> Self {
-        let clock = Self { library: library(), file };
+        let clock = Self {
+            library: library(),
+            file,
+        };
         clock.set(offset);
         clock
     }
@@ -51,14 +54,23 @@ impl WallClock {
 /// The library, which the script installs where it is not there.
 fn library() -> String {
     let script = weir_tests::paths::root().join("scripts/faketime.sh");
-    let said = Command::new(script).stderr(Stdio::inherit()).output().unwrap();
-    assert!(said.status.success(), "there is no libfaketime; scripts/faketime.sh says why");
+    let said = Command::new(script)
+        .stderr(Stdio::inherit())
+        .output()
+        .unwrap();
+    assert!(
+        said.status.success(),
+        "there is no libfaketime; scripts/faketime.sh says why"
+    );
     String::from_utf8(said.stdout).unwrap().trim().to_owned()
 }
 
 /// The day and hour that log lines begin with, at this offset from now.
 fn hour(offset: &str) -> String {
-    let date = Command::new("date").args(["--utc", "--date", offset, "+%Y-%m-%dT%H:"]).output().unwrap();
+    let date = Command::new("date")
+        .args(["--utc", "--date", offset, "+%Y-%m-%dT%H:"])
+        .output()
+        .unwrap();
     String::from_utf8(date.stdout).unwrap().trim().to_owned()
 }
 
@@ -66,30 +78,58 @@ fn hour(offset: &str) -> String {
 /// written.
 fn logged_at(host: &Host, offset: &str) -> bool {
     let log = host.read_log();
-    [offset.to_owned(), format!("{offset} 2 minutes ago")].iter().any(|then| log.lines().any(|line| line.starts_with(&hour(then))))
+    [offset.to_owned(), format!("{offset} 2 minutes ago")]
+        .iter()
+        .any(|then| log.lines().any(|line| line.starts_with(&hour(then))))
 }
 
-async fn hosts_whose_clocks_are_an_hour_off_and_are_set_back_and_forward_neither_take_over_early_nor_late(database: Database) {
+async fn hosts_whose_clocks_are_an_hour_off_and_are_set_back_and_forward_neither_take_over_early_nor_late(
+    database: Database,
+) {
     let source = "generate: { records: 500_000, rate: 30_000 }";
     let orders = Orders::with_short_lease(database, 500_000, source, "interval: 100ms").await;
     let fast = WallClock::new(orders.project.join("fast"), "+1h");
     let slow = WallClock::new(orders.project.join("slow"), "-1h");
     let first = fast.start("first", &orders.config);
-    eventually("the first host has decided an epoch", async || orders.visible().await > 0).await;
-    assert!(logged_at(&first, "1 hour"), "the first host's clock is not an hour ahead: {}", first.read_log());
+    eventually("the first host has decided an epoch", async || {
+        orders.visible().await > 0
+    })
+    .await;
+    assert!(
+        logged_at(&first, "1 hour"),
+        "the first host's clock is not an hour ahead: {}",
+        first.read_log()
+    );
     let second = slow.start("second", &orders.config);
     second.says("standing by").await;
-    assert!(logged_at(&second, "1 hour ago"), "the second host's clock is not an hour behind: {}", second.read_log());
+    assert!(
+        logged_at(&second, "1 hour ago"),
+        "the second host's clock is not an hour behind: {}",
+        second.read_log()
+    );
 
     // Both hosts' clocks and the target's clock jump while the first host runs. No takeover
     // follows.
     fast.set("-1h");
     slow.set("+1h");
-    tokio::task::block_in_place(|| orders.emulator.client.advance_clock(Duration::from_secs(1_200))).unwrap();
+    tokio::task::block_in_place(|| {
+        orders
+            .emulator
+            .client
+            .advance_clock(Duration::from_secs(1_200))
+    })
+    .unwrap();
     let before = orders.visible().await;
     tokio::time::sleep(SHORT_LEASE + Duration::from_secs(1)).await;
-    eventually("the first host goes on", async || orders.visible().await > before).await;
-    assert!(!second.read_log().contains("taking over"), "{}", second.read_log());
+    eventually("the first host goes on", async || {
+        orders.visible().await > before
+    })
+    .await;
+    assert!(
+        !second.read_log().contains("taking over"),
+        "{}",
+        second.read_log()
+    );
 
     // One more jump in the middle of the wait; the frozen host is replaced in time.
     let frozen = Instant::now();

@@ -34,7 +34,11 @@ fn decisions(config: &Path) -> Vec<Value> {
         .arg(config)
         .output()
         .unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    assert!(
+        output.status.success(),
+        "{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
     let shown: Value = serde_json::from_slice(&output.stdout).unwrap();
     shown["decisions"].as_array().unwrap().clone()
 }
@@ -42,7 +46,9 @@ fn decisions(config: &Path) -> Vec<Value> {
 /// The records of the newest decision, which names them in `key`.
 fn newest(config: &Path, key: &str) -> Range {
     let decisions = decisions(config);
-    let slices = decisions.last().unwrap()[key][0]["slices"].as_array().unwrap();
+    let slices = decisions.last().unwrap()[key][0]["slices"]
+        .as_array()
+        .unwrap();
     let number = |slice: &Value, key: &str| slice[key].as_u64().unwrap();
     let last = slices.last().unwrap();
     number(&slices[0], "first")..number(last, "first") + number(last, "records")
@@ -64,7 +70,10 @@ async fn expected(records: u64, epoch: &Range, often: Often) -> Records {
 
 async fn in_doris(orders: &Orders, read: &Records) -> Comparison {
     let mut shown = read.same_hashes();
-    orders.emulator.add_visible("shop", "orders", &mut shown).await;
+    orders
+        .emulator
+        .add_visible("shop", "orders", &mut shown)
+        .await;
     read.compare(&shown)
 }
 
@@ -75,18 +84,34 @@ fn in_files(orders: &Orders, read: &Records) -> Comparison {
 }
 
 fn exact(read: &Records) -> Comparison {
-    Comparison { found: read.len(), missing: 0, duplicated: 0 }
+    Comparison {
+        found: read.len(),
+        missing: 0,
+        duplicated: 0,
+    }
 }
 
 async fn assert_nothing_is_left(orders: &Orders) {
-    assert_eq!(orders.emulator.unfinished().await, 0, "transactions are left PREPARE or PRECOMMITTED");
-    assert_eq!(temporary_files(&orders.out()), Vec::<String>::new(), "temporary files are left");
+    assert_eq!(
+        orders.emulator.unfinished().await,
+        0,
+        "transactions are left PREPARE or PRECOMMITTED"
+    );
+    assert_eq!(
+        temporary_files(&orders.out()),
+        Vec::<String>::new(),
+        "temporary files are left"
+    );
 }
 
 /// Runs a host to a fault point, which ends it.
 async fn crash_at(orders: &Orders, point: &str) {
     let end = Host::start_to_crash(&orders.config, point).wait().await;
-    assert_eq!(end.code, None, "the host did not end at {point}:\n{}", end.log);
+    assert_eq!(
+        end.code, None,
+        "the host did not end at {point}:\n{}",
+        end.log
+    );
 }
 
 /// Runs a host to the end of the input, and returns what it wrote since the last one.
@@ -104,8 +129,14 @@ async fn killed_twenty_times(orders: &Orders) {
         let mut host = Host::start(&orders.config, &[]);
         let mut bytes = [0; 2];
         getrandom::fill(&mut bytes).unwrap();
-        tokio::time::sleep(std::time::Duration::from_micros(u64::from(u16::from_le_bytes(bytes)) * 400_000 / 65_536)).await;
-        assert!(host.kill().await, "the source ended after {kill} kills; it must be longer");
+        tokio::time::sleep(std::time::Duration::from_micros(
+            u64::from(u16::from_le_bytes(bytes)) * 400_000 / 65_536,
+        ))
+        .await;
+        assert!(
+            host.kill().await,
+            "the source ended after {kill} kills; it must be longer"
+        );
     }
     finish(orders).await;
 }
@@ -124,9 +155,20 @@ mod at_least_once {
         assert!(decided < visible, "{decided} decided, {visible} visible");
 
         finish(&orders).await;
-        let twice = expected(RECORDS, &(decided..visible), |number, epoch| if epoch.contains(&number) { 2 } else { 1 }).await;
-        assert_eq!(in_doris(&orders, &twice).await, exact(&twice), "in doris: records {decided} to {visible} twice");
-        assert_eq!(in_files(&orders, &twice), exact(&twice), "in files: records {decided} to {visible} twice");
+        let twice = expected(RECORDS, &(decided..visible), |number, epoch| {
+            if epoch.contains(&number) { 2 } else { 1 }
+        })
+        .await;
+        assert_eq!(
+            in_doris(&orders, &twice).await,
+            exact(&twice),
+            "in doris: records {decided} to {visible} twice"
+        );
+        assert_eq!(
+            in_files(&orders, &twice),
+            exact(&twice),
+            "in files: records {decided} to {visible} twice"
+        );
         assert_nothing_is_left(&orders).await;
     }
 
@@ -140,7 +182,10 @@ mod at_least_once {
         orders.assert_exactly_once().await;
         for decision in decisions(&orders.config) {
             let handles = decision["handles"].as_array().unwrap();
-            assert!(handles.iter().all(|handle| !handle["confirmed"].is_null()), "{decision}");
+            assert!(
+                handles.iter().all(|handle| !handle["confirmed"].is_null()),
+                "{decision}"
+            );
         }
     }
 
@@ -160,17 +205,28 @@ mod at_least_once {
         let read = expected(ONE_SINK_RECORDS, &(0..0), |_, _| 1).await;
         // A restart would repeat the epoch at other sinks, so three repairs come first.
         for (losses, restarts) in [(1, 0), (3, 0), (4, 1)] {
-            let project = one_sink("unruly", &format!("abuse: verdict, in: commit, verdict: lost, times: {losses}"), "at-least-once");
+            let project = one_sink(
+                "unruly",
+                &format!("abuse: verdict, in: commit, verdict: lost, times: {losses}"),
+                "at-least-once",
+            );
             let end = Host::start(&project.config, &[]).wait().await;
             assert_eq!(end.code, Some(0), "{}", end.log);
             assert!(end.log.contains("transaction-read-again"), "{}", end.log);
-            assert_eq!(end.log.matches("reading again from the last decision").count(), restarts, "{}", end.log);
+            assert_eq!(
+                end.log
+                    .matches("reading again from the last decision")
+                    .count(),
+                restarts,
+                "{}",
+                end.log
+            );
             assert_eq!(project.shown(&read, "data"), exact(&read));
         }
     }
 
-    /// The epoch must not be decided before its replacement is visible, and the next sweep must accept
-    /// a committed replacement.
+    /// The epoch must not be decided before its replacement is visible, and the next sweep must
+    /// accept a committed replacement.
     #[tokio::test(flavor = "multi_thread")]
     async fn a_crash_at_any_step_of_a_repair_loses_nothing() {
         let read = expected(ONE_SINK_RECORDS, &(0..0), |_, _| 1).await;
@@ -182,27 +238,40 @@ mod at_least_once {
             ("sink.commit.after:2", true),
             ("ledger.decide.after:1", false),
         ] {
-            let project = one_sink("unruly", "abuse: verdict, in: commit, verdict: lost, times: 1", "at-least-once");
+            let project = one_sink(
+                "unruly",
+                "abuse: verdict, in: commit, verdict: lost, times: 1",
+                "at-least-once",
+            );
             let end = Host::start_to_crash(&project.config, point).wait().await;
             assert_eq!(end.code, None, "{point}: {}", end.log);
             let end = Host::start(&project.config, &[]).wait().await;
             assert_eq!(end.code, Some(0), "{point}: {}", end.log);
             let shown = project.shown(&read, "data");
-            assert_eq!((shown.missing, shown.duplicated > 0), (0, is_doubled), "{point}: {shown:?}");
+            assert_eq!(
+                (shown.missing, shown.duplicated > 0),
+                (0, is_doubled),
+                "{point}: {shown:?}"
+            );
         }
     }
 
     #[tokio::test(flavor = "multi_thread")]
     async fn a_sink_that_shows_records_at_once_loses_nothing_when_it_is_killed() {
         let project = one_sink("append", "", "at-least-once");
-        let end = Host::start_to_crash(&project.config, "sink.invoke.after:4").wait().await;
+        let end = Host::start_to_crash(&project.config, "sink.invoke.after:4")
+            .wait()
+            .await;
         assert_eq!(end.code, None, "{}", end.log);
         let end = Host::start(&project.config, &[]).wait().await;
         assert_eq!(end.code, Some(0), "{}", end.log);
         let read = expected(ONE_SINK_RECORDS, &(0..0), |_, _| 1).await;
         let shown = project.shown(&read, "lines");
         assert_eq!(shown.missing, 0);
-        assert!(shown.duplicated > 0, "what was written before the kill is there twice: {shown:?}");
+        assert!(
+            shown.duplicated > 0,
+            "what was written before the kill is there twice: {shown:?}"
+        );
     }
 
     #[tokio::test(flavor = "multi_thread")]
@@ -210,7 +279,12 @@ mod at_least_once {
         for delivery in ["exactly-once", "at-most-once"] {
             let project = one_sink("append", "", delivery);
             let end = Host::start(&project.config, &[]).wait().await;
-            assert!(end.log.contains("config-guarantee") && end.log.contains("write `delivery: at-least-once`"), "{}", end.log);
+            assert!(
+                end.log.contains("config-guarantee")
+                    && end.log.contains("write `delivery: at-least-once`"),
+                "{}",
+                end.log
+            );
         }
     }
 }
@@ -227,12 +301,30 @@ mod at_most_once {
         let lost = newest(&orders.config, "once");
 
         let log = finish(&orders).await;
-        let without = expected(RECORDS, &lost, |number, epoch| u64::from(!epoch.contains(&number))).await;
-        assert_eq!(in_doris(&orders, &without).await, exact(&without), "in doris: all but records {lost:?}");
-        assert_eq!(in_files(&orders, &without), exact(&without), "in files: all but records {lost:?}");
+        let without = expected(RECORDS, &lost, |number, epoch| {
+            u64::from(!epoch.contains(&number))
+        })
+        .await;
+        assert_eq!(
+            in_doris(&orders, &without).await,
+            exact(&without),
+            "in doris: all but records {lost:?}"
+        );
+        assert_eq!(
+            in_files(&orders, &without),
+            exact(&without),
+            "in files: all but records {lost:?}"
+        );
         assert_nothing_is_left(&orders).await;
-        let told = format!("lost, as at-most-once allows: {} records of", lost.end - lost.start);
-        assert_eq!(log.matches(&told).count(), 2, "{told:?} once for each sink:\n{log}");
+        let told = format!(
+            "lost, as at-most-once allows: {} records of",
+            lost.end - lost.start
+        );
+        assert_eq!(
+            log.matches(&told).count(),
+            2,
+            "{told:?} once for each sink:\n{log}"
+        );
         let total = format!("orders: {} records lost", 2 * (lost.end - lost.start));
         assert!(log.replace('_', "").contains(&total), "{total:?}:\n{log}");
     }
@@ -245,13 +337,27 @@ mod at_most_once {
         let epoch = newest(&orders.config, "once");
         finish(&orders).await;
         let with = expected(RECORDS, &epoch, |_, _| 1).await;
-        let without = expected(RECORDS, &epoch, |number, epoch| u64::from(!epoch.contains(&number))).await;
-        let shown =
-            [(in_doris(&orders, &with).await, in_doris(&orders, &without).await), (in_files(&orders, &with), in_files(&orders, &without))];
+        let without = expected(RECORDS, &epoch, |number, epoch| {
+            u64::from(!epoch.contains(&number))
+        })
+        .await;
+        let shown = [
+            (
+                in_doris(&orders, &with).await,
+                in_doris(&orders, &without).await,
+            ),
+            (in_files(&orders, &with), in_files(&orders, &without)),
+        ];
         for (whole, less) in shown {
-            assert!(whole == exact(&with) || less == exact(&without), "all records, or all but {epoch:?}: {whole:?}");
+            assert!(
+                whole == exact(&with) || less == exact(&without),
+                "all records, or all but {epoch:?}: {whole:?}"
+            );
         }
-        assert!(shown.iter().any(|(whole, _)| *whole == exact(&with)), "one commit was answered: {shown:?}");
+        assert!(
+            shown.iter().any(|(whole, _)| *whole == exact(&with)),
+            "one commit was answered: {shown:?}"
+        );
         assert_nothing_is_left(&orders).await;
     }
 
@@ -268,39 +374,78 @@ mod at_most_once {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn a_commit_that_fails_is_taken_back_and_told_and_not_tried_again() {
-        let project = one_sink("unruly", "abuse: fail, in: commit, kind: unavailable, times: 1", "at-most-once");
+        let project = one_sink(
+            "unruly",
+            "abuse: fail, in: commit, kind: unavailable, times: 1",
+            "at-most-once",
+        );
         let end = Host::start(&project.config, &[]).wait().await;
         assert_eq!(end.code, Some(0), "{}", end.log);
         let read = expected(ONE_SINK_RECORDS, &(0..0), |_, _| 1).await;
         let shown = project.shown(&read, "data");
-        assert!(shown.missing > 0 && shown.missing < ONE_SINK_RECORDS && shown.duplicated == 0, "{shown:?}");
+        assert!(
+            shown.missing > 0 && shown.missing < ONE_SINK_RECORDS && shown.duplicated == 0,
+            "{shown:?}"
+        );
         let told = format!("lost, as at-most-once allows: {} records of", shown.missing);
         assert_eq!(end.log.matches(&told).count(), 1, "{told:?}:\n{}", end.log);
-        assert_eq!(project.shown(&read, "part").found, 0, "something is left prepared");
+        assert_eq!(
+            project.shown(&read, "part").found,
+            0,
+            "something is left prepared"
+        );
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn what_is_known_to_be_visible_is_never_called_lost_also_when_its_targets_have_forgotten_it() {
+    async fn what_is_known_to_be_visible_is_never_called_lost_also_when_its_targets_have_forgotten_it()
+     {
         const RECORDS: u64 = 500;
         let source = "file: { path: in/*.jsonl, format: json, follow: true }";
         let orders = Orders::on(Database::Sqlite, RECORDS, source, "interval: 100ms").await;
         orders.deliver("at-most-once");
         orders.project.folder("in");
-        orders.project.write("in/a.jsonl", orders::lines(RECORDS).await);
+        orders
+            .project
+            .write("in/a.jsonl", orders::lines(RECORDS).await);
         let mut host = Host::start(&orders.config, &[]);
-        let reader = async || SqliteLedger::open_read_only(&orders.project.join("weir.db")).await.ok();
-        eventually("the ledger knows that both sinks show everything", async || {
-            let Some(reader) = reader().await else { return false };
-            let Ok(Some(facts)) = reader.peek(&"orders".parse().unwrap()).await else { return false };
-            let once: Vec<_> = facts.decisions.iter().flat_map(|decision| &decision.once).collect();
-            once.iter().map(|once| once.records_read()).sum::<u64>() == 2 * RECORDS && facts.confirmations.len() == once.len()
-        })
+        let reader = async || {
+            SqliteLedger::open_read_only(&orders.project.join("weir.db"))
+                .await
+                .ok()
+        };
+        eventually(
+            "the ledger knows that both sinks show everything",
+            async || {
+                let Some(reader) = reader().await else {
+                    return false;
+                };
+                let Ok(Some(facts)) = reader.peek(&"orders".parse().unwrap()).await else {
+                    return false;
+                };
+                let once: Vec<_> = facts
+                    .decisions
+                    .iter()
+                    .flat_map(|decision| &decision.once)
+                    .collect();
+                once.iter().map(|once| once.records_read()).sum::<u64>() == 2 * RECORDS
+                    && facts.confirmations.len() == once.len()
+            },
+        )
         .await;
         assert!(host.kill().await);
 
         // Doris remembers what has ended for 12 hours, and a reader takes the files away.
-        block_in_place(|| orders.emulator.client.advance_clock(std::time::Duration::from_secs(13 * 3600))).unwrap();
-        for file in std::fs::read_dir(orders.out()).unwrap().map(|entry| entry.unwrap().path()) {
+        block_in_place(|| {
+            orders
+                .emulator
+                .client
+                .advance_clock(std::time::Duration::from_secs(13 * 3600))
+        })
+        .unwrap();
+        for file in std::fs::read_dir(orders.out())
+            .unwrap()
+            .map(|entry| entry.unwrap().path())
+        {
             if file.extension().is_some() {
                 std::fs::remove_file(file).unwrap();
             }
@@ -308,7 +453,10 @@ mod at_most_once {
         let loads = orders.emulator.loads_begun().await;
         orders.project.write("in/b.jsonl", orders::lines(10).await);
         let host = Host::start(&orders.config, &[]);
-        eventually("the next host goes on", async || orders.emulator.loads_begun().await > loads).await;
+        eventually("the next host goes on", async || {
+            orders.emulator.loads_begun().await > loads
+        })
+        .await;
         host.terminate();
         let end = host.wait().await;
         assert_eq!(end.code, Some(0), "{}", end.log);
@@ -319,14 +467,23 @@ mod at_most_once {
     async fn a_commit_that_reaches_its_target_after_its_host_is_gone_doubles_nothing() {
         let orders = Orders::new(RECORDS, RATE, EPOCHS).await;
         orders.deliver("at-most-once");
-        orders.emulator.arm(Fault::new(FaultName::CommitHold).after(1)).await;
+        orders
+            .emulator
+            .arm(Fault::new(FaultName::CommitHold).after(1))
+            .await;
         let mut host = Host::start(&orders.config, &[]);
-        eventually("a commit is held", async || orders.emulator.held_loads().await == 1).await;
+        eventually("a commit is held", async || {
+            orders.emulator.held_loads().await == 1
+        })
+        .await;
         assert!(host.kill().await);
 
         let before = orders.emulator.visible_rows("shop", "orders").await;
         let host = Host::start(&orders.config, &[]);
-        eventually("the next host goes on", async || orders.emulator.visible_rows("shop", "orders").await > before).await;
+        eventually("the next host goes on", async || {
+            orders.emulator.visible_rows("shop", "orders").await > before
+        })
+        .await;
         orders.emulator.release_held_loads().await;
         let end = host.wait().await;
         assert_eq!(end.code, Some(0), "{}", end.log);
@@ -334,19 +491,37 @@ mod at_most_once {
         let doris = in_doris(&orders, &read).await;
         assert_eq!(doris.duplicated, 0, "{doris:?}");
         let told = format!("lost, as at-most-once allows: {} records of", doris.missing);
-        assert!(doris.missing > 0 && end.log.contains(&told), "{told:?}:\n{}", end.log);
+        assert!(
+            doris.missing > 0 && end.log.contains(&told),
+            "{told:?}:\n{}",
+            end.log
+        );
         assert_nothing_is_left(&orders).await;
     }
 
     #[tokio::test(flavor = "multi_thread")]
     async fn what_a_target_loses_is_told_and_not_read_again() {
-        let project = one_sink("unruly", "abuse: verdict, in: commit, verdict: lost, times: 1", "at-most-once");
+        let project = one_sink(
+            "unruly",
+            "abuse: verdict, in: commit, verdict: lost, times: 1",
+            "at-most-once",
+        );
         let end = Host::start(&project.config, &[]).wait().await;
         assert_eq!(end.code, Some(0), "{}", end.log);
         let read = expected(ONE_SINK_RECORDS, &(0..0), |_, _| 1).await;
         let shown = project.shown(&read, "data");
-        assert!(shown.missing > 0 && shown.missing < ONE_SINK_RECORDS && shown.duplicated == 0, "{shown:?}");
-        assert!(end.log.contains(&format!("lost, as at-most-once allows: {} records of", shown.missing)), "{}", end.log);
+        assert!(
+            shown.missing > 0 && shown.missing < ONE_SINK_RECORDS && shown.duplicated == 0,
+            "{shown:?}"
+        );
+        assert!(
+            end.log.contains(&format!(
+                "lost, as at-most-once allows: {} records of",
+                shown.missing
+            )),
+            "{}",
+            end.log
+        );
     }
 }
 
@@ -362,7 +537,10 @@ mod changed {
         let log = finish(&orders).await;
         for handle in handles.as_array().unwrap() {
             let label = handle["label"].as_str().unwrap();
-            assert!(log.contains("the delivery changes") && log.contains(label), "{label} is not named:\n{log}");
+            assert!(
+                log.contains("the delivery changes") && log.contains(label),
+                "{label} is not named:\n{log}"
+            );
         }
         orders.assert_exactly_once().await;
     }
@@ -388,7 +566,10 @@ mod changed {
         let lost = newest(&orders.config, "once");
         orders.deliver("exactly-once");
         finish(&orders).await;
-        let without = expected(RECORDS, &lost, |number, epoch| u64::from(!epoch.contains(&number))).await;
+        let without = expected(RECORDS, &lost, |number, epoch| {
+            u64::from(!epoch.contains(&number))
+        })
+        .await;
         assert_eq!(in_doris(&orders, &without).await, exact(&without));
         assert_nothing_is_left(&orders).await;
     }

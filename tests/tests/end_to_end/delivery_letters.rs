@@ -36,21 +36,35 @@ impl Running {
         // Records alone end an epoch, so that three commits are always one.
         let pipeline = Pipeline::into_doris(SOURCE, "interval: 1h, records: 500", "").await;
         pipeline::deliver(&pipeline.config, delivery);
-        let mut others: BTreeMap<u64, Vec<u8>> =
-            (0..RECORDS).step_by(UNDECODABLE_EVERY as usize).map(|number| (number, cut_off(number))).collect();
+        let mut others: BTreeMap<u64, Vec<u8>> = (0..RECORDS)
+            .step_by(UNDECODABLE_EVERY as usize)
+            .map(|number| (number, cut_off(number)))
+            .collect();
         others.extend(
-            (POISONED_EVERY..RECORDS).step_by(POISONED_EVERY as usize).map(|number| (number + UNDECODABLE_EVERY / 2, poisoned(number))),
+            (POISONED_EVERY..RECORDS)
+                .step_by(POISONED_EVERY as usize)
+                .map(|number| (number + UNDECODABLE_EVERY / 2, poisoned(number))),
         );
         write_orders(&pipeline.project.join("in/a.jsonl"), RECORDS, &others).await;
         let text = std::fs::read(pipeline.project.join("in/a.jsonl")).unwrap();
-        let lines = text.split(|byte| *byte == b'\n').filter(|line| !line.is_empty()).map(<[u8]>::to_vec).collect();
+        let lines = text
+            .split(|byte| *byte == b'\n')
+            .filter(|line| !line.is_empty())
+            .map(<[u8]>::to_vec)
+            .collect();
         Self { pipeline, lines }
     }
 
     /// Runs a host to a fault point, which ends it.
     async fn crash_at(&self, point: &str) {
-        let end = Host::start_to_crash(&self.pipeline.config, point).wait().await;
-        assert_eq!(end.code, None, "the host did not end at {point}:\n{}", end.log);
+        let end = Host::start_to_crash(&self.pipeline.config, point)
+            .wait()
+            .await;
+        assert_eq!(
+            end.code, None,
+            "the host did not end at {point}:\n{}",
+            end.log
+        );
     }
 
     /// The lines, each as often as its number says.
@@ -65,13 +79,24 @@ impl Running {
     /// How many lines of a range begin so.
     fn count(&self, range: &Range<u64>, beginning: &str) -> u64 {
         let lines = &self.lines[range.start as usize..range.end as usize];
-        lines.iter().filter(|line| line.starts_with(beginning.as_bytes())).count() as u64
+        lines
+            .iter()
+            .filter(|line| line.starts_with(beginning.as_bytes()))
+            .count() as u64
     }
 
     /// What every target shows with its dead letters is exactly this.
     async fn assert_placed(&self, expected: &Records) {
         for (target, found) in self.pipeline.placed(expected).await {
-            assert_eq!(found, Comparison { found: expected.len(), missing: 0, duplicated: 0 }, "{target}");
+            assert_eq!(
+                found,
+                Comparison {
+                    found: expected.len(),
+                    missing: 0,
+                    duplicated: 0
+                },
+                "{target}"
+            );
         }
         self.pipeline.assert_nothing_is_left().await;
     }
@@ -103,7 +128,12 @@ const POISON: &str = "{\"id\":\"poison";
 
 /// The lines that a decision names as one sink's: a list of handles, as `weir epochs` shows it.
 fn lines_of(handles: &Value, sink: &str) -> Range<u64> {
-    let handle = handles.as_array().unwrap().iter().find(|handle| handle["sink"] == sink).unwrap();
+    let handle = handles
+        .as_array()
+        .unwrap()
+        .iter()
+        .find(|handle| handle["sink"] == sink)
+        .unwrap();
     let slices = handle["slices"].as_array().unwrap();
     let number = |slice: &Value, key: &str| slice[key].as_u64().unwrap();
     let last = slices.last().unwrap();
@@ -119,15 +149,23 @@ async fn at_least_once_doubles_an_epochs_dead_letters_with_its_records_and_loses
     let decided = lines_of(&epochs.last().unwrap()["handles"], "archive").end;
     // The next epoch may be prepared already.
     let letters = visible_in_folder(&running.pipeline.project.join("dead"));
-    let refused = letters.iter().filter(|letter| letter.refused_by("archive")).count() as u64;
+    let refused = letters
+        .iter()
+        .filter(|letter| letter.refused_by("archive"))
+        .count() as u64;
     let mut visible = Records::default();
     visible.add_folder(&running.pipeline.project.join("out"), None);
     let visible = visible.len() + refused;
     let epoch = decided..visible;
-    assert!(epochs.len() == 2 && running.count(&epoch, CUT_OFF) > 0, "{epoch:?}");
+    assert!(
+        epochs.len() == 2 && running.count(&epoch, CUT_OFF) > 0,
+        "{epoch:?}"
+    );
 
     running.pipeline.run_to_the_end().await;
-    running.assert_placed(&running.read(|number| 1 + u64::from(epoch.contains(&number)))).await;
+    running
+        .assert_placed(&running.read(|number| 1 + u64::from(epoch.contains(&number))))
+        .await;
     running.assert_letters_are_the_refused();
 }
 
@@ -147,22 +185,37 @@ async fn at_most_once_loses_an_epochs_dead_letters_with_its_records_and_says_so_
     let running = Running::new("at-most-once").await;
     // The third epoch is decided, and none of its commits was called.
     running.crash_at("sink.commit.before:7").await;
-    let lost = lines_of(&running.pipeline.project.epochs("orders").last().unwrap()["once"], "archive");
+    let lost = lines_of(
+        &running.pipeline.project.epochs("orders").last().unwrap()["once"],
+        "archive",
+    );
 
     let log = running.pipeline.run_to_the_end().await;
-    running.assert_placed(&running.read(|number| u64::from(!lost.contains(&number)))).await;
+    running
+        .assert_placed(&running.read(|number| u64::from(!lost.contains(&number))))
+        .await;
     running.assert_letters_are_the_refused();
     let (undecodable, poisoned) = (running.count(&lost, CUT_OFF), running.count(&lost, POISON));
     let taken = lost.end - lost.start - undecodable;
-    for (sink, records) in [("archive", taken), ("doris", taken - poisoned), (DEAD_LETTER_SINK, undecodable + poisoned)] {
-        let told = log.lines().filter(|line| line.contains("lost, as at-most-once allows") && line.contains(&format!("sink={sink} ")));
+    for (sink, records) in [
+        ("archive", taken),
+        ("doris", taken - poisoned),
+        (DEAD_LETTER_SINK, undecodable + poisoned),
+    ] {
+        let told = log.lines().filter(|line| {
+            line.contains("lost, as at-most-once allows") && line.contains(&format!("sink={sink} "))
+        });
         let told: Vec<&str> = told.collect();
-        assert!(told.len() == 1 && told[0].contains(&format!("records={records} ")), "{records} records of {sink}: {told:?}");
+        assert!(
+            told.len() == 1 && told[0].contains(&format!("records={records} ")),
+            "{records} records of {sink}: {told:?}"
+        );
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn at_most_once_may_lose_the_dead_letters_alone_and_never_moves_a_record_between_them_and_its_target() {
+async fn at_most_once_may_lose_the_dead_letters_alone_and_never_moves_a_record_between_them_and_its_target()
+ {
     let running = Running::new("at-most-once").await;
     // One or two of the third epoch's three commits are made.
     running.crash_at("sink.commit.after:7").await;

@@ -69,32 +69,76 @@ impl Orders {
     pub(crate) async fn new(records: u64, source: &str, checkpoint: &str) -> Self {
         let project = Project::default();
         let emulator = Emulator::start(&project.folder("doris")).await;
-        emulator.create_table("shop", "orders", ORDERS_COLUMNS).await;
-        let config = orders_config(&project, &emulator, &format!("generate: {{ records: {records}{source} }}"), checkpoint);
-        Self { project, emulator, config, ledger: SQLITE.to_owned(), records }
+        emulator
+            .create_table("shop", "orders", ORDERS_COLUMNS)
+            .await;
+        let config = orders_config(
+            &project,
+            &emulator,
+            &format!("generate: {{ records: {records}{source} }}"),
+            checkpoint,
+        );
+        Self {
+            project,
+            emulator,
+            config,
+            ledger: SQLITE.to_owned(),
+            records,
+        }
     }
 
     /// One with a ledger in a database, and with any source.
-    pub(crate) async fn on(database: Database, records: u64, source: &str, checkpoint: &str) -> Self {
-        let orders = Self { ledger: database.url(), ..Self::new(records, "", checkpoint).await };
+    pub(crate) async fn on(
+        database: Database,
+        records: u64,
+        source: &str,
+        checkpoint: &str,
+    ) -> Self {
+        let orders = Self {
+            ledger: database.url(),
+            ..Self::new(records, "", checkpoint).await
+        };
         let yaml = pipeline::Orders::new(source, checkpoint).yaml(&orders.emulator);
-        orders.project.config_with(&format!("ledger: {}", orders.ledger), &paths::plugins(), &yaml);
+        orders.project.config_with(
+            &format!("ledger: {}", orders.ledger),
+            &paths::plugins(),
+            &yaml,
+        );
         orders
     }
 
     /// The same with hosts that hold their lease for two seconds. A host that takes over from a
     /// silent one waits for the longest call before it has swept what that one left, so that is
     /// short, too.
-    pub(crate) async fn with_short_lease(database: Database, records: u64, source: &str, checkpoint: &str) -> Self {
+    pub(crate) async fn with_short_lease(
+        database: Database,
+        records: u64,
+        source: &str,
+        checkpoint: &str,
+    ) -> Self {
         Self::with_short_lease_at(&database.url(), records, source, checkpoint).await
     }
 
     /// The same with a ledger at a URL.
-    pub(crate) async fn with_short_lease_at(ledger: &str, records: u64, source: &str, checkpoint: &str) -> Self {
-        let orders = Self { ledger: ledger.to_owned(), ..Self::new(records, "", checkpoint).await };
-        let head = format!("ledger: {ledger}\nlease: {{ period: {}s }}", SHORT_LEASE.as_secs());
+    pub(crate) async fn with_short_lease_at(
+        ledger: &str,
+        records: u64,
+        source: &str,
+        checkpoint: &str,
+    ) -> Self {
+        let orders = Self {
+            ledger: ledger.to_owned(),
+            ..Self::new(records, "", checkpoint).await
+        };
+        let head = format!(
+            "ledger: {ledger}\nlease: {{ period: {}s }}",
+            SHORT_LEASE.as_secs()
+        );
         let yaml = pipeline::Orders::new(source, checkpoint).yaml(&orders.emulator);
-        let limited = format!("      limits: {{ call: {}s }}\n      plugin:", SHORT_CALL.as_secs());
+        let limited = format!(
+            "      limits: {{ call: {}s }}\n      plugin:",
+            SHORT_CALL.as_secs()
+        );
         let yaml = yaml.replace("      plugin:", &limited);
         orders.project.config_with(&head, &paths::plugins(), &yaml);
         orders
@@ -103,9 +147,14 @@ impl Orders {
     /// Starts a host that has made more than `rows` rows visible, and a standby.
     pub(crate) async fn two_hosts(&self, rows: u64) -> (Host, Host) {
         let first = Host::start_as("first", &self.config, &[], &[]);
-        eventually("the first host has shown some rows", async || self.visible().await > rows).await;
+        eventually("the first host has shown some rows", async || {
+            self.visible().await > rows
+        })
+        .await;
         let second = Host::start_as("second", &self.config, &[], &[]);
-        second.says(&format!("standing by: process {}", first.pid())).await;
+        second
+            .says(&format!("standing by: process {}", first.pid()))
+            .await;
         (first, second)
     }
 
@@ -140,24 +189,47 @@ impl Orders {
     /// generation 1. A frozen host with one lane leaves it if it wakes after the last sweep and
     /// finishes its call. See "Transactions that can stay prepared" in docs/guarantees.md.
     pub(crate) async fn assert_exactly_once_after_a_late_wake(&self) {
-        assert_contents(&generated_orders(self.records).await, &self.emulator, &self.out()).await;
-        let at_doris = [self.emulator.open_labels().await, self.emulator.prepared_labels().await].concat();
+        assert_contents(
+            &generated_orders(self.records).await,
+            &self.emulator,
+            &self.out(),
+        )
+        .await;
+        let at_doris = [
+            self.emulator.open_labels().await,
+            self.emulator.prepared_labels().await,
+        ]
+        .concat();
         for left in [at_doris, temporary_files(&self.out())] {
-            assert!(left.len() <= 1 && left.iter().all(|name| name.contains("-g1-")), "{left:?}");
+            assert!(
+                left.len() <= 1 && left.iter().all(|name| name.contains("-g1-")),
+                "{left:?}"
+            );
         }
     }
 }
 
 /// The YAML of a pipeline `orders` into the table `shop.orders` and the folder `out`.
-pub(crate) fn orders_config(project: &Project, emulator: &Emulator, source: &str, checkpoint: &str) -> PathBuf {
+pub(crate) fn orders_config(
+    project: &Project,
+    emulator: &Emulator,
+    source: &str,
+    checkpoint: &str,
+) -> PathBuf {
     project.folder("out");
-    project.config(&paths::plugins(), &pipeline::Orders::new(source, checkpoint).yaml(emulator))
+    project.config(
+        &paths::plugins(),
+        &pipeline::Orders::new(source, checkpoint).yaml(emulator),
+    )
 }
 
 /// The same into the folder alone, with short epochs.
 pub(crate) fn files_config(project: &Project, source: &str) -> PathBuf {
     project.folder("out");
-    project.config(&paths::plugins(), &pipeline::Orders::new(source, "interval: 100ms").yaml_of_files())
+    project.config(
+        &paths::plugins(),
+        &pipeline::Orders::new(source, "interval: 100ms").yaml_of_files(),
+    )
 }
 
 /// Waits until the folder `out` shows this many records.
@@ -180,12 +252,24 @@ pub(crate) async fn generated_orders(records: u64) -> Records {
 /// Compares both targets with the input, and checks that no transaction is left.
 pub(crate) async fn assert_shown_once(read: &Records, emulator: &Emulator, out: &Path) {
     assert_contents(read, emulator, out).await;
-    assert_eq!(emulator.unfinished().await, 0, "transactions are left PREPARE or PRECOMMITTED");
-    assert_eq!(temporary_files(out), Vec::<String>::new(), "temporary files are left");
+    assert_eq!(
+        emulator.unfinished().await,
+        0,
+        "transactions are left PREPARE or PRECOMMITTED"
+    );
+    assert_eq!(
+        temporary_files(out),
+        Vec::<String>::new(),
+        "temporary files are left"
+    );
 }
 
 async fn assert_contents(read: &Records, emulator: &Emulator, out: &Path) {
-    let exact = Comparison { found: read.len(), missing: 0, duplicated: 0 };
+    let exact = Comparison {
+        found: read.len(),
+        missing: 0,
+        duplicated: 0,
+    };
     let mut doris = read.same_hashes();
     emulator.add_visible("shop", "orders", &mut doris).await;
     assert_eq!(read.compare(&doris), exact, "in doris");
@@ -196,5 +280,13 @@ async fn assert_contents(read: &Records, emulator: &Emulator, out: &Path) {
 pub(crate) fn assert_files_show_once(read: &Records, out: &Path) {
     let mut files = read.same_hashes();
     files.add_folder(out, None);
-    assert_eq!(read.compare(&files), Comparison { found: read.len(), missing: 0, duplicated: 0 }, "in files");
+    assert_eq!(
+        read.compare(&files),
+        Comparison {
+            found: read.len(),
+            missing: 0,
+            duplicated: 0
+        },
+        "in files"
+    );
 }

@@ -13,14 +13,23 @@ use crate::end_to_end::zombie::{done, wake};
 
 /// Orders that take some ten seconds.
 async fn long(database: Database, checkpoint: &str) -> Orders {
-    Orders::with_short_lease(database, 300_000, "generate: { records: 300_000, rate: 30_000 }", checkpoint).await
+    Orders::with_short_lease(
+        database,
+        300_000,
+        "generate: { records: 300_000, rate: 30_000 }",
+        checkpoint,
+    )
+    .await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn on_sqlite_it_keeps_the_files_lock_and_is_named_by_who_wants_to_take_over() {
     let orders = long(Database::Sqlite, "interval: 20ms").await;
     let first = Host::start_as("first", &orders.config, &[], &[]);
-    eventually("the first host has decided an epoch", async || orders.visible().await > 0).await;
+    eventually("the first host has decided an epoch", async || {
+        orders.visible().await > 0
+    })
+    .await;
     eventually("it is frozen while it holds the write lock", async || {
         first.freeze().await;
         let locked = sqlite_locks::writer(&orders.project.join("weir.db")) == Some(first.pid());
@@ -32,19 +41,30 @@ async fn on_sqlite_it_keeps_the_files_lock_and_is_named_by_who_wants_to_take_ove
     })
     .await;
 
-    let second = Host::start_as("second", &orders.config, &[], &[]).wait().await;
+    let second = Host::start_as("second", &orders.config, &[], &[])
+        .wait()
+        .await;
     assert_eq!(second.code, Some(4), "{}", second.log);
     assert!(second.log.contains("ledger-cannot-open"), "{}", second.log);
-    assert!(second.log.contains(&format!("process {}", first.pid())), "{}", second.log);
+    assert!(
+        second.log.contains(&format!("process {}", first.pid())),
+        "{}",
+        second.log
+    );
 
     first.wake();
     let end = first.wait().await;
-    assert_eq!(end.code, Some(0), "no other host took over, so the first host continues: {}", end.log);
+    assert_eq!(
+        end.code,
+        Some(0),
+        "no other host took over, so the first host continues: {}",
+        end.log
+    );
     orders.assert_exactly_once().await;
 }
 
-/// A writer takes a read lock first, and releases it last. A freeze rarely falls into these gaps, so
-/// another program holds the read lock here.
+/// A writer takes a read lock first, and releases it last. A freeze rarely falls into these gaps,
+/// so another program holds the read lock here.
 #[tokio::test(flavor = "multi_thread")]
 async fn on_sqlite_a_read_lock_stalls_the_host_that_takes_over_until_it_is_released() {
     stalls_the_takeover(Lock::read).await;
@@ -58,15 +78,26 @@ async fn on_sqlite_a_checkpoint_lock_alone_does_the_same() {
 async fn stalls_the_takeover(take: fn(&Path) -> Lock) {
     let orders = long(Database::Sqlite, "interval: 100ms").await;
     let first = Host::start_as("first", &orders.config, &[], &[]);
-    eventually("the first host has decided an epoch", async || orders.visible().await > 0).await;
+    eventually("the first host has decided an epoch", async || {
+        orders.visible().await > 0
+    })
+    .await;
     freeze_without_locks(&first, &orders).await;
     let lock = take(&orders.project.join("weir.db"));
-    assert!(is_locked(&orders), "`freeze_without_locks` would miss this lock");
+    assert!(
+        is_locked(&orders),
+        "`freeze_without_locks` would miss this lock"
+    );
 
     let second = Host::start_as("second", &orders.config, &[], &[]);
     second.says("taking over").await;
-    second.says("end that process, which may be a frozen host").await;
-    assert!(!second.read_log().contains("generation raised"), "it acted on decisions that may not be on the disk");
+    second
+        .says("end that process, which may be a frozen host")
+        .await;
+    assert!(
+        !second.read_log().contains("generation raised"),
+        "it acted on decisions that may not be on the disk"
+    );
 
     drop(lock);
     done(second, &orders).await;
@@ -76,7 +107,8 @@ async fn stalls_the_takeover(take: fn(&Path) -> Lock) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn on_postgres_within_a_decision_it_loses_its_locks_and_its_place_and_the_decision_was_never_made() {
+async fn on_postgres_within_a_decision_it_loses_its_locks_and_its_place_and_the_decision_was_never_made()
+ {
     loses_its_locks("pipeline").await;
 }
 
@@ -99,9 +131,16 @@ async fn loses_its_locks(table: &str) {
 
     second.says("taking over").await;
     let before = orders.visible().await;
-    eventually("the second host goes on", async || orders.visible().await > before).await;
+    eventually("the second host goes on", async || {
+        orders.visible().await > before
+    })
+    .await;
     let waited = frozen.elapsed();
-    assert!(waited < IDLE_IN_TRANSACTION + SLACK, "it waited for the lock of a row for {waited:?}:\n{}", second.read_log());
+    assert!(
+        waited < IDLE_IN_TRANSACTION + SLACK,
+        "it waited for the lock of a row for {waited:?}:\n{}",
+        second.read_log()
+    );
     done(second, &orders).await;
 
     wake(first).await;
@@ -119,8 +158,8 @@ async fn freeze_with_row_of(table: &str, host: &Host, orders: &Orders) -> Instan
     // read it, and may be ahead in the queue.
     let (_, schema) = orders.ledger.rsplit_once("schema=").unwrap();
     let waits = format!(
-        "SELECT pid FROM pg_stat_activity \
-         WHERE application_name = 'weir {schema}' AND wait_event_type = 'Lock' AND query NOT LIKE 'SELECT one FROM %'"
+        "SELECT pid FROM pg_stat_activity WHERE application_name = 'weir {schema}' AND \
+         wait_event_type = 'Lock' AND query NOT LIKE 'SELECT one FROM %'"
     );
     let mut waiting = Vec::new();
     eventually("the host waits for the row", async || {
@@ -130,8 +169,14 @@ async fn freeze_with_row_of(table: &str, host: &Host, orders: &Orders) -> Instan
     .await;
     host.freeze().await;
     other.run("ROLLBACK");
-    let idle = format!("SELECT state FROM pg_stat_activity WHERE pid = {}", waiting[0]);
-    eventually("the row is the host's", async || watch.run(&idle) == ["idle in transaction"]).await;
+    let idle = format!(
+        "SELECT state FROM pg_stat_activity WHERE pid = {}",
+        waiting[0]
+    );
+    eventually("the row is the host's", async || {
+        watch.run(&idle) == ["idle in transaction"]
+    })
+    .await;
     Instant::now()
 }
 
@@ -155,7 +200,10 @@ fn is_locked(orders: &Orders) -> bool {
     match orders.ledger.rsplit_once("schema=") {
         None => sqlite_locks::any(&orders.project.join("weir.db")),
         Some((_, schema)) => {
-            let open = format!("SELECT 1 FROM pg_stat_activity WHERE application_name = 'weir {schema}' AND xact_start IS NOT NULL");
+            let open = format!(
+                "SELECT 1 FROM pg_stat_activity WHERE application_name = 'weir {schema}' AND \
+                 xact_start IS NOT NULL"
+            );
             !Session::new(&orders.ledger).run(&open).is_empty()
         }
     }

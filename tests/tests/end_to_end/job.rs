@@ -1,4 +1,5 @@
-//! A small pipeline from the folder `in` to the folder `out`, and the things that a user does with it.
+//! A small pipeline from the folder `in` to the folder `out`, and the things that a user does with
+//! it.
 
 use std::fs;
 use std::ops::RangeInclusive;
@@ -9,9 +10,12 @@ use weir_tests::paths;
 use weir_tests::project::Project;
 
 pub(super) const JSON: &str = "file: { path: 'in/*', format: json, validate: true }";
-pub(super) const OUT: &str = "out: { plugin: file, config: { directory: out, prefix: o, header: false } }";
-pub(super) const KEYED: &str = "out: { plugin: faithless-keyed, config: { directory: /out }, grant: { folders: { /out: ./out } } }";
-pub(super) const DEAD: &str = "dead_letter: { plugin: file, config: { directory: dead, prefix: letters } }";
+pub(super) const OUT: &str =
+    "out: { plugin: file, config: { directory: out, prefix: o, header: false } }";
+pub(super) const KEYED: &str = "out: { plugin: faithless-keyed, config: { directory: /out }, \
+                                grant: { folders: { /out: ./out } } }";
+pub(super) const DEAD: &str =
+    "dead_letter: { plugin: file, config: { directory: dead, prefix: letters } }";
 pub(super) const STOPPED: i32 = 5;
 
 pub(super) struct Job {
@@ -25,18 +29,29 @@ pub(super) fn orders(ids: RangeInclusive<u32>) -> String {
 }
 
 impl Job {
-    /// The pipeline `p`, whose epochs have ten records. The arguments are the contents of YAML flow mappings.
+    /// The pipeline `p`, whose epochs have ten records. The arguments are the contents of YAML flow
+    /// mappings.
     pub(super) fn new(source: &str, sinks: &str, more: &str) -> Self {
         let project = Project::default();
         for folder in ["in", "out", "dead"] {
             project.folder(folder);
         }
-        for plugin in [paths::test_guests().join("faithless-keyed.wasm"), paths::guests().join("words-rust.wasm")] {
-            std::os::unix::fs::symlink(&plugin, project.folder("plugins").join(plugin.file_name().unwrap())).unwrap();
+        for plugin in [
+            paths::test_guests().join("faithless-keyed.wasm"),
+            paths::guests().join("words-rust.wasm"),
+        ] {
+            std::os::unix::fs::symlink(
+                &plugin,
+                project.folder("plugins").join(plugin.file_name().unwrap()),
+            )
+            .unwrap();
         }
-        let keys = "checkpoint: { records: 10, interval: 1m }, restart: { backoff: 50ms, attempts: 1 }";
-        let config =
-            project.config(&project.join("plugins"), &format!("p: {{ source: {{ {source} }}, sinks: {{ {sinks} }}, {keys}, {more} }}"));
+        let keys =
+            "checkpoint: { records: 10, interval: 1m }, restart: { backoff: 50ms, attempts: 1 }";
+        let config = project.config(
+            &project.join("plugins"),
+            &format!("p: {{ source: {{ {source} }}, sinks: {{ {sinks} }}, {keys}, {more} }}"),
+        );
         Self { project, config }
     }
 
@@ -62,7 +77,11 @@ impl Job {
 
     /// As `sed -i` does it: a new file takes the name.
     pub(super) fn replace(&self, name: &str, contents: impl AsRef<[u8]>) {
-        fs::rename(self.project.write("edited", contents), self.project.join(name)).unwrap();
+        fs::rename(
+            self.project.write("edited", contents),
+            self.project.join(name),
+        )
+        .unwrap();
     }
 
     /// Replaces text that must be there.
@@ -74,16 +93,24 @@ impl Job {
 
     pub(super) fn files(&self, folder: &str) -> Vec<PathBuf> {
         let all = fs::read_dir(self.project.join(folder)).unwrap().flatten();
-        all.filter(|file| !file.file_name().to_string_lossy().starts_with('.')).map(|file| file.path()).collect()
+        all.filter(|file| !file.file_name().to_string_lossy().starts_with('.'))
+            .map(|file| file.path())
+            .collect()
     }
 
     /// Sorted.
     pub(super) fn lines(&self, folder: &str) -> Vec<String> {
-        sorted(&String::from_iter(self.files(folder).iter().map(|file| fs::read_to_string(file).unwrap())))
+        sorted(&String::from_iter(
+            self.files(folder)
+                .iter()
+                .map(|file| fs::read_to_string(file).unwrap()),
+        ))
     }
 
     pub(super) fn empty_target(&self) {
-        self.files("out").iter().for_each(|file| fs::remove_file(file).unwrap());
+        self.files("out")
+            .iter()
+            .for_each(|file| fs::remove_file(file).unwrap());
     }
 
     /// Runs to the end. The target must then have just these lines.

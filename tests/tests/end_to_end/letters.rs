@@ -28,20 +28,38 @@ impl Pipeline {
     pub(crate) async fn into_doris(source: &str, checkpoint: &str, dead_letter: &str) -> Self {
         let project = project();
         let emulator = Emulator::start(&project.folder("doris")).await;
-        emulator.create_strict_table("shop", "orders", ORDERS_COLUMNS).await;
+        emulator
+            .create_strict_table("shop", "orders", ORDERS_COLUMNS)
+            .await;
         let dead_letter = pipeline::letters_into_files() + dead_letter;
-        let yaml = Orders { dead_letter: Some(&dead_letter), ..Orders::new(source, checkpoint) }.yaml(&emulator);
+        let yaml = Orders {
+            dead_letter: Some(&dead_letter),
+            ..Orders::new(source, checkpoint)
+        }
+        .yaml(&emulator);
         let config = project.config(&paths::plugins(), &yaml);
-        Self { project, emulator: Some(emulator), config }
+        Self {
+            project,
+            emulator: Some(emulator),
+            config,
+        }
     }
 
     /// Into files alone.
     pub(crate) fn into_files(source: &str, checkpoint: &str, dead_letter: &str) -> Self {
         let project = project();
         let dead_letter = pipeline::letters_into_files() + dead_letter;
-        let yaml = Orders { dead_letter: Some(&dead_letter), ..Orders::new(source, checkpoint) }.yaml_of_files();
+        let yaml = Orders {
+            dead_letter: Some(&dead_letter),
+            ..Orders::new(source, checkpoint)
+        }
+        .yaml_of_files();
         let config = project.config(&paths::plugins(), &yaml);
-        Self { project, emulator: None, config }
+        Self {
+            project,
+            emulator: None,
+            config,
+        }
     }
 
     pub(crate) fn host(&self) -> Host {
@@ -58,7 +76,10 @@ impl Pipeline {
         for kill in 0..kills {
             let mut host = self.host();
             tokio::time::sleep(moments.within(longest_life)).await;
-            assert!(host.kill().await, "the source ended after {kill} kills; it must be longer");
+            assert!(
+                host.kill().await,
+                "the source ended after {kill} kills; it must be longer"
+            );
         }
         emulator.arm(slow.times(0)).await;
     }
@@ -81,10 +102,20 @@ impl Pipeline {
             let mut shown = Records::default();
             shown.add_folder(&self.project.join(folder), None);
             assert!(shown.is_empty(), "{folder} shows something");
-            assert_eq!(temporary_files(&self.project.join(folder)), Vec::<String>::new(), "{folder}");
+            assert_eq!(
+                temporary_files(&self.project.join(folder)),
+                Vec::<String>::new(),
+                "{folder}"
+            );
         }
         if let Some(emulator) = &self.emulator {
-            assert_eq!((emulator.visible_rows("shop", "orders").await, emulator.unfinished().await), (0, 0));
+            assert_eq!(
+                (
+                    emulator.visible_rows("shop", "orders").await,
+                    emulator.unfinished().await
+                ),
+                (0, 0)
+            );
         }
     }
 
@@ -105,7 +136,10 @@ impl Pipeline {
             targets.insert("doris", doris);
         }
         let compare = |(target, mut shown): (&'static str, Records)| {
-            letters.iter().filter(|letter| letter.refused_by(target)).for_each(|letter| shown.add(&letter.value()));
+            letters
+                .iter()
+                .filter(|letter| letter.refused_by(target))
+                .for_each(|letter| shown.add(&letter.value()));
             (target, read.compare(&shown))
         };
         targets.into_iter().map(compare).collect()
@@ -115,7 +149,15 @@ impl Pipeline {
     /// in a dead letter. The letter must name that sink or no sink.
     pub(crate) async fn assert_each_record_is_in_one_place(&self, read: &Records) {
         for (target, comparison) in self.placed(read).await {
-            assert_eq!(comparison, Comparison { found: read.len(), missing: 0, duplicated: 0 }, "{target}");
+            assert_eq!(
+                comparison,
+                Comparison {
+                    found: read.len(),
+                    missing: 0,
+                    duplicated: 0
+                },
+                "{target}"
+            );
         }
         self.assert_nothing_is_left().await;
     }
@@ -123,9 +165,16 @@ impl Pipeline {
     /// Checks that no transaction is left at a target.
     pub(crate) async fn assert_nothing_is_left(&self) {
         if let Some(emulator) = &self.emulator {
-            assert_eq!(emulator.unfinished().await, 0, "transactions are left PREPARE or PRECOMMITTED");
+            assert_eq!(
+                emulator.unfinished().await,
+                0,
+                "transactions are left PREPARE or PRECOMMITTED"
+            );
         }
-        assert_eq!(temporary_files(&self.project.join("out")), Vec::<String>::new());
+        assert_eq!(
+            temporary_files(&self.project.join("out")),
+            Vec::<String>::new()
+        );
     }
 }
 
@@ -138,7 +187,11 @@ fn project() -> Project {
 }
 
 /// Writes orders with other lines among them, each in front of the order of that number.
-pub(crate) async fn write_orders(path: &Path, records: u64, others: &BTreeMap<u64, Vec<u8>>) -> Records {
+pub(crate) async fn write_orders(
+    path: &Path,
+    records: u64,
+    others: &BTreeMap<u64, Vec<u8>>,
+) -> Records {
     let mut read = Records::default();
     let mut file = std::io::BufWriter::new(std::fs::File::create(path).unwrap());
     orders::each_with(records, others, |line| {

@@ -28,7 +28,8 @@ const STEPS: usize = 40;
 const KEPT: u32 = 100;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_line_of_a_log_is_shown_once_however_it_is_rotated_and_whenever_the_host_and_its_target_are_away() {
+async fn each_line_of_a_log_is_shown_once_however_it_is_rotated_and_whenever_the_host_and_its_target_are_away()
+ {
     if let Ok(seed) = std::env::var("WEIR_LOG_FOLDER_SEED") {
         return live(seed.parse().expect("a seed is a whole number")).await;
     }
@@ -92,20 +93,48 @@ impl Life {
         let project = Project::default();
         project.folder("logs/old");
         let emulator = Emulator::start(&project.folder("doris")).await;
-        emulator.create_table("shop", "log", &[("line", ColumnType::Bigint), ("text", ColumnType::String)]).await;
-        let habits = [Habit::RenameAndCompressLater, Habit::RenameAndCompress, Habit::CopyAndTruncate, Habit::MoveToOtherFolder];
+        emulator
+            .create_table(
+                "shop",
+                "log",
+                &[("line", ColumnType::Bigint), ("text", ColumnType::String)],
+            )
+            .await;
+        let habits = [
+            Habit::RenameAndCompressLater,
+            Habit::RenameAndCompress,
+            Habit::CopyAndTruncate,
+            Habit::MoveToOtherFolder,
+        ];
         let habit = habits[draw.usize(0..habits.len())];
         // A copy that is made before the log is cut would match a wider pattern, too.
-        let pattern = if draw.bool() { "logs/app.log" } else { "logs/app.log*" };
+        let pattern = if draw.bool() {
+            "logs/app.log"
+        } else {
+            "logs/app.log*"
+        };
         let sink = pipeline::doris(&emulator, "shop", "log").join(", ");
         let yaml = format!(
-            "log:\n  source: {{ file: {{ path: \"{pattern}\", format: json, follow: true, poll: 200ms }} }}\n  checkpoint: {{ interval: 200ms }}\n  \
-             restart: {{ backoff: 100ms, max_backoff: 500ms }}\n  sinks:\n    doris: {{ {sink} }}\n"
+            "log:\n  source: {{ file: {{ path: \"{pattern}\", format: json, follow: true, poll: \
+             200ms }} }}\n  checkpoint: {{ interval: 200ms }}\n  restart: {{ backoff: 100ms, \
+             max_backoff: 500ms }}\n  sinks:\n    doris: {{ {sink} }}\n"
         );
         let config = project.config(&paths::plugins(), &yaml);
         let log = open_log(&project.join("logs/app.log"));
         let steps = vec![format!("{habit:?}, follow {pattern}")];
-        let mut life = Self { seed, draw, project, emulator, config, host: None, log, habit, written: Records::default(), lines: 0, steps };
+        let mut life = Self {
+            seed,
+            draw,
+            project,
+            emulator,
+            config,
+            host: None,
+            log,
+            habit,
+            written: Records::default(),
+            lines: 0,
+            steps,
+        };
         life.write(3);
         life.start();
         // A pipeline ignores logs that were rotated away before its first scan.
@@ -157,7 +186,11 @@ impl Life {
         let mut text = String::new();
         for _ in 0..lines {
             self.lines += 1;
-            let line = format!("{{\"line\":{},\"text\":\"{}\"}}", self.lines, "x".repeat(self.draw.usize(0..40)));
+            let line = format!(
+                "{{\"line\":{},\"text\":\"{}\"}}",
+                self.lines,
+                "x".repeat(self.draw.usize(0..40))
+            );
             self.written.add(line.as_bytes());
             text.push_str(&line);
             text.push('\n');
@@ -171,7 +204,11 @@ impl Life {
         self.steps.push("rotate".to_owned());
         let logs = self.project.join("logs");
         let log = logs.join("app.log");
-        let folder = if matches!(self.habit, Habit::MoveToOtherFolder) { logs.join("old") } else { logs };
+        let folder = if matches!(self.habit, Habit::MoveToOtherFolder) {
+            logs.join("old")
+        } else {
+            logs
+        };
         let rotated = |number: u32, end: &str| folder.join(format!("app.log.{number}{end}"));
         for number in (1..KEPT).rev() {
             for end in ["", ".gz"] {
@@ -205,7 +242,15 @@ impl Life {
         run("cp", &[Path::new("-a"), &logs, &backup]);
         fs::remove_file(backup.join("app.log")).unwrap();
         self.steps.push("delete the rotated logs".to_owned());
-        run("find", &[&logs, Path::new("-name"), Path::new("app.log.*"), Path::new("-delete")]);
+        run(
+            "find",
+            &[
+                &logs,
+                Path::new("-name"),
+                Path::new("app.log.*"),
+                Path::new("-delete"),
+            ],
+        );
         self.write(1);
         self.shows(self.written.len()).await;
         self.steps.push("restore them".to_owned());
@@ -230,10 +275,25 @@ impl Life {
         let mut shown = self.written.same_hashes();
         self.emulator.add_visible("shop", "log", &mut shown).await;
         let found = self.written.compare(&shown);
-        let exact = Comparison { found: self.written.len(), missing: 0, duplicated: 0 };
+        let exact = Comparison {
+            found: self.written.len(),
+            missing: 0,
+            duplicated: 0,
+        };
         let (seed, steps) = (self.seed, self.steps.join("\n  "));
-        assert_eq!(found, exact, "WEIR_LOG_FOLDER_SEED={seed}, missing {:?}\n  {steps}\n{}", self.missing(), end.log);
-        assert_eq!(end.code, Some(0), "WEIR_LOG_FOLDER_SEED={seed}\n{}", end.log);
+        assert_eq!(
+            found,
+            exact,
+            "WEIR_LOG_FOLDER_SEED={seed}, missing {:?}\n  {steps}\n{}",
+            self.missing(),
+            end.log
+        );
+        assert_eq!(
+            end.code,
+            Some(0),
+            "WEIR_LOG_FOLDER_SEED={seed}\n{}",
+            end.log
+        );
     }
 }
 
@@ -241,22 +301,42 @@ impl Life {
     /// Waits until the target shows `lines` lines, or until a time-out.
     async fn shows(&self, lines: u64) {
         let since = Instant::now();
-        while self.emulator.visible_rows("shop", "log").await < lines && since.elapsed() < PATIENCE {
+        while self.emulator.visible_rows("shop", "log").await < lines && since.elapsed() < PATIENCE
+        {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     }
 
     /// The numbers of the lines that the target does not show.
     fn missing(&self) -> Vec<u64> {
-        let rows = tokio::task::block_in_place(|| self.emulator.client.row_stream("shop", "log").unwrap().lines().collect::<Vec<_>>());
-        let shown: BTreeSet<u64> =
-            rows.into_iter().map(|row| serde_json::from_str::<Value>(&row.unwrap()).unwrap()["line"].as_u64().unwrap()).collect();
-        (1..=self.lines).filter(|line| !shown.contains(line)).collect()
+        let rows = tokio::task::block_in_place(|| {
+            self.emulator
+                .client
+                .row_stream("shop", "log")
+                .unwrap()
+                .lines()
+                .collect::<Vec<_>>()
+        });
+        let shown: BTreeSet<u64> = rows
+            .into_iter()
+            .map(|row| {
+                serde_json::from_str::<Value>(&row.unwrap()).unwrap()["line"]
+                    .as_u64()
+                    .unwrap()
+            })
+            .collect();
+        (1..=self.lines)
+            .filter(|line| !shown.contains(line))
+            .collect()
     }
 }
 
 fn open_log(path: &Path) -> File {
-    File::options().create(true).append(true).open(path).unwrap()
+    File::options()
+        .create(true)
+        .append(true)
+        .open(path)
+        .unwrap()
 }
 
 fn run(program: &str, arguments: &[&Path]) {

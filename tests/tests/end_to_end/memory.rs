@@ -14,7 +14,9 @@ const MEMORY_ALLOWED: u64 = 300_000_000;
 async fn an_epoch_of_two_gigabytes_through_doris_keeps_the_host_under_300_megabytes() {
     let project = Project::default();
     let emulator = Emulator::start_discarding(&project.folder("doris"));
-    emulator.create_table("shop", "orders", weir_tests::emulator::ORDERS_COLUMNS).await;
+    emulator
+        .create_table("shop", "orders", weir_tests::emulator::ORDERS_COLUMNS)
+        .await;
     // Later orders have longer numbers, so it is a little more.
     let records = EPOCH_BYTES / weir_tests::orders::lines(1).await.len() as u64;
     let pipeline = format!(
@@ -41,5 +43,8 @@ async fn an_epoch_of_two_gigabytes_through_doris_keeps_the_host_under_300_megaby
     assert_eq!(end.code, Some(0), "{}", end.log);
     assert_eq!(emulator.visible_rows("shop", "orders").await, records);
     assert_eq!(emulator.loads_begun().await, 1, "it was one epoch");
-    assert!(peak > 0 && peak < MEMORY_ALLOWED, "the host had {peak} bytes resident");
+    assert!(
+        peak > 0 && peak < MEMORY_ALLOWED,
+        "the host had {peak} bytes resident"
+    );
 }

@@ -23,12 +23,16 @@ const CHANGES: &[Change] = &[
     Change {
         name: "a sink renamed",
         edits: &[("    doris:\n", "    shop:\n")],
-        says: &["sink doris: transaction orders-", "the config has no such sink"],
+        says: &[
+            "sink doris: transaction orders-",
+            "the config has no such sink",
+        ],
     },
     Change {
         name: "a sink removed",
         edits: &[(
-            "      archive:\n        plugin: file\n        config: { directory: /out, prefix: orders }\n        grant: { folders: { /out: ./out } }\n",
+            "      archive:\n        plugin: file\n        config: { directory: /out, prefix: \
+             orders }\n        grant: { folders: { /out: ./out } }\n",
             "",
         )],
         says: &["sink archive: generation ", "the config has no such sink"],
@@ -36,58 +40,110 @@ const CHANGES: &[Change] = &[
     Change {
         name: "a target moved",
         edits: &[("table: orders", "table: others")],
-        says: &["sink doris: transaction orders-", "and the config writes to"],
+        says: &[
+            "sink doris: transaction orders-",
+            "and the config writes to",
+        ],
     },
     Change {
         name: "a source moved",
-        edits: &[("records: 400000, rate: 20_000", "records: 400000, seed: 7, rate: 20_000")],
-        says: &["sink doris: transaction orders-", "its records came from", "and the config reads"],
+        edits: &[(
+            "records: 400000, rate: 20_000",
+            "records: 400000, seed: 7, rate: 20_000",
+        )],
+        says: &[
+            "sink doris: transaction orders-",
+            "its records came from",
+            "and the config reads",
+        ],
     },
 ];
 
 async fn is_refused(config: &Path, name: &str, says: &[&str]) {
     let end = Host::start(config, &[]).wait().await;
-    let log = end.log.rsplit_once("error[").map(|(_, last)| last.to_owned()).unwrap_or_default();
+    let log = end
+        .log
+        .rsplit_once("error[")
+        .map(|(_, last)| last.to_owned())
+        .unwrap_or_default();
     assert_eq!(end.code, Some(5), "{name}: {}", end.log);
     assert!(log.starts_with("unsettled-obligations]"), "{name}: {log}");
     let check = weir(config, &["check", "--connect"]).await;
     assert_eq!(check.code, Some(8), "{name}: {check:?}");
     for words in says {
         assert!(log.contains(words), "{name}: {words:?} is not in\n{log}");
-        assert!(check.stderr.contains(words), "{name}: {words:?} is not in\n{}", check.stderr);
+        assert!(
+            check.stderr.contains(words),
+            "{name}: {words:?} is not in\n{}",
+            check.stderr
+        );
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_changed_configuration_is_refused_while_something_is_owed_and_each_obligation_is_named() {
     let orders = Orders::new(400_000, ", rate: 20_000", "interval: 100ms").await;
-    orders.emulator.create_table("shop", "others", weir_tests::emulator::ORDERS_COLUMNS).await;
+    orders
+        .emulator
+        .create_table("shop", "others", weir_tests::emulator::ORDERS_COLUMNS)
+        .await;
     let mut host = Host::start(&orders.config, &[]);
-    eventually("some epochs are visible", async || orders.emulator.visible_rows("shop", "orders").await > 2_000).await;
+    eventually("some epochs are visible", async || {
+        orders.emulator.visible_rows("shop", "orders").await > 2_000
+    })
+    .await;
     orders.emulator.fail_commits(true).await;
-    eventually("two epochs wait", async || orders.emulator.unfinished().await >= 2).await;
+    eventually("two epochs wait", async || {
+        orders.emulator.unfinished().await >= 2
+    })
+    .await;
     assert!(host.kill().await);
     orders.emulator.fail_commits(false).await;
 
     let before = std::fs::read_to_string(&orders.config).unwrap();
-    let owed = weir(&orders.config, &["transactions", "orders", "--json"]).await.json();
-    assert!(owed["transactions"].as_array().unwrap().iter().any(|one| one["sink"] == "doris"), "{owed}");
+    let owed = weir(&orders.config, &["transactions", "orders", "--json"])
+        .await
+        .json();
+    assert!(
+        owed["transactions"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .any(|one| one["sink"] == "doris"),
+        "{owed}"
+    );
     for change in CHANGES {
-        let changed = change.edits.iter().fold(before.clone(), |text, (from, to)| {
-            assert!(text.contains(from), "{}: {from:?} is not in\n{text}", change.name);
-            text.replacen(from, to, 1)
-        });
+        let changed = change
+            .edits
+            .iter()
+            .fold(before.clone(), |text, (from, to)| {
+                assert!(
+                    text.contains(from),
+                    "{}: {from:?} is not in\n{text}",
+                    change.name
+                );
+                text.replacen(from, to, 1)
+            });
         std::fs::write(&orders.config, changed).unwrap();
         is_refused(&orders.config, change.name, change.says).await;
     }
     assert_eq!(orders.emulator.visible_rows("shop", "others").await, 0);
 
     std::fs::write(&orders.config, before).unwrap();
-    let still = weir(&orders.config, &["transactions", "orders", "--json"]).await.json();
-    assert_eq!(still["generation"], owed["generation"], "a mistaken configuration changes nothing");
+    let still = weir(&orders.config, &["transactions", "orders", "--json"])
+        .await
+        .json();
+    assert_eq!(
+        still["generation"], owed["generation"],
+        "a mistaken configuration changes nothing"
+    );
     let host = Host::start(&orders.config, &[]);
     eventually("what was owed is visible", async || {
-        weir(&orders.config, &["transactions", "orders", "--json"]).await.json()["head"]["epoch"].as_u64() > owed["head"]["epoch"].as_u64()
+        weir(&orders.config, &["transactions", "orders", "--json"])
+            .await
+            .json()["head"]["epoch"]
+            .as_u64()
+            > owed["head"]["epoch"].as_u64()
     })
     .await;
     host.terminate();
@@ -100,21 +156,45 @@ async fn a_plugin_that_cannot_commit_the_old_handles_is_refused_and_the_format_i
     let project = Project::default();
     project.folder("out");
     let plugins = project.folder("plugins");
-    std::fs::copy(paths::test_guests().join("unruly.wasm"), plugins.join("unruly.wasm")).unwrap();
-    std::fs::copy(paths::guests().join("count-rust.wasm"), plugins.join("count-rust.wasm")).unwrap();
+    std::fs::copy(
+        paths::test_guests().join("unruly.wasm"),
+        plugins.join("unruly.wasm"),
+    )
+    .unwrap();
+    std::fs::copy(
+        paths::guests().join("count-rust.wasm"),
+        plugins.join("count-rust.wasm"),
+    )
+    .unwrap();
     let pipeline = |plugin: &str, more: &str| {
         format!(
-            "orders:\n  source:\n    generate: {{ records: 100 }}\n  sinks:\n    out: {{ plugin: {plugin}, config: {{ directory: /out{more} }}, \
-             grant: {{ folders: {{ /out: {{ path: ./out, write: true }} }} }} }}\n"
+            "orders:\n  source:\n    generate: {{ records: 100 }}\n  sinks:\n    out: {{ plugin: \
+             {plugin}, config: {{ directory: /out{more} }}, grant: {{ folders: {{ /out: {{ path: \
+             ./out, write: true }} }} }} }}\n"
         )
     };
-    let forgets = project.config(&plugins, &pipeline("unruly", ", abuse: verdict, in: commit, verdict: unknown"));
+    let forgets = project.config(
+        &plugins,
+        &pipeline("unruly", ", abuse: verdict, in: commit, verdict: unknown"),
+    );
     let end = Host::start(&forgets, &[]).wait().await;
     assert_eq!(end.code, Some(5), "{}", end.log);
-    assert!(end.log.contains("error[transaction-unknown]"), "{}", end.log);
+    assert!(
+        end.log.contains("error[transaction-unknown]"),
+        "{}",
+        end.log
+    );
 
     let other = project.config(&plugins, &pipeline("count-rust", ""));
-    is_refused(&other, "another plugin", &["sink out: transaction orders-", "does not commit handles of format mirror/1"]).await;
+    is_refused(
+        &other,
+        "another plugin",
+        &[
+            "sink out: transaction orders-",
+            "does not commit handles of format mirror/1",
+        ],
+    )
+    .await;
 
     let same = project.config(&plugins, &pipeline("unruly", ""));
     let end = Host::start(&same, &[]).wait().await;
@@ -125,40 +205,78 @@ async fn a_plugin_that_cannot_commit_the_old_handles_is_refused_and_the_format_i
 async fn a_sink_whose_target_is_gone_for_good_is_abandoned_by_name_and_the_others_miss_nothing() {
     let orders = Orders::new(60_000, ", rate: 20_000", "interval: 100ms").await;
     let mut host = Host::start(&orders.config, &[]);
-    eventually("some epochs are visible", async || orders.visible().await > 2_000).await;
+    eventually("some epochs are visible", async || {
+        orders.visible().await > 2_000
+    })
+    .await;
     orders.emulator.fail_commits(true).await;
     eventually("an epoch is decided that Doris does not show", async || {
-        weir(&orders.config, &["transactions", "orders", "--json"]).await.json()["transactions"]
+        weir(&orders.config, &["transactions", "orders", "--json"])
+            .await
+            .json()["transactions"]
             .as_array()
             .is_some_and(|open| !open.is_empty())
     })
     .await;
     assert!(host.kill().await);
     // From here on the target never answers.
-    orders.emulator.arm(Fault::new(FaultName::Outage).times(1_000_000)).await;
+    orders
+        .emulator
+        .arm(Fault::new(FaultName::Outage).times(1_000_000))
+        .await;
 
     let text = std::fs::read_to_string(&orders.config).unwrap();
     let (before, sink) = text.split_once("      doris:\n").unwrap();
     let (_, after) = sink.split_once("      archive:\n").unwrap();
     let without = format!("{before}      archive:\n{after}");
     let abandon = |target: &str| {
-        let abandon = format!("    abandon: [{{ sink: doris, target: \"{target}\" }}]\n    sinks:\n");
+        let abandon =
+            format!("    abandon: [{{ sink: doris, target: \"{target}\" }}]\n    sinks:\n");
         std::fs::write(&orders.config, without.replace("    sinks:\n", &abandon)).unwrap();
     };
     abandon("another place");
-    let refusal = ["sink doris: transaction orders-", "sink doris: generation 1 ", "under the pipeline's `abandon`"];
+    let refusal = [
+        "sink doris: transaction orders-",
+        "sink doris: generation 1 ",
+        "under the pipeline's `abandon`",
+    ];
     is_refused(&orders.config, "another target abandoned", &refusal).await;
     let check = weir(&orders.config, &["check", "--connect"]).await;
     let (_, target) = check.stderr.split_once("it wrote to ").unwrap();
-    abandon(target.split_once(", and the config has no such sink").unwrap().0);
+    abandon(
+        target
+            .split_once(", and the config has no such sink")
+            .unwrap()
+            .0,
+    );
     let check = weir(&orders.config, &["check", "--connect"]).await;
-    assert!(check.code == Some(0) && check.stderr.contains("the next start gives up"), "{check:?}");
+    assert!(
+        check.code == Some(0) && check.stderr.contains("the next start gives up"),
+        "{check:?}"
+    );
     let end = Host::start(&orders.config, &[]).wait().await;
     assert_eq!(end.code, Some(0), "{}", end.log);
-    assert!(end.log.contains("given up, as `abandon` says: sink doris: transaction orders-"), "{}", end.log);
+    assert!(
+        end.log
+            .contains("given up, as `abandon` says: sink doris: transaction orders-"),
+        "{}",
+        end.log
+    );
     let read = generated_orders(60_000).await;
     let mut files = read.same_hashes();
     files.add_folder(&orders.out(), None);
-    assert_eq!(read.compare(&files), Comparison { found: read.len(), missing: 0, duplicated: 0 });
-    assert!(weir(&orders.config, &["transactions", "orders"]).await.stderr.contains("nothing is owed"));
+    assert_eq!(
+        read.compare(&files),
+        Comparison {
+            found: read.len(),
+            missing: 0,
+            duplicated: 0
+        }
+    );
+    assert!(
+        weir(&orders.config, &["transactions", "orders"])
+            .await
+            .stderr
+            .contains("nothing is owed")
+    );
 }

@@ -10,19 +10,28 @@ use weir_tests::project::Project;
 async fn a_ledger_restored_from_an_older_copy_stops_and_doubles_nothing() {
     let orders = Orders::new(300_000, ", rate: 60_000", "interval: 100ms").await;
     let mut host = Host::start(&orders.config, &[]);
-    eventually("some epochs are visible", async || orders.emulator.visible_rows("shop", "orders").await > 20_000).await;
+    eventually("some epochs are visible", async || {
+        orders.emulator.visible_rows("shop", "orders").await > 20_000
+    })
+    .await;
     assert!(host.kill().await);
     let copy = Copy::at_rest(&orders);
 
     let before = orders.emulator.visible_rows("shop", "orders").await;
     let mut host = Host::start(&orders.config, &[]);
-    eventually("more epochs are visible", async || orders.emulator.visible_rows("shop", "orders").await > before + 10_000).await;
+    eventually("more epochs are visible", async || {
+        orders.emulator.visible_rows("shop", "orders").await > before + 10_000
+    })
+    .await;
     assert!(host.kill().await);
     copy.restore_and_start().await;
 
     let read = generated_orders(300_000).await;
     let mut shown = read.same_hashes();
-    orders.emulator.add_visible("shop", "orders", &mut shown).await;
+    orders
+        .emulator
+        .add_visible("shop", "orders", &mut shown)
+        .await;
     assert_eq!(read.compare(&shown).duplicated, 0, "nothing is there twice");
 }
 
@@ -50,21 +59,39 @@ impl<'a> Copy<'a> {
 
     /// The witness stops the first start. The second has no witness, so a target must stop it.
     async fn restore_and_start(&self) {
-        let Orders { project, config, .. } = self.0;
+        let Orders {
+            project, config, ..
+        } = self.0;
         for name in ["weir.db", "weir.db-wal", "weir.db-shm"] {
             let _ = std::fs::remove_file(project.join(name));
         }
         for name in Self::FILES {
             std::fs::copy(project.join("copy").join(name), project.join(name)).unwrap();
         }
-        for (name, words) in [("remembers", "the ledger is older than it was"), ("asks", "the ledger is older than the target")] {
+        for (name, words) in [
+            ("remembers", "the ledger is older than it was"),
+            ("asks", "the ledger is older than the target"),
+        ] {
             let end = Host::start_as(name, config, &[], &[]).wait().await;
             assert_eq!(end.code, Some(5), "{}", end.log);
-            assert!(end.log.contains("error[ledger-is-older]") && end.log.to_lowercase().contains(words), "{}", end.log);
-            assert_eq!(end.log.matches("witness was missing").count(), usize::from(name == "asks"), "{}", end.log);
+            assert!(
+                end.log.contains("error[ledger-is-older]")
+                    && end.log.to_lowercase().contains(words),
+                "{}",
+                end.log
+            );
+            assert_eq!(
+                end.log.matches("witness was missing").count(),
+                usize::from(name == "asks"),
+                "{}",
+                end.log
+            );
             for entry in std::fs::read_dir(project.path()).unwrap() {
                 let path = entry.unwrap().path();
-                if path.extension().is_some_and(|extension| extension == "witness") {
+                if path
+                    .extension()
+                    .is_some_and(|extension| extension == "witness")
+                {
                     std::fs::remove_file(path).unwrap();
                 }
             }
@@ -93,10 +120,16 @@ async fn is_noticed_under(delivery: &str) {
     let orders = Orders::new(300_000, ", rate: 20_000", "interval: 200ms").await;
     orders.deliver(delivery);
     let mut host = Host::start(&orders.config, &[]);
-    eventually("some epochs are visible", async || orders.visible().await > 10_000).await;
+    eventually("some epochs are visible", async || {
+        orders.visible().await > 10_000
+    })
+    .await;
     let copy = Copy::of(&orders, &host).await;
     let decided = orders.project.epochs("orders").len();
-    eventually("more epochs are decided", async || orders.project.epochs("orders").len() > decided + 3).await;
+    eventually("more epochs are decided", async || {
+        orders.project.epochs("orders").len() > decided + 3
+    })
+    .await;
     assert!(host.kill().await);
     copy.comes_back().await;
 }
@@ -114,7 +147,12 @@ async fn a_copy_that_does_not_know_of_a_repair_is_noticed_before_another_one() {
     orders.emulator.forget_prepared().await;
     orders.emulator.fail_commits(false).await;
     let end = host.wait().await;
-    assert_eq!((end.code, orders.visible().await), (Some(0), RECORDS), "{}", end.log);
+    assert_eq!(
+        (end.code, orders.visible().await),
+        (Some(0), RECORDS),
+        "{}",
+        end.log
+    );
     copy.comes_back().await;
 }
 
@@ -122,7 +160,12 @@ async fn a_copy_that_does_not_know_of_a_repair_is_noticed_before_another_one() {
 async fn two_ledgers_with_one_pipeline_name_do_not_touch_each_others_transactions() {
     let one = Orders::new(100_000, ", rate: 25_000", "interval: 100ms").await;
     let two = Project::default();
-    let config = orders_config(&two, &one.emulator, "generate: { records: 100000, rate: 25_000 }", "interval: 100ms");
+    let config = orders_config(
+        &two,
+        &one.emulator,
+        "generate: { records: 100000, rate: 25_000 }",
+        "interval: 100ms",
+    );
     let mut first = Host::start(&one.config, &[]);
     let mut second = Host::start(&config, &[]);
     for _ in 0..4 {
@@ -132,7 +175,13 @@ async fn two_ledgers_with_one_pipeline_name_do_not_touch_each_others_transaction
         second = Host::start(&config, &[]);
     }
     let (first, second) = (first.wait().await, second.wait().await);
-    assert_eq!((first.code, second.code), (Some(0), Some(0)), "{}\n{}", first.log, second.log);
+    assert_eq!(
+        (first.code, second.code),
+        (Some(0), Some(0)),
+        "{}\n{}",
+        first.log,
+        second.log
+    );
 
     let mut read = Records::default();
     for _ in 0..2 {
@@ -140,6 +189,13 @@ async fn two_ledgers_with_one_pipeline_name_do_not_touch_each_others_transaction
     }
     let mut shown = read.same_hashes();
     one.emulator.add_visible("shop", "orders", &mut shown).await;
-    assert_eq!(read.compare(&shown), Comparison { found: 200_000, missing: 0, duplicated: 0 });
+    assert_eq!(
+        read.compare(&shown),
+        Comparison {
+            found: 200_000,
+            missing: 0,
+            duplicated: 0
+        }
+    );
     assert_eq!(one.emulator.unfinished().await, 0);
 }

@@ -17,7 +17,9 @@ async fn a_csv_file_that_was_read_and_taken_away_is_visible_although_no_other_te
     const ROWS: u64 = 1_000;
     let project = Project::default();
     let emulator = Emulator::start(&project.folder("doris")).await;
-    emulator.create_table("shop", "orders", ORDERS_COLUMNS).await;
+    emulator
+        .create_table("shop", "orders", ORDERS_COLUMNS)
+        .await;
     for folder in ["in", "out"] {
         project.folder(folder);
     }
@@ -30,7 +32,12 @@ async fn a_csv_file_that_was_read_and_taken_away_is_visible_although_no_other_te
     emulator.fail_commits(true).await;
     let mut host = Host::start(&config, &[]);
     eventually("every row is decided", async || {
-        project.epochs("orders").iter().filter_map(|epoch| epoch["records"].as_u64()).sum::<u64>() == ROWS
+        project
+            .epochs("orders")
+            .iter()
+            .filter_map(|epoch| epoch["records"].as_u64())
+            .sum::<u64>()
+            == ROWS
     })
     .await;
     assert!(host.kill().await);
@@ -38,7 +45,10 @@ async fn a_csv_file_that_was_read_and_taken_away_is_visible_although_no_other_te
     emulator.fail_commits(false).await;
 
     let host = Host::start(&config, &[]);
-    eventually("every row is visible", async || emulator.visible_rows("shop", "orders").await == ROWS).await;
+    eventually("every row is visible", async || {
+        emulator.visible_rows("shop", "orders").await == ROWS
+    })
+    .await;
     host.terminate();
     let end = host.wait().await;
     assert_eq!(end.code, Some(0), "{}", end.log);
@@ -60,8 +70,17 @@ const RECORDS: u64 = 500;
 /// Two sinks owe what was decided, and one of them does not open. These show it all the same.
 async fn with_one_that_does_not_open(open: &str, shown: &[&str]) {
     let project = owed_by_two().await;
-    let mut host = Host::start(&two_sinks(&project, &format!(", abuse: fail, in: {open}, kind: unavailable")), &[]);
-    eventually("what is decided is visible", async || shown.iter().all(|sink| visible(&project, sink) == RECORDS)).await;
+    let mut host = Host::start(
+        &two_sinks(
+            &project,
+            &format!(", abuse: fail, in: {open}, kind: unavailable"),
+        ),
+        &[],
+    );
+    eventually("what is decided is visible", async || {
+        shown.iter().all(|sink| visible(&project, sink) == RECORDS)
+    })
+    .await;
     assert!(host.kill().await);
     shows_all_in_the_end(&project).await;
 }
@@ -69,8 +88,22 @@ async fn with_one_that_does_not_open(open: &str, shown: &[&str]) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_sink_that_refuses_to_open_ends_the_pipeline_once_the_other_shows_what_is_decided() {
     let project = owed_by_two().await;
-    let end = Host::start(&two_sinks(&project, ", abuse: fail, in: open, kind: refused"), &[]).wait().await;
-    assert_eq!((end.code, visible(&project, "well"), visible(&project, "ill")), (Some(5), RECORDS, 0), "{}", end.log);
+    let end = Host::start(
+        &two_sinks(&project, ", abuse: fail, in: open, kind: refused"),
+        &[],
+    )
+    .wait()
+    .await;
+    assert_eq!(
+        (
+            end.code,
+            visible(&project, "well"),
+            visible(&project, "ill")
+        ),
+        (Some(5), RECORDS, 0),
+        "{}",
+        end.log
+    );
     assert!(end.log.contains("plugin-refused"), "{}", end.log);
     shows_all_in_the_end(&project).await;
 }
@@ -81,25 +114,43 @@ async fn owed_by_two() -> Project {
     for folder in ["well", "ill"] {
         project.folder(folder);
     }
-    let end = Host::start_to_crash(&two_sinks(&project, ""), "sink.commit.before:1").wait().await;
-    assert_eq!((end.code, visible(&project, "well")), (None, 0), "{}", end.log);
+    let end = Host::start_to_crash(&two_sinks(&project, ""), "sink.commit.before:1")
+        .wait()
+        .await;
+    assert_eq!(
+        (end.code, visible(&project, "well")),
+        (None, 0),
+        "{}",
+        end.log
+    );
     project
 }
 
 /// Its configuration, with a key for the sink `ill`.
 fn two_sinks(project: &Project, abuse: &str) -> PathBuf {
     let sink = |name: &str, more: &str| {
-        format!("    {name}: {{ plugin: unruly, config: {{ directory: /out{more} }}, grant: {{ folders: {{ /out: ./{name} }} }} }}\n")
+        format!(
+            "    {name}: {{ plugin: unruly, config: {{ directory: /out{more} }}, grant: {{ \
+             folders: {{ /out: ./{name} }} }} }}\n"
+        )
     };
-    let head =
-        format!("orders:\n  source:\n    generate: {{ records: {RECORDS} }}\n  restart: {{ backoff: 100ms, max_backoff: 1s }}\n  sinks:\n");
-    project.config(&paths::test_guests(), &[head, sink("well", ""), sink("ill", abuse)].concat())
+    let head = format!(
+        "orders:\n  source:\n    generate: {{ records: {RECORDS} }}\n  restart: {{ backoff: \
+         100ms, max_backoff: 1s }}\n  sinks:\n"
+    );
+    project.config(
+        &paths::test_guests(),
+        &[head, sink("well", ""), sink("ill", abuse)].concat(),
+    )
 }
 
 async fn shows_all_in_the_end(project: &Project) {
     let end = Host::start(&two_sinks(project, ""), &[]).wait().await;
     assert_eq!(end.code, Some(0), "{}", end.log);
-    assert_eq!(["well", "ill"].map(|sink| visible(project, sink)), [RECORDS; 2]);
+    assert_eq!(
+        ["well", "ill"].map(|sink| visible(project, sink)),
+        [RECORDS; 2]
+    );
 }
 
 /// Doris cannot commit the first epoch. The second one is decided all the same, and would else stay
@@ -115,8 +166,18 @@ async fn a_sink_that_cannot_commit_keeps_no_other_from_showing_the_next_epoch() 
     };
     orders.emulator.fail_commits(true).await;
     let host = Host::start(&orders.config, &[]);
-    eventually("the files show two epochs", async || in_files() == 2 * EPOCH).await;
-    assert_eq!((orders.visible().await, orders.project.epochs("orders").len()), (0, 2), "no third epoch is in flight");
+    eventually("the files show two epochs", async || {
+        in_files() == 2 * EPOCH
+    })
+    .await;
+    assert_eq!(
+        (
+            orders.visible().await,
+            orders.project.epochs("orders").len()
+        ),
+        (0, 2),
+        "no third epoch is in flight"
+    );
     orders.emulator.fail_commits(false).await;
     let end = host.wait().await;
     assert_eq!(end.code, Some(0), "{}", end.log);

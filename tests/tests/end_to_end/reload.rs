@@ -10,8 +10,9 @@ use crate::end_to_end::admin::{get, metric, serve_admin};
 use crate::end_to_end::fixture::Orders;
 
 const PIPELINES: &str = "pipelines:\n";
-const WITH_SECOND: &str = "pipelines:\n  second: { source: { generate: { rate: 100 } }, sinks: { files: \
-    { plugin: file, config: { directory: /out, prefix: second }, grant: { folders: { /out: ./second } } } } }\n";
+const WITH_SECOND: &str = "pipelines:\n  second: { source: { generate: { rate: 100 } }, sinks: { \
+                           files: { plugin: file, config: { directory: /out, prefix: second }, \
+                           grant: { folders: { /out: ./second } } } } }\n";
 
 /// A pipeline that runs until a test lifts its rate.
 async fn running() -> (Orders, Host) {
@@ -31,26 +32,52 @@ async fn reload(orders: &Orders, host: &Host, (old, new): (&str, &str), answer: 
 }
 
 async fn finish(orders: &Orders, host: Host) {
-    reload(orders, &host, (", rate: 1_000", ""), r#"changed=["orders"]"#).await;
+    reload(
+        orders,
+        &host,
+        (", rate: 1_000", ""),
+        r#"changed=["orders"]"#,
+    )
+    .await;
     let end = host.wait().await;
     assert_eq!(end.code, Some(0), "{}", end.log);
     orders.assert_exactly_once().await;
 }
 
 fn generations(host: &Host) -> usize {
-    host.read_log().matches("generation raised pipeline=orders").count()
+    host.read_log()
+        .matches("generation raised pipeline=orders")
+        .count()
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_pipeline_is_added_and_removed_while_another_runs_undisturbed() {
     let (orders, host) = running().await;
     let admin = host.admin().await;
-    reload(&orders, &host, (PIPELINES, WITH_SECOND), r#"added=["second"] changed=[]"#).await;
-    eventually("it reads", async || metric(&admin, r#"weir_records_read_total{pipeline="second"}"#) > Some(0.0)).await;
+    reload(
+        &orders,
+        &host,
+        (PIPELINES, WITH_SECOND),
+        r#"added=["second"] changed=[]"#,
+    )
+    .await;
+    eventually("it reads", async || {
+        metric(&admin, r#"weir_records_read_total{pipeline="second"}"#) > Some(0.0)
+    })
+    .await;
     let checkpoint = weir(&orders.config, &["checkpoint", "second", "--admin", &admin]).await;
     assert_eq!(checkpoint.code, Some(0), "{checkpoint:?}");
-    reload(&orders, &host, (WITH_SECOND, PIPELINES), r#"removed=["second"]"#).await;
-    eventually("it is gone", async || !get(&admin, "/api/v1/status").1.contains("second")).await;
+    reload(
+        &orders,
+        &host,
+        (WITH_SECOND, PIPELINES),
+        r#"removed=["second"]"#,
+    )
+    .await;
+    eventually("it is gone", async || {
+        !get(&admin, "/api/v1/status").1.contains("second")
+    })
+    .await;
     assert_eq!(generations(&host), 1);
     finish(&orders, host).await;
 }
@@ -58,13 +85,40 @@ async fn a_pipeline_is_added_and_removed_while_another_runs_undisturbed() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_mistake_changes_nothing_and_the_log_names_what_needs_a_restart() {
     let (orders, host) = running().await;
-    reload(&orders, &host, ("checkpoint:", "chekpoint:"), "config-unknown-key").await;
+    reload(
+        &orders,
+        &host,
+        ("checkpoint:", "chekpoint:"),
+        "config-unknown-key",
+    )
+    .await;
     edit(&orders.config, "chekpoint:", "lanes: 2\n    checkpoint:");
-    reload(&orders, &host, ("weir.db", "other.db"), "a change of `ledger` needs a restart").await;
-    assert_eq!((host.read_log().matches("reload-refused").count(), generations(&host)), (2, 1));
+    reload(
+        &orders,
+        &host,
+        ("weir.db", "other.db"),
+        "a change of `ledger` needs a restart",
+    )
+    .await;
+    assert_eq!(
+        (
+            host.read_log().matches("reload-refused").count(),
+            generations(&host)
+        ),
+        (2, 1)
+    );
     edit(&orders.config, "other.db", "weir.db");
-    reload(&orders, &host, ("127.0.0.1:0", "127.0.0.2:0"), "a change of `admin` needs a restart").await;
-    eventually("the other change is applied", async || generations(&host) == 2).await;
+    reload(
+        &orders,
+        &host,
+        ("127.0.0.1:0", "127.0.0.2:0"),
+        "a change of `admin` needs a restart",
+    )
+    .await;
+    eventually("the other change is applied", async || {
+        generations(&host) == 2
+    })
+    .await;
     finish(&orders, host).await;
 }
 
@@ -89,11 +143,17 @@ async fn a_pipeline_that_is_removed_while_it_owes_commits_shows_as_stopped_until
     let (orders, host) = running().await;
     let admin = host.admin().await;
     orders.emulator.fail_commits(true).await;
-    eventually("two epochs wait", async || orders.emulator.unfinished().await >= 2).await;
+    eventually("two epochs wait", async || {
+        orders.emulator.unfinished().await >= 2
+    })
+    .await;
     let whole = std::fs::read_to_string(&orders.config).unwrap();
     let without = format!("{}{WITH_SECOND}", whole.split_once(PIPELINES).unwrap().0);
     reload(&orders, &host, (&whole, &without), "unsettled-obligations").await;
-    eventually("the host is unhealthy", async || get(&admin, "/health").0 == 503).await;
+    eventually("the host is unhealthy", async || {
+        get(&admin, "/health").0 == 503
+    })
+    .await;
     orders.emulator.fail_commits(false).await;
     reload(&orders, &host, (&without, &whole), r#"added=["orders"]"#).await;
     finish(&orders, host).await;
@@ -112,15 +172,27 @@ mod on_postgres {
         db.sql("create table orders (id int)");
         project.write("1.jsonl", "{\"id\":1}\n");
         let keys = json!({ "table": "orders" });
-        let config = project.quick_config("file: { path: '*.jsonl', format: json, follow: true }", &db.sink(&keys), "");
+        let config = project.quick_config(
+            "file: { path: '*.jsonl', format: json, follow: true }",
+            &db.sink(&keys),
+            "",
+        );
         let mut host = Host::start(&config, &[]);
-        host.runs_until("the first row is visible", async || db.count("orders") == 1).await;
+        host.runs_until("the first row is visible", async || db.count("orders") == 1)
+            .await;
 
-        edit(&config, &db.config(&keys).0["password"].to_string(), "wrong");
+        edit(
+            &config,
+            &db.config(&keys).0["password"].to_string(),
+            "wrong",
+        );
         signal(host.pid(), "HUP");
         host.says("reload-refused").await;
         project.write("2.jsonl", "{\"id\":2}\n");
-        host.runs_until("the second row is visible", async || db.count("orders") == 2).await;
+        host.runs_until("the second row is visible", async || {
+            db.count("orders") == 2
+        })
+        .await;
         assert_eq!(generations(&host), 1);
     }
 }

@@ -9,12 +9,21 @@ async fn it_says_what_the_target_holds_and_deletes_nothing() {
     let job = Job::new(JSON, OUT, "");
     job.write("in/a", orders(1..=25));
     job.run(0).await;
-    says(&job.weir(&["reset", "p"], 2).await.stderr, &["sink out has got 25 records", "deletes nothing", "--yes"]);
+    says(
+        &job.weir(&["reset", "p"], 2).await.stderr,
+        &["sink out has got 25 records", "deletes nothing", "--yes"],
+    );
     job.delivers(&orders(1..=25)).await;
     let end = job.weir(&["reset", "p", "--yes", "--json"], 0).await;
-    assert_eq!((&end.json()["targets"][0]["records"], job.lines("out")), (&25.into(), sorted(&orders(1..=25))));
+    assert_eq!(
+        (&end.json()["targets"][0]["records"], job.lines("out")),
+        (&25.into(), sorted(&orders(1..=25)))
+    );
     job.empty_target();
-    says(&job.weir(&["reset", "p", "--yes"], 0).await.stderr, &["has got 0 records"]);
+    says(
+        &job.weir(&["reset", "p", "--yes"], 0).await.stderr,
+        &["has got 0 records"],
+    );
     job.delivers(&orders(1..=25)).await;
 }
 
@@ -49,9 +58,18 @@ async fn replayed_records_that_still_wait_are_dropped() {
     job.write("in/a", orders(1..=3) + "bad\n");
     job.run(0).await;
     let letter = job.files("dead").remove(0);
-    std::fs::write(&letter, std::fs::read_to_string(&letter).unwrap().replace("\"bad\"", r#""{\"id\":4}""#)).unwrap();
+    std::fs::write(
+        &letter,
+        std::fs::read_to_string(&letter)
+            .unwrap()
+            .replace("\"bad\"", r#""{\"id\":4}""#),
+    )
+    .unwrap();
     let mut replay = std::process::Command::new(weir_tests::paths::binary("weir-faults"));
-    replay.args(["replay", "p", "--config"]).arg(&job.config).env("WEIR_CRASH_AT", "sink.invoke.before");
+    replay
+        .args(["replay", "p", "--config"])
+        .arg(&job.config)
+        .env("WEIR_CRASH_AT", "sink.invoke.before");
     assert_eq!(replay.output().unwrap().status.code(), None);
     job.weir(&["reset", "p", "--yes"], 0).await;
     job.empty_target();
@@ -59,7 +77,13 @@ async fn replayed_records_that_still_wait_are_dropped() {
     job.delivers(&orders(1..=4)).await;
     // The queue goes on behind the dropped record.
     for letter in job.files("dead") {
-        std::fs::write(&letter, std::fs::read_to_string(&letter).unwrap().replace("\"worse\"", r#""{\"id\":5}""#)).unwrap();
+        std::fs::write(
+            &letter,
+            std::fs::read_to_string(&letter)
+                .unwrap()
+                .replace("\"worse\"", r#""{\"id\":5}""#),
+        )
+        .unwrap();
     }
     job.weir(&["replay", "p"], 0).await;
     assert_eq!(job.lines("out"), sorted(&orders(1..=5)));

@@ -22,7 +22,10 @@ async fn fifty_kills_at_random_moments_lose_nothing_and_double_nothing() {
         let (started, before) = (Instant::now(), orders.visible().await);
         let mut host = Host::start(&orders.config, &[]);
         if kills % 10 == 0 {
-            eventually("a host has shown something", async || orders.visible().await > before).await;
+            eventually("a host has shown something", async || {
+                orders.visible().await > before
+            })
+            .await;
             // So that kills come before the lease, in the recovery, in the sweep, in an epoch, in a
             // barrier, in a decision, in a commit, however fast the machine is; and measured again
             // now and then, because a single start can take very long.
@@ -30,9 +33,15 @@ async fn fifty_kills_at_random_moments_lose_nothing_and_double_nothing() {
         } else {
             tokio::time::sleep(moments.within(longest_life)).await;
         }
-        assert!(host.kill().await, "the source ended after {kills} kills; it must be longer");
+        assert!(
+            host.kill().await,
+            "the source ended after {kills} kills; it must be longer"
+        );
     }
-    assert!(orders.visible().await < RECORDS, "all records are visible: the hosts were not killed at work");
+    assert!(
+        orders.visible().await < RECORDS,
+        "all records are visible: the hosts were not killed at work"
+    );
     let text = std::fs::read_to_string(&orders.config).unwrap();
     std::fs::write(&orders.config, text.replace(RATE, "")).unwrap();
     let end = Host::start(&orders.config, &[]).wait().await;

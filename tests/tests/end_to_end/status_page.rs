@@ -14,18 +14,37 @@ const FOLLOWED: &str = "file: { path: in/*.jsonl, format: json, follow: true }";
 async fn each_sink_shows_its_own_lag_commits_and_dead_letters() {
     let pipeline = Pipeline::into_doris(FOLLOWED, "interval: 200ms", "").await;
     let doris = pipeline.emulator.as_ref().unwrap();
-    pipeline.project.write("in/1.jsonl", [orders::lines(10).await, poisoned(1), b"\n{\"id".to_vec()].concat());
+    pipeline.project.write(
+        "in/1.jsonl",
+        [orders::lines(10).await, poisoned(1), b"\n{\"id".to_vec()].concat(),
+    );
     serve_admin(&pipeline.config);
     doris.fail_commits(true).await;
     let host = pipeline.host();
     let admin = host.admin().await;
     let of = |sink: &str| {
-        ["records_committed_total", "lag_records", "dead_letters_total"]
-            .map(|name| metric(&admin, &format!(r#"weir_sink_{name}{{pipeline="orders",sink="{sink}"}}"#)).unwrap_or(-1.0))
+        [
+            "records_committed_total",
+            "lag_records",
+            "dead_letters_total",
+        ]
+        .map(|name| {
+            metric(
+                &admin,
+                &format!(r#"weir_sink_{name}{{pipeline="orders",sink="{sink}"}}"#),
+            )
+            .unwrap_or(-1.0)
+        })
     };
     let stalled = [[0.0, 10.0, 1.0], [11.0, 0.0, 0.0], [1.0, 0.0, 0.0]];
-    eventually("only Doris lags", async || ["doris", "archive", "dead_letter"].map(of) == stalled).await;
-    eventually("half a line is unread", async || metric(&admin, r#"weir_source_lag_bytes{pipeline="orders"}"#) == Some(4.0)).await;
+    eventually("only Doris lags", async || {
+        ["doris", "archive", "dead_letter"].map(of) == stalled
+    })
+    .await;
+    eventually("half a line is unread", async || {
+        metric(&admin, r#"weir_source_lag_bytes{pipeline="orders"}"#) == Some(4.0)
+    })
+    .await;
     for text in [
         "waiting for a target",
         "waits at <b>doris</b> with 10 records",
@@ -42,12 +61,22 @@ async fn each_sink_shows_its_own_lag_commits_and_dead_letters() {
     for (sink, counts) in [(" doris ", " 0 1 10 "), (" archive ", " 11 1 0")] {
         eventually(counts, async || {
             let status = weir(&pipeline.config, &["status"]).await.stdout;
-            status.lines().any(|row| row.contains(sink) && row.split_whitespace().collect::<Vec<_>>().join(" ").contains(counts))
+            status.lines().any(|row| {
+                row.contains(sink)
+                    && row
+                        .split_whitespace()
+                        .collect::<Vec<_>>()
+                        .join(" ")
+                        .contains(counts)
+            })
         })
         .await;
     }
     doris.fail_commits(false).await;
-    eventually("Doris has caught up", async || of("doris") == [10.0, 0.0, 1.0]).await;
+    eventually("Doris has caught up", async || {
+        of("doris") == [10.0, 0.0, 1.0]
+    })
+    .await;
     assert!(!get(&admin, "/").1.contains("waits at"));
 }
 
@@ -55,34 +84,64 @@ async fn each_sink_shows_its_own_lag_commits_and_dead_letters() {
 async fn a_failed_pipeline_comes_first_with_its_remedy_and_foreign_text_stays_text() {
     let pipeline = Pipeline::into_files(FOLLOWED, "interval: 200ms", "");
     pipeline.project.write("<img src=x> & co.bad", "no json\n");
-    let failing = "pipelines:\n  wrong: { source: { file: { path: '*.bad', format: json, validate: true } }, sinks: { files: \
-        { plugin: file, config: { directory: /out, prefix: wrong }, grant: { folders: { /out: ./out } } } } }\n";
+    let failing = "pipelines:\n  wrong: { source: { file: { path: '*.bad', format: json, \
+                   validate: true } }, sinks: { files: { plugin: file, config: { directory: /out, \
+                   prefix: wrong }, grant: { folders: { /out: ./out } } } } }\n";
     edit(&pipeline.config, "pipelines:\n", failing);
     serve_admin(&pipeline.config);
     let host = pipeline.host();
     let admin = host.admin().await;
     eventually("it has stopped", async || get(&admin, "/health").0 == 503).await;
     let (_, page) = get(&admin, "/");
-    assert!(page.contains("&lt;img src=x&gt; &amp; co.bad") && !page.contains("<img"), "{page}");
-    let order = ["Pipelines with problems: 1 of 2", "<h2>wrong<", "<dd>8 B<", "What to do", "weir explain source-", "<h2>orders<"];
-    assert!(order.map(|text| page.find(text).unwrap_or_else(|| panic!("{text} is not in {page}"))).is_sorted(), "{page}");
+    assert!(
+        page.contains("&lt;img src=x&gt; &amp; co.bad") && !page.contains("<img"),
+        "{page}"
+    );
+    let order = [
+        "Pipelines with problems: 1 of 2",
+        "<h2>wrong<",
+        "<dd>8 B<",
+        "What to do",
+        "weir explain source-",
+        "<h2>orders<",
+    ];
+    assert!(
+        order
+            .map(|text| page
+                .find(text)
+                .unwrap_or_else(|| panic!("{text} is not in {page}")))
+            .is_sorted(),
+        "{page}"
+    );
     assert!(page.contains("refresh") && !get(&admin, "/?paused").1.contains("refresh"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_page_shows_the_throughput_and_the_newest_epoch() {
     let pipeline = Pipeline::into_files(FOLLOWED, "interval: 200ms", "");
-    pipeline.project.write("in/1.jsonl", orders::lines(100).await);
+    pipeline
+        .project
+        .write("in/1.jsonl", orders::lines(100).await);
     serve_admin(&pipeline.config);
     let host = pipeline.host();
     let admin = host.admin().await;
     let figure = |name: &str| -> Option<f64> {
         let (_, page) = get(&admin, "/");
-        page.split_once(&format!("<dt>{name}</dt><dd>"))?.1.split_once('<')?.0.parse().ok()
+        page.split_once(&format!("<dt>{name}</dt><dd>"))?
+            .1
+            .split_once('<')?
+            .0
+            .parse()
+            .ok()
     };
-    eventually("the page shows a rate", async || figure("Records/s").is_some_and(|rate| rate > 0.0 && rate <= 100.0)).await;
+    eventually("the page shows a rate", async || {
+        figure("Records/s").is_some_and(|rate| rate > 0.0 && rate <= 100.0)
+    })
+    .await;
     eventually("the page shows the ledger's newest epoch", async || {
-        let decided = weir(&pipeline.config, &["status", "--json"]).await.json()["pipelines"]["orders"]["head"]["epoch"].as_f64();
+        let decided = weir(&pipeline.config, &["status", "--json"]).await.json()["pipelines"]
+            ["orders"]["head"]["epoch"]
+            .as_f64();
         decided >= Some(1.0) && figure("Newest epoch") == decided
     })
     .await;

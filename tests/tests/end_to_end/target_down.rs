@@ -9,12 +9,21 @@ use crate::end_to_end::fixture::Orders;
 async fn a_target_that_is_down_stalls_the_pipeline_after_two_epochs_and_loses_nothing() {
     let orders = Orders::new(100_000, ", rate: 20_000", "interval: 100ms").await;
     let host = Host::start(&orders.config, &[]);
-    eventually("some epochs are visible", async || orders.emulator.visible_rows("shop", "orders").await > 2_000).await;
+    eventually("some epochs are visible", async || {
+        orders.emulator.visible_rows("shop", "orders").await > 2_000
+    })
+    .await;
     orders.emulator.fail_commits(true).await;
-    eventually("two epochs wait", async || orders.emulator.unfinished().await >= 2).await;
+    eventually("two epochs wait", async || {
+        orders.emulator.unfinished().await >= 2
+    })
+    .await;
     for _ in 0..20 {
         tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-        assert!(orders.emulator.unfinished().await <= 2, "a third epoch has begun");
+        assert!(
+            orders.emulator.unfinished().await <= 2,
+            "a third epoch has begun"
+        );
     }
     orders.emulator.fail_commits(false).await;
     let end = host.wait().await;
@@ -23,12 +32,19 @@ async fn a_target_that_is_down_stalls_the_pipeline_after_two_epochs_and_loses_no
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stop_while_the_target_is_down_says_that_commits_are_outstanding_and_the_next_start_makes_them() {
+async fn a_stop_while_the_target_is_down_says_that_commits_are_outstanding_and_the_next_start_makes_them()
+ {
     let orders = Orders::new(100_000, ", rate: 20_000", "interval: 100ms").await;
     let host = Host::start(&orders.config, &[]);
-    eventually("some epochs are visible", async || orders.emulator.visible_rows("shop", "orders").await > 2_000).await;
+    eventually("some epochs are visible", async || {
+        orders.emulator.visible_rows("shop", "orders").await > 2_000
+    })
+    .await;
     orders.emulator.fail_commits(true).await;
-    eventually("an epoch waits", async || orders.emulator.unfinished().await >= 1).await;
+    eventually("an epoch waits", async || {
+        orders.emulator.unfinished().await >= 1
+    })
+    .await;
     host.terminate();
     let end = host.wait().await;
     assert_eq!(end.code, Some(6), "{}", end.log);
@@ -43,11 +59,20 @@ async fn a_stop_while_the_target_is_down_says_that_commits_are_outstanding_and_t
 async fn a_stop_after_a_failure_with_the_target_down_says_that_something_is_outstanding() {
     let orders = Orders::new(100_000, ", rate: 20_000", "interval: 100ms").await;
     let host = Host::start(&orders.config, &[]);
-    eventually("some epochs are visible", async || orders.visible().await > 2_000).await;
+    eventually("some epochs are visible", async || {
+        orders.visible().await > 2_000
+    })
+    .await;
     // An outage alone may meet a commit first, which is repeated without a restart.
-    orders.emulator.arm(Fault::new(FaultName::LoadFail).times(1_000_000)).await;
+    orders
+        .emulator
+        .arm(Fault::new(FaultName::LoadFail).times(1_000_000))
+        .await;
     host.says("reading again from the last decision").await;
-    orders.emulator.arm(Fault::new(FaultName::Outage).times(1_000_000)).await;
+    orders
+        .emulator
+        .arm(Fault::new(FaultName::Outage).times(1_000_000))
+        .await;
     host.terminate();
     let end = host.wait().await;
     assert_eq!(end.code, Some(6), "{}", end.log);

@@ -20,7 +20,11 @@ const PLUGIN: &str = "plugins/mine.wasm";
 
 /// The file sink with a custom section at its end, so that each number gives another file.
 fn build(number: u8) -> Vec<u8> {
-    [fs::read(paths::plugins().join("file.wasm")).unwrap(), vec![0, 3, 1, b'n', number]].concat()
+    [
+        fs::read(paths::plugins().join("file.wasm")).unwrap(),
+        vec![0, 3, 1, b'n', number],
+    ]
+    .concat()
 }
 
 fn project() -> Project {
@@ -29,7 +33,10 @@ fn project() -> Project {
     project.write("prefix", "orders");
     let sink = r#"plugin: mine, config: { directory: /out, prefix: "${file:prefix}" }, grant: { folders: { /out: ./out } }"#;
     let source = format!("generate: {{ records: {RECORDS}{RATE} }}");
-    let pipeline = format!("orders: {{ source: {{ {source} }}, checkpoint: {{ interval: 100ms }}, sinks: {{ out: {{ {sink} }} }} }}");
+    let pipeline = format!(
+        "orders: {{ source: {{ {source} }}, checkpoint: {{ interval: 100ms }}, sinks: {{ out: {{ \
+         {sink} }} }} }}"
+    );
     project.config(&project.folder("plugins"), &pipeline);
     project.write(PLUGIN, build(0));
     project
@@ -55,21 +62,64 @@ async fn ends_with_each_record_once(project: &Project, host: Host) -> String {
     let read = generated_orders(RECORDS).await;
     let mut shown = read.same_hashes();
     shown.add_folder(&project.join("out"), None);
-    assert_eq!(read.compare(&shown), Comparison { found: RECORDS, missing: 0, duplicated: 0 });
+    assert_eq!(
+        read.compare(&shown),
+        Comparison {
+            found: RECORDS,
+            missing: 0,
+            duplicated: 0
+        }
+    );
     end.log
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_dropped_plugin_takes_over_and_a_broken_file_changes_nothing() {
     let project = project();
-    let (host, config, next) = (start(&project, &["--watch"]).await, project.join("weir.yaml"), build(1));
-    says(&answer(&host, || drop(project.write(PLUGIN, &next[..next.len() / 2])), "reload-refused").await, &["plugin-not-wasm"]);
-    answer(&host, || fs::remove_file(project.join(PLUGIN)).unwrap(), "config-plugin-missing").await;
+    let (host, config, next) = (
+        start(&project, &["--watch"]).await,
+        project.join("weir.yaml"),
+        build(1),
+    );
+    says(
+        &answer(
+            &host,
+            || drop(project.write(PLUGIN, &next[..next.len() / 2])),
+            "reload-refused",
+        )
+        .await,
+        &["plugin-not-wasm"],
+    );
+    answer(
+        &host,
+        || fs::remove_file(project.join(PLUGIN)).unwrap(),
+        "config-plugin-missing",
+    )
+    .await;
     let log = answer(&host, || drop(project.write(PLUGIN, &next)), RELOADED).await;
-    says(&log, &[r#"changed=["orders"]"#, r#"changed_plugins=["mine"]"#]);
+    says(
+        &log,
+        &[r#"changed=["orders"]"#, r#"changed_plugins=["mine"]"#],
+    );
 
-    says(&answer(&host, || edit(&config, "directory: /out", "directory: /gone"), "reload-refused").await, &["pipeline orders: sink out"]);
-    says(&answer(&host, || edit(&config, "directory: /gone", "directory: /out"), RELOADED).await, &["changed=[]", "changed_plugins=[]"]);
+    says(
+        &answer(
+            &host,
+            || edit(&config, "directory: /out", "directory: /gone"),
+            "reload-refused",
+        )
+        .await,
+        &["pipeline orders: sink out"],
+    );
+    says(
+        &answer(
+            &host,
+            || edit(&config, "directory: /gone", "directory: /out"),
+            RELOADED,
+        )
+        .await,
+        &["changed=[]", "changed_plugins=[]"],
+    );
     edit(&config, RATE, "");
     let log = ends_with_each_record_once(&project, host).await;
     assert_eq!(log.matches("generation raised").count(), 3, "{log}");
@@ -78,12 +128,19 @@ async fn a_dropped_plugin_takes_over_and_a_broken_file_changes_nothing() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_file_that_is_still_open_for_writing_waits() {
     let project = project();
-    let (host, config) = (start(&project, &["--watch"]).await, project.join("weir.yaml"));
+    let (host, config) = (
+        start(&project, &["--watch"]).await,
+        project.join("weir.yaml"),
+    );
     let text = fs::read_to_string(&config).unwrap();
     let mut copy = fs::File::create(&config).unwrap();
     // It is valid as far as it goes.
     copy.write_all(text.replace(RATE, "").as_bytes()).unwrap();
-    host.says(&format!("process {} still writes to it", std::process::id())).await;
+    host.says(&format!(
+        "process {} still writes to it",
+        std::process::id()
+    ))
+    .await;
     assert!(!host.read_log().contains("reload"), "{}", host.read_log());
     drop(copy);
     ends_with_each_record_once(&project, host).await;
@@ -103,9 +160,23 @@ async fn renames_swapped_links_and_secret_files_are_changes() {
     fs::remove_file(project.join("weir.yaml")).unwrap();
     symlink("..data/weir.yaml", project.join("weir.yaml")).unwrap();
     let host = start(&project, &["--watch"]).await;
-    answer(&host, || mount("..2", &text.replace("100ms", "200ms")), r#"changed=["orders"]"#).await;
-    answer(&host, || drop(project.write("prefix", "later")), r#"changed=["orders"]"#).await;
-    fs::rename(project.write("weir.yaml.swap", text.replace(RATE, "")), project.join("weir.yaml")).unwrap();
+    answer(
+        &host,
+        || mount("..2", &text.replace("100ms", "200ms")),
+        r#"changed=["orders"]"#,
+    )
+    .await;
+    answer(
+        &host,
+        || drop(project.write("prefix", "later")),
+        r#"changed=["orders"]"#,
+    )
+    .await;
+    fs::rename(
+        project.write("weir.yaml.swap", text.replace(RATE, "")),
+        project.join("weir.yaml"),
+    )
+    .unwrap();
     ends_with_each_record_once(&project, host).await;
 }
 
@@ -113,9 +184,19 @@ async fn renames_swapped_links_and_secret_files_are_changes() {
 async fn without_the_flag_the_log_says_once_that_a_file_waits() {
     let project = project();
     let host = start(&project, &[]).await;
-    answer(&host, || drop(project.write(PLUGIN, build(1))), "mine.wasm has changed, and waits for SIGHUP").await;
+    answer(
+        &host,
+        || drop(project.write(PLUGIN, build(1))),
+        "mine.wasm has changed, and waits for SIGHUP",
+    )
+    .await;
     project.write(PLUGIN, build(2));
-    let log = answer(&host, || edit(&project.join("weir.yaml"), RATE, ""), "weir.yaml has changed, and waits for SIGHUP").await;
+    let log = answer(
+        &host,
+        || edit(&project.join("weir.yaml"), RATE, ""),
+        "weir.yaml has changed, and waits for SIGHUP",
+    )
+    .await;
     assert!(!host.read_log().contains(RELOADED), "{log}");
     signal(host.pid(), "HUP");
     let log = ends_with_each_record_once(&project, host).await;

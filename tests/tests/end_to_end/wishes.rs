@@ -1,4 +1,5 @@
-//! What contract 0.3 adds: bounds, the joint commit, rewrites, large parts, and the causes that stop a pipeline.
+//! What contract 0.3 adds: bounds, the joint commit, rewrites, large parts, and the causes that
+//! stop a pipeline.
 
 use std::fs;
 use std::path::PathBuf;
@@ -21,28 +22,52 @@ impl Job {
     /// With three files of records that differ in length.
     fn new(records: usize, plugin: &str, config: &str, keys: &str) -> Self {
         let project = Project::default();
-        let lines: Vec<_> = (0..records).map(|id| format!(r#"{{"id":"{id:06}","at":0,"text":"{}"}}"#, "w ".repeat(id % 40))).collect();
+        let lines: Vec<_> = (0..records)
+            .map(|id| {
+                format!(
+                    r#"{{"id":"{id:06}","at":0,"text":"{}"}}"#,
+                    "w ".repeat(id % 40)
+                )
+            })
+            .collect();
         for (number, lines) in lines.chunks(records / 3).enumerate() {
             project.write(&format!("in/{number}.jsonl"), lines.join("\n") + "\n");
         }
         project.folder("out");
         let file = format!("{plugin}.wasm");
-        fs::copy(paths::test_guests().join(&file), project.folder("plugins").join(file)).unwrap();
-        let job = Self { config: project.join("weir.yaml"), project, lines };
+        fs::copy(
+            paths::test_guests().join(&file),
+            project.folder("plugins").join(file),
+        )
+        .unwrap();
+        let job = Self {
+            config: project.join("weir.yaml"),
+            project,
+            lines,
+        };
         job.configure(plugin, config, keys);
         job
     }
 
     fn configure(&self, plugin: &str, config: &str, keys: &str) {
         let source = "file: { path: in/*, format: json }";
-        let sink = format!("plugin: {plugin}, config: {{ directory: /out, {config} }}, grant: {{ folders: {{ /out: ./out }} }}");
-        let pipeline = format!("orders: {{ source: {{ {source} }}, sinks: {{ out: {{ {sink} }} }}, {keys} }}");
-        self.project.write("weir.yaml", format!("ledger: sqlite://weir.db\npipelines:\n  {pipeline}\n"));
+        let sink = format!(
+            "plugin: {plugin}, config: {{ directory: /out, {config} }}, grant: {{ folders: {{ \
+             /out: ./out }} }}"
+        );
+        let pipeline =
+            format!("orders: {{ source: {{ {source} }}, sinks: {{ out: {{ {sink} }} }}, {keys} }}");
+        self.project.write(
+            "weir.yaml",
+            format!("ledger: sqlite://weir.db\npipelines:\n  {pipeline}\n"),
+        );
     }
 
     /// The text of each transaction or part. Nothing else may be left.
     fn files(&self) -> Vec<String> {
-        let paths = fs::read_dir(self.project.join("out")).unwrap().map(|entry| entry.unwrap().path());
+        let paths = fs::read_dir(self.project.join("out"))
+            .unwrap()
+            .map(|entry| entry.unwrap().path());
         paths
             .inspect(|path| assert_eq!(path.extension().unwrap(), "data", "{path:?}"))
             .map(|path| fs::read_to_string(path).unwrap())
@@ -50,7 +75,11 @@ impl Job {
     }
 
     fn sizes(&self) -> Vec<usize> {
-        let mut sizes: Vec<_> = self.files().iter().map(|text| text.lines().count()).collect();
+        let mut sizes: Vec<_> = self
+            .files()
+            .iter()
+            .map(|text| text.lines().count())
+            .collect();
         sizes.sort_unstable();
         sizes
     }
@@ -60,13 +89,31 @@ impl Job {
         let text = self.files().concat();
         let mut lines: Vec<_> = text.lines().collect();
         lines.sort_unstable();
-        assert!(lines == self.lines, "{} of {} records", lines.len(), self.lines.len());
+        assert!(
+            lines == self.lines,
+            "{} of {} records",
+            lines.len(),
+            self.lines.len()
+        );
     }
 
     /// Runs the last command in a log that begins with these words.
     async fn follow(&self, log: &str, words: &str, more: &[&str]) -> CommandEnd {
-        let command = log.rsplit('`').find(|quoted| quoted.starts_with(words)).expect(log);
-        weir(&self.config, &command.split(' ').skip(1).take(3).chain(more.iter().copied()).chain(["--yes"]).collect::<Vec<_>>()).await
+        let command = log
+            .rsplit('`')
+            .find(|quoted| quoted.starts_with(words))
+            .expect(log);
+        weir(
+            &self.config,
+            &command
+                .split(' ')
+                .skip(1)
+                .take(3)
+                .chain(more.iter().copied())
+                .chain(["--yes"])
+                .collect::<Vec<_>>(),
+        )
+        .await
     }
 
     /// Returns the log of a host whose commit is too large.
@@ -80,13 +127,23 @@ impl Job {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_transaction_exceeds_its_bounds_and_lanes_commit_together() {
-    for (config, records, bytes) in [("records: 70", 70, usize::MAX), ("bytes: 4000", usize::MAX, 4000)] {
+    for (config, records, bytes) in [
+        ("records: 70", 70, usize::MAX),
+        ("bytes: 4000", usize::MAX, 4000),
+    ] {
         let job = Job::new(3000, SINK, config, "lanes: 3");
         job.project.crash_at("sink.commit.after:3").await;
         let log = job.project.run(0).await;
-        assert!(log.contains("a joint commit of") && !log.contains("is a repair"), "{log}");
+        assert!(
+            log.contains("a joint commit of") && !log.contains("is a repair"),
+            "{log}"
+        );
         job.is_whole();
-        assert!(job.files().iter().all(|text| text.len() <= bytes && text.lines().count() <= records));
+        assert!(
+            job.files()
+                .iter()
+                .all(|text| text.len() <= bytes && text.lines().count() <= records)
+        );
         assert!(job.files().len() < 100, "{:?}", job.sizes());
     }
 }
@@ -103,11 +160,29 @@ async fn a_record_beyond_the_bound_comes_alone() {
 async fn the_bound_holds_behind_a_step_that_multiplies_records() {
     let mut counts = Vec::new();
     for bound in [0, 200] {
-        let job = Job::new(120, SINK, &format!("records: {bound}"), "steps: [{ plugin: words-rust }]");
-        fs::copy(paths::guests().join("words-rust.wasm"), job.project.join("plugins/words-rust.wasm")).unwrap();
-        job.project.write("weir.yaml", fs::read_to_string(&job.config).unwrap().replace("format: json", "format: lines"));
+        let job = Job::new(
+            120,
+            SINK,
+            &format!("records: {bound}"),
+            "steps: [{ plugin: words-rust }]",
+        );
+        fs::copy(
+            paths::guests().join("words-rust.wasm"),
+            job.project.join("plugins/words-rust.wasm"),
+        )
+        .unwrap();
+        job.project.write(
+            "weir.yaml",
+            fs::read_to_string(&job.config)
+                .unwrap()
+                .replace("format: json", "format: lines"),
+        );
         job.project.run(0).await;
-        assert!(job.sizes().iter().all(|size| bound == 0 || *size <= bound), "{:?}", job.sizes());
+        assert!(
+            job.sizes().iter().all(|size| bound == 0 || *size <= bound),
+            "{:?}",
+            job.sizes()
+        );
         counts.push(job.sizes().iter().sum::<usize>());
     }
     assert!(counts[0] > 2000 && counts[0] == counts[1], "{counts:?}");
@@ -115,23 +190,52 @@ async fn the_bound_holds_behind_a_step_that_multiplies_records() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_running_host_rewrites_on_the_advised_command() {
-    let job = Job::new(300, SINK, "commit_limit: 150", &format!("lanes: 1, {ONE_EPOCH}"));
+    let job = Job::new(
+        300,
+        SINK,
+        "commit_limit: 150",
+        &format!("lanes: 1, {ONE_EPOCH}"),
+    );
     let host = Host::start(&job.config, &[]);
     host.says("`weir rewrite").await;
-    assert_eq!(job.follow(&host.read_log(), "weir rewrite", &[]).await.code, Some(0));
+    assert_eq!(
+        job.follow(&host.read_log(), "weir rewrite", &[]).await.code,
+        Some(0)
+    );
     let end = host.wait().await;
-    assert!(end.code == Some(0) && end.log.contains("is a repair"), "{}", end.log);
+    assert!(
+        end.code == Some(0) && end.log.contains("is a repair"),
+        "{}",
+        end.log
+    );
     job.is_whole();
     assert_eq!(job.sizes(), [150, 150]);
-    says(&job.follow(&end.log, "weir rewrite", &[]).await.stderr, &["transaction-not-open"]);
-    assert_eq!(job.project.epochs("orders").last().unwrap()["handles"][0]["confirmed"], "committed");
+    says(
+        &job.follow(&end.log, "weir rewrite", &[]).await.stderr,
+        &["transaction-not-open"],
+    );
+    assert_eq!(
+        job.project.epochs("orders").last().unwrap()["handles"][0]["confirmed"],
+        "committed"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn shorter_epochs_and_new_bounds_also_cut_the_decided_transaction() {
-    for (config, keys) in [("commit_limit: 130", "checkpoint: { records: 130 }"), ("commit_limit: 130, records: 130", "")] {
-        let job = Job::new(300, SINK, "commit_limit: 130", &format!("lanes: 1, {ONE_EPOCH}"));
-        says(&job.gets_stuck().await, &["300 records", "`checkpoint.records`"]);
+    for (config, keys) in [
+        ("commit_limit: 130", "checkpoint: { records: 130 }"),
+        ("commit_limit: 130, records: 130", ""),
+    ] {
+        let job = Job::new(
+            300,
+            SINK,
+            "commit_limit: 130",
+            &format!("lanes: 1, {ONE_EPOCH}"),
+        );
+        says(
+            &job.gets_stuck().await,
+            &["300 records", "`checkpoint.records`"],
+        );
         job.configure(SINK, config, keys);
         job.project.run(0).await;
         job.is_whole();
@@ -139,7 +243,8 @@ async fn shorter_epochs_and_new_bounds_also_cut_the_decided_transaction() {
     }
 }
 
-/// The sink calls an aborted transaction `already-committed`, so a commit after the abort would lose every record.
+/// The sink calls an aborted transaction `already-committed`, so a commit after the abort would
+/// lose every record.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_crash_anywhere_in_a_rewrite_loses_and_doubles_nothing() {
     for point in [
@@ -151,8 +256,22 @@ async fn a_crash_anywhere_in_a_rewrite_loses_and_doubles_nothing() {
         "ledger.replace.after",
         "sink.commit.after:4",
     ] {
-        let job = Job::new(300, SINK, "commit_limit: 130", &format!("lanes: 1, {ONE_EPOCH}"));
-        assert_eq!(job.follow(&job.gets_stuck().await, "weir rewrite", &["--records", "130"]).await.code, Some(0));
+        let job = Job::new(
+            300,
+            SINK,
+            "commit_limit: 130",
+            &format!("lanes: 1, {ONE_EPOCH}"),
+        );
+        assert_eq!(
+            job.follow(
+                &job.gets_stuck().await,
+                "weir rewrite",
+                &["--records", "130"]
+            )
+            .await
+            .code,
+            Some(0)
+        );
         job.project.crash_at(point).await;
         job.project.run(0).await;
         job.is_whole();
@@ -162,10 +281,27 @@ async fn a_crash_anywhere_in_a_rewrite_loses_and_doubles_nothing() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_label_that_may_be_forgotten_is_rewritten_once_it_is_resolved() {
-    let job = Job::new(300, SINK, "commit_limit: 150, labels_kept_s: 1", &format!("lanes: 1, {ONE_EPOCH}"));
+    let job = Job::new(
+        300,
+        SINK,
+        "commit_limit: 150, labels_kept_s: 1",
+        &format!("lanes: 1, {ONE_EPOCH}"),
+    );
     let log = job.gets_stuck().await;
-    says(&job.follow(&log, "weir rewrite", &[]).await.stderr, &["rewrite-refused", "forgotten the label", "weir resolve"]);
-    assert_eq!(job.follow(&log.replace("weir rewrite", "weir resolve"), "weir resolve", &["--as", "lost"]).await.code, Some(0));
+    says(
+        &job.follow(&log, "weir rewrite", &[]).await.stderr,
+        &["rewrite-refused", "forgotten the label", "weir resolve"],
+    );
+    assert_eq!(
+        job.follow(
+            &log.replace("weir rewrite", "weir resolve"),
+            "weir resolve",
+            &["--as", "lost"]
+        )
+        .await
+        .code,
+        Some(0)
+    );
     assert_eq!(job.follow(&log, "weir rewrite", &[]).await.code, Some(0));
     job.project.run(0).await;
     job.is_whole();
@@ -173,7 +309,12 @@ async fn a_label_that_may_be_forgotten_is_rewritten_once_it_is_resolved() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn at_least_once_shortens_its_epochs_instead() {
-    let job = Job::new(3000, SINK, "commit_limit: 1000", "lanes: 1, delivery: at-least-once");
+    let job = Job::new(
+        3000,
+        SINK,
+        "commit_limit: 1000",
+        "lanes: 1, delivery: at-least-once",
+    );
     says(&job.project.run(0).await, &["an epoch ends at"]);
     job.is_whole();
 }
@@ -181,8 +322,16 @@ async fn at_least_once_shortens_its_epochs_instead() {
 #[tokio::test(flavor = "multi_thread")]
 async fn lost_data_stops_the_pipeline_under_each_delivery() {
     for delivery in ["exactly-once", "at-least-once", "at-most-once"] {
-        let job = Job::new(300, SINK, "records: 20, breach: loses-data", &format!("lanes: 2, delivery: {delivery}"));
-        says(&job.project.run(5).await, &["data-lost", "the first epoch is gone"]);
+        let job = Job::new(
+            300,
+            SINK,
+            "records: 20, breach: loses-data",
+            &format!("lanes: 2, delivery: {delivery}"),
+        );
+        says(
+            &job.project.run(5).await,
+            &["data-lost", "the first epoch is gone"],
+        );
         if delivery == "exactly-once" {
             job.configure(SINK, "records: 20", "lanes: 2");
             job.project.run(0).await;
@@ -193,7 +342,12 @@ async fn lost_data_stops_the_pipeline_under_each_delivery() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_part_can_be_larger_than_a_batch() {
-    let job = Job::new(90_000, SENDER, "part_bytes: 67108864", &format!("lanes: 1, {ONE_EPOCH}"));
+    let job = Job::new(
+        90_000,
+        SENDER,
+        "part_bytes: 67108864",
+        &format!("lanes: 1, {ONE_EPOCH}"),
+    );
     job.project.run(0).await;
     job.is_whole();
     assert!(matches!(&*job.files(), [only] if only.len() > 4 << 20));
@@ -201,16 +355,45 @@ async fn a_part_can_be_larger_than_a_batch() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_operator_says_whether_the_target_holds_an_unknown_part() {
-    let job = Job::new(600, SENDER, "forgets_keys: true", &format!("lanes: 1, {ONE_EPOCH}"));
+    let job = Job::new(
+        600,
+        SENDER,
+        "forgets_keys: true",
+        &format!("lanes: 1, {ONE_EPOCH}"),
+    );
     job.project.crash_at("sink.send.after").await;
-    let label = job.project.epochs("orders").last().unwrap()["handles"][0]["label"].as_str().unwrap().to_owned();
-    says(&weir(&job.config, &["rewrite", "orders", &label, "--yes"]).await.stderr, &["rewrite-refused", "deferred"]);
-    for (answer, words) in [("committed", "has 400 records"), ("lost", "has 200 records")] {
+    let label = job.project.epochs("orders").last().unwrap()["handles"][0]["label"]
+        .as_str()
+        .unwrap()
+        .to_owned();
+    says(
+        &weir(&job.config, &["rewrite", "orders", &label, "--yes"])
+            .await
+            .stderr,
+        &["rewrite-refused", "deferred"],
+    );
+    for (answer, words) in [
+        ("committed", "has 400 records"),
+        ("lost", "has 200 records"),
+    ] {
         let log = job.project.run(5).await;
         says(&log, &["part-unknown", words]);
-        let age_s: u32 = log.split("it may be ").last().unwrap().split(' ').next().unwrap().parse().unwrap();
+        let age_s: u32 = log
+            .split("it may be ")
+            .last()
+            .unwrap()
+            .split(' ')
+            .next()
+            .unwrap()
+            .parse()
+            .unwrap();
         assert!((1..3600).contains(&age_s), "{log}");
-        assert_eq!(job.follow(&log, "weir resolve orders", &["--as", answer]).await.code, Some(0));
+        assert_eq!(
+            job.follow(&log, "weir resolve orders", &["--as", answer])
+                .await
+                .code,
+            Some(0)
+        );
     }
     job.project.run(0).await;
     job.is_whole();

@@ -7,7 +7,9 @@ use doris_emulator::{Fault, FaultName, Traffic};
 use weir_tests::compare::Records;
 use weir_tests::host::{Host, HostEnd, eventually};
 
-use crate::end_to_end::fixture::{Database, Orders, SHORT_CALL, SHORT_LEASE, assert_shown_once, on_both_databases};
+use crate::end_to_end::fixture::{
+    Database, Orders, SHORT_CALL, SHORT_LEASE, assert_shown_once, on_both_databases,
+};
 use crate::end_to_end::frozen_with_locks::freeze_without_locks;
 
 on_both_databases! {
@@ -40,9 +42,17 @@ pub(crate) async fn wake(host: Host) -> HostEnd {
     host.wake();
     let end = host.wait().await;
     assert_eq!(end.code, Some(4), "{}", end.log);
-    assert!(end.log.contains("error[lease-lost]") || end.log.contains("error[fenced]"), "{}", end.log);
+    assert!(
+        end.log.contains("error[lease-lost]") || end.log.contains("error[fenced]"),
+        "{}",
+        end.log
+    );
     // A lane may be in the middle of a call, which is waited for.
-    assert!(woken.elapsed() < Duration::from_secs(30), "{:?}", woken.elapsed());
+    assert!(
+        woken.elapsed() < Duration::from_secs(30),
+        "{:?}",
+        woken.elapsed()
+    );
     end
 }
 
@@ -51,15 +61,25 @@ pub(crate) async fn wake(host: Host) -> HostEnd {
 pub(crate) async fn taken_over(second: &Host, frozen: Instant) {
     second.says("taking over").await;
     let waited = frozen.elapsed();
-    assert!(waited < weir_pipeline::lease::LEASE_PERIOD - SHORT_LEASE, "{waited:?}");
+    assert!(
+        waited < weir_pipeline::lease::LEASE_PERIOD - SHORT_LEASE,
+        "{waited:?}"
+    );
 }
 
 /// What may have changed something, or been meant to.
 fn calls(traffic: &Traffic) -> [u64; 4] {
-    [traffic.fe_requests, traffic.load_requests, traffic.commit_requests, traffic.abort_requests]
+    [
+        traffic.fe_requests,
+        traffic.load_requests,
+        traffic.commit_requests,
+        traffic.abort_requests,
+    ]
 }
 
-async fn one_that_was_frozen_while_it_was_busy_decides_nothing_and_calls_nothing_more(database: Database) {
+async fn one_that_was_frozen_while_it_was_busy_decides_nothing_and_calls_nothing_more(
+    database: Database,
+) {
     let (orders, first, second) = busy(database).await;
     freeze_without_locks(&first, &orders).await;
     taken_over(&second, Instant::now()).await;
@@ -70,29 +90,57 @@ async fn one_that_was_frozen_while_it_was_busy_decides_nothing_and_calls_nothing
     let after = orders.emulator.traffic().await;
     // What it was in the middle of: one request of its writer and one of its committer, each by way
     // of an FE.
-    assert!(after.load_requests <= before.load_requests + 1, "{before:?}\n{after:?}");
-    assert!(after.commit_requests <= before.commit_requests + 1, "{before:?}\n{after:?}");
-    assert_eq!(after.abort_requests, before.abort_requests, "it aborted something");
+    assert!(
+        after.load_requests <= before.load_requests + 1,
+        "{before:?}\n{after:?}"
+    );
+    assert!(
+        after.commit_requests <= before.commit_requests + 1,
+        "{before:?}\n{after:?}"
+    );
+    assert_eq!(
+        after.abort_requests, before.abort_requests,
+        "it aborted something"
+    );
     assert_eq!(after.commits, before.commits, "it committed something");
     orders.assert_exactly_once_after_a_late_wake().await;
 }
 
-async fn one_that_was_frozen_while_it_was_idle_sends_nothing_at_all_although_there_is_something_to_read(database: Database) {
-    let orders = Orders::with_short_lease(database, 0, "file: { path: in/*.jsonl, format: json, follow: true }", "interval: 100ms").await;
+async fn one_that_was_frozen_while_it_was_idle_sends_nothing_at_all_although_there_is_something_to_read(
+    database: Database,
+) {
+    let orders = Orders::with_short_lease(
+        database,
+        0,
+        "file: { path: in/*.jsonl, format: json, follow: true }",
+        "interval: 100ms",
+    )
+    .await;
     let lines = weir_tests::orders::lines(2_000).await;
     let half = lines.len() / 2;
-    let half = half + lines[half..].iter().position(|byte| *byte == b'\n').unwrap() + 1;
+    let half = half
+        + lines[half..]
+            .iter()
+            .position(|byte| *byte == b'\n')
+            .unwrap()
+        + 1;
     let mut input = std::fs::File::create(orders.project.folder("in").join("a.jsonl")).unwrap();
     input.write_all(&lines[..half]).unwrap();
     let shown = lines[..half].iter().filter(|byte| **byte == b'\n').count() as u64;
     let (first, second) = orders.two_hosts(shown - 1).await;
-    eventually("everything is confirmed", async || orders.emulator.unfinished().await == 0).await;
+    eventually("everything is confirmed", async || {
+        orders.emulator.unfinished().await == 0
+    })
+    .await;
 
     freeze_without_locks(&first, &orders).await;
     let frozen = Instant::now();
     input.write_all(&lines[half..]).unwrap();
     taken_over(&second, frozen).await;
-    eventually("the rest is visible", async || orders.visible().await == 2_000).await;
+    eventually("the rest is visible", async || {
+        orders.visible().await == 2_000
+    })
+    .await;
     second.terminate();
     let end = second.wait().await;
     assert_eq!(end.code, Some(0), "{}", end.log);
@@ -106,15 +154,24 @@ async fn one_that_was_frozen_while_it_was_idle_sends_nothing_at_all_although_the
     assert_shown_once(&read, &orders.emulator, &orders.out()).await;
 }
 
-async fn a_commit_that_it_had_sent_and_that_arrives_when_another_host_has_made_it_does_no_harm(database: Database) {
+async fn a_commit_that_it_had_sent_and_that_arrives_when_another_host_has_made_it_does_no_harm(
+    database: Database,
+) {
     let (orders, first, second) = busy(database).await;
     orders.emulator.arm(Fault::new(FaultName::CommitHold)).await;
-    eventually("a commit is on its way", async || orders.emulator.held_loads().await == 1).await;
+    eventually("a commit is on its way", async || {
+        orders.emulator.held_loads().await == 1
+    })
+    .await;
     freeze_without_locks(&first, &orders).await;
     // On a busy machine, the first host may have come near the end.
     let goal = (orders.visible().await + 20_000).min(RECORDS);
     taken_over(&second, Instant::now()).await;
-    eventually("the second host has made that commit and goes on", async || orders.visible().await >= goal).await;
+    eventually(
+        "the second host has made that commit and goes on",
+        async || orders.visible().await >= goal,
+    )
+    .await;
     orders.emulator.release_held_loads().await;
     done(second, &orders).await;
 
@@ -122,10 +179,16 @@ async fn a_commit_that_it_had_sent_and_that_arrives_when_another_host_has_made_i
     orders.assert_exactly_once_after_a_late_wake().await;
 }
 
-async fn a_load_that_it_had_sent_and_that_arrives_within_its_longest_call_is_swept(database: Database) {
+async fn a_load_that_it_had_sent_and_that_arrives_within_its_longest_call_is_swept(
+    database: Database,
+) {
     let (orders, first, second) = busy(database).await;
     orders.emulator.hold_next_load().await;
-    eventually("a load is on its way, and Doris does not know its label yet", async || orders.emulator.held_loads().await == 1).await;
+    eventually(
+        "a load is on its way, and Doris does not know its label yet",
+        async || orders.emulator.held_loads().await == 1,
+    )
+    .await;
     freeze_without_locks(&first, &orders).await;
     taken_over(&second, Instant::now()).await;
     // Longer than Doris needs to settle, and shorter than the longest call of the frozen host.

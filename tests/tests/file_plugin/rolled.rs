@@ -15,9 +15,10 @@ const FOLLOW: &str = ", follow: true, poll: 50ms";
 /// `source` and `sink` are further keys, each after a comma.
 fn config(project: &Project, source: &str, sink: &str) -> PathBuf {
     let pipeline = format!(
-        "orders:\n  source: {{ file: {{ path: orders.jsonl, format: json{source} }} }}\n  checkpoint: {{ interval: 100ms }}\n  \
-         sinks:\n    archive:\n      plugin: file\n      grant: {{ folders: {{ /out: ./out }} }}\n      \
-         config: {{ directory: /out, prefix: \"dt=%F/shop={{shop}}/orders\", time_field: at, compression: gzip{sink} }}\n"
+        "orders:\n  source: {{ file: {{ path: orders.jsonl, format: json{source} }} }}\n  \
+         checkpoint: {{ interval: 100ms }}\n  sinks:\n    archive:\n      plugin: file\n      \
+         grant: {{ folders: {{ /out: ./out }} }}\n      config: {{ directory: /out, prefix: \
+         \"dt=%F/shop={{shop}}/orders\", time_field: at, compression: gzip{sink} }}\n"
     );
     project.config(&paths::plugins(), &pipeline)
 }
@@ -32,17 +33,37 @@ fn append(project: &Project, expected: &mut Vec<String>) {
         text.extend([line.as_str(), "\n"]);
     }
     expected.sort();
-    File::options().append(true).create(true).open(project.join("orders.jsonl")).unwrap().write_all(text.as_bytes()).unwrap();
+    File::options()
+        .append(true)
+        .create(true)
+        .open(project.join("orders.jsonl"))
+        .unwrap()
+        .write_all(text.as_bytes())
+        .unwrap();
 }
 
 /// The entries of a folder that are not hidden.
 fn entries(folder: &Path) -> Vec<PathBuf> {
-    let all = fs::read_dir(folder).into_iter().flatten().map(Result::unwrap);
-    all.filter(|entry| !entry.file_name().to_string_lossy().starts_with('.')).map(|entry| entry.path()).collect()
+    let all = fs::read_dir(folder)
+        .into_iter()
+        .flatten()
+        .map(Result::unwrap);
+    all.filter(|entry| !entry.file_name().to_string_lossy().starts_with('.'))
+        .map(|entry| entry.path())
+        .collect()
 }
 
 fn files(folder: &Path) -> Vec<PathBuf> {
-    entries(folder).into_iter().flat_map(|path| if path.is_dir() { files(&path) } else { vec![path] }).collect()
+    entries(folder)
+        .into_iter()
+        .flat_map(|path| {
+            if path.is_dir() {
+                files(&path)
+            } else {
+                vec![path]
+            }
+        })
+        .collect()
 }
 
 /// Each visible record after the name of its folder, sorted.
@@ -73,7 +94,12 @@ async fn a_bounded_run_leaves_nothing_hidden() {
         let (project, mut expected) = (Project::default(), Vec::new());
         let out = project.folder("out");
         append(&project, &mut expected);
-        ends_with(Host::start(&config(&project, "", sink), &[]), &out, &expected).await;
+        ends_with(
+            Host::start(&config(&project, "", sink), &[]),
+            &out,
+            &expected,
+        )
+        .await;
     }
 }
 
@@ -127,7 +153,10 @@ async fn each_record_is_in_its_folder_once_after_repeated_kills() {
     }
     append(&project, &mut expected);
     let host = Host::start(&config, &[]);
-    eventually("the records are visible", async || shown(&out).len() >= expected.len()).await;
+    eventually("the records are visible", async || {
+        shown(&out).len() >= expected.len()
+    })
+    .await;
     host.terminate();
     ends_with(host, &out, &expected).await;
 }

@@ -40,7 +40,10 @@ impl Target for Output {
     }
 
     fn limits(&self) -> Limits {
-        Limits { call: Duration::from_secs(30), ..Limits::default() }
+        Limits {
+            call: Duration::from_secs(30),
+            ..Limits::default()
+        }
     }
 }
 
@@ -48,8 +51,14 @@ impl Output {
     /// An empty folder. `keys` go into the sink's config.
     pub(crate) fn new(keys: Value) -> Self {
         let mut config = json!({ "directory": "/out", "prefix": "orders" });
-        config.as_object_mut().unwrap().extend(keys.as_object().unwrap().clone());
-        Self { folder: TempDir::with_prefix("weir-file-").unwrap(), config }
+        config
+            .as_object_mut()
+            .unwrap()
+            .extend(keys.as_object().unwrap().clone());
+        Self {
+            folder: TempDir::with_prefix("weir-file-").unwrap(),
+            config,
+        }
     }
 
     /// The folder on this side.
@@ -59,24 +68,37 @@ impl Output {
 
     /// What a reader sees: names and contents of the files that are not hidden.
     pub(crate) fn files(&self) -> Vec<(String, Vec<u8>)> {
-        let names = self.names().into_iter().filter(|name| !name.starts_with('.'));
-        names.map(|name| (name.clone(), fs::read(self.path().join(name)).unwrap())).collect()
+        let names = self
+            .names()
+            .into_iter()
+            .filter(|name| !name.starts_with('.'));
+        names
+            .map(|name| (name.clone(), fs::read(self.path().join(name)).unwrap()))
+            .collect()
     }
 
     /// The same as text, without the names.
     pub(crate) fn texts(&self) -> Vec<String> {
-        self.files().into_iter().map(|(_, bytes)| String::from_utf8(bytes).unwrap()).collect()
+        self.files()
+            .into_iter()
+            .map(|(_, bytes)| String::from_utf8(bytes).unwrap())
+            .collect()
     }
 
     /// The names of hidden files but for those that are there to stay.
     pub(crate) fn hidden(&self) -> Vec<String> {
-        self.names().into_iter().filter(|name| name.starts_with('.') && !TO_STAY.contains(&name.as_str())).collect()
+        self.names()
+            .into_iter()
+            .filter(|name| name.starts_with('.') && !TO_STAY.contains(&name.as_str()))
+            .collect()
     }
 
     /// All names, sorted.
     pub(crate) fn names(&self) -> Vec<String> {
-        let mut names: Vec<String> =
-            fs::read_dir(self.path()).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
+        let mut names: Vec<String> = fs::read_dir(self.path())
+            .unwrap()
+            .map(|entry| entry.unwrap().file_name().into_string().unwrap())
+            .collect();
         names.sort();
         names
     }
@@ -84,6 +106,13 @@ impl Output {
 
 /// A folder as `/out`.
 pub(crate) fn granted(host: &Path, write: bool) -> Grants {
-    let folder = Folder { guest: "/out".to_owned(), host: PathBuf::from(host), write };
-    Grants { folders: vec![folder], ..Grants::default() }
+    let folder = Folder {
+        guest: "/out".to_owned(),
+        host: PathBuf::from(host),
+        write,
+    };
+    Grants {
+        folders: vec![folder],
+        ..Grants::default()
+    }
 }

@@ -47,7 +47,8 @@ impl Rig {
             mode: "prepared",
             fed: Cell::new(0),
         };
-        rig.db.sql("create table a (id int); create table b (id int); create table c (id int)");
+        rig.db
+            .sql("create table a (id int); create table b (id int); create table c (id int)");
         rig.configure("", "");
         rig
     }
@@ -58,18 +59,33 @@ impl Rig {
 
     /// With more keys of the source and of the pipeline.
     pub(super) fn configure(&self, of_source: &str, more: &str) {
-        self.read_from(&self.kafka.source(&format!("topics: [{}], format: json, {of_source}", self.name)), more);
+        self.read_from(
+            &self.kafka.source(&format!(
+                "topics: [{}], format: json, {of_source}",
+                self.name
+            )),
+            more,
+        );
     }
 
     pub(super) fn read_from(&self, source: &str, more: &str) {
-        let sink = |name| format!("{name}: {{ {} }},", self.db.sink(&json!({ "table": name, "mode": self.mode, "trust_triggers": true })));
+        let sink = |name| {
+            format!(
+                "{name}: {{ {} }},",
+                self.db
+                    .sink(&json!({ "table": name, "mode": self.mode, "trust_triggers": true }))
+            )
+        };
         let (sinks, times) = (
             String::from_iter(self.sinks.iter().map(sink)),
             "checkpoint: { interval: 500ms }, restart: { backoff: 500ms, max_backoff: 1s }",
         );
         self.project.config(
             &self.project.folder("plugins"),
-            &format!("{}: {{ source: {{ {source} }}, sinks: {{ {sinks} }}, {times}, {more} }}", self.name),
+            &format!(
+                "{}: {{ source: {{ {source} }}, sinks: {{ {sinks} }}, {times}, {more} }}",
+                self.name
+            ),
         );
     }
 
@@ -82,18 +98,28 @@ impl Rig {
         let ids = self.fed.replace(self.fed.get() + 10)..self.fed.get();
         self.kafka.write(
             topic,
-            ids.zip(partitions.iter().cycle()).map(|(id, &partition)| Record { partition, ..Record::of(json!({ "id": id })) }),
+            ids.zip(partitions.iter().cycle())
+                .map(|(id, &partition)| Record {
+                    partition,
+                    ..Record::of(json!({ "id": id }))
+                }),
         );
     }
 
     pub(super) fn until(&self, what: &str, mut holds: impl FnMut() -> bool) {
-        self.cluster().until(what, || Ok(holds().then_some(()))).unwrap();
+        self.cluster()
+            .until(what, || Ok(holds().then_some(())))
+            .unwrap();
     }
 
     /// Waits for all ids. None may be there twice.
     pub(super) fn has_each_once(&self) {
         for table in self.sinks {
-            self.until("all ids arrive", || self.db.count(&format!("(select distinct id from {table}) t")) >= self.fed.get());
+            self.until("all ids arrive", || {
+                self.db
+                    .count(&format!("(select distinct id from {table}) t"))
+                    >= self.fed.get()
+            });
             assert_eq!(self.db.count(table), self.fed.get(), "{table}");
         }
     }
@@ -131,7 +157,10 @@ impl Rig {
     /// The pipeline's key for dead letters.
     pub(super) fn letters(&self, limits: &str) -> String {
         self.project.folder("dead");
-        format!("dead_letter: {{ {}, {limits} }}", weir_tests::pipeline::letters_into_files())
+        format!(
+            "dead_letter: {{ {}, {limits} }}",
+            weir_tests::pipeline::letters_into_files()
+        )
     }
 }
 

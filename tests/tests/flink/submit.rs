@@ -19,16 +19,36 @@ echo "Job has been submitted with JobID 42"
 async fn submit(project: &Project, flags: &[&str]) -> CommandEnd {
     if !project.join("bin").exists() {
         project.folder("bin");
-        std::fs::set_permissions(project.write("bin/flink", FLINK), std::fs::Permissions::from_mode(0o755)).unwrap();
+        std::fs::set_permissions(
+            project.write("bin/flink", FLINK),
+            std::fs::Permissions::from_mode(0o755),
+        )
+        .unwrap();
     }
-    let (home, jar) = (project.path().display().to_string(), project.write("weir-flink.jar", "").display().to_string());
-    weir(&project.join("weir.yaml"), &[&["flink", "submit", "--flink-home", &home, "--jar", &jar], flags].concat()).await
+    let (home, jar) = (
+        project.path().display().to_string(),
+        project.write("weir-flink.jar", "").display().to_string(),
+    );
+    weir(
+        &project.join("weir.yaml"),
+        &[
+            &["flink", "submit", "--flink-home", &home, "--jar", &jar],
+            flags,
+        ]
+        .concat(),
+    )
+    .await
 }
 
 /// Returns the arguments and the description that Flink got.
 async fn submitted(project: &Project, flags: &[&str]) -> String {
     let end = submit(project, flags).await;
-    assert_eq!((end.code, end.stdout.as_str()), (Some(0), "42\n"), "{}", end.stderr);
+    assert_eq!(
+        (end.code, end.stdout.as_str()),
+        (Some(0), "42\n"),
+        "{}",
+        end.stderr
+    );
     std::fs::read_to_string(project.join("given")).unwrap()
 }
 
@@ -39,11 +59,17 @@ async fn refused(project: &Project, flags: &[&str], parts: &[&str]) {
 }
 
 fn configure(pipe: &Pipe<'_>, keys: &str) {
-    let (source, sink) =
-        (pipe.source(keys), "plugin: file, config: { directory: /out, prefix: '${file:secret}' }, grant: { folders: { /out: ./out } }");
+    let (source, sink) = (
+        pipe.source(keys),
+        "plugin: file, config: { directory: /out, prefix: '${file:secret}' }, grant: { folders: { \
+         /out: ./out } }",
+    );
     pipe.project.folder("out");
     pipe.project.write("secret", "hunter2");
-    pipe.project.config(&paths::plugins(), &format!("orders: {{ source: {{ {source} }}, sinks: {{ out: {{ {sink} }} }} }}"));
+    pipe.project.config(
+        &paths::plugins(),
+        &format!("orders: {{ source: {{ {source} }}, sinks: {{ out: {{ {sink} }} }} }}"),
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -54,9 +80,19 @@ async fn a_job_starts_at_the_ledgers_offsets_and_hosts_refuse_the_pipeline_until
     configure(&pipe, "follow: false, format: lines");
     project.run(0).await;
     pipe.kafka.write(&pipe.input, (3..5).map(Record::of));
-    refused(project, &["--savepoint", "/old"], &["move-not-possible", "has not moved"]).await;
+    refused(
+        project,
+        &["--savepoint", "/old"],
+        &["move-not-possible", "has not moved"],
+    )
+    .await;
     project.write("fail-check", "");
-    refused(project, &[], &["flink-refused", "nothing was changed", "no way"]).await;
+    refused(
+        project,
+        &[],
+        &["flink-refused", "nothing was changed", "no way"],
+    )
+    .await;
     std::fs::rename(project.join("fail-check"), project.join("fail-run")).unwrap();
     refused(project, &[], &["flink-refused", "--again"]).await;
     std::fs::remove_file(project.join("fail-run")).unwrap();
@@ -64,14 +100,37 @@ async fn a_job_starts_at_the_ledgers_offsets_and_hosts_refuse_the_pipeline_until
     says(&project.run(5).await, &["pipeline-moved"]);
     refused(project, &[], &["move-not-possible", "--savepoint"]).await;
     let given = submitted(project, &["--again", "--parallelism", "7"]).await;
-    says(&given, &[&offset, "-Dparallelism.default=7", "RETAIN_ON_CANCELLATION", "kafka.isolation.level=read_committed", "secret}"]);
+    says(
+        &given,
+        &[
+            &offset,
+            "-Dparallelism.default=7",
+            "RETAIN_ON_CANCELLATION",
+            "kafka.isolation.level=read_committed",
+            "secret}",
+        ],
+    );
     assert!(!given.contains("hunter2"), "{given}");
-    says(&submitted(project, &["--savepoint", "/new"]).await, &["-s file:///new"]);
-    project.write("jobs", "01.03.2026 12:00:00 : 42 : weir-orders (RESTARTING)\n");
+    says(
+        &submitted(project, &["--savepoint", "/new"]).await,
+        &["-s file:///new"],
+    );
+    project.write(
+        "jobs",
+        "01.03.2026 12:00:00 : 42 : weir-orders (RESTARTING)\n",
+    );
     refused(project, &["--savepoint", "/new"], &["still has a job"]).await;
     project.write("jobs", "");
 
-    assert_eq!(weir(&project.join("weir.yaml"), &["flink", "revert", "orders", "--yes"]).await.code, Some(0));
+    assert_eq!(
+        weir(
+            &project.join("weir.yaml"),
+            &["flink", "revert", "orders", "--yes"]
+        )
+        .await
+        .code,
+        Some(0)
+    );
     says(&project.run(0).await, &["orders: done, 2 records read"]);
 }
 
@@ -94,13 +153,23 @@ async fn a_new_pipeline_keeps_the_offsets_that_were_the_latest_at_its_first_subm
 #[tokio::test(flavor = "multi_thread")]
 async fn one_pipeline_of_each_moves_with_its_own_name() {
     let pipe = Pipe::new(Kafka::shared());
-    let (name, source) = (&pipe.input, pipe.kafka.source("topics: ['${each}'], format: lines"));
-    let sink = "plugin: file, config: { directory: /out, prefix: 'of-${each}' }, grant: { folders: { /out: ./out } }";
+    let (name, source) = (
+        &pipe.input,
+        pipe.kafka.source("topics: ['${each}'], format: lines"),
+    );
+    let sink = "plugin: file, config: { directory: /out, prefix: 'of-${each}' }, grant: { \
+                folders: { /out: ./out } }";
     pipe.project.folder("out");
-    let pipeline = format!("shop: {{ each: ['{name}', other], source: {{ {source} }}, sinks: {{ out: {{ {sink} }} }} }}");
+    let pipeline = format!(
+        "shop: {{ each: ['{name}', other], source: {{ {source} }}, sinks: {{ out: {{ {sink} }} }} \
+         }}"
+    );
     pipe.project.config(&paths::plugins(), &pipeline);
     let given = submitted(&pipe.project, &["--pipeline", &format!("shop-{name}")]).await;
-    says(&given, &[&format!("\ntopics={name}\n"), &format!("of-{name}")]);
+    says(
+        &given,
+        &[&format!("\ntopics={name}\n"), &format!("of-{name}")],
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -109,16 +178,34 @@ async fn a_deferred_sink_moves_only_at_least_once_and_without_set_aside() {
     let (project, source) = (&pipe.project, pipe.source("format: json"));
     let configure = |more: &str, delivery: &str| {
         let sink = webhook.sink("");
-        let pipeline = format!("orders: {{ source: {{ {source} }}, delivery: {delivery}, sinks: {{ out: {{ {sink}, {more} }} }} }}");
+        let pipeline = format!(
+            "orders: {{ source: {{ {source} }}, delivery: {delivery}, sinks: {{ out: {{ {sink}, \
+             {more} }} }} }}"
+        );
         project.config(&paths::plugins(), &pipeline);
     };
     configure("", "exactly-once");
-    refused(project, &[], &["config-not-on-flink", "sink out is deferred", "a checkpoint does not hold its records"]).await;
+    refused(
+        project,
+        &[],
+        &[
+            "config-not-on-flink",
+            "sink out is deferred",
+            "a checkpoint does not hold its records",
+        ],
+    )
+    .await;
     configure("set_aside: { folder: . }", "at-least-once");
     refused(project, &[], &["`set_aside` cannot run on Flink"]).await;
     assert!(!project.join("weir.db").exists());
     configure("", "at-least-once");
-    says(&submitted(project, &[]).await, &["sink.out.delivery=at-least-once", &webhook.address.replace(':', r"\u003a")]);
+    says(
+        &submitted(project, &[]).await,
+        &[
+            "sink.out.delivery=at-least-once",
+            &webhook.address.replace(':', r"\u003a"),
+        ],
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -129,7 +216,12 @@ async fn a_running_or_killed_host_keeps_its_pipeline() {
     host.says("generation raised").await;
     refused(&pipe.project, &[], &["lease-held"]).await;
     host.kill().await;
-    refused(&pipe.project, &[], &["move-not-possible", "may have left transactions"]).await;
+    refused(
+        &pipe.project,
+        &[],
+        &["move-not-possible", "may have left transactions"],
+    )
+    .await;
     assert!(!pipe.project.join("given").exists());
 }
 
@@ -138,11 +230,29 @@ async fn all_that_cannot_run_on_flink_is_refused_by_name_before_a_ledger_exists(
     let project = Project::default();
     let source = "kafka: { brokers: ['127.0.0.1:1'], topics: [a], format: json }";
     let window = "time: t, steps: [{ window: { every: 1m, rows: { n: count }, late: drop } }]";
-    project.quick_config(source, "plugin: file, config: { directory: /out }", &format!("{window}, delivery: at-most-once"));
-    let named = ["`window` cannot", "Flink SQL", "`records` cannot", "`at-most-once`"];
+    project.quick_config(
+        source,
+        "plugin: file, config: { directory: /out }",
+        &format!("{window}, delivery: at-most-once"),
+    );
+    let named = [
+        "`window` cannot",
+        "Flink SQL",
+        "`records` cannot",
+        "`at-most-once`",
+    ];
     refused(&project, &[], &named).await;
-    project.quick_config("generate: { records: 1 }", "plugin: file, config: { directory: /out }", "");
-    refused(&project, &[], &["config-not-on-flink", "`generate` cannot run on Flink"]).await;
+    project.quick_config(
+        "generate: { records: 1 }",
+        "plugin: file, config: { directory: /out }",
+        "",
+    );
+    refused(
+        &project,
+        &[],
+        &["config-not-on-flink", "`generate` cannot run on Flink"],
+    )
+    .await;
     assert!(!project.join("weir.db").exists());
 }
 
@@ -154,8 +264,20 @@ async fn the_description_has_no_secret_of_the_source() {
     pipe.project.write("secret", &password);
     let keys = "tls: true, ca_file: ca.pem, cert_file: client.pem, key_file: client.key, sasl: { mechanism: PLAIN, user: weir, password: '${file:secret}' }, \
                 format: registry, registry: { url: 'https://127.0.0.1:1', user: weir, password: '${file:secret}' }";
-    let source = format!("kafka: {{ brokers: ['{}'], topics: [{}], {keys} }}", pipe.kafka.secure[1], pipe.input);
-    pipe.project.config(&paths::plugins(), &format!("orders: {{ source: {{ {source} }}, sinks: {{ out: {{ {} }} }} }}", pipe.sink("")));
+    let source = format!(
+        "kafka: {{ brokers: ['{}'], topics: [{}], {keys} }}",
+        pipe.kafka.secure[1], pipe.input
+    );
+    pipe.project.config(
+        &paths::plugins(),
+        &format!(
+            "orders: {{ source: {{ {source} }}, sinks: {{ out: {{ {} }} }} }}",
+            pipe.sink("")
+        ),
+    );
     let given = submitted(&pipe.project, &[]).await;
-    assert!(given.contains("secret}") && !given.contains(&password) && !given.contains("PRIVATE"), "{given}");
+    assert!(
+        given.contains("secret}") && !given.contains(&password) && !given.contains("PRIVATE"),
+        "{given}"
+    );
 }

@@ -6,16 +6,30 @@ use std::process::Command;
 
 fn crates_with_features(selection: &[&str]) -> BTreeSet<String> {
     let mut cargo = Command::new(env!("CARGO"));
-    cargo.current_dir(weir_tests::paths::root()).args(["tree", "--locked", "--prefix=none", "--format={p} {f}"]).args(selection);
+    cargo
+        .current_dir(weir_tests::paths::root())
+        .args(["tree", "--locked", "--prefix=none", "--format={p} {f}"])
+        .args(selection);
     let output = cargo.output().unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    String::from_utf8(output.stdout).unwrap().lines().map(|line| line.trim_end_matches(" (*)").to_owned()).collect()
+    assert!(
+        output.status.success(),
+        "{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
+    String::from_utf8(output.stdout)
+        .unwrap()
+        .lines()
+        .map(|line| line.trim_end_matches(" (*)").to_owned())
+        .collect()
 }
 
 #[test]
 fn the_demo_has_the_same_features_as_the_tests() {
     let demo = crates_with_features(&["--workspace", "--edges=normal,build"]);
-    assert_eq!(&demo - &crates_with_features(&["--workspace"]), BTreeSet::new());
+    assert_eq!(
+        &demo - &crates_with_features(&["--workspace"]),
+        BTreeSet::new()
+    );
 }
 
 #[test]
@@ -40,15 +54,20 @@ fn the_host_has_the_same_features_alone_as_beside_the_benchmark() {
 #[test]
 fn the_clock_of_tests_does_not_ship() {
     let shipped = crates_with_features(&["-p", "weir", "-p", "doris-emulator", "--edges=normal"]);
-    let tokio = shipped.iter().find(|line| line.starts_with("tokio v")).unwrap();
+    let tokio = shipped
+        .iter()
+        .find(|line| line.starts_with("tokio v"))
+        .unwrap();
     assert!(!tokio.contains("test-util"), "{tokio}");
 }
 
-/// `plugins/features` must ask for all that a sink or a guest adds to a shared crate, and for nothing else.
+/// `plugins/features` must ask for all that a sink or a guest adds to a shared crate, and for
+/// nothing else.
 #[test]
 fn each_selection_of_plugins_has_the_same_features() {
     let of_plugins = |packages: &str| {
-        let flags = "--manifest-path=plugins/Cargo.toml --target=wasm32-wasip2 --edges=normal,build";
+        let flags =
+            "--manifest-path=plugins/Cargo.toml --target=wasm32-wasip2 --edges=normal,build";
         crates_with_features(&Vec::from_iter(flags.split(' ').chain(packages.split(' '))))
     };
     let all = of_plugins("--workspace");

@@ -8,13 +8,29 @@ use std::process::Command;
 use serde_json::Value;
 use weir_tests::paths::{self, root};
 
-/// Endings of the project's own files. Users' files, such as `weir.yaml` and `orders.csv`, have others.
-const SOURCES: [&str; 9] = [".rs", ".sh", ".py", ".js", ".wit", ".toml", ".md", ".java", ".sql"];
+/// Endings of the project's own files. Users' files, such as `weir.yaml` and `orders.csv`, have
+/// others.
+const SOURCES: [&str; 9] = [
+    ".rs", ".sh", ".py", ".js", ".wit", ".toml", ".md", ".java", ".sql",
+];
 
 pub(super) fn files() -> Vec<PathBuf> {
-    let git = Command::new("git").args(["ls-files", "--cached", "--others", "--exclude-standard"]).current_dir(root()).output().unwrap();
-    assert!(git.status.success(), "{}", String::from_utf8_lossy(&git.stderr));
-    String::from_utf8(git.stdout).unwrap().lines().map(|name| root().join(name)).filter(|path| path.exists()).collect()
+    let git = Command::new("git")
+        .args(["ls-files", "--cached", "--others", "--exclude-standard"])
+        .current_dir(root())
+        .output()
+        .unwrap();
+    assert!(
+        git.status.success(),
+        "{}",
+        String::from_utf8_lossy(&git.stderr)
+    );
+    String::from_utf8(git.stdout)
+        .unwrap()
+        .lines()
+        .map(|name| root().join(name))
+        .filter(|path| path.exists())
+        .collect()
 }
 
 /// The links and the names in backticks that lead to no file. A name is the end of a path. In a
@@ -22,40 +38,81 @@ pub(super) fn files() -> Vec<PathBuf> {
 fn missing(page: &Path, text: &str, files: &[PathBuf]) -> Vec<String> {
     let folder = page.parent().unwrap();
     let prose: String = text.split("```").step_by(2).collect();
-    let links = prose.split("](").skip(1).filter_map(|rest| rest.split([')', '#']).next());
+    let links = prose
+        .split("](")
+        .skip(1)
+        .filter_map(|rest| rest.split([')', '#']).next());
     let broken_links = links.filter(|link| !link.contains("://") && !folder.join(link).exists());
-    let is_path = |name: &&str| name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"/._-".contains(&byte)) && !name.starts_with('.');
-    let names = prose.split('`').skip(1).step_by(2).filter(is_path).filter(|name| SOURCES.iter().any(|ending| name.ends_with(ending)));
+    let is_path = |name: &&str| {
+        name.bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || b"/._-".contains(&byte))
+            && !name.starts_with('.')
+    };
+    let names = prose
+        .split('`')
+        .skip(1)
+        .step_by(2)
+        .filter(is_path)
+        .filter(|name| SOURCES.iter().any(|ending| name.ends_with(ending)));
     let unknown_names = names.filter(|name| {
-        let scope = if folder.join("Cargo.toml").exists() && !name.contains('/') { folder.to_owned() } else { root() };
-        !files.iter().any(|file| file.starts_with(&scope) && file.ends_with(name))
+        let scope = if folder.join("Cargo.toml").exists() && !name.contains('/') {
+            folder.to_owned()
+        } else {
+            root()
+        };
+        !files
+            .iter()
+            .any(|file| file.starts_with(&scope) && file.ends_with(name))
     });
-    broken_links.chain(unknown_names).map(|name| format!("{}: {name}", page.display())).collect()
+    broken_links
+        .chain(unknown_names)
+        .map(|name| format!("{}: {name}", page.display()))
+        .collect()
 }
 
 #[test]
 fn every_file_that_a_page_names_exists() {
     let files = files();
     // Markdown among the sources is a part of a generated page, and its links start from there.
-    let is_source = |file: &Path| file.strip_prefix(root()).unwrap().iter().any(|part| part == "src");
-    let pages = files.iter().filter(|file| file.extension().is_some_and(|extension| extension == "md") && !is_source(file));
-    let missing: Vec<String> = pages.flat_map(|page| missing(page, &fs::read_to_string(page).unwrap(), &files)).collect();
+    let is_source = |file: &Path| {
+        file.strip_prefix(root())
+            .unwrap()
+            .iter()
+            .any(|part| part == "src")
+    };
+    let pages = files.iter().filter(|file| {
+        file.extension().is_some_and(|extension| extension == "md") && !is_source(file)
+    });
+    let missing: Vec<String> = pages
+        .flat_map(|page| missing(page, &fs::read_to_string(page).unwrap(), &files))
+        .collect();
     assert!(missing.is_empty(), "{missing:#?}");
 }
 
 /// The SDK's README is a doctest, so the copy compiles too.
 #[test]
 fn the_sink_of_the_readme_is_the_one_that_the_sdk_tests() {
-    let [readme, sdk] = ["README.md", "sdk/rust/README.md"].map(|page| fs::read_to_string(root().join(page)).unwrap());
-    let sink = readme.split("```").find(|block| block.starts_with("rust\n")).unwrap();
+    let [readme, sdk] = ["README.md", "sdk/rust/README.md"]
+        .map(|page| fs::read_to_string(root().join(page)).unwrap());
+    let sink = readme
+        .split("```")
+        .find(|block| block.starts_with("rust\n"))
+        .unwrap();
     assert!(sdk.contains(sink), "{sink}");
 }
 
 #[test]
 fn a_broken_link_and_a_file_of_another_crate_are_found() {
-    let text = "[a](src/lib.rs#L1), [b](gone.md), `lib.rs`, `driver.rs` and `pipeline/src/running/driver.rs`";
+    let text = "[a](src/lib.rs#L1), [b](gone.md), `lib.rs`, `driver.rs` and \
+                `pipeline/src/running/driver.rs`";
     let found = missing(&root().join("plugins/doris/README.md"), text, &files());
-    assert_eq!(found.iter().map(|line| line.rsplit(' ').next().unwrap()).collect::<Vec<_>>(), ["gone.md", "driver.rs"]);
+    assert_eq!(
+        found
+            .iter()
+            .map(|line| line.rsplit(' ').next().unwrap())
+            .collect::<Vec<_>>(),
+        ["gone.md", "driver.rs"]
+    );
 }
 
 fn read(page: &str) -> String {
@@ -65,8 +122,16 @@ fn read(page: &str) -> String {
 /// Reads the names from the build script, because the host of `make test` has only three sinks.
 fn built_in_sinks() -> Vec<String> {
     let script = read("host/runtime/build.rs");
-    let line = script.lines().find(|line| line.starts_with("const SINKS:")).unwrap();
-    line.split('"').nth(1).unwrap().split(' ').map(str::to_owned).collect()
+    let line = script
+        .lines()
+        .find(|line| line.starts_with("const SINKS:"))
+        .unwrap();
+    line.split('"')
+        .nth(1)
+        .unwrap()
+        .split(' ')
+        .map(str::to_owned)
+        .collect()
 }
 
 /// It also names the folder with the sink's page.
@@ -77,7 +142,11 @@ fn target_of(sink: &str) -> &str {
 #[test]
 fn each_list_of_the_built_in_sinks_is_whole() {
     for (page, beginning, end) in [
-        ("README.md", "Weir moves records from files, buckets and Kafka", "\n\n"),
+        (
+            "README.md",
+            "Weir moves records from files, buckets and Kafka",
+            "\n\n",
+        ),
         ("README.md", "| [sinks]", "\n"),
         ("ARCHITECTURE.md", "| `plugins/` |", "|"),
         ("plugins/README.md", "| sink |", "\n\n"),
@@ -91,8 +160,15 @@ fn each_list_of_the_built_in_sinks_is_whole() {
         for rest in text.split(beginning).skip(1) {
             let list = rest.split(end).next().unwrap().to_lowercase();
             // A list without code names targets, and two sinks share one.
-            let is_named = |sink: &String| list.contains(if list.contains('`') { sink } else { target_of(sink) });
-            let lacking = Vec::from_iter(built_in_sinks().into_iter().filter(|sink| !is_named(sink)));
+            let is_named = |sink: &String| {
+                list.contains(if list.contains('`') {
+                    sink
+                } else {
+                    target_of(sink)
+                })
+            };
+            let lacking =
+                Vec::from_iter(built_in_sinks().into_iter().filter(|sink| !is_named(sink)));
             assert!(lacking.is_empty(), "{page} lacks {lacking:?} in: {list}");
         }
     }
@@ -101,15 +177,33 @@ fn each_list_of_the_built_in_sinks_is_whole() {
 /// The keys in a JSON Schema, at any depth.
 fn keys(schema: &Value) -> Vec<&str> {
     let own = schema["properties"].as_object().into_iter().flatten();
-    let mut found = Vec::from_iter(own.flat_map(|(key, inner)| [key.as_str()].into_iter().chain(keys(inner))));
-    found.extend(["anyOf", "oneOf", "allOf"].iter().filter_map(|list| schema[list].as_array()).flatten().flat_map(keys));
-    found.extend(schema["$defs"].as_object().into_iter().flatten().flat_map(|(_, inner)| keys(inner)));
+    let mut found =
+        Vec::from_iter(own.flat_map(|(key, inner)| [key.as_str()].into_iter().chain(keys(inner))));
+    found.extend(
+        ["anyOf", "oneOf", "allOf"]
+            .iter()
+            .filter_map(|list| schema[list].as_array())
+            .flatten()
+            .flat_map(keys),
+    );
+    found.extend(
+        schema["$defs"]
+            .as_object()
+            .into_iter()
+            .flatten()
+            .flat_map(|(_, inner)| keys(inner)),
+    );
     found
 }
 
-/// Checks that the manual names every configuration key of each sink that is built. Returns those sinks' names.
+/// Checks that the manual names every configuration key of each sink that is built. Returns those
+/// sinks' names.
 fn check_keys_of_built_sinks() -> BTreeSet<String> {
-    let listing = Command::new(paths::binary("weir")).args(["plugins", "--json", "--folder"]).arg(paths::plugins()).output().unwrap();
+    let listing = Command::new(paths::binary("weir"))
+        .args(["plugins", "--json", "--folder"])
+        .arg(paths::plugins())
+        .output()
+        .unwrap();
     let listing: Value = serde_json::from_slice(&listing.stdout).unwrap();
     let sinks = listing["plugins"].as_array().unwrap();
     let mut checked = BTreeSet::new();
@@ -123,13 +217,20 @@ fn check_keys_of_built_sinks() -> BTreeSet<String> {
             "kafka" => &["docs/kafka.md", "docs/s3.md"],
             _ => &[],
         };
-        let pages = read(&format!("plugins/{}/README.md", target_of(name))) + &String::from_iter(shared.iter().map(|page| read(page)));
+        let pages = read(&format!("plugins/{}/README.md", target_of(name)))
+            + &String::from_iter(shared.iter().map(|page| read(page)));
         let blocks = pages.split("```").skip(1).step_by(2);
         let code = pages.split('`').skip(1).step_by(2).chain(blocks);
-        let words = Vec::from_iter(code.flat_map(|code| code.split(|letter: char| !letter.is_alphanumeric() && letter != '_')));
+        let words = Vec::from_iter(code.flat_map(|code| {
+            code.split(|letter: char| !letter.is_alphanumeric() && letter != '_')
+        }));
         let keys = keys(&sink["description"]["config_schema"]);
         assert!(!keys.is_empty(), "{sink}");
-        lacking.extend(keys.iter().filter(|key| !words.contains(key)).map(|key| format!("{name}: {key}")));
+        lacking.extend(
+            keys.iter()
+                .filter(|key| !words.contains(key))
+                .map(|key| format!("{name}: {key}")),
+        );
         checked.insert(name.to_owned());
     }
     assert!(lacking.is_empty(), "{lacking:#?}");
@@ -146,7 +247,10 @@ mod with_all_plugins {
 
     #[test]
     fn the_pages_of_every_shipped_sink_have_each_of_its_keys() {
-        assert_eq!(check_keys_of_built_sinks(), BTreeSet::from_iter(built_in_sinks()));
+        assert_eq!(
+            check_keys_of_built_sinks(),
+            BTreeSet::from_iter(built_in_sinks())
+        );
     }
 }
 

@@ -8,13 +8,13 @@ use weir_tests::host::says;
 use weir_tests::paths::root;
 use weir_tests::project::Project;
 
-const TABLE: &str = "[test]\nreads = *\n[lint-go]\nreads = *.go\n\
-                     [a]\nminutes = 10\npaths = a/*\n\
-                     [b]\nminutes = 20\npaths = b/*\nreads = a/*\n\
-                     [long]\nminutes = 100\nsetup = 100\n";
+const TABLE: &str = "[test]\nreads = *\n[lint-go]\nreads = *.go\n[a]\nminutes = 10\npaths = \
+                     a/*\n[b]\nminutes = 20\npaths = b/*\nreads = a/*\n[long]\nminutes = \
+                     100\nsetup = 100\n";
 /// The file `ignored/NAME` holds further commands of a suite.
-const MAKEFILE: &str = "test lint-go test-a test-b test-long:\n\
-                        \t@name=$(@:test-%=%); \"$$SCRIPT\" run $$name sh -c \"echo $$name >> ignored/ran; touch ignored/$$name; . ignored/$$name\"\n";
+const MAKEFILE: &str = "test lint-go test-a test-b test-long:\n\t@name=$(@:test-%=%); \
+                        \"$$SCRIPT\" run $$name sh -c \"echo $$name >> ignored/ran; touch \
+                        ignored/$$name; . ignored/$$name\"\n";
 
 struct Repository {
     project: Project,
@@ -24,10 +24,19 @@ struct Repository {
 impl Repository {
     fn new() -> Self {
         let project = Project::default();
-        for (name, text) in [("table", TABLE), ("Makefile", MAKEFILE), (".gitignore", "ignored"), ("a/x", ""), ("b/x", "")] {
+        for (name, text) in [
+            ("table", TABLE),
+            ("Makefile", MAKEFILE),
+            (".gitignore", "ignored"),
+            ("a/x", ""),
+            ("b/x", ""),
+        ] {
             project.write(name, text);
         }
-        let mut repository = Self { project, commits: 0 };
+        let mut repository = Self {
+            project,
+            commits: 0,
+        };
         repository.commit("shared");
         repository
     }
@@ -48,16 +57,31 @@ impl Repository {
             .env_remove("ONLY")
             .env_remove("WEIR_TEST_BINARIES")
             .env_remove("MAKEFLAGS");
-        shell.env("SCRIPT", root().join("scripts/stamps.py")).env("WEIR_STAMPS", "ignored/stamps").env("WEIR_TEST_SUITES", "table");
-        shell.env("GIT_CONFIG_GLOBAL", "/dev/null").output().unwrap()
+        shell
+            .env("SCRIPT", root().join("scripts/stamps.py"))
+            .env("WEIR_STAMPS", "ignored/stamps")
+            .env("WEIR_TEST_SUITES", "table");
+        shell
+            .env("GIT_CONFIG_GLOBAL", "/dev/null")
+            .output()
+            .unwrap()
     }
 
     /// Changes a file in a commit of its own.
     fn commit(&mut self, file: &str) {
         self.commits += 1;
         self.project.write(file, self.commits.to_string());
-        let date = format!("GIT_COMMITTER_DATE='{} +0000'", 1_700_000_000 + self.commits);
-        assert!(self.shell(&format!("git init; git add -A; {date} git -c user.name=tests -c user.email= commit -m x")).status.success());
+        let date = format!(
+            "GIT_COMMITTER_DATE='{} +0000'",
+            1_700_000_000 + self.commits
+        );
+        assert!(
+            self.shell(&format!(
+                "git init; git add -A; {date} git -c user.name=tests -c user.email= commit -m x"
+            ))
+            .status
+            .success()
+        );
     }
 
     fn order(&self, order: &str) -> Output {
@@ -68,7 +92,10 @@ impl Repository {
     /// The suites that an order runs, in their order.
     fn runs(&self, order: &str) -> String {
         self.order(order);
-        fs::read_to_string(self.project.join("ignored/ran")).unwrap().trim().replace('\n', " ")
+        fs::read_to_string(self.project.join("ignored/ran"))
+            .unwrap()
+            .trim()
+            .replace('\n', " ")
     }
 
     /// The targets that `make release-check` names.
@@ -76,12 +103,19 @@ impl Repository {
         let output = self.order("check");
         let message = String::from_utf8(output.stderr).unwrap();
         assert_eq!(output.status.success(), message.is_empty(), "{message}");
-        message.lines().next().unwrap_or_default().replace("stamps: not passed on this tree: ", "")
+        message
+            .lines()
+            .next()
+            .unwrap_or_default()
+            .replace("stamps: not passed on this tree: ", "")
     }
 
     fn set_pace(&self, pace: f64) {
         for name in ["a", "b", "long"].map(|suite| format!("ignored/stamps/{suite}")) {
-            let mut stamp: Value = fs::read_to_string(self.project.join(&name)).unwrap().parse().unwrap();
+            let mut stamp: Value = fs::read_to_string(self.project.join(&name))
+                .unwrap()
+                .parse()
+                .unwrap();
             stamp["pace"] = pace.into();
             self.project.write(&name, stamp.to_string());
         }
@@ -131,7 +165,10 @@ fn a_suite_that_does_not_fit_on_this_machine_is_named() {
     repository.set_pace(3.0);
     let output = repository.order(&within(25));
     assert!(output.status.success());
-    says(&String::from_utf8(output.stdout).unwrap(), &["left out for lack of time: test-a test-b test-long"]);
+    says(
+        &String::from_utf8(output.stdout).unwrap(),
+        &["left out for lack of time: test-a test-b test-long"],
+    );
     repository.set_pace(1.0);
     assert_eq!(repository.runs(&within(15)), "a");
 }
@@ -139,8 +176,13 @@ fn a_suite_that_does_not_fit_on_this_machine_is_named() {
 #[test]
 fn a_first_run_also_counts_its_installs() {
     let repository = Repository::new();
-    repository.project.write("table", &TABLE[TABLE.find("[long]").unwrap()..]);
-    assert_eq!([150, 250].map(|minutes| repository.runs(&within(minutes))), ["", "long"]);
+    repository
+        .project
+        .write("table", &TABLE[TABLE.find("[long]").unwrap()..]);
+    assert_eq!(
+        [150, 250].map(|minutes| repository.runs(&within(minutes))),
+        ["", "long"]
+    );
 }
 
 #[test]
@@ -151,7 +193,10 @@ fn a_failed_suite_runs_whatever_the_budget_until_it_passes() {
     assert!(!repository.order(&within(0)).status.success());
     assert_eq!(repository.missing(), "test-long");
     repository.project.write("ignored/long", "");
-    assert_eq!([0, 0].map(|minutes| repository.runs(&within(minutes))), ["long", ""]);
+    assert_eq!(
+        [0, 0].map(|minutes| repository.runs(&within(minutes))),
+        ["long", ""]
+    );
 }
 
 #[test]
@@ -162,16 +207,29 @@ fn the_run_of_all_goes_on_where_it_stopped() {
     assert_eq!(repository.runs("lints"), "lint-go");
     assert!(!repository.order("all").status.success());
     repository.shell("rm ignored/a ignored/b");
-    assert_eq!((repository.runs("all"), repository.missing()), ("a b".to_owned(), String::new()));
+    assert_eq!(
+        (repository.runs("all"), repository.missing()),
+        ("a b".to_owned(), String::new())
+    );
 }
 
 #[test]
 fn a_part_of_a_suite_or_a_run_beside_an_edit_counts_for_nothing() {
     let mut repository = Repository::tested();
     repository.commit("b/x");
-    assert!(repository.shell("make test; make test-b ONLY=some; make test-b WEIR_TEST_BINARIES=other").status.success());
+    assert!(
+        repository
+            .shell("make test; make test-b ONLY=some; make test-b WEIR_TEST_BINARIES=other")
+            .status
+            .success()
+    );
     assert_eq!(repository.missing(), "test-b");
     repository.project.write("ignored/b", "echo edited > b/x");
-    assert!(repository.shell("make test-b; git reset --hard").status.success());
+    assert!(
+        repository
+            .shell("make test-b; git reset --hard")
+            .status
+            .success()
+    );
     assert_eq!(repository.missing(), "test-b");
 }

@@ -1,5 +1,5 @@
-//! Every test belongs to a command. `make test` runs `scripts/suites.py check` on the real tests; here it
-//! meets planted mistakes.
+//! Every test belongs to a command. `make test` runs `scripts/suites.py check` on the real tests;
+//! here it meets planted mistakes.
 
 use std::fs;
 
@@ -12,26 +12,59 @@ use weir_tests::script::script;
 fn check(table: &str, commands: &str) -> Result<(), String> {
     let (project, mut check) = (Project::default(), script("suites.py"));
     let in_place_of_cargo = r#"while [ "$1" != -- ]; do shift; done; shift; exec "$0" "$@""#;
-    check.args(["check", "sh", "-c", in_place_of_cargo]).arg(std::env::current_exe().unwrap());
-    let output = check.env("WEIR_TEST_SUITES", project.write("table", table)).env("WEIR_TEST_COMMANDS", commands).output().unwrap();
-    if output.status.success() { Ok(()) } else { Err(String::from_utf8(output.stderr).unwrap()) }
+    check
+        .args(["check", "sh", "-c", in_place_of_cargo])
+        .arg(std::env::current_exe().unwrap());
+    let output = check
+        .env("WEIR_TEST_SUITES", project.write("table", table))
+        .env("WEIR_TEST_COMMANDS", commands)
+        .output()
+        .unwrap();
+    if output.status.success() {
+        Ok(())
+    } else {
+        Err(String::from_utf8(output.stderr).unwrap())
+    }
 }
 
 #[test]
 fn a_test_without_a_command_and_a_line_that_claims_too_few_or_too_many_are_found() {
     let table = "[one]\ngolden::suites::a_test_without\n[other]\n*::suites::\n";
     assert_eq!(check(table, "one other"), Ok(()));
-    says(&check(table, "other").unwrap_err(), &["no command runs golden::suites::a_test_without"]);
-    says(&check(table, "one one other").unwrap_err(), &["several commands run golden::suites::a_test_without"]);
-    says(&check("[one]\ngolden::renamed::\ngolden::suite\n", "one").unwrap_err(), &["renamed::` claims 0", "suite` claims 2"]);
+    says(
+        &check(table, "other").unwrap_err(),
+        &["no command runs golden::suites::a_test_without"],
+    );
+    says(
+        &check(table, "one one other").unwrap_err(),
+        &["several commands run golden::suites::a_test_without"],
+    );
+    says(
+        &check("[one]\ngolden::renamed::\ngolden::suite\n", "one").unwrap_err(),
+        &["renamed::` claims 0", "suite` claims 2"],
+    );
 }
 
 #[test]
 fn the_crates_that_no_command_tests_have_no_tests() {
-    let untested = ["plugins/vrl", "tests/bench/native-vrl", "tests/fuzz", "tests/guests", "tests/src/bin", "host/http"];
+    let untested = [
+        "plugins/vrl",
+        "tests/bench/native-vrl",
+        "tests/fuzz",
+        "tests/guests",
+        "tests/src/bin",
+        "host/http",
+    ];
     let mut files = super::manual::files();
-    files.retain(|file| untested.iter().any(|folder| file.starts_with(root().join(folder))));
+    files.retain(|file| {
+        untested
+            .iter()
+            .any(|folder| file.starts_with(root().join(folder)))
+    });
     assert!(!files.is_empty());
-    files.retain(|file| fs::read_to_string(file).is_ok_and(|text| text.contains("#[test]") || text.contains("#[tokio::test")));
+    files.retain(|file| {
+        fs::read_to_string(file)
+            .is_ok_and(|text| text.contains("#[test]") || text.contains("#[tokio::test"))
+    });
     assert!(files.is_empty(), "{files:?}");
 }

@@ -23,14 +23,28 @@ fn wit() -> PathBuf {
 
 #[test]
 fn every_version_of_a_contract_is_the_one_that_was_written_down() {
-    let folders: Vec<PathBuf> = entries(&wit()).iter().filter(|path| path.is_dir()).flat_map(|package| entries(package)).collect();
-    let sinks = weir_engine::SUPPORTED_CONTRACTS.iter().map(|version| format!("sink/since-v{version}"));
+    let folders: Vec<PathBuf> = entries(&wit())
+        .iter()
+        .filter(|path| path.is_dir())
+        .flat_map(|package| entries(package))
+        .collect();
+    let sinks = weir_engine::SUPPORTED_CONTRACTS
+        .iter()
+        .map(|version| format!("sink/since-v{version}"));
     for known in sinks.chain(RELEASED.map(String::from)) {
-        assert!(folders.contains(&wit().join(&known)), "wit/{known} is missing");
+        assert!(
+            folders.contains(&wit().join(&known)),
+            "wit/{known} is missing"
+        );
     }
     for folder in folders {
-        let bless = std::env::var_os("BLESS").is_some() && !RELEASED.iter().any(|released| folder.ends_with(released));
-        assert!(is_unchanged(&folder, bless), "{} changed. Put the change into a new version, and run `make bless`", folder.display());
+        let bless = std::env::var_os("BLESS").is_some()
+            && !RELEASED.iter().any(|released| folder.ends_with(released));
+        assert!(
+            is_unchanged(&folder, bless),
+            "{} changed. Put the change into a new version, and run `make bless`",
+            folder.display()
+        );
     }
 }
 
@@ -48,13 +62,22 @@ fn blessing_does_not_hide_an_edit() {
 #[test]
 fn the_earlier_paths_of_the_sink_contract_still_lead_to_it() {
     for version in ["since-v0.1.0", "since-v0.2.0"] {
-        assert_eq!(wit().join(version).canonicalize().unwrap(), wit().join("sink").join(version).canonicalize().unwrap());
+        assert_eq!(
+            wit().join(version).canonicalize().unwrap(),
+            wit().join("sink").join(version).canonicalize().unwrap()
+        );
     }
 }
 
 /// Compares a folder with its list of hashes. `bless` writes the list only if there is none.
 fn is_unchanged(folder: &Path, bless: bool) -> bool {
-    let line = |file: &PathBuf| format!("{} {}\n", Hash::of(&fs::read(file).unwrap()), file.strip_prefix(folder).unwrap().display());
+    let line = |file: &PathBuf| {
+        format!(
+            "{} {}\n",
+            Hash::of(&fs::read(file).unwrap()),
+            file.strip_prefix(folder).unwrap().display()
+        )
+    };
     let hashes: String = wit_files(folder).iter().map(line).collect();
     let list = folder.join("hashes.txt");
     if bless && !list.exists() {
@@ -64,13 +87,25 @@ fn is_unchanged(folder: &Path, bless: bool) -> bool {
 }
 
 fn wit_files(folder: &Path) -> Vec<PathBuf> {
-    let files = entries(folder).into_iter().flat_map(|path| if path.is_dir() { wit_files(&path) } else { vec![path] });
-    files.filter(|path| path.extension().is_some_and(|extension| extension == "wit")).collect()
+    let files = entries(folder).into_iter().flat_map(|path| {
+        if path.is_dir() {
+            wit_files(&path)
+        } else {
+            vec![path]
+        }
+    });
+    files
+        .filter(|path| path.extension().is_some_and(|extension| extension == "wit"))
+        .collect()
 }
 
 /// Sorted, and without links.
 fn entries(folder: &Path) -> Vec<PathBuf> {
-    let mut paths: Vec<_> = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).filter(|path| !path.is_symlink()).collect();
+    let mut paths: Vec<_> = fs::read_dir(folder)
+        .unwrap()
+        .map(|entry| entry.unwrap().path())
+        .filter(|path| !path.is_symlink())
+        .collect();
     paths.sort();
     paths
 }

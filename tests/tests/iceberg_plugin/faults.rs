@@ -17,48 +17,97 @@ async fn with_a_held_request() -> (Rig<Table>, Seen, Mock) {
     let held = Arc::new(OnceLock::new());
     let kept = held.clone();
     let (table, proxy) = notes().behind(move |table, request| {
-        Some(if is_commit(request) && kept.set(request.clone()).is_ok() { answer(504, "") } else { table.catalog.forward(request) })
+        Some(if is_commit(request) && kept.set(request.clone()).is_ok() {
+            answer(504, "")
+        } else {
+            table.catalog.forward(request)
+        })
     });
     let rig = Rig::prepared(table).await;
-    assert_eq!(rig.try_commit().await.unwrap_err().code(), codes::PLUGIN_UNAVAILABLE);
+    assert_eq!(
+        rig.try_commit().await.unwrap_err().code(),
+        codes::PLUGIN_UNAVAILABLE
+    );
     (rig, held.get().unwrap().clone(), proxy)
 }
 
 /// apache/iceberg#2808, ClickHouse/ClickHouse#115390.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_commit_whose_answer_is_lost_counts_once() {
-    let (table, _proxy) = notes().behind(|table, request| Some(table.catalog.forward(request)).filter(|_| !is_commit(request)));
+    let (table, _proxy) = notes().behind(|table, request| {
+        Some(table.catalog.forward(request)).filter(|_| !is_commit(request))
+    });
     let rig = Rig::prepared(table).await;
-    assert_eq!(rig.try_commit().await.unwrap_err().code(), codes::PLUGIN_UNAVAILABLE);
-    assert_eq!((rig.commit().await, rig.agreed_ids(0)), (AlreadyCommitted, vec![1, 2]));
+    assert_eq!(
+        rig.try_commit().await.unwrap_err().code(),
+        codes::PLUGIN_UNAVAILABLE
+    );
+    assert_eq!(
+        (rig.commit().await, rig.agreed_ids(0)),
+        (AlreadyCommitted, vec![1, 2])
+    );
 }
 
 /// redpanda-data/connect#4591.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_request_that_a_proxy_sends_twice_counts_once() {
-    let (table, _proxy) = notes().behind(|table, request| [(); 2].map(|()| table.catalog.forward(request)).into_iter().nth(1));
+    let (table, _proxy) = notes().behind(|table, request| {
+        [(); 2]
+            .map(|()| table.catalog.forward(request))
+            .into_iter()
+            .nth(1)
+    });
     let rig = Rig::prepared(table).await;
-    assert_eq!((rig.commit().await, rig.agreed_ids(0)), (AlreadyCommitted, vec![1, 2]));
+    assert_eq!(
+        (rig.commit().await, rig.agreed_ids(0)),
+        (AlreadyCommitted, vec![1, 2])
+    );
 }
 
 /// apache/iceberg#13763.
 #[tokio::test(flavor = "multi_thread")]
 async fn one_of_four_instances_commits_a_handle() {
     let rig = Rig::prepared(notes()).await;
-    let verdicts = <[_; 4]>::from(tokio::join!(rig.commit(), rig.commit(), rig.commit(), rig.commit()));
-    assert_eq!((verdicts.iter().filter(|verdict| **verdict == AlreadyCommitted).count(), rig.agreed_ids(0)), (3, vec![1, 2]));
+    let verdicts = <[_; 4]>::from(tokio::join!(
+        rig.commit(),
+        rig.commit(),
+        rig.commit(),
+        rig.commit()
+    ));
+    assert_eq!(
+        (
+            verdicts
+                .iter()
+                .filter(|verdict| **verdict == AlreadyCommitted)
+                .count(),
+            rig.agreed_ids(0)
+        ),
+        (3, vec![1, 2])
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_held_request_fails_after_a_commit_a_loss_or_an_abort() {
-    for (end, verdict, rows) in [("commit", Committed, 2), ("loss", Lost, 0), ("abort", Lost, 0)] {
+    for (end, verdict, rows) in [
+        ("commit", Committed, 2),
+        ("loss", Lost, 0),
+        ("abort", Lost, 0),
+    ] {
         let (rig, held, _proxy) = with_a_held_request().await;
         match end {
             "loss" => rig.catalog.bucket.delete(&rig.files()[0]),
             "abort" => assert!(rig.abort().await && rig.catalog.forward(&held).status == 409),
             _ => {}
         }
-        assert_eq!((rig.commit().await, rig.catalog.forward(&held).status, rig.agreed_ids(0).len()), (verdict, 409, rows), "{end}");
+        assert_eq!(
+            (
+                rig.commit().await,
+                rig.catalog.forward(&held).status,
+                rig.agreed_ids(0).len()
+            ),
+            (verdict, 409, rows),
+            "{end}"
+        );
     }
 }
 
@@ -74,7 +123,10 @@ async fn another_writer_may_come_first_three_times_and_then_on_another_branch() 
         Some(table.catalog.forward(request))
     });
     let rig = Rig::prepared(table).await;
-    assert_eq!((rig.commit().await, rig.agreed_ids(0)), (Committed, vec![1, 2, 3, 4, 5]));
+    assert_eq!(
+        (rig.commit().await, rig.agreed_ids(0)),
+        (Committed, vec![1, 2, 3, 4, 5])
+    );
 }
 
 /// apache/inlong#8367, apache/iceberg#8806.
@@ -84,7 +136,10 @@ async fn a_commit_is_known_after_compaction_new_manifests_and_expiry() {
     rig.commit().await;
     rig.java("append/3 compact rewrite-manifests expire");
     assert!(!rig.metadata().to_string().contains(&rig.label));
-    assert_eq!((rig.commit().await, rig.abort().await), (AlreadyCommitted, false));
+    assert_eq!(
+        (rig.commit().await, rig.abort().await),
+        (AlreadyCommitted, false)
+    );
     append(&mut rig, 4).await;
     assert_eq!(rig.agreed_ids(0), [1, 2, 3, 4]);
 }
@@ -94,7 +149,14 @@ async fn rows_stay_away_after_a_rollback() {
     let (rig, held, _proxy) = with_a_held_request().await;
     assert_eq!(rig.commit().await, Committed);
     rig.java("roll-back");
-    assert_eq!((rig.catalog.forward(&held).status, rig.commit().await, rig.agreed_ids(0)), (409, AlreadyCommitted, vec![]));
+    assert_eq!(
+        (
+            rig.catalog.forward(&held).status,
+            rig.commit().await,
+            rig.agreed_ids(0)
+        ),
+        (409, AlreadyCommitted, vec![])
+    );
 }
 
 /// apache/storm#8950.
@@ -121,19 +183,30 @@ async fn without_its_mark_and_its_snapshot_a_transaction_is_unknown_and_keeps_it
         if later_epochs == 0 {
             rig.java(&format!("unset/{MARKS}"));
         }
-        assert_eq!((rig.commit().await, rig.abort().await), (AlreadyCommitted, false));
+        assert_eq!(
+            (rig.commit().await, rig.abort().await),
+            (AlreadyCommitted, false)
+        );
         rig.java("append/3 expire");
-        assert_eq!((rig.commit().await, rig.abort().await, rig.agreed_ids(0)), (Unknown, true, (1..4 + later_epochs).collect()));
+        assert_eq!(
+            (rig.commit().await, rig.abort().await, rig.agreed_ids(0)),
+            (Unknown, true, (1..4 + later_epochs).collect())
+        );
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn values_follow_their_field_through_a_rename_and_a_new_spec() {
     let mut rig = Rig::prepared(notes()).await;
-    rig.java(&format!("rename/note/title add/note bucket/id unset/{MARKS}"));
+    rig.java(&format!(
+        "rename/note/title add/note bucket/id unset/{MARKS}"
+    ));
     assert_eq!(rig.commit().await, Committed);
     append(&mut rig, 3).await;
-    assert_eq!((rig.agreed_ids(3), rig.rows().remove(0)), (vec![1, 2, 3], json!({ "id": 1, "title": "one" })));
+    assert_eq!(
+        (rig.agreed_ids(3), rig.rows().remove(0)),
+        (vec![1, 2, 3], json!({ "id": 1, "title": "one" }))
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -141,7 +214,13 @@ async fn a_commit_waits_for_a_missing_table_and_knows_nothing_of_its_replacement
     let rig = Rig::prepared(notes()).await;
     let fields = rig.metadata()["schemas"][0]["fields"].take();
     rig.ask("DELETE", &Value::Null);
-    assert_eq!(rig.try_commit().await.unwrap_err().code(), codes::PLUGIN_UNAVAILABLE);
+    assert_eq!(
+        rig.try_commit().await.unwrap_err().code(),
+        codes::PLUGIN_UNAVAILABLE
+    );
     rig.target.clone().create(&fields, &json!({}));
-    assert_eq!((rig.commit().await, rig.abort().await, rig.files().len()), (Unknown, true, 1));
+    assert_eq!(
+        (rig.commit().await, rig.abort().await, rig.files().len()),
+        (Unknown, true, 1)
+    );
 }

@@ -1,5 +1,5 @@
-//! The Iceberg sink against Iceberg's own catalog. A comment such as `apache/iceberg#2808` names the report of another
-//! tool whose situation the test repeats.
+//! The Iceberg sink against Iceberg's own catalog. A comment such as `apache/iceberg#2808` names
+//! the report of another tool whose situation the test repeats.
 
 mod access;
 mod faults;
@@ -26,7 +26,9 @@ fn notes() -> Table {
 
 fn notes_with(properties: &Value) -> Table {
     let fields = json!([{ "id": 1, "name": "id", "type": "long", "required": true }, { "id": 2, "name": "note", "type": "string", "required": false }]);
-    Catalog::shared().table(&json!({})).create(&fields, properties)
+    Catalog::shared()
+        .table(&json!({}))
+        .create(&fields, properties)
 }
 
 /// Whether it settles a transaction.

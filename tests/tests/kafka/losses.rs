@@ -16,13 +16,18 @@ const STOPPED: i32 = 5;
 
 /// Damages the end of a stopped broker's log. The broker drops that batch when it recovers.
 fn tear_last_batch(kafka: &Kafka, topic: &str) {
-    let file = std::fs::File::options().write(true).open(kafka.folder.join(format!("1/{topic}-0/{:020}.log", 0))).unwrap();
+    let file = std::fs::File::options()
+        .write(true)
+        .open(kafka.folder.join(format!("1/{topic}-0/{:020}.log", 0)))
+        .unwrap();
     file.set_len(file.metadata().unwrap().len() - 1).unwrap();
 }
 
 /// The key that the newest error asks for.
 fn remedy(log: &str) -> &str {
-    log.rsplit('`').find(|quoted| quoted.starts_with("abandon: [")).unwrap_or_else(|| panic!("{log}"))
+    log.rsplit('`')
+        .find(|quoted| quoted.starts_with("abandon: ["))
+        .unwrap_or_else(|| panic!("{log}"))
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -43,14 +48,26 @@ async fn retention_that_overtakes_the_position_stops_the_pipeline_each_time() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_beginning_of_a_partition_that_appears_while_running_is_decided_at_once() {
     let (kafka, pipe) = (Kafka::shared(), Pipe::new(Kafka::shared()));
-    let source = kafka.source(&format!("pattern: '{}.*', discover_every: 300ms", pipe.input));
-    let host = Host::start_to_crash(&pipe.config_of(&source, &pipe.sink(""), ""), "ledger.decide.after:2");
-    eventually("the first beginning is decided", async || !pipe.project.epochs("orders").is_empty()).await;
+    let source = kafka.source(&format!(
+        "pattern: '{}.*', discover_every: 300ms",
+        pipe.input
+    ));
+    let host = Host::start_to_crash(
+        &pipe.config_of(&source, &pipe.sink(""), ""),
+        "ledger.decide.after:2",
+    );
+    eventually("the first beginning is decided", async || {
+        !pipe.project.epochs("orders").is_empty()
+    })
+    .await;
     let later = kafka.create(&format!("{}-later", pipe.input), 1, &[]);
     assert_eq!(host.wait().await.code, None);
     kafka.write(&later, (0..5).map(Record::of));
     kafka.delete_before(&later, 3);
-    says(&pipe.run_as_configured(STOPPED).await, &["kafka-records-gone", &later]);
+    says(
+        &pipe.run_as_configured(STOPPED).await,
+        &["kafka-records-gone", &later],
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -63,7 +80,8 @@ async fn a_topic_that_was_deleted_and_made_again_stops_the_pipeline() {
     kafka.write(&kafka.create(&pipe.input, 1, &[]), (2..7).map(Record::of));
     says(&host.wait().await.log, &["kafka-topic-replaced"]);
     let log = pipe.run("", STOPPED).await;
-    pipe.run(&format!("start: latest, {}", remedy(&log)), 0).await;
+    pipe.run(&format!("start: latest, {}", remedy(&log)), 0)
+        .await;
     assert_eq!(pipe.numbers(), [0, 1, 2, 3, 4, 5, 6]);
 }
 
@@ -74,7 +92,10 @@ async fn an_outage_is_waited_for_and_a_truncated_log_is_noticed_by_source_and_si
     kafka.write(&pipe.input, (0..80).map(Record::of));
     kafka.write(&pipe.input, (80..100).map(Record::of));
     pipe.run("", 0).await;
-    let (mut whole, mut cut) = (Rig::prepared(Topic::new(&kafka)).await, Rig::new(Topic::new(&kafka)).await);
+    let (mut whole, mut cut) = (
+        Rig::prepared(Topic::new(&kafka)).await,
+        Rig::new(Topic::new(&kafka)).await,
+    );
     // Two batches. The first survives, and keeps the transaction open in the partition.
     cut.prepare(&["x".repeat(600_000).as_str(); 2]).await;
     whole.limits.call = Duration::from_secs(10);
@@ -86,15 +107,23 @@ async fn an_outage_is_waited_for_and_a_truncated_log_is_noticed_by_source_and_si
 
     kafka.kill(1);
     let failure = committer.commit(whole.permit()).await.unwrap_err();
-    assert!(matches!(&failure.problem, CommitProblem::Failed(error) if error.code() == codes::PLUGIN_UNAVAILABLE), "{failure:?}");
+    assert!(
+        matches!(&failure.problem, CommitProblem::Failed(error) if error.code() == codes::PLUGIN_UNAVAILABLE),
+        "{failure:?}"
+    );
     host.says("kafka-unavailable").await;
-    [&pipe.input, &cut.topic].iter().for_each(|topic| tear_last_batch(&kafka, topic));
+    [&pipe.input, &cut.topic]
+        .iter()
+        .for_each(|topic| tear_last_batch(&kafka, topic));
     kafka.restart(1);
     for topic in [&pipe.input, &cut.topic, &waiting.input] {
         kafka.write(topic, (100..150).map(Record::of));
     }
 
-    assert_eq!([whole.commit().await, cut.commit().await], [Verdict::Committed, Verdict::Lost]);
+    assert_eq!(
+        [whole.commit().await, cut.commit().await],
+        [Verdict::Committed, Verdict::Lost]
+    );
     assert_eq!(whole.visible(), RECORDS);
     waiting.shows(51).await;
     let log = pipe.run("", STOPPED).await;
@@ -117,21 +146,38 @@ async fn a_marker_that_is_missing_behind_a_complete_transaction_is_written_again
         ];
         let mut hidden = Rig::new(Topic::named(&kafka, older.topic.clone())).await;
         hidden.prepare(&["behind an open transaction"]).await;
-        let ends = [(&committed, true), (&aborted, false), (&swept, true), (&hidden, true)];
-        ends.iter().for_each(|(rig, commit)| kafka.end(&rig.label, *commit));
+        let ends = [
+            (&committed, true),
+            (&aborted, false),
+            (&swept, true),
+            (&hidden, true),
+        ];
+        ends.iter()
+            .for_each(|(rig, commit)| kafka.end(&rig.label, *commit));
         kafka.kill(1);
-        ends.iter().for_each(|(rig, _)| tear_last_batch(&kafka, &rig.topic));
+        ends.iter()
+            .for_each(|(rig, _)| tear_last_batch(&kafka, &rig.topic));
         kafka.restart(1);
         for (rig, _) in ends {
             kafka.write(&rig.topic, [Record::of("later")]);
             assert!(rig.state().starts_with("Complete") && rig.visible().is_empty());
         }
 
-        assert_eq!([committed.commit().await, hidden.commit().await, committed.commit().await], [Verdict::AlreadyCommitted; 3]);
+        assert_eq!(
+            [
+                committed.commit().await,
+                hidden.commit().await,
+                committed.commit().await
+            ],
+            [Verdict::AlreadyCommitted; 3]
+        );
         assert_eq!(aborted.commit().await, Verdict::Lost);
         assert!(aborted.abort().await && older.abort().await && !swept.abort().await);
         assert_eq!(aborted.commit().await, Verdict::Lost);
-        assert_eq!([committed.visible(), swept.visible()], [[RECORDS[0], RECORDS[1], "later"]; 2]);
+        assert_eq!(
+            [committed.visible(), swept.visible()],
+            [[RECORDS[0], RECORDS[1], "later"]; 2]
+        );
         assert_eq!(aborted.visible(), ["later"]);
         assert_eq!(hidden.visible(), ["behind an open transaction", "later"]);
     }

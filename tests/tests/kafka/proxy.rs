@@ -29,25 +29,61 @@ struct Proxy {
 }
 
 /// Returns the addresses to use instead of the brokers'.
-pub(crate) fn start(kafka: &Kafka, key: ApiKey, hook: impl FnOnce() -> bool + Send + 'static) -> Vec<String> {
-    listen(kafka, key, Some(Box::new(hook)), Box::new(|_| ()), Box::new(|_| ()))
+pub(crate) fn start(
+    kafka: &Kafka,
+    key: ApiKey,
+    hook: impl FnOnce() -> bool + Send + 'static,
+) -> Vec<String> {
+    listen(
+        kafka,
+        key,
+        Some(Box::new(hook)),
+        Box::new(|_| ()),
+        Box::new(|_| ()),
+    )
 }
 
 /// The same for a proxy that changes answers.
-pub(crate) fn editing(kafka: &Kafka, key: ApiKey, edit: impl Fn(&mut Vec<u8>) + Send + Sync + 'static) -> Vec<String> {
+pub(crate) fn editing(
+    kafka: &Kafka,
+    key: ApiKey,
+    edit: impl Fn(&mut Vec<u8>) + Send + Sync + 'static,
+) -> Vec<String> {
     listen(kafka, key, None, Box::new(|_| ()), Box::new(edit))
 }
 
 /// The same for a proxy that looks at requests, and may delay them.
-pub(crate) fn watching(kafka: &Kafka, key: ApiKey, watch: impl Fn(&[u8]) + Send + Sync + 'static) -> Vec<String> {
+pub(crate) fn watching(
+    kafka: &Kafka,
+    key: ApiKey,
+    watch: impl Fn(&[u8]) + Send + Sync + 'static,
+) -> Vec<String> {
     listen(kafka, key, None, Box::new(watch), Box::new(|_| ()))
 }
 
 fn listen(kafka: &Kafka, key: ApiKey, hook: Option<Hook>, watch: Watch, edit: Edit) -> Vec<String> {
-    let listeners: Vec<_> = kafka.brokers.iter().map(|broker| (broker.clone(), TcpListener::bind("127.0.0.1:0").unwrap())).collect();
-    let own: Vec<String> = listeners.iter().map(|(_, listener)| listener.local_addr().unwrap().to_string()).collect();
-    let addresses = kafka.brokers.iter().zip(&own).map(|(broker, own)| (on_the_wire(broker), on_the_wire(own))).collect();
-    let proxy = Arc::new(Proxy { key, hook: Mutex::new(hook), watch, edit, addresses });
+    let listeners: Vec<_> = kafka
+        .brokers
+        .iter()
+        .map(|broker| (broker.clone(), TcpListener::bind("127.0.0.1:0").unwrap()))
+        .collect();
+    let own: Vec<String> = listeners
+        .iter()
+        .map(|(_, listener)| listener.local_addr().unwrap().to_string())
+        .collect();
+    let addresses = kafka
+        .brokers
+        .iter()
+        .zip(&own)
+        .map(|(broker, own)| (on_the_wire(broker), on_the_wire(own)))
+        .collect();
+    let proxy = Arc::new(Proxy {
+        key,
+        hook: Mutex::new(hook),
+        watch,
+        edit,
+        addresses,
+    });
     for (broker, listener) in listeners {
         let proxy = proxy.clone();
         std::thread::spawn(move || {
@@ -62,7 +98,12 @@ fn listen(kafka: &Kafka, key: ApiKey, hook: Option<Hook>, watch: Watch, edit: Ed
 
 fn on_the_wire(address: &str) -> Vec<u8> {
     let Address { host, port } = address.parse().unwrap();
-    [&[host.len() as u8 + 1], host.as_bytes(), &u32::from(port).to_be_bytes()].concat()
+    [
+        &[host.len() as u8 + 1],
+        host.as_bytes(),
+        &u32::from(port).to_be_bytes(),
+    ]
+    .concat()
 }
 
 impl Proxy {

@@ -57,5 +57,11 @@ pub(crate) fn connect(rig: &mut Rig<Topic<'_>>, brokers: &[String]) {
 }
 
 fn granted(brokers: &[String]) -> Grants {
-    Grants { tcp: brokers.iter().map(|broker| broker.parse().unwrap()).collect(), ..Grants::default() }
+    Grants {
+        tcp: brokers
+            .iter()
+            .map(|broker| broker.parse().unwrap())
+            .collect(),
+        ..Grants::default()
+    }
 }

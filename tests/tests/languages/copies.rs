@@ -1,4 +1,5 @@
-//! Short sinks for changes, on real servers. Each passes `weir verify`, and keeps a copy equal through kills.
+//! Short sinks for changes, on real servers. Each passes `weir verify`, and keeps a copy equal
+//! through kills.
 
 use std::process::Command;
 
@@ -32,21 +33,44 @@ impl Example {
             output(script("mongodb.sh").args(["run", &server.address, &create.to_string()]));
         }
         let keys = |address: &str, table: &str| {
-            [json!({ "uri": format!("mongodb://{address}"), "database": "weir", "collection": table }), json!({ "tcp": [address] })]
+            [
+                json!({ "uri": format!("mongodb://{address}"), "database": "weir", "collection": table }),
+                json!({ "tcp": [address] }),
+            ]
         };
-        Self { source: "mongodb-go/sink.go", script: "mongodb.sh", server, keys, refused: json!({ "name": "refused" }) }
+        Self {
+            source: "mongodb-go/sink.go",
+            script: "mongodb.sh",
+            server,
+            keys,
+            refused: json!({ "name": "refused" }),
+        }
     }
 
     fn meilisearch() -> Self {
         let server = Served::start(script("meilisearch.sh").arg("serve"));
         for table in ["verified", "refusing"] {
             // The server then checks each `_geo`.
-            output(script("meilisearch.sh").args(["set", &server.address, table, r#"{"filterableAttributes":["_geo"]}"#]));
+            output(script("meilisearch.sh").args([
+                "set",
+                &server.address,
+                table,
+                r#"{"filterableAttributes":["_geo"]}"#,
+            ]));
         }
         let keys = |address: &str, table: &str| {
-            [json!({ "url": format!("http://{address}"), "api_key": "weir-test-master-key", "index": table }), json!({ "http": [address] })]
+            [
+                json!({ "url": format!("http://{address}"), "api_key": "weir-test-master-key", "index": table }),
+                json!({ "http": [address] }),
+            ]
         };
-        Self { source: "meilisearch-typescript/sink.ts", script: "meilisearch.sh", server, keys, refused: json!({ "_geo": "nowhere" }) }
+        Self {
+            source: "meilisearch-typescript/sink.ts",
+            script: "meilisearch.sh",
+            server,
+            keys,
+            refused: json!({ "_geo": "nowhere" }),
+        }
     }
 
     fn plugin(&self) -> &str {
@@ -61,7 +85,10 @@ impl Example {
 
     fn sink(&self, table: &str) -> String {
         let [config, grant] = self.keys(table);
-        format!("plugin: {}, config: {config}, grant: {grant}", self.plugin())
+        format!(
+            "plugin: {}, config: {config}, grant: {grant}",
+            self.plugin()
+        )
     }
 
     fn rows(&self, table: &str) -> String {
@@ -69,17 +96,47 @@ impl Example {
     }
 
     async fn passes_verify(&self) {
-        assert!(std::fs::read_to_string(paths::root().join("guest-examples").join(self.source)).unwrap().lines().count() < 60);
+        assert!(
+            std::fs::read_to_string(paths::root().join("guest-examples").join(self.source))
+                .unwrap()
+                .lines()
+                .count()
+                < 60
+        );
         let (project, [mut config, grant]) = (Project::default(), self.keys("verified"));
-        // The cases about memory write a hundred full batches, and each later `read` prints them all.
+        // The cases about memory write a hundred full batches, and each later `read` prints them
+        // all.
         config["batch"] = 100.into();
-        let read = json!([paths::root().join("scripts").join(self.script), "rows", self.server.address, "verified"]);
+        let read = json!([
+            paths::root().join("scripts").join(self.script),
+            "rows",
+            self.server.address,
+            "verified"
+        ]);
         let file = json!({ "config": config, "grant": grant, "types": { "id": "long key" }, "refused": self.refused, "read": read });
-        let (file, plugin) = (project.write("verify.yaml", file.to_string()), paths::guests().join(format!("{}.wasm", self.plugin())));
-        let run = verify(&[plugin.to_str().unwrap(), "--config", file.to_str().unwrap(), "--json"]).await;
-        assert_eq!((run.cases("failed"), run.code), (vec![], Some(0)), "{run:#?}");
+        let (file, plugin) = (
+            project.write("verify.yaml", file.to_string()),
+            paths::guests().join(format!("{}.wasm", self.plugin())),
+        );
+        let run = verify(&[
+            plugin.to_str().unwrap(),
+            "--config",
+            file.to_str().unwrap(),
+            "--json",
+        ])
+        .await;
+        assert_eq!(
+            (run.cases("failed"), run.code),
+            (vec![], Some(0)),
+            "{run:#?}"
+        );
         for kind in ["a-copy-", "a-record-that-the-target-refuses-"] {
-            assert!(run.cases("passed").iter().any(|case| case.starts_with(kind)), "{run:#?}");
+            assert!(
+                run.cases("passed")
+                    .iter()
+                    .any(|case| case.starts_with(kind)),
+                "{run:#?}"
+            );
         }
     }
 
@@ -88,32 +145,74 @@ impl Example {
         let (project, kafka) = (Project::default(), Kafka::shared());
         let topic = kafka.topic(3);
         let config = |follow: bool| {
-            let source = kafka.source(&format!("topics: [{topic}], format: json, changes: debezium, follow: {follow}"));
-            project.config(&paths::guests(), &copy::pipeline(&source, &self.sink("orders"), ""))
+            let source = kafka.source(&format!(
+                "topics: [{topic}], format: json, changes: debezium, follow: {follow}"
+            ));
+            project.config(
+                &paths::guests(),
+                &copy::pipeline(&source, &self.sink("orders"), ""),
+            )
         };
-        copy::stays_equal(KILLS, config, |changes| kafka.write(&topic, changes.iter().flat_map(events)), || self.rows("orders")).await;
+        copy::stays_equal(
+            KILLS,
+            config,
+            |changes| kafka.write(&topic, changes.iter().flat_map(events)),
+            || self.rows("orders"),
+        )
+        .await;
     }
 
     /// The earlier change of the refused one's key is in the same batch, and must reach the target.
     async fn keeps_the_change_before_a_refused_one(&self) {
         let project = Project::default();
-        let row = |id: i64, name: &str| Change { id, row: Some(json!({ "id": id, "name": name })) }.flat();
+        let row = |id: i64, name: &str| {
+            Change {
+                id,
+                row: Some(json!({ "id": id, "name": name })),
+            }
+            .flat()
+        };
         let mut refused = row(2, "third");
-        refused.as_object_mut().unwrap().extend(self.refused.as_object().unwrap().clone());
-        let changes = [row(1, "first"), row(2, "first"), row(2, "second"), Change { id: 1, row: None }.flat(), refused, row(3, "first")];
-        project.write("in.jsonl", String::from_iter(changes.iter().map(|change| format!("{change}\n"))));
-        let letters = "dead_letter: { plugin: file, config: { directory: ./rejected, prefix: orders } }";
+        refused
+            .as_object_mut()
+            .unwrap()
+            .extend(self.refused.as_object().unwrap().clone());
+        let changes = [
+            row(1, "first"),
+            row(2, "first"),
+            row(2, "second"),
+            Change { id: 1, row: None }.flat(),
+            refused,
+            row(3, "first"),
+        ];
+        project.write(
+            "in.jsonl",
+            String::from_iter(changes.iter().map(|change| format!("{change}\n"))),
+        );
+        let letters =
+            "dead_letter: { plugin: file, config: { directory: ./rejected, prefix: orders } }";
         project.folder("rejected");
         let source = "file: { path: in.jsonl, format: json, ordered: true, follow: false }";
-        project.config(&paths::guests(), &copy::pipeline(source, &self.sink("refusing"), letters));
+        project.config(
+            &paths::guests(),
+            &copy::pipeline(source, &self.sink("refusing"), letters),
+        );
         project.run(0).await;
 
-        let names = Vec::from_iter(copy::table(&self.rows("refusing")).into_iter().map(|(id, row)| (id, row["name"].clone())));
+        let names = Vec::from_iter(
+            copy::table(&self.rows("refusing"))
+                .into_iter()
+                .map(|(id, row)| (id, row["name"].clone())),
+        );
         assert_eq!(names, [(2, json!("second")), (3, json!("first"))]);
         let letters = letters::in_folder(&project.join("rejected"));
-        assert_eq!(Vec::from_iter(letters.iter().map(|letter| letter.value())), [changes[4].to_string().into_bytes()]);
+        assert_eq!(
+            Vec::from_iter(letters.iter().map(|letter| letter.value())),
+            [changes[4].to_string().into_bytes()]
+        );
         // A replay could undo a newer change.
-        let replay = weir_tests::host::weir(&project.join("weir.yaml"), &["replay", "orders"]).await;
+        let replay =
+            weir_tests::host::weir(&project.join("weir.yaml"), &["replay", "orders"]).await;
         assert_eq!(replay.code, Some(8), "{}{}", replay.stdout, replay.stderr);
     }
 }
@@ -127,13 +226,20 @@ fn events(Change { id, row }: &Change) -> Vec<Record> {
     };
     match row {
         Some(row) => vec![record(Some(json!({ "op": "u", "after": row })))],
-        None => vec![record(Some(json!({ "op": "d", "before": { "id": id } }))), record(None)],
+        None => vec![
+            record(Some(json!({ "op": "d", "before": { "id": id } }))),
+            record(None),
+        ],
     }
 }
 
 fn output(command: &mut Command) -> String {
     let output = command.output().unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    assert!(
+        output.status.success(),
+        "{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
     String::from_utf8(output.stdout).unwrap()
 }
 

@@ -1,4 +1,5 @@
-//! One pattern for each language, changes in each, and a deferred one where that builds fastest. `make soak` tries all.
+//! One pattern for each language, changes in each, and a deferred one where that builds fastest.
+//! `make soak` tries all.
 
 use weir_tests::languages::write_a_sink;
 

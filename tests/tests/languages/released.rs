@@ -10,7 +10,10 @@ async fn update_both(language: &str) -> Project {
     update_a_sink("0.3.0", language).await;
     let outside = update_a_sink("0.4.0", language).await;
     let (_, log) = load(&outside, language, "{\"id\":1,\"price\":2.5}\n", "").await;
-    says(&log, &["column id: long key", "column price: decimal(12,2)"]);
+    says(
+        &log,
+        &["column id: long key", "column price: decimal(12,2)"],
+    );
     outside
 }
 
@@ -20,9 +23,16 @@ async fn load(outside: &Project, language: &str, input: &str, keys: &str) -> (Pr
     project.write("in.json", input);
     project.folder("out");
     project.folder("refused");
-    let sink = format!("plugin: in-{language}, config: {{ directory: /out }}, grant: {{ folders: {{ /out: ./out }} }}, {keys}");
-    let source = "source: { file: { path: in.json, format: json } }, types: { id: long key, price: 'decimal(12,2)' }";
-    project.config(&outside.join(&format!("in-{language}/plugins")), &format!("p: {{ {source}, sinks: {{ out: {{ {sink} }} }} }}"));
+    let sink = format!(
+        "plugin: in-{language}, config: {{ directory: /out }}, grant: {{ folders: {{ /out: ./out \
+         }} }}, {keys}"
+    );
+    let source = "source: { file: { path: in.json, format: json } }, types: { id: long key, \
+                  price: 'decimal(12,2)' }";
+    project.config(
+        &outside.join(&format!("in-{language}/plugins")),
+        &format!("p: {{ {source}, sinks: {{ out: {{ {sink} }} }} }}"),
+    );
     let log = project.run(0).await;
     (project, log)
 }
@@ -49,7 +59,11 @@ async fn a_sink_in_rust_builds_unchanged() {
     // Its hint makes a record of each item, and its sign lets the host split the part.
     let list = r#"[{"id":1},{"id":2,"note":"refused"},{"id":3}]"#;
     let (project, log) = load(&outside, "rust", list, "set_aside: { folder: ./refused }").await;
-    let refused = Vec::from_iter(letters::in_folder(&project.join("refused")).iter().map(letters::Letter::value));
+    let refused = Vec::from_iter(
+        letters::in_folder(&project.join("refused"))
+            .iter()
+            .map(letters::Letter::value),
+    );
     assert_eq!(refused, [br#"{"id":2,"note":"refused"}"#], "{log}");
 }
 

@@ -16,7 +16,10 @@ pub(super) struct Gate {
 
 impl Gate {
     /// Holds back the first packet for which `holds` is true.
-    pub(super) fn new(server_port: &Value, holds: impl FnMut(&str) -> bool + Send + 'static) -> Self {
+    pub(super) fn new(
+        server_port: &Value,
+        holds: impl FnMut(&str) -> bool + Send + 'static,
+    ) -> Self {
         Self::start(server_port, false, holds)
     }
 
@@ -25,10 +28,21 @@ impl Gate {
         Self::start(server_port, true, |_| false)
     }
 
-    fn start(server_port: &Value, changes_id: bool, mut holds: impl FnMut(&str) -> bool + Send + 'static) -> Self {
-        let (listener, address) = (TcpListener::bind("127.0.0.1:0").unwrap(), format!("127.0.0.1:{server_port}"));
+    fn start(
+        server_port: &Value,
+        changes_id: bool,
+        mut holds: impl FnMut(&str) -> bool + Send + 'static,
+    ) -> Self {
+        let (listener, address) = (
+            TcpListener::bind("127.0.0.1:0").unwrap(),
+            format!("127.0.0.1:{server_port}"),
+        );
         let (is_holding, (open, opened)) = (Arc::new(AtomicBool::new(false)), mpsc::channel());
-        let gate = Self { port: listener.local_addr().unwrap().port().into(), is_holding: is_holding.clone(), _open: open };
+        let gate = Self {
+            port: listener.local_addr().unwrap().port().into(),
+            is_holding: is_holding.clone(),
+            _open: open,
+        };
         std::thread::spawn(move || -> io::Result<()> {
             let (mut client, mut server) = (listener.accept()?.0, TcpStream::connect(address)?);
             let mut greeting = packet(&mut server)?;
@@ -36,9 +50,15 @@ impl Gate {
             greeting[id + 2] ^= u8::from(changes_id);
             client.write_all(&greeting)?;
             let (mut from, mut to) = (server.try_clone()?, client.try_clone()?);
-            std::thread::spawn(move || io::copy(&mut from, &mut to).map(drop).and(to.shutdown(Shutdown::Both)));
+            std::thread::spawn(move || {
+                io::copy(&mut from, &mut to)
+                    .map(drop)
+                    .and(to.shutdown(Shutdown::Both))
+            });
             while let Ok(query) = packet(&mut client) {
-                if !is_holding.load(Ordering::SeqCst) && holds(&String::from_utf8_lossy(&query[4..])) {
+                if !is_holding.load(Ordering::SeqCst)
+                    && holds(&String::from_utf8_lossy(&query[4..]))
+                {
                     is_holding.store(true, Ordering::SeqCst);
                     opened.recv().unwrap_err();
                 }
@@ -58,6 +78,9 @@ impl Gate {
 fn packet(from: &mut TcpStream) -> io::Result<Vec<u8>> {
     let mut bytes = vec![0; 4];
     from.read_exact(&mut bytes)?;
-    bytes.resize(4 + u32::from_le_bytes([bytes[0], bytes[1], bytes[2], 0]) as usize, 0);
+    bytes.resize(
+        4 + u32::from_le_bytes([bytes[0], bytes[1], bytes[2], 0]) as usize,
+        0,
+    );
     from.read_exact(&mut bytes[4..]).map(|()| bytes)
 }

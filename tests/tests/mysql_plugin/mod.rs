@@ -1,5 +1,5 @@
-//! The MySQL sink against real MySQL and MariaDB servers. `WEIR_SOAK=1` makes the tests of kills and of
-//! bad rows large.
+//! The MySQL sink against real MySQL and MariaDB servers. `WEIR_SOAK=1` makes the tests of kills
+//! and of bad rows large.
 
 mod access;
 mod changes;

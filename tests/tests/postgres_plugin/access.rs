@@ -16,11 +16,22 @@ const SOURCE: &str = "generate: { records: 3000 }";
 async fn a_password_and_a_client_certificate_work_over_tls_and_each_mistake_is_named() {
     let db = Database::default();
     db.table("orders", ORDERS, "prepared");
-    db.trigger("before insert", "orders", "if new.id = 0 then assert (select ssl from pg_stat_ssl where pid = pg_backend_pid()); end if");
+    db.trigger(
+        "before insert",
+        "orders",
+        "if new.id = 0 then assert (select ssl from pg_stat_ssl where pid = pg_backend_pid()); \
+         end if",
+    );
     db.admin(&format!("create role client login in role {}", db.name));
     let authority = format!("ca_file: {}/ca.pem,", db.folder().display());
-    let certificate = format!("{authority} cert_file: {0}/client.pem, key_file: {0}/client.key,", db.folder().display());
-    let sink = |keys, files: &str| db.sink(keys).replace("grant: {", &format!("grant: {{ {files}"));
+    let certificate = format!(
+        "{authority} cert_file: {0}/client.pem, key_file: {0}/client.key,",
+        db.folder().display()
+    );
+    let sink = |keys, files: &str| {
+        db.sink(keys)
+            .replace("grant: {", &format!("grant: {{ {files}"))
+    };
     let by_password = json!({ "host": "localhost", "tls": true });
     let by_certificate = json!({ "host": "localhost", "tls": true, "user": "client" });
     for (keys, files) in [(&by_password, &authority), (&by_certificate, &certificate)] {
@@ -37,7 +48,10 @@ async fn a_password_and_a_client_certificate_work_over_tls_and_each_mistake_is_n
         (&by_certificate, &authority, "client certificate"),
         (&wrong, "", "password authentication failed"),
     ] {
-        says(&check(&sink(keys, files), false).await, &["plugin-refused", why]);
+        says(
+            &check(&sink(keys, files), false).await,
+            &["plugin-refused", why],
+        );
     }
 }
 
@@ -47,12 +61,26 @@ async fn md5_works_and_a_plain_password_is_sent_only_over_tls() {
     let db = Database::on(&server);
     let keys = db.table("orders", NOTES, "prepared");
     let plain = login(&db, "plain", &format!("in role {}", db.name));
-    std::fs::write(db.folder().join("pg_hba.conf"), format!("host all {plain} samehost password\nhost all all samehost md5\n")).unwrap();
+    std::fs::write(
+        db.folder().join("pg_hba.conf"),
+        format!("host all {plain} samehost password\nhost all all samehost md5\n"),
+    )
+    .unwrap();
     server.crash();
     db.recover(&mut server);
-    assert_eq!(Rig::prepared(Table::of(&db, &keys)).await.commit().await, Committed);
-    says(&check(&db.sink(&json!({ "user": plain })), false).await, &["plain-text password", "`tls: true`"]);
-    let mut rig = Rig::new(Table::of(&db, &json!({ "user": plain, "host": "localhost", "tls": true }))).await;
+    assert_eq!(
+        Rig::prepared(Table::of(&db, &keys)).await.commit().await,
+        Committed
+    );
+    says(
+        &check(&db.sink(&json!({ "user": plain })), false).await,
+        &["plain-text password", "`tls: true`"],
+    );
+    let mut rig = Rig::new(Table::of(
+        &db,
+        &json!({ "user": plain, "host": "localhost", "tls": true }),
+    ))
+    .await;
     rig.grants.ca_file = Some(db.folder().join("ca.pem"));
     rig.write(&RECORDS, &[]).await;
 }
@@ -68,7 +96,10 @@ async fn a_new_login_commits_for_a_dropped_one_if_both_have_the_same_role() {
         let mut rig = Rig::prepared(Table::of(&db, &keys)).await;
         db.admin(&format!("drop role {old}"));
         (rig.config["user"], rig.config["role"]) = (json!(new), json!(new));
-        assert_eq!(rig.try_commit().await.unwrap_err().target_code(), Some("42501"));
+        assert_eq!(
+            rig.try_commit().await.unwrap_err().target_code(),
+            Some("42501")
+        );
         rig.config["role"] = json!(db.name);
         assert_eq!(rig.commit().await, Committed);
         assert_eq!(rig.rows(), ROWS);
@@ -83,7 +114,14 @@ async fn pgbouncer_works_in_session_mode_and_is_refused_in_transaction_mode() {
     for mode in MODES {
         let (mut keys, project) = (db.table(mode, ORDERS, mode), Project::default());
         keys["port"] = json!(by_transaction);
-        says(&check(&db.sink(&keys), false).await, &["transaction mode", "loses the session's", "`pool_mode = session`"]);
+        says(
+            &check(&db.sink(&keys), false).await,
+            &[
+                "transaction mode",
+                "loses the session's",
+                "`pool_mode = session`",
+            ],
+        );
         keys["port"] = json!(by_session);
         project.quick_config(SOURCE, &db.sink(&keys), "");
         project.run(0).await;
@@ -92,5 +130,8 @@ async fn pgbouncer_works_in_session_mode_and_is_refused_in_transaction_mode() {
         assert!(rig.abort().await && writer.precommit().await.is_err());
         db.assert_exactly_once(mode, 3000).await;
     }
-    says(&check(&db.sink(&json!({ "port": by_session, "tls": true })), false).await, &["does not offer TLS"]);
+    says(
+        &check(&db.sink(&json!({ "port": by_session, "tls": true })), false).await,
+        &["does not offer TLS"],
+    );
 }

@@ -14,13 +14,24 @@ async fn a_wrong_table_name_and_a_read_only_role_are_named() {
     let db = Database::default();
     db.table("orders", NOTES, "prepared");
     let reader = login(&db, "reader", &format!("in role {}", db.name));
-    db.admin(&format!("alter role {reader} set default_transaction_read_only = on"));
+    db.admin(&format!(
+        "alter role {reader} set default_transaction_read_only = on"
+    ));
     for (keys, why) in [
-        (json!({ "table": "public.orders" }), "`schema: public, table: orders`"),
-        (json!({ "table": "Orders" }), "names are exact, so write `schema: public, table: orders`"),
+        (
+            json!({ "table": "public.orders" }),
+            "`schema: public, table: orders`",
+        ),
+        (
+            json!({ "table": "Orders" }),
+            "names are exact, so write `schema: public, table: orders`",
+        ),
         (json!({ "user": reader }), "default_transaction_read_only"),
     ] {
-        says(&check(&db.sink(&keys), false).await, &["plugin-refused", why]);
+        says(
+            &check(&db.sink(&keys), false).await,
+            &["plugin-refused", why],
+        );
     }
 }
 
@@ -29,23 +40,49 @@ async fn a_url_connects_and_is_refused_in_host_without_its_password() {
     let (db, project) = (Database::default(), project());
     db.table("orders", NOTES, "prepared");
     let address = db.config(&json!({})).1;
-    let url = format!("postgres://{0}:{1}@{address}/{0}?sslmode=disable&options=-c%20jit%3Doff", db.name, db.password);
-    let sink = |keys: &str| format!("plugin: postgres, config: {{ {keys}, table: orders }}, grant: {{ tcp: ['{address}'] }}");
-    project.quick_config("file: { path: input, format: json }", &sink(&format!("url: '{url}'")), "");
+    let url = format!(
+        "postgres://{0}:{1}@{address}/{0}?sslmode=disable&options=-c%20jit%3Doff",
+        db.name, db.password
+    );
+    let sink = |keys: &str| {
+        format!(
+            "plugin: postgres, config: {{ {keys}, table: orders }}, grant: {{ tcp: ['{address}'] \
+             }}"
+        )
+    };
+    project.quick_config(
+        "file: { path: input, format: json }",
+        &sink(&format!("url: '{url}'")),
+        "",
+    );
     project.run(0).await;
     assert_eq!(db.count("orders"), 2);
-    let said = check(&sink(&format!("host: '{url}', database: d, user: u")), false).await;
-    assert!(said.contains("connection URL into `url`") && !said.contains(&db.password), "{said}");
+    let said = check(
+        &sink(&format!("host: '{url}', database: d, user: u")),
+        false,
+    )
+    .await;
+    assert!(
+        said.contains("connection URL into `url`") && !said.contains(&db.password),
+        "{said}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_server_that_demands_tls_is_named() {
     let server = Server::start_with(&[PREPARED_SLOTS]);
     let db = Database::on(&server);
-    std::fs::write(db.folder().join("pg_hba.conf"), "hostssl all all samehost scram-sha-256\n").unwrap();
+    std::fs::write(
+        db.folder().join("pg_hba.conf"),
+        "hostssl all all samehost scram-sha-256\n",
+    )
+    .unwrap();
     let loaded = db.admin("select pg_conf_load_time()");
     db.admin("select pg_reload_conf()");
-    weir_tests::host::eventually("the server reloads", async || db.admin("select pg_conf_load_time()") != loaded).await;
+    weir_tests::host::eventually("the server reloads", async || {
+        db.admin("select pg_conf_load_time()") != loaded
+    })
+    .await;
     says(&check(&db.sink(&json!({})), false).await, &["`tls: true`"]);
 }
 
@@ -54,9 +91,19 @@ async fn publications_are_named_before_they_stop_a_commit_or_a_subscriber() {
     let db = Database::default();
     let keys = db.table("orders", NOTES, "upsert");
     db.admin("set client_min_messages = error; create publication everything for all tables");
-    says(&check(&db.sink(&keys), false).await, &["could fail for ever", "replica identity"]);
+    says(
+        &check(&db.sink(&keys), false).await,
+        &["could fail for ever", "replica identity"],
+    );
     db.sql("alter table orders replica identity full");
-    says(&check(&db.sink(&keys), true).await, &["publication everything", "staging table", "`mode: prepared`"]);
+    says(
+        &check(&db.sink(&keys), true).await,
+        &[
+            "publication everything",
+            "staging table",
+            "`mode: prepared`",
+        ],
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -64,8 +111,15 @@ async fn an_upsert_warns_where_its_records_have_no_order() {
     let (db, project) = (Database::default(), Project::default());
     let keys = db.table("orders", NOTES, "upsert");
     project.write("input", RECORDS[0].to_owned() + "\n");
-    project.quick_config("file: { path: 'input*', format: json }", &db.sink(&keys), "lanes: 2");
-    says(&project.run(0).await, &["\"public\".\"orders\"", "`ordered: true`"]);
+    project.quick_config(
+        "file: { path: 'input*', format: json }",
+        &db.sink(&keys),
+        "lanes: 2",
+    );
+    says(
+        &project.run(0).await,
+        &["\"public\".\"orders\"", "`ordered: true`"],
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -73,14 +127,24 @@ async fn the_schema_of_the_labels_hides_no_table_from_the_triggers_of_a_role_nam
     let db = Database::default();
     let mut keys = db.table("orders", NOTES, "prepared");
     db.sql("create table labels (name text)");
-    db.trigger("before insert", "orders", "insert into labels (name) values (new.note)");
+    db.trigger(
+        "before insert",
+        "orders",
+        "insert into labels (name) values (new.note)",
+    );
     // The server's superuser has that name.
     let password = db.url.split([':', '@']).nth(2).unwrap();
     (keys["user"], keys["password"]) = (json!("weir"), json!(password));
     let mut rig = Rig::new(Table::of(&db, &keys)).await;
     rig.write(&RECORDS, &[]).await;
-    assert_eq!((rig.rows(), db.count("public.labels")), (ROWS.map(String::from).into(), 2));
-    says(&check(&db.sink(&keys), true).await, &["ALTER ROLE weir SET search_path"]);
+    assert_eq!(
+        (rig.rows(), db.count("public.labels")),
+        (ROWS.map(String::from).into(), 2)
+    );
+    says(
+        &check(&db.sink(&keys), true).await,
+        &["ALTER ROLE weir SET search_path"],
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

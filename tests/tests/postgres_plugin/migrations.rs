@@ -30,10 +30,24 @@ pub(crate) async fn decided_rows_follow_migrations(db: &Database) {
     for mode in ["staged", "upsert"] {
         for (number, (migration, rows)) in [
             ("alter table T drop note", ["(1)", "(2)"]),
-            ("alter table T rename note to old; alter table T add note text default 'new'", ["(1,one,new)", "(2,two,new)"]),
-            ("alter table T add size int not null default 7; alter table T alter size drop default", ["(1,one,7)", "(2,two,7)"]),
-            ("alter table T alter id type numeric(5,1), alter note type word using note::word", ["(1.0,one)", "(2.0,two)"]),
-            ("alter table T rename id to code; alter table T add id int generated always as (code) stored", ["(1,one,1)", "(2,two,2)"]),
+            (
+                "alter table T rename note to old; alter table T add note text default 'new'",
+                ["(1,one,new)", "(2,two,new)"],
+            ),
+            (
+                "alter table T add size int not null default 7; alter table T alter size drop \
+                 default",
+                ["(1,one,7)", "(2,two,7)"],
+            ),
+            (
+                "alter table T alter id type numeric(5,1), alter note type word using note::word",
+                ["(1.0,one)", "(2.0,two)"],
+            ),
+            (
+                "alter table T rename id to code; alter table T add id int generated always as \
+                 (code) stored",
+                ["(1,one,1)", "(2,two,2)"],
+            ),
         ]
         .into_iter()
         .enumerate()
@@ -60,7 +74,11 @@ async fn a_precommit_meets_the_migration_that_waited_for_it_before_the_decision(
     .enumerate()
     {
         let table = format!("orders_{number}");
-        let mut rig = Rig::new(Table::of(&db, &db.table(&table, NOTES, MODES[1 + number % 2]))).await;
+        let mut rig = Rig::new(Table::of(
+            &db,
+            &db.table(&table, NOTES, MODES[1 + number % 2]),
+        ))
+        .await;
         let mut writer = rig.begin().await.unwrap();
         writer.invoke(&bare(&RECORDS)).await.unwrap();
         let migration = start(&db, &format!("alter table {table} {change}")).await;
@@ -74,7 +92,10 @@ async fn a_precommit_meets_the_migration_that_waited_for_it_before_the_decision(
             assert_eq!((db.count(&table), rig.commit().await), (0, Committed));
         }
         migration.join().unwrap();
-        assert_eq!((db.count(&table), db.unfinished()), (if refusal.is_some() { 0 } else { 2 }, 0));
+        assert_eq!(
+            (db.count(&table), db.unfinished()),
+            (if refusal.is_some() { 0 } else { 2 }, 0)
+        );
     }
 }
 
@@ -83,7 +104,10 @@ async fn a_second_lane_makes_way_for_a_migration_that_waits_for_the_first() {
     let db = Database::default();
     for mode in MODES {
         let keys = db.table(mode, NOTES, mode);
-        let (first, mut second) = (Rig::new(Table::of(&db, &keys)).await, Rig::new(Table::of(&db, &keys)).await);
+        let (first, mut second) = (
+            Rig::new(Table::of(&db, &keys)).await,
+            Rig::new(Table::of(&db, &keys)).await,
+        );
         let (open, idle) = (first.begin().await.unwrap(), second.writer().await);
         let migration = start(&db, &format!("alter table {mode} alter id type bigint")).await;
         let error = idle.begin(second.transaction()).await.err().unwrap();
@@ -100,12 +124,21 @@ async fn a_second_lane_makes_way_for_a_migration_that_waits_for_the_first() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_transaction_locks_only_the_partitions_that_it_writes() {
     let db = Database::default();
-    let parts: String = (0..30).map(|id| format!("create table part_{id} partition of orders for values in ({id});")).collect();
-    db.sql(&format!("create table orders ({NOTES}) partition by list (id); {parts} create table others partition of orders default"));
-    let locked = "pg_locks join pg_class on oid = relation where relname like 'part%' \
-                  and database = (select oid from pg_database where datname = current_database())";
+    let parts: String = (0..30)
+        .map(|id| format!("create table part_{id} partition of orders for values in ({id});"))
+        .collect();
+    db.sql(&format!(
+        "create table orders ({NOTES}) partition by list (id); {parts} create table others \
+         partition of orders default"
+    ));
+    let locked = "pg_locks join pg_class on oid = relation where relname like 'part%' and \
+                  database = (select oid from pg_database where datname = current_database())";
     for (mode, locks) in [("prepared", 2), ("staged", 0)] {
-        let mut writer = Rig::new(Table::of(&db, &json!({ "mode": mode }))).await.begin().await.unwrap();
+        let mut writer = Rig::new(Table::of(&db, &json!({ "mode": mode })))
+            .await
+            .begin()
+            .await
+            .unwrap();
         writer.invoke(&bare(&RECORDS)).await.unwrap();
         assert_eq!(db.count(locked), locks);
         writer.close().await.unwrap();

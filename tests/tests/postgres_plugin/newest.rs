@@ -1,4 +1,5 @@
-//! The newest PostgreSQL, with pgvector. `WEIR_TEST_NEWEST_POSTGRES=1` runs all other tests on it, too.
+//! The newest PostgreSQL, with pgvector. `WEIR_TEST_NEWEST_POSTGRES=1` runs all other tests on it,
+//! too.
 
 use std::sync::LazyLock;
 
@@ -13,9 +14,13 @@ use crate::postgres_plugin::target::{NOTES, Table};
 use crate::postgres_plugin::{defaults, migrations, refused_rows, values};
 
 fn database() -> Database {
-    static SERVER: LazyLock<Server> = LazyLock::new(|| Server::start_with(&["--newest", PREPARED_SLOTS]));
+    static SERVER: LazyLock<Server> =
+        LazyLock::new(|| Server::start_with(&["--newest", PREPARED_SLOTS]));
     let db = Database::on(&SERVER);
-    assert_eq!(db.admin("select current_setting('server_version_num')::int >= 180000"), ["t"]);
+    assert_eq!(
+        db.admin("select current_setting('server_version_num')::int >= 180000"),
+        ["t"]
+    );
     db
 }
 
@@ -30,18 +35,41 @@ async fn values_defaults_and_migrations_work_as_in_older_versions() {
 #[tokio::test(flavor = "multi_thread")]
 async fn its_new_constraints_are_met_before_the_decision() {
     let db = database();
-    let virtual_column = format!("{NOTES}, other int generated always as (nullif(id, 1)) virtual not null");
-    Rig::new(Table::of(&db, &db.table("orders", &virtual_column, "upsert"))).await.write(&RECORDS, &[(0, "23502")]).await;
+    let virtual_column =
+        format!("{NOTES}, other int generated always as (nullif(id, 1)) virtual not null");
+    Rig::new(Table::of(
+        &db,
+        &db.table("orders", &virtual_column, "upsert"),
+    ))
+    .await
+    .write(&RECORDS, &[(0, "23502")])
+    .await;
     db.sql(
         "create table periods (id int4range, at daterange, primary key (id, at without overlaps));
-         create table loose (id int primary key, note text, old text default 'x'); insert into loose values (1, '', null);
+         create table loose (id int primary key, note text, old text default 'x'); insert into \
+         loose values (1, '', null);
          alter table loose add not null old not valid",
     );
     for (keys, why) in [
-        (json!({ "table": "periods", "mode": "upsert", "key": ["id", "at"] }), "WITHOUT OVERLAPS"),
-        (json!({ "table": "loose", "mode": "upsert", "key": ["id"], "omit": ["old"] }), "NOT VALID"),
+        (
+            json!({ "table": "periods", "mode": "upsert", "key": ["id", "at"] }),
+            "WITHOUT OVERLAPS",
+        ),
+        (
+            json!({ "table": "loose", "mode": "upsert", "key": ["id"], "omit": ["old"] }),
+            "NOT VALID",
+        ),
     ] {
-        says(Rig::new(Table::of(&db, &keys)).await.begin().await.err().unwrap().message(), &["could fail for ever", why]);
+        says(
+            Rig::new(Table::of(&db, &keys))
+                .await
+                .begin()
+                .await
+                .err()
+                .unwrap()
+                .message(),
+            &["could fail for ever", why],
+        );
     }
 }
 
@@ -49,13 +77,33 @@ async fn its_new_constraints_are_met_before_the_decision() {
 async fn lists_fill_vectors_and_an_extension_tells_whether_it_has_an_empty_value() {
     let db = database();
     db.admin("create extension vector; create extension hstore");
-    let mut keys = db.table("orders", "id int, embedding vector(2), tags hstore", "prepared");
-    let records = [r#"{"id":1,"embedding":[0.5, -1e-3],"tags":null}"#, r#"{"id":2,"embedding":[0.123456789012,1],"tags":null}"#];
-    Rig::new(Table::of(&db, &keys)).await.write(&records, &[(1, "`round`")]).await;
+    let mut keys = db.table(
+        "orders",
+        "id int, embedding vector(2), tags hstore",
+        "prepared",
+    );
+    let records = [
+        r#"{"id":1,"embedding":[0.5, -1e-3],"tags":null}"#,
+        r#"{"id":2,"embedding":[0.123456789012,1],"tags":null}"#,
+    ];
+    Rig::new(Table::of(&db, &keys))
+        .await
+        .write(&records, &[(1, "`round`")])
+        .await;
     keys["round"] = json!(["embedding"]);
-    Rig::new(Table::of(&db, &keys)).await.write(&records[1..], &[]).await;
+    Rig::new(Table::of(&db, &keys))
+        .await
+        .write(&records[1..], &[])
+        .await;
     let mut rig = Rig::new(Table::of(&db, &keys)).await;
     rig.input = csv(&["id", "embedding", "tags"]);
     rig.write(&["3,,"], &[]).await;
-    assert_eq!(rig.rows(), [r#"(1,"[0.5,-0.001]",)"#, r#"(2,"[0.12345679,1]",)"#, r#"(3,,"")"#]);
+    assert_eq!(
+        rig.rows(),
+        [
+            r#"(1,"[0.5,-0.001]",)"#,
+            r#"(2,"[0.12345679,1]",)"#,
+            r#"(3,,"")"#
+        ]
+    );
 }

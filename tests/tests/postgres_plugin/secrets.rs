@@ -13,8 +13,13 @@ const NEW: &str = "a-second-password";
 
 /// The log, the configuration and the ledger with its write-ahead log.
 fn files(folder: &Path) -> String {
-    let paths = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).filter(|path| path.is_file());
-    paths.map(|path| String::from_utf8_lossy(&std::fs::read(path).unwrap()).into_owned()).collect()
+    let paths = std::fs::read_dir(folder)
+        .unwrap()
+        .map(|entry| entry.unwrap().path())
+        .filter(|path| path.is_file());
+    paths
+        .map(|path| String::from_utf8_lossy(&std::fs::read(path).unwrap()).into_owned())
+        .collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -24,10 +29,22 @@ async fn a_password_file_is_read_again_at_a_reload_and_is_in_no_log_output_or_le
     project.folder("secrets");
     let secret = project.write("secrets/db", format!("\u{feff}{}\r\n", db.password));
     let source = format!("generate: {{ records: {RECORDS}, rate: 50 }}");
-    let config = project.quick_config(&source, &db.sink(&json!({ "password": "${file:secrets/db}" })), "");
+    let config = project.quick_config(
+        &source,
+        &db.sink(&json!({ "password": "${file:secrets/db}" })),
+        "",
+    );
     edit(&config, "pipelines:", "admin: 127.0.0.1:0\npipelines:");
-    let mut host = Host::start_as("traced", &config, &[], &[("WEIR_LOG", "debug,weir=trace,cranelift=info,wasmtime=info")]);
-    host.runs_until("all its sessions are open", async || db.count("orders") > 50).await;
+    let mut host = Host::start_as(
+        "traced",
+        &config,
+        &[],
+        &[("WEIR_LOG", "debug,weir=trace,cranelift=info,wasmtime=info")],
+    );
+    host.runs_until("all its sessions are open", async || {
+        db.count("orders") > 50
+    })
+    .await;
 
     std::fs::remove_file(&secret).unwrap();
     signal(host.pid(), "HUP");
@@ -37,26 +54,47 @@ async fn a_password_file_is_read_again_at_a_reload_and_is_in_no_log_output_or_le
     project.write("secrets/db", format!("{new}\n"));
     let mut seen = format!("{:?}", weir(&config, &["check", "--connect"]).await);
     says(&seen, &["password authentication failed"]);
-    let changed = db.sql(&format!("alter role current_user password '{new}'; select now()")).concat();
+    let changed = db
+        .sql(&format!(
+            "alter role current_user password '{new}'; select now()"
+        ))
+        .concat();
     signal(host.pid(), "HUP");
     host.says(r#"changed=["orders"]"#).await;
-    host.runs_until("a new session writes", async || db.sessions(&format!("backend_start > '{changed}' and query ~ 'copy'")) > 0).await;
+    host.runs_until("a new session writes", async || {
+        db.sessions(&format!("backend_start > '{changed}' and query ~ 'copy'")) > 0
+    })
+    .await;
 
-    for command in
-        ["check", "check --connect", "check --connect --json", "status --json", "epochs orders --json", "transactions orders --json"]
-    {
+    for command in [
+        "check",
+        "check --connect",
+        "check --connect --json",
+        "status --json",
+        "epochs orders --json",
+        "transactions orders --json",
+    ] {
         let end = weir(&config, &command.split(' ').collect::<Vec<_>>()).await;
         assert_eq!(end.code, Some(0), "{end:?}");
         seen += &format!("{end:?}");
     }
     for page in ["", "metrics", "api/v1/status"] {
-        seen += &ureq::get(format!("http://{}/{page}", host.admin().await)).call().unwrap().body_mut().read_to_string().unwrap();
+        seen += &ureq::get(format!("http://{}/{page}", host.admin().await))
+            .call()
+            .unwrap()
+            .body_mut()
+            .read_to_string()
+            .unwrap();
     }
     assert!(host.kill().await);
     seen += &files(project.path());
     says(&seen, &["DEBUG", "SQLite format 3", "postgres-2"]);
     for password in [&db.password, NEW] {
-        assert!(!seen.contains(password) && !seen.contains(&data_encoding::HEXLOWER.encode(password.as_bytes())), "{password}");
+        assert!(
+            !seen.contains(password)
+                && !seen.contains(&data_encoding::HEXLOWER.encode(password.as_bytes())),
+            "{password}"
+        );
     }
     edit(&config, ", rate: 50", "");
     project.run(0).await;

@@ -13,6 +13,9 @@ weir_tests::sink_tests!(upsert, Table::notes(Database::default(), "upsert"));
 /// Creates another login with the owner's password, and returns its name.
 pub(crate) fn login(db: &Database, suffix: &str, options: &str) -> String {
     let user = format!("{}_{suffix}", db.name);
-    db.admin(&format!("create role {user} login password '{}' {options}", db.password));
+    db.admin(&format!(
+        "create role {user} login password '{}' {options}",
+        db.password
+    ));
     user
 }

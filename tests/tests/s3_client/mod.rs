@@ -18,7 +18,15 @@ struct Caller {
 impl Caller {
     fn new(config: Value) -> Self {
         let transport = S3Transport::new(config["ca_file"].as_str().map(Path::new)).unwrap();
-        Self { client: Client::new(serde_json::from_value::<Config>(config).unwrap().check().unwrap()), transport }
+        Self {
+            client: Client::new(
+                serde_json::from_value::<Config>(config)
+                    .unwrap()
+                    .check()
+                    .unwrap(),
+            ),
+            transport,
+        }
     }
 
     fn with(mut config: Value, key: &str, value: impl Into<Value>) -> Self {

@@ -24,7 +24,12 @@ async fn fail_each_request(store: Store) {
     let (mut rig, proxy) = rig(store).await;
     let requests = WRITING + COMMITTING + 4 * (records.len() - 1);
     rig.write(&records, &[]).await;
-    let sent = Vec::from_iter(proxy.requests().into_iter().map(|seen| format!("{} {}", seen.method, seen.path)));
+    let sent = Vec::from_iter(
+        proxy
+            .requests()
+            .into_iter()
+            .map(|seen| format!("{} {}", seen.method, seen.path)),
+    );
     assert_eq!(sent.len(), requests, "{sent:#?}");
     for index in 0..requests {
         for fault in [Fault::LoseRequest, Fault::LoseAnswer] {
@@ -53,13 +58,21 @@ async fn a_writer_that_wakes_after_a_sweep_leaves_no_part() {
         for index in 0..WRITING {
             let gate = Gate::default();
             fail_request(&proxy, index, Fault::HoldRequest(gate.clone()));
-            let write = async { rig.fill(rig.writer().await, &[batch(&records(1))]).await?.precommit().await };
+            let write = async {
+                rig.fill(rig.writer().await, &[batch(&records(1))])
+                    .await?
+                    .precommit()
+                    .await
+            };
             let sweep = async {
                 gate.reached().await;
                 assert!(rig.abort().await);
                 gate.open();
             };
-            assert!(tokio::join!(write, sweep).0.is_err(), "{store:?}, request {index}");
+            assert!(
+                tokio::join!(write, sweep).0.is_err(),
+                "{store:?}, request {index}"
+            );
             shows(&rig, &[]);
             clear(&mut rig);
         }
@@ -82,7 +95,10 @@ async fn a_committer_that_wakes_after_a_compaction_brings_nothing_back() {
                 gate.open();
             };
             let (verdict, ()) = tokio::join!(rig.commit(), overtake);
-            assert!([Committed, AlreadyCommitted].contains(&verdict), "{store:?}, request {index}: {verdict:?}");
+            assert!(
+                [Committed, AlreadyCommitted].contains(&verdict),
+                "{store:?}, request {index}: {verdict:?}"
+            );
             shows(&rig, &[]);
             clear(&mut rig);
         }
@@ -120,9 +136,13 @@ async fn an_abort_finishes_a_cut_commit_before_it_reports_the_conflict() {
         rig.prepare(&records(3)).await;
         let mut completions = 0..;
         proxy.when(move |request| {
-            (request.operation() == COMPLETE && completions.next() != Some(0)).then(|| Fault::Answer(refusal(403, "AccessDenied")))
+            (request.operation() == COMPLETE && completions.next() != Some(0))
+                .then(|| Fault::Answer(refusal(403, "AccessDenied")))
         });
-        assert_eq!((rig.try_commit().await.is_err(), rig.files().len()), (true, 1));
+        assert_eq!(
+            (rig.try_commit().await.is_err(), rig.files().len()),
+            (true, 1)
+        );
         proxy.heal();
         assert!(!rig.abort().await);
         shows(&rig, &records(3));
@@ -134,13 +154,25 @@ async fn a_commit_outlasts_the_answers_of_other_stores() {
     let (mut rig, proxy) = rig(Store::MinIo).await;
     rig.prepare(&records(1)).await;
     proxy.fail("ListParts", Fault::Answer(refusal(403, "AccessDenied")));
-    says(rig.try_commit().await.unwrap_err().message(), &["s3:ListMultipartUploadParts"]);
+    says(
+        rig.try_commit().await.unwrap_err().message(),
+        &["s3:ListMultipartUploadParts"],
+    );
 
     // The third completion is slow: another committer finishes before its answer comes.
     let gate = Gate::default();
-    let mut faults =
-        vec![Fault::HoldAnswer(gate.clone()), Fault::Answer(refusal(429, "SlowDown")), Fault::Answer(refusal(200, "InternalError"))];
-    proxy.when(move |request| if request.operation() == COMPLETE { faults.pop() } else { None });
+    let mut faults = vec![
+        Fault::HoldAnswer(gate.clone()),
+        Fault::Answer(refusal(429, "SlowDown")),
+        Fault::Answer(refusal(200, "InternalError")),
+    ];
+    proxy.when(move |request| {
+        if request.operation() == COMPLETE {
+            faults.pop()
+        } else {
+            None
+        }
+    });
     let overtake = async {
         gate.reached().await;
         let verdict = rig.commit().await;
@@ -148,7 +180,12 @@ async fn a_commit_outlasts_the_answers_of_other_stores() {
         verdict
     };
     let verdicts = <[_; 2]>::from(tokio::join!(rig.commit(), overtake));
-    assert!(verdicts.iter().all(|verdict| [Committed, AlreadyCommitted].contains(verdict)), "{verdicts:?}");
+    assert!(
+        verdicts
+            .iter()
+            .all(|verdict| [Committed, AlreadyCommitted].contains(verdict)),
+        "{verdicts:?}"
+    );
     shows(&rig, &records(1));
 }
 

@@ -11,23 +11,53 @@ use super::{batch, by_id, stores};
 
 /// Records of 10 kB, `each` in a row for each folder, in the order of their text.
 fn long_records(folders: usize, each: usize) -> Vec<String> {
-    (0..folders * each).map(|number| format!(r#"{{"id":"{:04}","text":"{number:010000}"}}"#, number / each)).collect()
+    (0..folders * each)
+        .map(|number| {
+            format!(
+                r#"{{"id":"{:04}","text":"{number:010000}"}}"#,
+                number / each
+            )
+        })
+        .collect()
 }
 
 /// Sends the records in batches of 1 MB, and checks them without printing them.
 async fn deliver(rig: &mut Rig<Lake>, records: &[String]) {
-    rig.send(&records.chunks(100).map(batch).collect::<Vec<_>>()).await.unwrap();
+    rig.send(&records.chunks(100).map(batch).collect::<Vec<_>>())
+        .await
+        .unwrap();
     assert_eq!(rig.commit().await, Committed);
-    assert!(rig.visible() == records, "{:?} has other records", rig.bucket);
+    assert!(
+        rig.visible() == records,
+        "{:?} has other records",
+        rig.bucket
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn values_stay_text_in_keys() {
     for store in STORES {
         let mut rig = Rig::new(Lake::new(store.bucket(), &by_id())).await;
-        rig.write(&["../x", "100%", "a b", "a&b=c", "a+b", "a/b", "ü"].map(|value| json!({ "id": value }).to_string()), &[]).await;
-        let folders = ["..%2Fx", "100%25", "a%20b", "a%26b%3Dc", "a%2Bb", "a%2Fb", "ü"];
-        assert_eq!(rig.files(), folders.map(|folder| format!("orders/id={folder}/part-{}.00000.jsonl", rig.label)), "{store:?}");
+        rig.write(
+            &["../x", "100%", "a b", "a&b=c", "a+b", "a/b", "ü"]
+                .map(|value| json!({ "id": value }).to_string()),
+            &[],
+        )
+        .await;
+        let folders = [
+            "..%2Fx",
+            "100%25",
+            "a%20b",
+            "a%26b%3Dc",
+            "a%2Bb",
+            "a%2Fb",
+            "ü",
+        ];
+        assert_eq!(
+            rig.files(),
+            folders.map(|folder| format!("orders/id={folder}/part-{}.00000.jsonl", rig.label)),
+            "{store:?}"
+        );
     }
 }
 

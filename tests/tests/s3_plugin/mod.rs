@@ -1,5 +1,5 @@
-//! The S3 sink against MinIO and SeaweedFS. `make test-s3` runs most tests only on MinIO, and small.
-//! `WEIR_SOAK=1` runs them on both stores, and at their full size.
+//! The S3 sink against MinIO and SeaweedFS. `make test-s3` runs most tests only on MinIO, and
+//! small. `WEIR_SOAK=1` runs them on both stores, and at their full size.
 
 mod access;
 mod faults;
@@ -15,7 +15,10 @@ use weir_tests::s3::{Proxy, STORES, Store};
 use weir_tests::soak::size;
 
 weir_tests::sink_tests!(on_minio, Lake::new(Store::MinIo.bucket(), &json!({})));
-weir_tests::sink_tests!(on_seaweedfs, Lake::new(Store::SeaweedFs.bucket(), &json!({})));
+weir_tests::sink_tests!(
+    on_seaweedfs,
+    Lake::new(Store::SeaweedFs.bucket(), &json!({}))
+);
 
 pub(crate) fn stores() -> &'static [Store] {
     size(&STORES[..1], &STORES[..])
@@ -28,7 +31,9 @@ fn by_id() -> Value {
 
 /// One record for each folder of [`by_id`], in the order of their keys.
 fn records(folders: usize) -> Vec<String> {
-    (0..folders).map(|id| format!(r#"{{"id":"{id:04}"}}"#)).collect()
+    (0..folders)
+        .map(|id| format!(r#"{{"id":"{id:04}"}}"#))
+        .collect()
 }
 
 fn batch(records: &[String]) -> Batch {
@@ -43,11 +48,19 @@ async fn rig(store: Store) -> (Rig<Lake>, Proxy) {
 
 #[track_caller]
 fn shows(lake: &Lake, records: &[String]) {
-    assert_eq!((lake.visible().as_slice(), lake.leftovers()), (records, Vec::new()), "{:?}", lake.bucket);
+    assert_eq!(
+        (lake.visible().as_slice(), lake.leftovers()),
+        (records, Vec::new()),
+        "{:?}",
+        lake.bucket
+    );
 }
 
 /// Empties the bucket, so that the rig can go on with another transaction.
 fn clear(rig: &mut Rig<Lake>) {
-    rig.bucket.keys("").iter().for_each(|key| rig.bucket.delete(key));
+    rig.bucket
+        .keys("")
+        .iter()
+        .for_each(|key| rig.bucket.delete(key));
     rig.next_epoch();
 }

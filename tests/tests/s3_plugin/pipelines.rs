@@ -31,13 +31,22 @@ struct Job {
 
 impl Job {
     fn start(bucket: Bucket, orders: u64) -> Self {
-        let (lake, project) = (Lake::new(bucket, &json!({ "prefix": "quantity={quantity}/orders" })), Project::default());
+        let (lake, project) = (
+            Lake::new(bucket, &json!({ "prefix": "quantity={quantity}/orders" })),
+            Project::default(),
+        );
         let pipeline = format!(
-            "orders: {{ source: {{ generate: {{ records: {orders}, splits: 2, rate: 50 }} }}, lanes: 2, sinks: {{ lake: {{ {} }} }}, \
-             checkpoint: {{ interval: 200ms }}, restart: {{ backoff: 100ms, max_backoff: 500ms }} }}",
+            "orders: {{ source: {{ generate: {{ records: {orders}, splits: 2, rate: 50 }} }}, \
+             lanes: 2, sinks: {{ lake: {{ {} }} }}, checkpoint: {{ interval: 200ms }}, restart: \
+             {{ backoff: 100ms, max_backoff: 500ms }} }}",
             lake.sink()
         );
-        Self { host: Host::start(&project.config(&paths::plugins(), &pipeline), &[]), lake, project, resolved: 0 }
+        Self {
+            host: Host::start(&project.config(&paths::plugins(), &pipeline), &[]),
+            lake,
+            project,
+            resolved: 0,
+        }
     }
 
     fn restart(&mut self) {
@@ -46,7 +55,9 @@ impl Job {
 
     async fn keep_running(&mut self) {
         if self.host.has_ended() {
-            self.lake.resolve(&self.project, &self.host.read_log()).await;
+            self.lake
+                .resolve(&self.project, &self.host.read_log())
+                .await;
             self.resolved += 1;
             self.restart();
         }
@@ -71,12 +82,16 @@ impl Job {
         .await;
     }
 
-    /// An unknown transaction takes half a minute to stop the host, so each one resets the time limit.
+    /// An unknown transaction takes half a minute to stop the host, so each one resets the time
+    /// limit.
     async fn await_new_file(&mut self) {
         loop {
             let files = || self.lake.bucket.keys("orders/quantity=1/").len();
             let before = files();
-            eventually("a new file appears", async || self.host.has_ended() || files() > before).await;
+            eventually("a new file appears", async || {
+                self.host.has_ended() || files() > before
+            })
+            .await;
             if !self.host.has_ended() {
                 return;
             }
@@ -108,23 +123,39 @@ async fn kills_of_host_and_store_lose_and_double_nothing() {
             if kill + 1 == host_kills {
                 job.freeze_with_parts().await;
             }
-            assert!(job.host.kill().await, "the orders did not outlast the kills");
+            assert!(
+                job.host.kill().await,
+                "the orders did not outlast the kills"
+            );
             interrupted += usize::from(!job.lake.bucket.uploads_with_parts().is_empty());
             if kill + 1 < host_kills {
                 job.restart();
             }
         }
         edit(&job.project.join("weir.yaml"), ", rate: 50", "");
-        edit(&job.project.join("weir.yaml"), "interval: 200ms", "interval: 2s");
+        edit(
+            &job.project.join("weir.yaml"),
+            "interval: 200ms",
+            "interval: 2s",
+        );
         let resolved = job.resolved + job.lake.finish(&job.project).await;
         job.lake.assert_exactly_once(orders).await;
         println!(
-            "{store:?}: {orders} orders once; {host_kills} kills of the host ({interrupted} left parts), {store_kills} of the store; \
-             {resolved} transactions needed `weir resolve`; no part is left"
+            "{store:?}: {orders} orders once; {host_kills} kills of the host ({interrupted} left \
+             parts), {store_kills} of the store; {resolved} transactions needed `weir resolve`; \
+             no part is left"
         );
         assert!(interrupted >= host_kills.div_ceil(10));
-        // A kill of MinIO can destroy an upload of each lane's commit. `resolve` checks that it did.
-        assert!(resolved <= if store == Store::MinIo { size(2, 10) } else { 0 });
+        // A kill of MinIO can destroy an upload of each lane's commit. `resolve` checks that it
+        // did.
+        assert!(
+            resolved
+                <= if store == Store::MinIo {
+                    size(2, 10)
+                } else {
+                    0
+                }
+        );
     }
 }
 
@@ -133,7 +164,13 @@ async fn duckdb_and_pyarrow_read_every_value_of_every_type_from_the_bucket() {
     for store in stores() {
         let (lake, project) = (Lake::new(store.bucket(), &json!({})), Project::default());
         project.write("in.jsonl", parquet::every_type_records());
-        project.quick_config("file: { path: in.jsonl, format: json }", &lake.sink().replace(lake::PREFIX, &parquet::every_type_keys()), "");
+        project.quick_config(
+            "file: { path: in.jsonl, format: json }",
+            &lake
+                .sink()
+                .replace(lake::PREFIX, &parquet::every_type_keys()),
+            "",
+        );
         project.run(0).await;
         parquet::assert_every_type(&lake.place());
     }
@@ -142,43 +179,89 @@ async fn duckdb_and_pyarrow_read_every_value_of_every_type_from_the_bucket() {
 /// `examples/kafka-to-parquet`, with only the names of its topic and its bucket changed.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_example_writes_orders_from_kafka_into_a_folder_for_each_day() {
-    let (kafka, lake, project) = (Kafka::shared(), Lake::new(Store::MinIo.bucket(), &json!({})), Project::default());
-    let config = project.write("weir.yaml", std::fs::read(paths::root().join("examples/kafka-to-parquet/weir.yaml")).unwrap());
+    let (kafka, lake, project) = (
+        Kafka::shared(),
+        Lake::new(Store::MinIo.bucket(), &json!({})),
+        Project::default(),
+    );
+    let config = project.write(
+        "weir.yaml",
+        std::fs::read(paths::root().join("examples/kafka-to-parquet/weir.yaml")).unwrap(),
+    );
     let topic = kafka.topic(1);
     edit(&config, "topics: [orders]", &format!("topics: [{topic}]"));
-    edit(&config, "s3://lake/", &format!("s3://{}/", lake.bucket.name));
-    std::fs::write(project.folder("aws").join("credentials"), credentials_file(ACCESS_KEY, SECRET_KEY)).unwrap();
-    let order =
-        |id: u32, created: &str| json!({ "id": id, "customer": "c1", "product": "oar", "quantity": 2, "price": 0.05, "created": created });
-    let orders = [order(1, "2026-03-01 23:59:59"), order(2, "2026-03-02 00:00:00"), order(3, "2026-03-02 08:30:00")];
+    edit(
+        &config,
+        "s3://lake/",
+        &format!("s3://{}/", lake.bucket.name),
+    );
+    std::fs::write(
+        project.folder("aws").join("credentials"),
+        credentials_file(ACCESS_KEY, SECRET_KEY),
+    )
+    .unwrap();
+    let order = |id: u32, created: &str| json!({ "id": id, "customer": "c1", "product": "oar", "quantity": 2, "price": 0.05, "created": created });
+    let orders = [
+        order(1, "2026-03-01 23:59:59"),
+        order(2, "2026-03-02 00:00:00"),
+        order(3, "2026-03-02 08:30:00"),
+    ];
     kafka.write(&topic, orders.iter().map(Record::of));
 
-    let mut host = Host::start_as("example", &config, &[], &[("KAFKA", &kafka.brokers[0]), ("S3", &lake.bucket.address())]);
+    let mut host = Host::start_as(
+        "example",
+        &config,
+        &[],
+        &[("KAFKA", &kafka.brokers[0]), ("S3", &lake.bucket.address())],
+    );
     // The three records are one batch. A stop ends their epoch.
-    host.runs_until("a transaction begins", async || lake.bucket.keys("orders/_weir/").iter().any(|key| is_open(&lake, key))).await;
+    host.runs_until("a transaction begins", async || {
+        lake.bucket
+            .keys("orders/_weir/")
+            .iter()
+            .any(|key| is_open(&lake, key))
+    })
+    .await;
     host.terminate();
     let end = host.wait().await;
     assert_eq!(end.code, Some(0), "{}", end.log);
 
     let lines = lake.place().json_lines();
-    let mut rows: Vec<Value> = str::from_utf8(&lines).unwrap().lines().map(|line| line.parse().unwrap()).collect();
+    let mut rows: Vec<Value> = str::from_utf8(&lines)
+        .unwrap()
+        .lines()
+        .map(|line| line.parse().unwrap())
+        .collect();
     rows.sort_by_key(|row| row["id"].as_u64());
-    let days: Vec<Value> = rows.iter_mut().map(|row| row.as_object_mut().unwrap().remove("dt").unwrap()).collect();
+    let days: Vec<Value> = rows
+        .iter_mut()
+        .map(|row| row.as_object_mut().unwrap().remove("dt").unwrap())
+        .collect();
     assert_eq!(rows, orders);
     assert_eq!(days, ["2026-03-01", "2026-03-02", "2026-03-02"]);
     assert_eq!(lake.files().len(), 2);
 }
 
 fn is_open(lake: &Lake, note: &str) -> bool {
-    lake.bucket.get(note).unwrap().starts_with(br#"{"state":"open""#)
+    lake.bucket
+        .get(note)
+        .unwrap()
+        .starts_with(br#"{"state":"open""#)
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_check_and_a_host_warn_about_a_store_that_can_lose_files() {
     for store in STORES {
         let job = Job::start(store.bucket(), 10);
-        for said in [check(&job.lake.sink(), true).await, job.host.wait().await.log] {
-            assert_eq!(said.contains("can lose a new file"), store == Store::SeaweedFs, "{said}");
+        for said in [
+            check(&job.lake.sink(), true).await,
+            job.host.wait().await.log,
+        ] {
+            assert_eq!(
+                said.contains("can lose a new file"),
+                store == Store::SeaweedFs,
+                "{said}"
+            );
         }
     }
 }

@@ -1,4 +1,5 @@
-//! Each change comes behind an old record of its own epoch. Another partition has an old record after the remedy.
+//! Each change comes behind an old record of its own epoch. Another partition has an old record
+//! after the remedy.
 
 use serde_json::{Value, json};
 use weir_tests::kafka::Record;
@@ -28,21 +29,53 @@ impl Shape {
     }
 
     fn is_in(&self, rows: &[Row], id: i32) -> bool {
-        let spelled = |field: &Field, shown: String| plain(if shown.starts_with('{') { "json" } else { &field.kind }, &shown);
+        let spelled = |field: &Field, shown: String| {
+            plain(
+                if shown.starts_with('{') {
+                    "json"
+                } else {
+                    &field.kind
+                },
+                &shown,
+            )
+        };
         let has = |row: &Row, field: &Field| {
-            let [stored, sent] = [row.get(&field.column).cloned(), text(&self.1[&field.column])].map(|shown| Some(spelled(field, shown?)));
+            let [stored, sent] = [
+                row.get(&field.column).cloned(),
+                text(&self.1[&field.column]),
+            ]
+            .map(|shown| Some(spelled(field, shown?)));
             stored == sent
         };
-        rows.iter().any(|row| row["id"] == id.to_string() && self.0[1..].iter().all(|field| has(row, field)))
+        rows.iter().any(|row| {
+            row["id"] == id.to_string() && self.0[1..].iter().all(|field| has(row, field))
+        })
     }
 }
 
 pub(super) async fn check(kind: Kind) {
     let mut wrong = Vec::new();
-    for [what, before, after, cell, keys, sql] in cases::read("changes").into_iter().filter(|case| outcome(&case[3], kind) != "none") {
+    for [what, before, after, cell, keys, sql] in cases::read("changes")
+        .into_iter()
+        .filter(|case| outcome(&case[3], kind) != "none")
+    {
         println!("{what}");
-        let mut job = Job::new(kind, &if keys.is_empty() { json!({}) } else { keys.parse().unwrap() }, 2);
-        let found = try_change(&mut job, kind, [&before, &after].map(|cell| Shape::parse(cell)), &sql).await;
+        let mut job = Job::new(
+            kind,
+            &if keys.is_empty() {
+                json!({})
+            } else {
+                keys.parse().unwrap()
+            },
+            2,
+        );
+        let found = try_change(
+            &mut job,
+            kind,
+            [&before, &after].map(|cell| Shape::parse(cell)),
+            &sql,
+        )
+        .await;
         if found.as_deref() != Ok(outcome(&cell, kind)) {
             wrong.push(format!("{what}: {found:?}\n{}", job.log));
         }
@@ -50,7 +83,12 @@ pub(super) async fn check(kind: Kind) {
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
-async fn try_change(job: &mut Job, kind: Kind, [before, after]: [Shape; 2], sql: &str) -> Result<&'static str, String> {
+async fn try_change(
+    job: &mut Job,
+    kind: Kind,
+    [before, after]: [Shape; 2],
+    sql: &str,
+) -> Result<&'static str, String> {
     job.send(before.insert(0));
     job.run().await.map_or(Ok(()), Err)?;
     if !sql.is_empty() {

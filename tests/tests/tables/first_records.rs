@@ -14,18 +14,32 @@ async fn check(kind: Kind) {
     let sink = target.sink(&json!({}));
     let sink = sink.split(", set_aside").next().unwrap();
     let pipeline = format!(
-        "p: {{ source: {{ file: {{ path: 'in/*', format: csv }} }}, types: {{ id: long, n: long }}, sinks: {{ t: {{ {sink} }} }} }}"
+        "p: {{ source: {{ file: {{ path: 'in/*', format: csv }} }}, types: {{ id: long, n: long \
+         }}, sinks: {{ t: {{ {sink} }} }} }}"
     );
     let config = project.config(&paths::plugins(), &pipeline);
     for (file, stored) in [("in/a", 0), ("in/b", 3)] {
-        let path = project.write(file, format!("id,n\n{stored}1,1\n{stored}2,NA\n{stored}3,NA\n"));
+        let path = project.write(
+            file,
+            format!("id,n\n{stored}1,1\n{stored}2,NA\n{stored}3,NA\n"),
+        );
         let end = weir(&config, &["check", "--connect"]).await;
         assert_eq!(end.code, Some(8), "{end:?}");
-        says(&end.stderr, &["record-rejected", "sink t would reject 2 of the next 3 records", &format!("record 1 of {}", path.display())]);
+        says(
+            &end.stderr,
+            &[
+                "record-rejected",
+                "sink t would reject 2 of the next 3 records",
+                &format!("record 1 of {}", path.display()),
+            ],
+        );
         if stored > 0 {
             assert_eq!(target.rows().len(), stored);
         }
-        project.write(file, format!("id,n\n{stored}1,1\n{stored}2,2\n{stored}3,3\n").replace("\n0", "\n"));
+        project.write(
+            file,
+            format!("id,n\n{stored}1,1\n{stored}2,2\n{stored}3,3\n").replace("\n0", "\n"),
+        );
         let end = weir(&config, &["check", "--connect"]).await;
         assert_eq!(end.code, Some(0), "{end:?}");
         project.run(0).await;
@@ -37,14 +51,32 @@ async fn check_without_types(kind: Kind) {
     let project = Project::default();
     let sink = kind.open(&project);
     let pipeline = |types| {
-        format!("p: {{ source: {{ file: {{ path: 'in/*', format: csv }} }}, {types} sinks: {{ t: {{ {} }} }} }}", sink.sink(&json!({})))
+        format!(
+            "p: {{ source: {{ file: {{ path: 'in/*', format: csv }} }}, {types} sinks: {{ t: {{ \
+             {} }} }} }}",
+            sink.sink(&json!({}))
+        )
     };
-    project.config(&paths::plugins(), &pipeline("types: { id: long, n: long },"));
+    project.config(
+        &paths::plugins(),
+        &pipeline("types: { id: long, n: long },"),
+    );
     project.write("in/a", "id,n\n1,1\n");
     project.run(0).await;
     project.write("in/b", "id,n\n2,2\n3,NA\n");
-    let end = weir(&project.config(&paths::plugins(), &pipeline("")), &["check", "--connect"]).await;
-    says(&end.stderr, &["record-rejected", "would reject 1 of the next 2 records", "the value is a word"]);
+    let end = weir(
+        &project.config(&paths::plugins(), &pipeline("")),
+        &["check", "--connect"],
+    )
+    .await;
+    says(
+        &end.stderr,
+        &[
+            "record-rejected",
+            "would reject 1 of the next 2 records",
+            "the value is a word",
+        ],
+    );
 }
 
 mod without_types {
@@ -61,14 +93,29 @@ async fn letters(kind: Kind) {
     let target = kind.open(&project);
     project.folder("rows");
     let sink = target.sink(&json!({ "add_columns": false }));
-    let keys = "source: { file: { path: 'in/*', format: csv } }, sinks: { out: { plugin: file, config: { directory: /rows, prefix: r }, grant: { folders: { /rows: rows } } } }";
-    project.config(&paths::plugins(), &format!("p: {{ {keys}, dead_letter: {{ {} }} }}", sink.split(", set_aside").next().unwrap()));
+    let keys = "source: { file: { path: 'in/*', format: csv } }, sinks: { out: { plugin: file, \
+                config: { directory: /rows, prefix: r }, grant: { folders: { /rows: rows } } } }";
+    project.config(
+        &paths::plugins(),
+        &format!(
+            "p: {{ {keys}, dead_letter: {{ {} }} }}",
+            sink.split(", set_aside").next().unwrap()
+        ),
+    );
     project.write("in/a", "id,n\n1,1\nshort\n");
     project.run(0).await;
     let rows = target.rows();
-    assert_eq!((rows.len(), &*rows[0]["value"], &*rows[0]["record"]), (1, "short", "1"));
+    assert_eq!(
+        (rows.len(), &*rows[0]["value"], &*rows[0]["record"]),
+        (1, "short", "1")
+    );
     says(&rows[0]["refusals"], &["source-csv-fields"]);
-    assert_eq!(weir(&project.join("weir.yaml"), &["letters", "p", "--json"]).await.json()["open"], 1);
+    assert_eq!(
+        weir(&project.join("weir.yaml"), &["letters", "p", "--json"])
+            .await
+            .json()["open"],
+        1
+    );
 }
 
 macro_rules! on {

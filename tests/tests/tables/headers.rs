@@ -18,7 +18,12 @@ fn files() -> Project {
 }
 
 fn rows(target: &Target) -> Vec<String> {
-    let mut rows = Vec::from_iter(target.rows().into_iter().map(|row| Vec::from_iter(row.into_values()).join(" ")));
+    let mut rows = Vec::from_iter(
+        target
+            .rows()
+            .into_iter()
+            .map(|row| Vec::from_iter(row.into_values()).join(" ")),
+    );
     rows.sort();
     rows
 }
@@ -43,7 +48,8 @@ mod on_postgres {
     async fn a_sink_that_has_not_asked_keeps_the_error() {
         let project = files();
         let table = Kind::Postgres.open(&project).sink(&json!({}));
-        let copy = "plugin: file, config: { directory: /out, prefix: t }, grant: { folders: { /out: ./letters } }";
+        let copy = "plugin: file, config: { directory: /out, prefix: t }, grant: { folders: { \
+                    /out: ./letters } }";
         project.quick_config(SOURCE, &format!("{table} }}, copy: {{ {copy}"), TYPES);
         says(&project.run(5).await, &["2.csv", "header"]);
     }
@@ -51,15 +57,25 @@ mod on_postgres {
     #[tokio::test(flavor = "multi_thread")]
     async fn a_repair_and_a_replay_know_the_header_of_each_row() {
         let project = files();
-        let target @ Target::Postgres(db) = &Kind::Postgres.open(&project) else { panic!() };
+        let target @ Target::Postgres(db) = &Kind::Postgres.open(&project) else {
+            panic!()
+        };
         db.sql("create table t (id int, a int constraint small check (a < 12), b int, c text)");
-        let config = project.quick_config(SOURCE, &target.sink(&json!({ "mode": "prepared" })), &format!("{TYPES}, {}", dead_letters()));
+        let config = project.quick_config(
+            SOURCE,
+            &target.sink(&json!({ "mode": "prepared" })),
+            &format!("{TYPES}, {}", dead_letters()),
+        );
         project.crash_at("sink.commit.before").await;
         db.roll_back_by_hand().await;
         says(&project.run(0).await, &["repairing a lost"]);
         assert_eq!(rows(target), ["10 20 1", "11 21 x 2"]);
         db.sql("alter table t drop constraint small");
         let replay = weir(&config, &["replay", "orders"]).await;
-        assert_eq!(rows(target), ["10 20 1", "11 21 x 2", "12 22 3"], "{replay:?}");
+        assert_eq!(
+            rows(target),
+            ["10 20 1", "11 21 x 2", "12 22 3"],
+            "{replay:?}"
+        );
     }
 }

@@ -12,15 +12,20 @@ use super::cases::plain;
 use super::target::{Kind, Row, Target};
 
 /// As a German spreadsheet saves it.
-const GERMAN: &str = "\u{feff}Umsatz 2024;;;;;;\r\n;;;;;;\r\nOrder ID;PLZ;Preis (€);Menge;Tag;Zeit;Notiz\r\n\
-                      1;01067;1.234,50;1.200;13.02.2024;2024-03-31 02:30:00;\"a;b\"\r\n2;80331;19,99;NA;01.02.2024;NA;\"NA\"\r\n";
+const GERMAN: &str = "\u{feff}Umsatz 2024;;;;;;\r\n;;;;;;\r\nOrder ID;PLZ;Preis \
+                      (€);Menge;Tag;Zeit;Notiz\r\n1;01067;1.234,50;1.200;13.02.2024;2024-03-31 \
+                      02:30:00;\"a;b\"\r\n2;80331;19,99;NA;01.02.2024;NA;\"NA\"\r\n";
 const GEO_JSON: &str = r#"{"type":"FeatureCollection","features":[
   {"id":1,"cityName":"Bern","geometry":{"coordinates":[7.4,46.9]}},
   {"id":2,"seen":"2024-01-02"}
 ],"bbox":[1,2,3,4]}"#;
 
 async fn init(project: &Project, source: &str, url: &str, name: &str) -> CommandEnd {
-    weir(&project.join("weir.yaml"), &["init", "--from", source, "--to", url, "--name", name]).await
+    weir(
+        &project.join("weir.yaml"),
+        &["init", "--from", source, "--to", url, "--name", name],
+    )
+    .await
 }
 
 /// Returns the rows by their first column, and what `init` has said.
@@ -28,32 +33,73 @@ async fn load(kind: Kind, contents: &str, id: &str) -> (Vec<Row>, String) {
     let project = Project::default();
     let target = kind.open(&project);
     let (url, name) = target.url();
-    let end = init(&project, project.write("data.txt", contents).to_str().unwrap(), &url, name).await;
+    let end = init(
+        &project,
+        project.write("data.txt", contents).to_str().unwrap(),
+        &url,
+        name,
+    )
+    .await;
     assert_eq!(end.code, Some(0), "{end:?}");
     let log = project.run(0).await;
-    assert!(!log.lines().any(|line| line.contains("WARN") && !line.contains("empty ledger")), "{log}");
-    (BTreeMap::from_iter(target.rows().into_iter().map(|row| (row[id].clone(), row))).into_values().collect(), end.stderr)
+    assert!(
+        !log.lines()
+            .any(|line| line.contains("WARN") && !line.contains("empty ledger")),
+        "{log}"
+    );
+    (
+        BTreeMap::from_iter(target.rows().into_iter().map(|row| (row[id].clone(), row)))
+            .into_values()
+            .collect(),
+        end.stderr,
+    )
 }
 
 async fn check(kind: Kind) {
     let (rows, said) = load(kind, GERMAN, "order_id").await;
     says(&said, &["skip_lines", "leading zero"]);
-    let cells =
-        |column: &str, kind: &str| Vec::from_iter(rows.iter().map(|row| row.get(column).map_or("-".into(), |cell| plain(kind, cell))));
-    assert_eq!([cells("plz", "string"), cells("notiz", "string")], [["01067", "80331"], ["a;b", "NA"]]);
-    assert_eq!(cells("zeit", "local_timestamp"), [plain("local_timestamp", "2024-03-31T02:30:00"), "-".into()]);
+    let cells = |column: &str, kind: &str| {
+        Vec::from_iter(
+            rows.iter()
+                .map(|row| row.get(column).map_or("-".into(), |cell| plain(kind, cell))),
+        )
+    };
+    assert_eq!(
+        [cells("plz", "string"), cells("notiz", "string")],
+        [["01067", "80331"], ["a;b", "NA"]]
+    );
+    assert_eq!(
+        cells("zeit", "local_timestamp"),
+        [plain("local_timestamp", "2024-03-31T02:30:00"), "-".into()]
+    );
     if kind == Kind::ClickHouse {
-        assert_eq!([cells("preis", "string"), cells("menge", "string")], [["1.234,50", "19,99"], ["1.200", "-"]]);
+        assert_eq!(
+            [cells("preis", "string"), cells("menge", "string")],
+            [["1.234,50", "19,99"], ["1.200", "-"]]
+        );
         says(&said, &["does not read their spelling"]);
     } else {
-        assert_eq!([cells("preis", "decimal"), cells("menge", "decimal")], [["1234.5", "19.99"], ["1200", "-"]]);
+        assert_eq!(
+            [cells("preis", "decimal"), cells("menge", "decimal")],
+            [["1234.5", "19.99"], ["1200", "-"]]
+        );
         assert_eq!(cells("tag", "date"), ["2024-02-13", "2024-02-01"]);
     }
 
     let (rows, _) = load(kind, GEO_JSON, "id").await;
-    let city = if matches!(kind, Kind::Postgres | Kind::MySql) { "city_name" } else { "cityName" };
-    assert_eq!((rows.len(), &*rows[0][city], &*rows[1]["seen"]), (2, "Bern", "2024-01-02"));
-    assert_eq!(rows[0]["geometry"].parse::<Value>().unwrap(), json!({ "coordinates": [7.4, 46.9] }));
+    let city = if matches!(kind, Kind::Postgres | Kind::MySql) {
+        "city_name"
+    } else {
+        "cityName"
+    };
+    assert_eq!(
+        (rows.len(), &*rows[0][city], &*rows[1]["seen"]),
+        (2, "Bern", "2024-01-02")
+    );
+    assert_eq!(
+        rows[0]["geometry"].parse::<Value>().unwrap(),
+        json!({ "coordinates": [7.4, 46.9] })
+    );
 }
 
 macro_rules! on {
@@ -81,21 +127,53 @@ mod on_postgres {
     async fn a_topic_joins_the_file_and_the_password_stays_out_of_it() {
         let project = Project::default();
         let target = Kind::Postgres.open(&project);
-        let (Target::Postgres(db), (url, _)) = (&target, target.url()) else { panic!("another target") };
+        let (Target::Postgres(db), (url, _)) = (&target, target.url()) else {
+            panic!("another target")
+        };
         let file = project.write("a.csv", "id,note\n1,a\n2,b\nSource: the shop\n");
-        says(&init(&project, file.to_str().unwrap(), &url, "t").await.stderr, &["1 record cannot be decoded", "t.password"]);
+        says(
+            &init(&project, file.to_str().unwrap(), &url, "t")
+                .await
+                .stderr,
+            &["1 record cannot be decoded", "t.password"],
+        );
 
         let kafka = Kafka::shared();
         let topic = kafka.topic(1);
         kafka.write(&topic, [Record::of(r#"{"at":"1/31/2024"}"#)]);
-        let source = format!("kafka://{}/{topic}?format=json&follow=false", kafka.brokers[0]);
-        says(&init(&project, &source, &url, "t").await.stderr, &["init-not-written", "`--name`"]);
-        says(&init(&project, &source, &url, "u").await.stderr, &["a sample of 1 record"]);
+        let source = format!(
+            "kafka://{}/{topic}?format=json&follow=false",
+            kafka.brokers[0]
+        );
+        says(
+            &init(&project, &source, &url, "t").await.stderr,
+            &["init-not-written", "`--name`"],
+        );
+        says(
+            &init(&project, &source, &url, "u").await.stderr,
+            &["a sample of 1 record"],
+        );
 
         says(&project.run(0).await, &["1 of them dead letters"]);
-        assert_eq!((target.rows().len(), db.sql("select at + 1 from u")), (2, vec!["2024-02-01".to_owned()]));
-        assert!(!std::fs::read_to_string(project.join("weir.yaml")).unwrap().contains(&db.password));
-        assert_eq!(project.join("t.password").metadata().unwrap().permissions().mode() & 0o777, 0o600);
+        assert_eq!(
+            (target.rows().len(), db.sql("select at + 1 from u")),
+            (2, vec!["2024-02-01".to_owned()])
+        );
+        assert!(
+            !std::fs::read_to_string(project.join("weir.yaml"))
+                .unwrap()
+                .contains(&db.password)
+        );
+        assert_eq!(
+            project
+                .join("t.password")
+                .metadata()
+                .unwrap()
+                .permissions()
+                .mode()
+                & 0o777,
+            0o600
+        );
     }
 
     #[tokio::test(flavor = "multi_thread")]
@@ -104,10 +182,21 @@ mod on_postgres {
         let target = Kind::Postgres.open(&project);
         let folder = project.folder("in");
         project.write("in/1.csv", "Order ID,Unit Price\n1,10\n");
-        init(&project, &format!("{}/*.csv", folder.display()), &target.url().0, "t").await;
+        init(
+            &project,
+            &format!("{}/*.csv", folder.display()),
+            &target.url().0,
+            "t",
+        )
+        .await;
         project.write("in/2.csv", "Unit Price,Order ID\n20,2\n");
         project.run(0).await;
-        let prices = BTreeMap::from_iter(target.rows().into_iter().map(|row| (row["order_id"].clone(), row["unit_price"].clone())));
+        let prices = BTreeMap::from_iter(
+            target
+                .rows()
+                .into_iter()
+                .map(|row| (row["order_id"].clone(), row["unit_price"].clone())),
+        );
         assert_eq!(json!(prices), json!({ "1": "10", "2": "20" }));
     }
 }
@@ -117,18 +206,55 @@ async fn a_refusal_writes_nothing_and_shows_no_password() {
     let project = Project::default();
     let wide = Value::from_iter((0..1001).map(|number| (format!("f{number}"), 1))).to_string();
     for (contents, url, parts) in [
-        (&b"id\n1\n"[..], "oracle://u:hunter2@db/shop", ["init-bad-target", "parquet:FOLDER"]),
-        (b"id\n1\n", "doris://u:hunter2#@fe/shop", ["init-bad-target", "Percent-encode"]),
-        (b"id\n1\n", "doris://u:hunter2@127.0.0.1:1", ["init-bad-target", "lacks its database"]),
-        (b"id\n1\n", "doris://u:hunter2@127.0.0.1:1/shop", ["init-bad-target", "check the host"]),
-        (b"name\ncaf\xe9\n", "parquet:out", ["init-no-table", "iconv"]),
-        (wide.as_bytes(), "parquet:out", ["init-no-table", "more than 1000 fields"]),
-        (b"PK\x03\x04", "parquet:out", ["source-wrong-kind", "save the sheet as CSV"]),
+        (
+            &b"id\n1\n"[..],
+            "oracle://u:hunter2@db/shop",
+            ["init-bad-target", "parquet:FOLDER"],
+        ),
+        (
+            b"id\n1\n",
+            "doris://u:hunter2#@fe/shop",
+            ["init-bad-target", "Percent-encode"],
+        ),
+        (
+            b"id\n1\n",
+            "doris://u:hunter2@127.0.0.1:1",
+            ["init-bad-target", "lacks its database"],
+        ),
+        (
+            b"id\n1\n",
+            "doris://u:hunter2@127.0.0.1:1/shop",
+            ["init-bad-target", "check the host"],
+        ),
+        (
+            b"name\ncaf\xe9\n",
+            "parquet:out",
+            ["init-no-table", "iconv"],
+        ),
+        (
+            wide.as_bytes(),
+            "parquet:out",
+            ["init-no-table", "more than 1000 fields"],
+        ),
+        (
+            b"PK\x03\x04",
+            "parquet:out",
+            ["source-wrong-kind", "save the sheet as CSV"],
+        ),
         (b"", "parquet:out", ["source-no-files", "has a row"]),
     ] {
-        let end = init(&project, project.write("data", contents).to_str().unwrap(), url, "t").await;
+        let end = init(
+            &project,
+            project.write("data", contents).to_str().unwrap(),
+            url,
+            "t",
+        )
+        .await;
         says(&end.stderr, &parts);
-        assert!(end.code != Some(0) && !end.stderr.contains("hunter2"), "{end:?}");
+        assert!(
+            end.code != Some(0) && !end.stderr.contains("hunter2"),
+            "{end:?}"
+        );
         assert_eq!(project.path().read_dir().unwrap().count(), 1);
     }
 }

@@ -8,24 +8,41 @@ use weir_tests::project::Project;
 use super::target::Kind;
 
 const ORDERS: usize = 9_000;
-const TYPES: &str = "types: { id: long, customer: string, product: string, quantity: int, price: double, created: timestamp }";
+const TYPES: &str = "types: { id: long, customer: string, product: string, quantity: int, price: \
+                     double, created: timestamp }";
 
 async fn check(kind: Kind, points: &[&str]) {
     let project = Project::default();
     let target = kind.open(&project);
-    project.quick_config(&format!("generate: {{ records: {ORDERS}, rate: 3000 }}"), &target.sink(&json!({ "compression": "gzip" })), TYPES);
+    project.quick_config(
+        &format!("generate: {{ records: {ORDERS}, rate: 3000 }}"),
+        &target.sink(&json!({ "compression": "gzip" })),
+        TYPES,
+    );
     for point in points {
         project.crash_at(point).await;
     }
     project.run(0).await;
     let rows = target.rows();
-    assert_eq!((rows.len(), BTreeSet::from_iter(rows.iter().map(|row| &row["id"])).len()), (ORDERS, ORDERS));
+    assert_eq!(
+        (
+            rows.len(),
+            BTreeSet::from_iter(rows.iter().map(|row| &row["id"])).len()
+        ),
+        (ORDERS, ORDERS)
+    );
 }
 
 mod on_doris {
     #[tokio::test(flavor = "multi_thread")]
     async fn each_order_arrives_once() {
-        let points = ["sink.begin.after", "sink.invoke.after", "sink.precommit.after", "sink.commit.before", "sink.commit.after"];
+        let points = [
+            "sink.begin.after",
+            "sink.invoke.after",
+            "sink.precommit.after",
+            "sink.commit.before",
+            "sink.commit.after",
+        ];
         super::check(super::Kind::Doris, &points).await;
     }
 }
@@ -33,6 +50,15 @@ mod on_doris {
 mod on_decoupled_doris {
     #[tokio::test(flavor = "multi_thread")]
     async fn each_order_arrives_once() {
-        super::check(super::Kind::Decoupled, &["sink.send.before", "sink.send.after", "sink.commit.after", "sink.send.before"]).await;
+        super::check(
+            super::Kind::Decoupled,
+            &[
+                "sink.send.before",
+                "sink.send.after",
+                "sink.commit.after",
+                "sink.send.before",
+            ],
+        )
+        .await;
     }
 }

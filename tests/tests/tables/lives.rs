@@ -15,10 +15,18 @@ use model::Model;
 
 const ROUNDS: usize = 2;
 const CHANGES_PER_ROUND: usize = 3;
-const POINTS: [&str; 5] = ["sink.begin.after", "sink.invoke.after", "sink.precommit.after", "sink.commit.before", "sink.commit.after"];
+const POINTS: [&str; 5] = [
+    "sink.begin.after",
+    "sink.invoke.after",
+    "sink.precommit.after",
+    "sink.commit.before",
+    "sink.commit.after",
+];
 
 pub(super) async fn check(kind: Kind) {
-    let seeds = std::env::var(SEED_VARIABLE).map_or(0..size(4, 100), |seed| seed.parse().map(|seed| seed..seed + 1).unwrap());
+    let seeds = std::env::var(SEED_VARIABLE).map_or(0..size(4, 100), |seed| {
+        seed.parse().map(|seed| seed..seed + 1).unwrap()
+    });
     // A life mostly waits.
     let half = |first| failures(kind, seeds.clone().skip(first).step_by(2).collect());
     assert_eq!(tokio::join!(half(0), half(1)), (vec![], vec![]));
@@ -27,7 +35,9 @@ pub(super) async fn check(kind: Kind) {
 async fn failures(kind: Kind, seeds: Vec<u64>) -> Vec<u64> {
     let mut failed = Vec::new();
     for seed in seeds {
-        let end = live(kind, seed, &json!({})).await.inspect_err(|_| failed.push(seed));
+        let end = live(kind, seed, &json!({}))
+            .await
+            .inspect_err(|_| failed.push(seed));
         println!(
             "{} with {SEED_VARIABLE}={seed}: {}",
             kind.name(),
@@ -40,7 +50,11 @@ async fn failures(kind: Kind, seeds: Vec<u64>) -> Vec<u64> {
 /// Returns the number of stops.
 async fn live(kind: Kind, seed: u64, keys: &Value) -> Result<usize, String> {
     let mut draw = fastrand::Rng::with_seed(seed);
-    let mut job = Job::new(kind, &with(&json!({ "widen": draw.bool() }), keys), draw.u32(1..=2));
+    let mut job = Job::new(
+        kind,
+        &with(&json!({ "widen": draw.bool() }), keys),
+        draw.u32(1..=2),
+    );
     let mut model = Model::new(draw.fork());
     let mut stops = Vec::new();
     for _ in 0..ROUNDS {
@@ -49,7 +63,9 @@ async fn live(kind: Kind, seed: u64, keys: &Value) -> Result<usize, String> {
             if draw.bool() {
                 job.crash_at(draw.choice(POINTS).unwrap()).await;
             }
-            let Some(message) = job.run().await else { break };
+            let Some(message) = job.run().await else {
+                break;
+            };
             if stops.contains(&message) || stops.len() > 2 * ROUNDS * CHANGES_PER_ROUND {
                 return Err(format!("the remedy does not help: {}", job.log));
             }
@@ -60,11 +76,24 @@ async fn live(kind: Kind, seed: u64, keys: &Value) -> Result<usize, String> {
     let rows = job.target.rows();
     let count = rows.len();
     if !kind.applies_changes() && count != model.sent {
-        return Err(format!("the log has {count} rows for {} records", model.sent));
+        return Err(format!(
+            "the log has {count} rows for {} records",
+            model.sent
+        ));
     }
-    let rows = if kind.applies_changes() { rows } else { apply(rows) };
-    let is_named = |column: &str| job.log.lines().any(|line| line.contains("WARN") && line.to_lowercase().contains(&format!("{column:?}")));
-    model.compare(&rows, is_named).map_err(|why| format!("the target differs: {why}\n{}", job.log))?;
+    let rows = if kind.applies_changes() {
+        rows
+    } else {
+        apply(rows)
+    };
+    let is_named = |column: &str| {
+        job.log.lines().any(|line| {
+            line.contains("WARN") && line.to_lowercase().contains(&format!("{column:?}"))
+        })
+    };
+    model
+        .compare(&rows, is_named)
+        .map_err(|why| format!("the target differs: {why}\n{}", job.log))?;
     Ok(stops.len())
 }
 
@@ -72,11 +101,19 @@ async fn live(kind: Kind, seed: u64, keys: &Value) -> Result<usize, String> {
 fn apply(mut log: Vec<Row>) -> Vec<Row> {
     log.sort_by_key(|row| row["__version"].parse::<i64>().unwrap());
     let latest: BTreeMap<_, _> = log.into_iter().map(|row| (key(&row), row)).collect();
-    latest.into_values().filter(|row| row["__deleted"] == "false").collect()
+    latest
+        .into_values()
+        .filter(|row| row["__deleted"] == "false")
+        .collect()
 }
 
 fn key(row: &Row) -> [i32; 2] {
-    ["id", "shop"].map(|column| row.get(column).map_or(OLD_VALUE, String::as_str).parse().unwrap())
+    ["id", "shop"].map(|column| {
+        row.get(column)
+            .map_or(OLD_VALUE, String::as_str)
+            .parse()
+            .unwrap()
+    })
 }
 
 mod on_postgres {
@@ -88,10 +125,16 @@ mod on_postgres {
         'faults: for (fault, keys) in [
             ("a grown key goes unnoticed", json!({ "key": ["id"] })),
             ("text is stored as a number", json!({ "round": ["a"] })),
-            ("a new column is dropped", json!({ "add_columns": false, "unknown_fields": "ignore", "missing_fields": "default" })),
+            (
+                "a new column is dropped",
+                json!({ "add_columns": false, "unknown_fields": "ignore", "missing_fields": "default" }),
+            ),
         ] {
             for seed in 0..30 {
-                if live(Kind::Postgres, seed, &keys).await.is_err_and(|why| why.starts_with("the target differs")) {
+                if live(Kind::Postgres, seed, &keys)
+                    .await
+                    .is_err_and(|why| why.starts_with("the target differs"))
+                {
                     println!("{fault}: seed {seed}");
                     continue 'faults;
                 }

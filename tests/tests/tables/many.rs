@@ -16,12 +16,18 @@ mod on_postgres {
         let project = Project::default();
         project.write("in.json", "{\"id\":1}\n");
         let pipeline = |number| {
-            let sink = db.sink(&json!({ "table": format!("t{number}"), "mode": "upsert", "create": true }));
+            let sink = db
+                .sink(&json!({ "table": format!("t{number}"), "mode": "upsert", "create": true }));
             format!(
-                "p{number}: {{ source: {{ file: {{ path: in.json, format: json, follow: true, ordered: true }} }}, types: {{ id: int key }}, sinks: {{ db: {{ {sink} }} }}, checkpoint: {{ interval: 2s }} }}\n"
+                "p{number}: {{ source: {{ file: {{ path: in.json, format: json, follow: true, \
+                 ordered: true }} }}, types: {{ id: int key }}, sinks: {{ db: {{ {sink} }} }}, \
+                 checkpoint: {{ interval: 2s }} }}\n"
             )
         };
-        let config = project.config(&paths::plugins(), &String::from_iter((0..200).map(pipeline)));
+        let config = project.config(
+            &paths::plugins(),
+            &String::from_iter((0..200).map(pipeline)),
+        );
         let check = weir(&config, &["check", "--connect"]).await;
         says(&format!("{check:?}"), &["Some(0)", "connections"]);
 
@@ -31,13 +37,18 @@ mod on_postgres {
             eventually("the table fills", async || {
                 most = db.sessions("true").max(most);
                 tokio::time::sleep(Duration::from_millis(10)).await;
-                db.count(&format!("pg_tables where tablename = '{table}'")) == 1 && db.count(&table) == 1
+                db.count(&format!("pg_tables where tablename = '{table}'")) == 1
+                    && db.count(&table) == 1
             })
             .await;
         }
         println!("at most {most} connections");
         // The server reserves three.
-        assert!((1..=77).contains(&most) && !host.read_log().contains("WARN weir_pipeline"), "{most} connections: {}", host.read_log());
+        assert!(
+            (1..=77).contains(&most) && !host.read_log().contains("WARN weir_pipeline"),
+            "{most} connections: {}",
+            host.read_log()
+        );
     }
 }
 
@@ -53,15 +64,34 @@ mod on_mysql {
     async fn add_columns_at_most_doubles_the_statements_of_deletes() {
         let server = Flavor::MySql.start(&[]);
         let observer = Flavor::MySql.database_on(&server);
-        let asked = || observer.admin("show global status like 'Questions'").concat().split_once('|').unwrap().1.parse::<u64>().unwrap();
+        let asked = || {
+            observer
+                .admin("show global status like 'Questions'")
+                .concat()
+                .split_once('|')
+                .unwrap()
+                .1
+                .parse::<u64>()
+                .unwrap()
+        };
         let fields = ["id int key required", "n int"].map(Field::parse);
         let mut counts = Vec::new();
         for follows in [false, true] {
             let target = |_: &_| Target::MySql(Flavor::MySql.database_on(&server));
-            let mut job = Job::with_target(Kind::MySql, target, &json!({ "create": follows, "add_columns": follows }), 1);
-            job.target.run("create table @ (id int primary key, n int, __version bigint not null)");
+            let mut job = Job::with_target(
+                Kind::MySql,
+                target,
+                &json!({ "create": follows, "add_columns": follows }),
+                1,
+            );
+            job.target
+                .run("create table @ (id int primary key, n int, __version bigint not null)");
             for (op, left) in [("c", 1000), ("d", 0)] {
-                job.send((0..1000).flat_map(|id| events(op, &fields, &json!({ "id": id, "n": 1 }))).collect());
+                job.send(
+                    (0..1000)
+                        .flat_map(|id| events(op, &fields, &json!({ "id": id, "n": 1 })))
+                        .collect(),
+                );
                 let before = asked();
                 assert_eq!(job.run().await, None);
                 counts.extend((op == "d").then(|| asked() - before));

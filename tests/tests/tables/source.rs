@@ -46,16 +46,36 @@ impl Field {
 
 /// A delete is followed by its tombstone. Even ids are in one partition, and odd ids in the other.
 pub(super) fn events(op: &str, fields: &[Field], row: &Value) -> Vec<Record> {
-    let payload = |fields: &[Field]| Value::from_iter(fields.iter().map(|field| (&field.name, row[&field.column].clone())));
+    let payload = |fields: &[Field]| {
+        Value::from_iter(
+            fields
+                .iter()
+                .map(|field| (&field.name, row[&field.column].clone())),
+        )
+    };
     let schemas = |fields: &[Field]| Value::from_iter(fields.iter().map(Field::schema));
-    let framed =
-        |fields: Value, payload: Value| json!({ "schema": { "type": "struct", "fields": fields }, "payload": payload }).to_string();
+    let framed = |fields: Value, payload: Value| {
+        json!({ "schema": { "type": "struct", "fields": fields }, "payload": payload }).to_string()
+    };
     let image = |name: &str| json!({ "field": name, "type": "struct", "optional": true, "fields": schemas(fields) });
     let envelope = json!([image("before"), image("after"), { "field": "op", "type": "string" }]);
-    let value = framed(envelope, json!({ "op": op, (if op == "d" { "before" } else { "after" }): payload(fields) }));
-    let key: Vec<_> = fields.iter().filter(|field| field.is_key).cloned().collect();
-    let record =
-        Record { partition: row["id"].as_i64().unwrap() as i32 % 2, key: Some(framed(schemas(&key), payload(&key))), ..Record::of(value) };
-    let tombstone = (op == "d").then(|| Record { value: None, ..record.clone() });
+    let value = framed(
+        envelope,
+        json!({ "op": op, (if op == "d" { "before" } else { "after" }): payload(fields) }),
+    );
+    let key: Vec<_> = fields
+        .iter()
+        .filter(|field| field.is_key)
+        .cloned()
+        .collect();
+    let record = Record {
+        partition: row["id"].as_i64().unwrap() as i32 % 2,
+        key: Some(framed(schemas(&key), payload(&key))),
+        ..Record::of(value)
+    };
+    let tombstone = (op == "d").then(|| Record {
+        value: None,
+        ..record.clone()
+    });
     [record].into_iter().chain(tombstone).collect()
 }

@@ -14,7 +14,14 @@ use weir_tests::{database, doris, iceberg, mysql};
 
 use super::cases::text;
 
-pub(super) const KINDS: [Kind; 6] = [Kind::Doris, Kind::Postgres, Kind::MySql, Kind::ClickHouse, Kind::Parquet, Kind::Iceberg];
+pub(super) const KINDS: [Kind; 6] = [
+    Kind::Doris,
+    Kind::Postgres,
+    Kind::MySql,
+    Kind::ClickHouse,
+    Kind::Parquet,
+    Kind::Iceberg,
+];
 /// The folder for rejected records.
 pub(super) const LETTERS: &str = "letters";
 
@@ -59,7 +66,10 @@ impl Kind {
 
     /// The others keep a log of changes.
     pub(super) fn applies_changes(self) -> bool {
-        matches!(self, Self::Doris | Self::Decoupled | Self::Postgres | Self::MySql)
+        matches!(
+            self,
+            Self::Doris | Self::Decoupled | Self::Postgres | Self::MySql
+        )
     }
 
     pub(super) fn is_deferred(self) -> bool {
@@ -88,36 +98,64 @@ impl Target {
         match self {
             Self::Doris(table) => {
                 let mut keys = with(&json!({ "time_zone": "UTC" }), &keys);
-                keys.as_object_mut().unwrap().retain(|key, _| key != "mode" && key != "widen");
-                let set_aside = (table.plugin == doris::DECOUPLED).then(|| format!(", set_aside: {{ folder: ./{LETTERS} }}"));
+                keys.as_object_mut()
+                    .unwrap()
+                    .retain(|key, _| key != "mode" && key != "widen");
+                let set_aside = (table.plugin == doris::DECOUPLED)
+                    .then(|| format!(", set_aside: {{ folder: ./{LETTERS} }}"));
                 table.sink(&keys) + &set_aside.unwrap_or_default()
             }
             Self::Postgres(db) => db.sink(&in_sql),
             Self::MySql(db) => db.sink(&in_sql),
             Self::ClickHouse(table) => {
                 let address = &CLICKHOUSE.address;
-                let config =
-                    with(&json!({ "url": format!("http://{address}"), "table": table, "user": "weir", "password": PASSWORD }), &keys);
-                format!("plugin: clickhouse, config: {config}, grant: {{ http: ['{address}'] }}, set_aside: {{ folder: ./{LETTERS} }}")
+                let config = with(
+                    &json!({ "url": format!("http://{address}"), "table": table, "user": "weir", "password": PASSWORD }),
+                    &keys,
+                );
+                format!(
+                    "plugin: clickhouse, config: {config}, grant: {{ http: ['{address}'] }}, \
+                     set_aside: {{ folder: ./{LETTERS} }}"
+                )
             }
-            Self::Parquet(_) => {
-                "plugin: file, config: { directory: /out, prefix: t, format: parquet }, grant: { folders: { /out: ./out } }".into()
+            Self::Parquet(_) => "plugin: file, config: { directory: /out, prefix: t, format: \
+                                 parquet }, grant: { folders: { /out: ./out } }"
+                .into(),
+            Self::Iceberg(table) => iceberg::Table {
+                config: with(&table.config, &keys),
+                ..table.clone()
             }
-            Self::Iceberg(table) => iceberg::Table { config: with(&table.config, &keys), ..table.clone() }.sink(""),
+            .sink(""),
         }
     }
 
     /// The URL for `weir init`, and the table's name.
     pub(super) fn url(&self) -> (String, &str) {
         let login = |(config, address): (Value, String)| {
-            let [user, password] = ["user", "password"].map(|key| utf8_percent_encode(config[key].as_str().unwrap(), NON_ALPHANUMERIC));
+            let [user, password] = ["user", "password"]
+                .map(|key| utf8_percent_encode(config[key].as_str().unwrap(), NON_ALPHANUMERIC));
             format!("{user}:{password}@{address}/{user}")
         };
         match self {
-            Self::Doris(table) => (format!("{}://root@{}/shop", table.plugin, table.servers[0]), &table.name),
-            Self::Postgres(db) => (format!("postgresql://{}", login(db.config(&json!({})))), "t"),
-            Self::MySql(db) => (format!("mysql://{}?allowPublicKeyRetrieval=true", login(db.config(&json!({})))), "t"),
-            Self::ClickHouse(table) => (format!("clickhouse://weir:{PASSWORD}@{}", CLICKHOUSE.address), table),
+            Self::Doris(table) => (
+                format!("{}://root@{}/shop", table.plugin, table.servers[0]),
+                &table.name,
+            ),
+            Self::Postgres(db) => (
+                format!("postgresql://{}", login(db.config(&json!({})))),
+                "t",
+            ),
+            Self::MySql(db) => (
+                format!(
+                    "mysql://{}?allowPublicKeyRetrieval=true",
+                    login(db.config(&json!({})))
+                ),
+                "t",
+            ),
+            Self::ClickHouse(table) => (
+                format!("clickhouse://weir:{PASSWORD}@{}", CLICKHOUSE.address),
+                table,
+            ),
             Self::Parquet(folder) => (format!("parquet:{}", folder.display()), "t"),
             Self::Iceberg(_) => panic!("an Iceberg table has no URL"),
         }
@@ -138,35 +176,59 @@ impl Target {
     pub(super) fn rows(&self) -> Vec<Row> {
         let lines = match self {
             Self::Doris(table) => return table.rows(),
-            Self::Postgres(db) => {
-                db.admin("set timezone = 'UTC'; select (select jsonb_object_agg(key, value) from json_each_text(to_json(t))) from t")
-            }
+            Self::Postgres(db) => db.admin(
+                "set timezone = 'UTC'; select (select jsonb_object_agg(key, value) from \
+                 json_each_text(to_json(t))) from t",
+            ),
             Self::MySql(db) => of_mysql(db),
             Self::ClickHouse(table) => CLICKHOUSE.sql(&format!(
-                "SELECT * FROM {table} SETTINGS output_format_json_quote_decimals = 1, output_format_json_quote_denormals = 1, \
-                 output_format_json_quote_64bit_floats = 1 FORMAT JSONEachRow"
+                "SELECT * FROM {table} SETTINGS output_format_json_quote_decimals = 1, \
+                 output_format_json_quote_denormals = 1, output_format_json_quote_64bit_floats = \
+                 1 FORMAT JSONEachRow"
             )),
             Self::Parquet(folder) => Place::folder(folder).rows_of_each_file(),
             Self::Iceberg(table) => table.rows_in_python(),
         };
-        let objects = lines.iter().map(|line| serde_json::from_str::<BTreeMap<String, Value>>(line).expect(line));
-        objects.map(|row| row.into_iter().filter_map(|(name, value)| Some((name, text(&value)?))).collect()).collect()
+        let objects = lines
+            .iter()
+            .map(|line| serde_json::from_str::<BTreeMap<String, Value>>(line).expect(line));
+        objects
+            .map(|row| {
+                row.into_iter()
+                    .filter_map(|(name, value)| Some((name, text(&value)?)))
+                    .collect()
+            })
+            .collect()
     }
 }
 
 /// Its client would escape the JSON, so that comes in hexadecimal.
 fn of_mysql(db: &mysql::Database) -> Vec<String> {
-    let columns =
-        db.admin("select column_name, data_type from information_schema.columns where table_schema = database() and table_name = 't'");
-    let members = columns.iter().map(|column| match column.split_once('|').unwrap() {
-        (name, "longblob") => format!("'{name}', to_base64(`{name}`)"),
-        (name, _) => format!("'{name}', cast(`{name}` as char character set utf8mb4)"),
-    });
-    let rows = db.admin(&format!("select hex(json_object({})) from t", Vec::from_iter(members).join(", ")));
-    rows.iter().map(|hex| String::from_utf8(data_encoding::HEXUPPER.decode(hex.as_bytes()).unwrap()).unwrap()).collect()
+    let columns = db.admin(
+        "select column_name, data_type from information_schema.columns where table_schema = \
+         database() and table_name = 't'",
+    );
+    let members = columns
+        .iter()
+        .map(|column| match column.split_once('|').unwrap() {
+            (name, "longblob") => format!("'{name}', to_base64(`{name}`)"),
+            (name, _) => format!("'{name}', cast(`{name}` as char character set utf8mb4)"),
+        });
+    let rows = db.admin(&format!(
+        "select hex(json_object({})) from t",
+        Vec::from_iter(members).join(", ")
+    ));
+    rows.iter()
+        .map(|hex| {
+            String::from_utf8(data_encoding::HEXUPPER.decode(hex.as_bytes()).unwrap()).unwrap()
+        })
+        .collect()
 }
 
 /// The keys of a pipeline that keeps each rejected record.
 pub(super) fn dead_letters() -> String {
-    format!("dead_letter: {{ plugin: file, config: {{ directory: /dead, prefix: dead }}, grant: {{ folders: {{ /dead: ./{LETTERS} }} }} }}")
+    format!(
+        "dead_letter: {{ plugin: file, config: {{ directory: /dead, prefix: dead }}, grant: {{ \
+         folders: {{ /dead: ./{LETTERS} }} }} }}"
+    )
 }

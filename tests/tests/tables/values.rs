@@ -16,7 +16,12 @@ async fn check_with(kind: Kind, keys: &serde_json::Value) {
     let cases = cases::read::<4>("values");
     let project = Project::default();
     let target = kind.open(&project);
-    let column = |of: &String| format!("c{:02}", cases.iter().position(|[own, ..]| own == of).unwrap());
+    let column = |of: &String| {
+        format!(
+            "c{:02}",
+            cases.iter().position(|[own, ..]| own == of).unwrap()
+        )
+    };
     let mut types = json!({ "id": "int" });
     let mut records = Vec::new();
     for (id, [of, value, ..]) in cases.iter().enumerate() {
@@ -24,16 +29,30 @@ async fn check_with(kind: Kind, keys: &serde_json::Value) {
         records.push(format!(r#"{{"id":{id},"{}":{value}}}"#, column(of)));
     }
     project.write("in.json", records.join("\n"));
-    project.quick_config("file: { path: in.json, format: json }", &target.sink(keys), &format!("types: {types}, {}", dead_letters()));
+    project.quick_config(
+        "file: { path: in.json, format: json }",
+        &target.sink(keys),
+        &format!("types: {types}, {}", dead_letters()),
+    );
     project.run(0).await;
 
     let rows = target.rows();
     let letters = letters::visible_in_folder(&project.join(LETTERS));
     let mut wrong = Vec::new();
     for (id, [of, value, cell, shown]) in cases.iter().enumerate() {
-        let sent = if shown.is_empty() { serde_json::from_str(value).unwrap_or_else(|_| value.clone()) } else { shown.clone() };
-        let stored = rows.iter().find(|row| row["id"] == id.to_string()).and_then(|row| row.get(&column(of)));
-        let reason = letters.iter().find(|letter| letter.value() == records[id].as_bytes()).map(letters::Letter::reason);
+        let sent = if shown.is_empty() {
+            serde_json::from_str(value).unwrap_or_else(|_| value.clone())
+        } else {
+            shown.clone()
+        };
+        let stored = rows
+            .iter()
+            .find(|row| row["id"] == id.to_string())
+            .and_then(|row| row.get(&column(of)));
+        let reason = letters
+            .iter()
+            .find(|letter| letter.value() == records[id].as_bytes())
+            .map(letters::Letter::reason);
         let found = match (stored, reason) {
             (Some(stored), None) if plain(of, stored) == plain(of, &sent) => "equal",
             (None, Some(reason)) if reason.contains(&column(of)) => "rejected",
@@ -67,19 +86,40 @@ mod on_postgres {
         let project = Project::default();
         let target = Kind::Postgres.open(&project);
         target.run("create table @ (id uuid, zip int)");
-        project.write("in/a", ["3011", "01067"].map(|zip| json!({ "id": ID, "zip": zip }).to_string()).join("\n"));
+        project.write(
+            "in/a",
+            ["3011", "01067"]
+                .map(|zip| json!({ "id": ID, "zip": zip }).to_string())
+                .join("\n"),
+        );
         let sink = target.sink(&json!({ "create": false, "add_columns": false }));
-        project.quick_config(SOURCE, &sink, &format!("types: {{ id: string, zip: string }}, {}", dead_letters()));
-        assert_eq!(project.run(0).await.matches("is uuid, and its field is string").count(), 1);
+        project.quick_config(
+            SOURCE,
+            &sink,
+            &format!("types: {{ id: string, zip: string }}, {}", dead_letters()),
+        );
+        assert_eq!(
+            project
+                .run(0)
+                .await
+                .matches("is uuid, and its field is string")
+                .count(),
+            1
+        );
         assert_eq!(json!(target.rows()), json!([{ "id": ID, "zip": "3011" }]));
-        says(letters::visible_in_folder(&project.join(LETTERS))[0].reason(), &["zip", "TYPE text"]);
+        says(
+            letters::visible_in_folder(&project.join(LETTERS))[0].reason(),
+            &["zip", "TYPE text"],
+        );
     }
 
     /// The first attempt has no types, and so checks as little as 0.4.0 did.
     #[tokio::test(flavor = "multi_thread")]
     async fn a_repair_takes_what_its_first_attempt_took() {
         let project = Project::default();
-        let target @ Target::Postgres(db) = &Kind::Postgres.open(&project) else { panic!() };
+        let target @ Target::Postgres(db) = &Kind::Postgres.open(&project) else {
+            panic!()
+        };
         db.sql("create table t (id text, zip int)");
         project.write("in/a", r#"{"id":"none","zip":"01067"}"#);
         let sink = target.sink(&json!({ "mode": "prepared" }));

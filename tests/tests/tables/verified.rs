@@ -12,28 +12,41 @@ use crate::conformance::verification::{table_cases, verify};
 const ROWS_OF_MYSQL: &str = "
     set group_concat_max_len = 100000;
     select ifnull(concat('select json_object(', group_concat(quote(column_name), ', ',
-        case when data_type like '%blob' then 'to_base64(`' when data_type = 'float' then 'concat(`' else '(`' end, column_name, '`)'),
+        case when data_type like '%blob' then 'to_base64(`' when data_type = 'float' then \
+                             'concat(`' else '(`' end, column_name, '`)'),
         ') from t'), 'do 0')
-    into @query from information_schema.columns where table_schema = database() and table_name = 't';
+    into @query from information_schema.columns where table_schema = database() and table_name = \
+                             't';
     prepare reading from @query; execute reading";
 
-/// `refusal` is a statement after which the table refuses a negative quantity. Unless the run `is_whole`, it has only
-/// the cases about tables.
+/// `refusal` is a statement after which the table refuses a negative quantity. Unless the run
+/// `is_whole`, it has only the cases about tables.
 async fn check(kind: Kind, types: &str, refusal: Option<&str>, is_whole: bool) {
     let project = Project::default();
     let target = kind.open(&project);
-    let sink = target.sink(&json!({ "mode": "upsert", "deleted": "__deleted", "version": "__version" }));
-    let (plugin, entry) = sink.trim_start_matches("plugin: ").split_once(", ").unwrap();
+    let sink =
+        target.sink(&json!({ "mode": "upsert", "deleted": "__deleted", "version": "__version" }));
+    let (plugin, entry) = sink
+        .trim_start_matches("plugin: ")
+        .split_once(", ")
+        .unwrap();
     let entry = entry.split(", set_aside").next().unwrap();
     let refused = if refusal.is_some() { "-1" } else { "many" };
-    let config =
-        format!("{{ {entry}, types: {types}, version: __version, refused: {{ quantity: {refused} }}, read: {:?} }}", read(&target));
+    let config = format!(
+        "{{ {entry}, types: {types}, version: __version, refused: {{ quantity: {refused} }}, \
+         read: {:?} }}",
+        read(&target)
+    );
     let config = project.write("verify.yaml", config);
     let run = async |only: &[String]| {
         let mut arguments = vec![plugin, "--config", config.to_str().unwrap(), "--json"];
         arguments.extend(only.iter().flat_map(|case| ["--only", case]));
         let run = verify(&arguments).await;
-        assert_eq!((run.cases("failed"), run.code), (vec![], Some(0)), "{run:#?}");
+        assert_eq!(
+            (run.cases("failed"), run.code),
+            (vec![], Some(0)),
+            "{run:#?}"
+        );
         run
     };
     run(&["a-copy-replaces-the-row-of-a-key".to_owned()]).await;
@@ -41,24 +54,58 @@ async fn check(kind: Kind, types: &str, refusal: Option<&str>, is_whole: bool) {
     let mut cases = table_cases().await;
     cases.retain(|case| !(kind.is_deferred() && case.ends_with("overlap")));
     let run = run(if is_whole { &[] } else { &cases }).await;
-    assert!(cases.iter().all(|case| run.cases("passed").contains(case)), "{run:#?}");
+    assert!(
+        cases.iter().all(|case| run.cases("passed").contains(case)),
+        "{run:#?}"
+    );
     let gaps = run.not_checked();
-    assert!(!gaps.iter().any(|what| what.starts_with("keys that") || what.contains("new column") || what.contains("null")), "{run:#?}");
-    assert!(refusal.is_none() || !gaps.iter().any(|what| what.contains("refuses")), "{run:#?}");
+    assert!(
+        !gaps.iter().any(|what| what.starts_with("keys that")
+            || what.contains("new column")
+            || what.contains("null")),
+        "{run:#?}"
+    );
+    assert!(
+        refusal.is_none() || !gaps.iter().any(|what| what.contains("refuses")),
+        "{run:#?}"
+    );
 }
 
 /// The command must also succeed before the table exists.
 fn read(target: &Target) -> Vec<String> {
-    let script = |name: &str| paths::root().join(format!("scripts/{name}.sh")).display().to_string();
+    let script = |name: &str| {
+        paths::root()
+            .join(format!("scripts/{name}.sh"))
+            .display()
+            .to_string()
+    };
     let command = match target {
         Target::Doris(table) => table.read_command(),
-        Target::Postgres(db) => vec![script("postgres"), "sql".into(), db.url.clone(), "-c".into(), "select to_json(t) from t".into()],
+        Target::Postgres(db) => vec![
+            script("postgres"),
+            "sql".into(),
+            db.url.clone(),
+            "-c".into(),
+            "select to_json(t) from t".into(),
+        ],
         Target::MySql(db) => {
-            vec![script("mysql"), "sql".into(), db.url.clone(), db.name.clone(), "--raw".into(), "-e".into(), ROWS_OF_MYSQL.into()]
+            vec![
+                script("mysql"),
+                "sql".into(),
+                db.url.clone(),
+                db.name.clone(),
+                "--raw".into(),
+                "-e".into(),
+                ROWS_OF_MYSQL.into(),
+            ]
         }
         _ => panic!("it keeps a log of changes"),
     };
-    ["sh", "-c", r#""$@" || true"#, "sh"].map(str::to_owned).into_iter().chain(command).collect()
+    ["sh", "-c", r#""$@" || true"#, "sh"]
+        .map(str::to_owned)
+        .into_iter()
+        .chain(command)
+        .collect()
 }
 
 const ONE_COLUMN: &str = "{ id: long key }";
@@ -72,7 +119,10 @@ macro_rules! verified {
 
             #[tokio::test(flavor = "multi_thread")]
             async fn the_sink_keeps_a_copy() {
-                tokio::join!(check(Kind::$kind, ONE_COLUMN, $refusal, size(false, true)), check(Kind::$kind, TWO_COLUMNS, $refusal, false));
+                tokio::join!(
+                    check(Kind::$kind, ONE_COLUMN, $refusal, size(false, true)),
+                    check(Kind::$kind, TWO_COLUMNS, $refusal, false)
+                );
             }
         }
     };

@@ -1,6 +1,6 @@
-//! `tests/data/upgrade-0.1.0/write.sh` created the data, for SQLite and PostgreSQL. It has two lanes
-//! with half-read followed files, decided epochs that Doris does not show, dead letters, and the
-//! leftovers of two killed hosts.
+//! `tests/data/upgrade-0.1.0/write.sh` created the data, for SQLite and PostgreSQL. It has two
+//! lanes with half-read followed files, decided epochs that Doris does not show, dead letters, and
+//! the leftovers of two killed hosts.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -30,7 +30,8 @@ impl Left {
         let project = Project::default();
         copy(&data.join(kind), project.path());
         bring_up_to_now(&project.join("doris/journal.jsonl"));
-        let doris = block_in_place(|| Emulator::start(Options::new(project.join("doris")))).unwrap();
+        let doris =
+            block_in_place(|| Emulator::start(Options::new(project.join("doris")))).unwrap();
         let mut config = fs::read_to_string(data.join("weir.yaml")).unwrap();
         let addresses = doris.addresses();
         for (name, value) in [
@@ -42,44 +43,88 @@ impl Left {
             config = config.replace(&format!("${{{name}}}"), &value);
         }
         let config = project.write("weir.yaml", config);
-        Self { project, doris, config }
+        Self {
+            project,
+            doris,
+            config,
+        }
     }
 
     /// Starts a host, and checks that it shows each record once and leaves nothing.
     async fn goes_on_exactly_once(self) {
-        let owed = weir(&self.config, &["transactions", "orders", "--json"]).await.json();
-        assert!(!owed["transactions"].as_array().unwrap().is_empty() && !owed["sweeps"].as_array().unwrap().is_empty(), "{owed}");
+        let owed = weir(&self.config, &["transactions", "orders", "--json"])
+            .await
+            .json();
+        assert!(
+            !owed["transactions"].as_array().unwrap().is_empty()
+                && !owed["sweeps"].as_array().unwrap().is_empty(),
+            "{owed}"
+        );
 
         let mut good = Records::default();
         let mut bad = good.same_hashes();
         for file in ["a.jsonl", "b.jsonl"] {
-            for line in fs::read_to_string(self.project.join("in").join(file)).unwrap().lines() {
-                if line.starts_with('{') { &mut good } else { &mut bad }.add(line.as_bytes());
+            for line in fs::read_to_string(self.project.join("in").join(file))
+                .unwrap()
+                .lines()
+            {
+                if line.starts_with('{') {
+                    &mut good
+                } else {
+                    &mut bad
+                }
+                .add(line.as_bytes());
             }
         }
         let host = Host::start(&self.config, &[]);
-        let visible = || block_in_place(|| self.doris.client().table_counts("shop", "orders")).unwrap().rows;
+        let visible = || {
+            block_in_place(|| self.doris.client().table_counts("shop", "orders"))
+                .unwrap()
+                .rows
+        };
         eventually("all records are visible", async || visible() >= good.len()).await;
         eventually("nothing is owed", async || {
-            let owed = weir(&self.config, &["transactions", "orders", "--json"]).await.json();
-            owed["transactions"].as_array().unwrap().is_empty() && owed["sweeps"].as_array().unwrap().is_empty()
+            let owed = weir(&self.config, &["transactions", "orders", "--json"])
+                .await
+                .json();
+            owed["transactions"].as_array().unwrap().is_empty()
+                && owed["sweeps"].as_array().unwrap().is_empty()
         })
         .await;
         host.terminate();
         let end = host.wait().await;
         assert_eq!(end.code, Some(0), "{}", end.log);
 
-        let once = Comparison { found: good.len(), missing: 0, duplicated: 0 };
+        let once = Comparison {
+            found: good.len(),
+            missing: 0,
+            duplicated: 0,
+        };
         let mut in_doris = good.same_hashes();
-        block_in_place(|| in_doris.add_lines(self.doris.client().row_stream("shop", "orders").unwrap()));
+        block_in_place(|| {
+            in_doris.add_lines(self.doris.client().row_stream("shop", "orders").unwrap())
+        });
         assert_eq!(good.compare(&in_doris), once, "Doris\n{}", end.log);
         let mut in_files = good.same_hashes();
         in_files.add_folder(&self.project.join("out"), None);
         assert_eq!(good.compare(&in_files), once, "files\n{}", end.log);
         let letters = values(&self.project.join("rejected"), good.same_hashes());
-        assert_eq!(bad.compare(&letters), Comparison { found: bad.len(), missing: 0, duplicated: 0 }, "dead letters\n{}", end.log);
+        assert_eq!(
+            bad.compare(&letters),
+            Comparison {
+                found: bad.len(),
+                missing: 0,
+                duplicated: 0
+            },
+            "dead letters\n{}",
+            end.log
+        );
         for folder in ["out", "rejected"] {
-            assert_eq!(temporary_files(&self.project.join(folder)), Vec::<String>::new(), "{folder}");
+            assert_eq!(
+                temporary_files(&self.project.join(folder)),
+                Vec::<String>::new(),
+                "{folder}"
+            );
         }
     }
 }
@@ -88,7 +133,13 @@ impl Left {
 fn values(folder: &Path, mut records: Records) -> Records {
     for entry in fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
-        for line in fs::read_to_string(&path).unwrap().lines().filter(|_| !path.file_name().unwrap().as_encoded_bytes().starts_with(b".")) {
+        for line in fs::read_to_string(&path).unwrap().lines().filter(|_| {
+            !path
+                .file_name()
+                .unwrap()
+                .as_encoded_bytes()
+                .starts_with(b".")
+        }) {
             let letter: Value = serde_json::from_str(line).unwrap();
             records.add(letter["value"].as_str().unwrap().as_bytes());
         }
@@ -99,17 +150,48 @@ fn values(folder: &Path, mut records: Records) -> Records {
 /// Moves the times in the emulated Doris's journal, the newest to now: it forgets what was prepared
 /// an hour ago.
 fn bring_up_to_now(journal: &Path) {
-    const TIMES: [&str; 5] = ["begun_ms", "precommitted_ms", "committed_ms", "visible_ms", "aborted_ms"];
-    let mut entries: Vec<Value> = fs::read_to_string(journal).unwrap().lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+    const TIMES: [&str; 5] = [
+        "begun_ms",
+        "precommitted_ms",
+        "committed_ms",
+        "visible_ms",
+        "aborted_ms",
+    ];
+    let mut entries: Vec<Value> = fs::read_to_string(journal)
+        .unwrap()
+        .lines()
+        .map(|line| serde_json::from_str(line).unwrap())
+        .collect();
     let times = |entry: &mut Value, each: &mut dyn FnMut(&mut Value)| {
-        let fields = entry.get_mut("transaction").and_then(Value::as_object_mut).into_iter().flatten();
-        fields.filter(|(key, value)| TIMES.contains(&key.as_str()) && value.is_u64()).for_each(|(_, time)| each(time));
+        let fields = entry
+            .get_mut("transaction")
+            .and_then(Value::as_object_mut)
+            .into_iter()
+            .flatten();
+        fields
+            .filter(|(key, value)| TIMES.contains(&key.as_str()) && value.is_u64())
+            .for_each(|(_, time)| each(time));
     };
     let mut newest = 0;
-    entries.iter_mut().for_each(|entry| times(entry, &mut |time| newest = time.as_u64().unwrap().max(newest)));
+    entries.iter_mut().for_each(|entry| {
+        times(entry, &mut |time| {
+            newest = time.as_u64().unwrap().max(newest)
+        })
+    });
     let now = u64::try_from(SystemTime::UNIX_EPOCH.elapsed().unwrap().as_millis()).unwrap();
-    entries.iter_mut().for_each(|entry| times(entry, &mut |time| *time = (time.as_u64().unwrap() + now - newest).into()));
-    fs::write(journal, entries.iter().map(|entry| format!("{entry}\n")).collect::<String>()).unwrap();
+    entries.iter_mut().for_each(|entry| {
+        times(entry, &mut |time| {
+            *time = (time.as_u64().unwrap() + now - newest).into()
+        })
+    });
+    fs::write(
+        journal,
+        entries
+            .iter()
+            .map(|entry| format!("{entry}\n"))
+            .collect::<String>(),
+    )
+    .unwrap();
 }
 
 /// Copies a folder with what is in it. Git keeps no times, so each file gets one: the same for all,
@@ -118,19 +200,29 @@ fn copy(from: &Path, to: &Path) {
     let written = SystemTime::now() - Duration::from_secs(3600);
     fs::create_dir_all(to).unwrap();
     for entry in fs::read_dir(from).unwrap() {
-        let (from, to) = (entry.as_ref().unwrap().path(), to.join(entry.unwrap().file_name()));
+        let (from, to) = (
+            entry.as_ref().unwrap().path(),
+            to.join(entry.unwrap().file_name()),
+        );
         if from.is_dir() {
             copy(&from, &to);
         } else {
             fs::copy(&from, &to).unwrap();
-            File::options().write(true).open(&to).unwrap().set_modified(written).unwrap();
+            File::options()
+                .write(true)
+                .open(&to)
+                .unwrap()
+                .set_modified(written)
+                .unwrap();
         }
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_sqlite_ledger_goes_on_exactly_once() {
-    Left::copy("sqlite", "sqlite://weir.db").goes_on_exactly_once().await;
+    Left::copy("sqlite", "sqlite://weir.db")
+        .goes_on_exactly_once()
+        .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -147,11 +239,17 @@ async fn a_ledger_is_whole_if_its_host_is_killed_when_it_is_up_to_date() {
 async fn killed_in_migration(point: &str) {
     let left = Left::copy("sqlite", "sqlite://weir.db");
     let file = || fs::read(left.project.join("weir.db")).unwrap();
-    let (before, bytes) = (weir(&left.config, &["epochs", "orders"]).await.stdout, file());
+    let (before, bytes) = (
+        weir(&left.config, &["epochs", "orders"]).await.stdout,
+        file(),
+    );
     let end = Host::start_to_crash(&left.config, point).wait().await;
     assert_eq!(end.code, None, "{}", end.log);
     assert!(file() == bytes, "what is not committed is in the log alone");
-    assert_eq!(weir(&left.config, &["epochs", "orders"]).await.stdout, before);
+    assert_eq!(
+        weir(&left.config, &["epochs", "orders"]).await.stdout,
+        before
+    );
     left.goes_on_exactly_once().await;
 }
 
@@ -163,7 +261,9 @@ mod on_postgres {
         let url = postgres::url_of_new_schema();
         let schema = url.rsplit_once("schema=").unwrap().1;
         let left = Left::copy("postgres", &url);
-        let dump = fs::read_to_string(left.project.join("ledger.sql")).unwrap().replace(SCHEMA, schema);
+        let dump = fs::read_to_string(left.project.join("ledger.sql"))
+            .unwrap()
+            .replace(SCHEMA, schema);
         block_in_place(|| postgres::Session::new(&url).run(&dump));
         left.goes_on_exactly_once().await;
     }

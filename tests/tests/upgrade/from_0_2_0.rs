@@ -13,8 +13,16 @@ use super::left::Left;
 
 fn unpack(name: &str, values: &[(&str, &str)]) -> Left {
     let config = fs::read_to_string(paths::released("0.2.0", &format!("{name}.yaml"))).unwrap();
-    let plugins = if config.contains("map:") || config.contains("filter:") { paths::steps() } else { paths::plugins() };
-    Left::unpack("0.2.0", name, &[values, &[("PLUGINS", plugins.to_str().unwrap())]].concat())
+    let plugins = if config.contains("map:") || config.contains("filter:") {
+        paths::steps()
+    } else {
+        paths::plugins()
+    };
+    Left::unpack(
+        "0.2.0",
+        name,
+        &[values, &[("PLUGINS", plugins.to_str().unwrap())]].concat(),
+    )
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -37,10 +45,15 @@ async fn a_repair_stops_at_a_misplaced_quote_and_writes_no_other_records() {
     let before = left.visible("out");
     let config = fs::read_to_string(&left.config).unwrap();
     // With a sink for dead letters, only the repair can stop the pipeline.
-    let letters = "    dead_letter: { plugin: file, config: { directory: /r, prefix: r }, grant: { folders: { /r: ./rejected } } }\n";
+    let letters = "    dead_letter: { plugin: file, config: { directory: /r, prefix: r }, grant: \
+                   { folders: { /r: ./rejected } } }\n";
     fs::write(&left.config, config + letters).unwrap();
     let end = Host::start(&left.config, &[]).wait().await;
-    assert!(end.code == Some(5) && end.log.contains("range-changed"), "{}", end.log);
+    assert!(
+        end.code == Some(5) && end.log.contains("range-changed"),
+        "{}",
+        end.log
+    );
     assert_eq!(left.visible("out"), before);
     assert_ne!(left.owed().await["transactions"], Value::Array(Vec::new()));
 }
@@ -50,8 +63,16 @@ async fn a_repair_stops_at_a_misplaced_quote_and_writes_no_other_records() {
 async fn the_queue_of_a_file_sink_is_published() {
     let left = unpack("queue", &[]);
     assert_eq!(left.visible("out"), Vec::<String>::new());
-    let decided = || left.project.epochs("p").iter().map(|epoch| epoch["records"].as_u64().unwrap()).sum::<u64>();
-    let log = left.run(async || decided() >= left.expected("out").len() as u64).await;
+    let decided = || {
+        left.project
+            .epochs("p")
+            .iter()
+            .map(|epoch| epoch["records"].as_u64().unwrap())
+            .sum::<u64>()
+    };
+    let log = left
+        .run(async || decided() >= left.expected("out").len() as u64)
+        .await;
     left.assert_same_files(&log);
 }
 
@@ -79,7 +100,8 @@ mod on_kafka {
     #[tokio::test(flavor = "multi_thread")]
     async fn kafka_positions_continue_and_repair() {
         let kafka = Kafka::start(&[]);
-        let [resumed, repaired] = [(); 2].map(|()| unpack("kafka", &[("BROKER", &kafka.brokers[0])]));
+        let [resumed, repaired] =
+            [(); 2].map(|()| unpack("kafka", &[("BROKER", &kafka.brokers[0])]));
         resumed.restore_broker(&kafka);
         resumed.gives_the_same_files().await;
         repaired.repairs_with_the_same_bytes().await;
@@ -103,9 +125,24 @@ mod on_postgres {
         let server = Server::start_with(&["max_prepared_transactions=8"]);
         let mut db = Session::connect(server.url());
         let password = server.url().split([':', '@']).nth(2).unwrap();
-        let left = unpack("postgres", &[("PORT", &db.run("show port")[0]), ("PASSWORD", password)]);
-        for file in dumps.iter().map(|dump| left.project.join(dump)).chain([paths::released("0.2.0", "same-server.sql")]) {
-            assert!(psql(server.url()).arg("-f").arg(file).output().unwrap().status.success());
+        let left = unpack(
+            "postgres",
+            &[("PORT", &db.run("show port")[0]), ("PASSWORD", password)],
+        );
+        for file in dumps
+            .iter()
+            .map(|dump| left.project.join(dump))
+            .chain([paths::released("0.2.0", "same-server.sql")])
+        {
+            assert!(
+                psql(server.url())
+                    .arg("-f")
+                    .arg(file)
+                    .output()
+                    .unwrap()
+                    .status
+                    .success()
+            );
         }
         let (tables, expected) = (["prepared", "staged", "upsert"], left.expected("rows"));
         let mut rows = |table: &str| {
@@ -113,12 +150,21 @@ mod on_postgres {
             rows.sort();
             rows
         };
-        let log = left.run(async || tables.iter().all(|table| rows(table).len() >= expected.len())).await;
+        let log = left
+            .run(async || {
+                tables
+                    .iter()
+                    .all(|table| rows(table).len() >= expected.len())
+            })
+            .await;
         for table in tables {
             assert_eq!(rows(table), expected, "{table}\n{log}");
         }
         assert_eq!(
-            db.run("select gid from pg_prepared_xacts union select tablename from pg_tables where tablename like 'stage\\_%'"),
+            db.run(
+                "select gid from pg_prepared_xacts union select tablename from pg_tables where \
+                 tablename like 'stage\\_%'"
+            ),
             [""; 0]
         );
     }

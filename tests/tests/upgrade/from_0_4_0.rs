@@ -21,10 +21,28 @@ fn port(address: &str) -> &str {
 
 /// The ledger is on `server`, or else in SQLite.
 fn unpack(name: &str, server: Option<&Server>, port: &str) -> Left {
-    let Some(server) = server else { return Left::unpack(VERSION, name, &[("PORT", port), ("LEDGER", "sqlite://weir.db")]) };
+    let Some(server) = server else {
+        return Left::unpack(
+            VERSION,
+            name,
+            &[("PORT", port), ("LEDGER", "sqlite://weir.db")],
+        );
+    };
     let ledger = format!("{}&schema=upgraded", server.url());
-    let left = Left::unpack(VERSION, &format!("{name}-postgres"), &[("PORT", port), ("LEDGER", &ledger)]);
-    assert!(psql(server.url()).arg("-f").arg(left.project.join("ledger.sql")).output().unwrap().status.success());
+    let left = Left::unpack(
+        VERSION,
+        &format!("{name}-postgres"),
+        &[("PORT", port), ("LEDGER", &ledger)],
+    );
+    assert!(
+        psql(server.url())
+            .arg("-f")
+            .arg(left.project.join("ledger.sql"))
+            .output()
+            .unwrap()
+            .status
+            .success()
+    );
     left
 }
 
@@ -32,7 +50,12 @@ fn unpack(name: &str, server: Option<&Server>, port: &str) -> Left {
 fn all_requests(left: &Left, webhook: &Webhook) -> BTreeMap<String, String> {
     let mut stored = left.requests("sent");
     for request in webhook.stored() {
-        assert_eq!(*stored.entry(request.key.clone().unwrap()).or_insert_with(|| request.text()), request.text());
+        assert_eq!(
+            *stored
+                .entry(request.key.clone().unwrap())
+                .or_insert_with(|| request.text()),
+            request.text()
+        );
     }
     stored
 }
@@ -47,27 +70,58 @@ fn records(requests: &BTreeMap<String, String>) -> Vec<&str> {
 async fn finish_split(server: Option<&Server>, loses_spools: bool) {
     let webhook = Webhook::start();
     let left = unpack("split", server, port(&webhook.address));
-    assert!(left.requests("sent").values().any(|body| body.lines().count() < 25), "no piece was stored");
+    assert!(
+        left.requests("sent")
+            .values()
+            .any(|body| body.lines().count() < 25),
+        "no piece was stored"
+    );
     if loses_spools {
-        files(&left.project.join("spools")).iter().for_each(|file| fs::remove_file(file).unwrap());
+        files(&left.project.join("spools"))
+            .iter()
+            .for_each(|file| fs::remove_file(file).unwrap());
     }
     let log = left.finish().await;
-    assert_eq!(log.contains("reads its records again"), loses_spools, "{log}");
+    assert_eq!(
+        log.contains("reads its records again"),
+        loses_spools,
+        "{log}"
+    );
     assert_eq!(records(&all_requests(&left, &webhook)), left.input());
 }
 
-/// `plugins` has a new build of the sink in Go. The config now has another type, so only the spool knows the old one.
+/// `plugins` has a new build of the sink in Go. The config now has another type, so only the spool
+/// knows the old one.
 pub(crate) async fn finish_spool_with_schemas(plugins: &Path) {
-    let left = Left::unpack(VERSION, "spool", &[("./plugins", plugins.to_str().unwrap()), ("decimal(10,2)", "double")]);
-    says(&left.finish().await, &["column price: decimal(10,2)", "column price: double"]);
+    let left = Left::unpack(
+        VERSION,
+        "spool",
+        &[
+            ("./plugins", plugins.to_str().unwrap()),
+            ("decimal(10,2)", "double"),
+        ],
+    );
+    says(
+        &left.finish().await,
+        &["column price: decimal(10,2)", "column price: double"],
+    );
     assert_eq!(left.visible("out"), left.input());
 }
 
 async fn finish_replay(server: Option<&Server>) {
     let left = unpack("replay", server, "");
-    assert!((501..600).contains(&left.visible("out").len()), "the replay is not half done");
+    assert!(
+        (501..600).contains(&left.visible("out").len()),
+        "the replay is not half done"
+    );
     // The holder of the lease has died on another machine.
-    says(&weir(&left.config, &["replay", "p"]).await.stderr, &["error[replay-incomplete]", "has fallen silent. Start `weir run`"]);
+    says(
+        &weir(&left.config, &["replay", "p"]).await.stderr,
+        &[
+            "error[replay-incomplete]",
+            "has fallen silent. Start `weir run`",
+        ],
+    );
     left.assert_same_files(&left.project.run(0).await);
     let end = weir(&left.config, &["replay", "p"]).await;
     assert_eq!(end.code, Some(0), "{}", end.stderr);
@@ -131,19 +185,40 @@ mod with_parquet {
     #[tokio::test(flavor = "multi_thread")]
     async fn open_windows_keep_their_schemas() {
         let webhook = Webhook::start();
-        let left = Left::unpack(VERSION, "schemas", &[("PORT", port(&webhook.address)), ("BROKER", "127.0.0.1:1")]);
+        let left = Left::unpack(
+            VERSION,
+            "schemas",
+            &[("PORT", port(&webhook.address)), ("BROKER", "127.0.0.1:1")],
+        );
         // Without a broker, the host only settles.
         let log = left.run(async || true).await;
         assert!(!log.contains("reads its records again"), "{log}");
         let kafka = Kafka::start(&[]);
         left.restore_broker(&kafka);
-        weir_tests::pipeline::edit(&left.config, "[\"127.0.0.1:1\"]", &format!("{:?}", kafka.brokers));
+        weir_tests::pipeline::edit(
+            &left.config,
+            "[\"127.0.0.1:1\"]",
+            &format!("{:?}", kafka.brokers),
+        );
         let end = weir(&left.config, &["close", "p"]).await;
         assert_eq!(end.code, Some(0), "{}", end.stderr);
-        let [found, expected] = ["out", "expected/out"].map(|folder| Place::folder(&left.project.join(folder)).table("pyarrow"));
-        assert!(found.columns.contains(&("z".to_owned(), "date32[day]".to_owned())), "{:?}", found.columns);
-        assert_eq!((found.columns, found.rows), (expected.columns, expected.rows));
-        assert_eq!(records(&all_requests(&left, &webhook)), records(&left.requests("expected/requests")));
+        let [found, expected] = ["out", "expected/out"]
+            .map(|folder| Place::folder(&left.project.join(folder)).table("pyarrow"));
+        assert!(
+            found
+                .columns
+                .contains(&("z".to_owned(), "date32[day]".to_owned())),
+            "{:?}",
+            found.columns
+        );
+        assert_eq!(
+            (found.columns, found.rows),
+            (expected.columns, expected.rows)
+        );
+        assert_eq!(
+            records(&all_requests(&left, &webhook)),
+            records(&left.requests("expected/requests"))
+        );
     }
 }
 
@@ -153,13 +228,27 @@ mod with_vrl {
     #[tokio::test(flavor = "multi_thread")]
     async fn records_behind_a_step_keep_their_ids() {
         let left = Left::unpack(VERSION, "keyed", &[]);
-        for plugin in [paths::steps().join("vrl.wasm"), paths::test_guests().join("faithless-keyed.wasm")] {
-            std::os::unix::fs::symlink(&plugin, left.project.folder("plugins").join(plugin.file_name().unwrap())).unwrap();
+        for plugin in [
+            paths::steps().join("vrl.wasm"),
+            paths::test_guests().join("faithless-keyed.wasm"),
+        ] {
+            std::os::unix::fs::symlink(
+                &plugin,
+                left.project
+                    .folder("plugins")
+                    .join(plugin.file_name().unwrap()),
+            )
+            .unwrap();
         }
         left.project.run(0).await;
         let [found, expected] = ["out", "expected/out"].map(|folder| {
             let files = files(&left.project.join(folder));
-            BTreeMap::from_iter(files.iter().map(|file| (file.file_name().unwrap().to_owned(), fs::read_to_string(file).unwrap())))
+            BTreeMap::from_iter(files.iter().map(|file| {
+                (
+                    file.file_name().unwrap().to_owned(),
+                    fs::read_to_string(file).unwrap(),
+                )
+            }))
         });
         assert_eq!((found.len(), found), (400, expected));
     }
@@ -168,7 +257,10 @@ mod with_vrl {
 mod on_mysql {
     #[tokio::test(flavor = "multi_thread")]
     async fn the_rows_in_lasting_staging_tables_are_committed() {
-        let rows_of = |tables: Vec<String>| Vec::from_iter(tables.iter().map(|table| format!("select 1 from {table}"))).join(" union ");
+        let rows_of = |tables: Vec<String>| {
+            Vec::from_iter(tables.iter().map(|table| format!("select 1 from {table}")))
+                .join(" union ")
+        };
         crate::upgrade::from_0_3_0::on_mysql::finish(super::VERSION, rows_of).await;
     }
 }
@@ -181,23 +273,49 @@ mod on_iceberg {
     #[tokio::test(flavor = "multi_thread")]
     async fn a_prepared_transaction_commits_once_by_its_marks() {
         let catalog = Catalog::shared();
-        let left = Left::unpack(VERSION, "iceberg", &[("PORT", port(&catalog.url)), ("STORE", &catalog.bucket.endpoint)]);
+        let left = Left::unpack(
+            VERSION,
+            "iceberg",
+            &[
+                ("PORT", port(&catalog.url)),
+                ("STORE", &catalog.bucket.endpoint),
+            ],
+        );
         let bucket = left.project.join("bucket");
         for file in files(&bucket) {
-            catalog.bucket.put(file.strip_prefix(&bucket).unwrap().to_str().unwrap(), fs::read(&file).unwrap());
+            catalog.bucket.put(
+                file.strip_prefix(&bucket).unwrap().to_str().unwrap(),
+                fs::read(&file).unwrap(),
+            );
         }
         let location = fs::read_to_string(left.project.join("metadata-location")).unwrap();
-        catalog.ask("POST", "/shop/register", &json!({ "name": "released", "metadata-location": location }));
-        let table = Table { name: "released".to_owned(), ..catalog.table(&json!({ "table": "shop.released" })) };
+        catalog.ask(
+            "POST",
+            "/shop/register",
+            &json!({ "name": "released", "metadata-location": location }),
+        );
+        let table = Table {
+            name: "released".to_owned(),
+            ..catalog.table(&json!({ "table": "shop.released" }))
+        };
         // Without the snapshots, only the marks know the earlier commits.
         table.java("compact expire");
-        let decided: Vec<_> = table.files().into_iter().filter(|key| key.contains("-e4-")).collect();
+        let decided: Vec<_> = table
+            .files()
+            .into_iter()
+            .filter(|key| key.contains("-e4-"))
+            .collect();
         assert_eq!(decided.len(), 3);
 
         left.finish().await;
         assert_eq!(table.agreed_ids(0), Vec::from_iter(1..=600));
         let orphans = table.java("orphans").concat();
-        assert!(decided.iter().all(|key| table.files().contains(key) && !orphans.contains(key)), "a repair has replaced a file");
+        assert!(
+            decided
+                .iter()
+                .all(|key| table.files().contains(key) && !orphans.contains(key)),
+            "a repair has replaced a file"
+        );
     }
 }
 
@@ -214,19 +332,42 @@ mod on_flink {
         let kafka = Kafka::start(&[]);
         let left = Left::unpack(VERSION, "flink", &[("BROKER", &kafka.brokers[0])]);
         left.restore_broker(&kafka);
-        let change = |id: i32| Record { partition: id % 2, key: Some(json!({ "id": id }).to_string()), ..Record::of(json!({ "id": id })) };
+        let change = |id: i32| Record {
+            partition: id % 2,
+            key: Some(json!({ "id": id }).to_string()),
+            ..Record::of(json!({ "id": id }))
+        };
         kafka.write("orders", (0..10).map(change));
         let cluster = Cluster::of(&left.project, 1, 2).unwrap();
         let savepoint = left.project.join("savepoint");
-        // The savepoint names the folder in which it was made. Each run must have a register of its own.
-        let register = format!("--option=register=file://{}", left.project.join("checkpoints/weir").display());
-        let job = outcome(cluster.submit(&left.project).args(["--parallelism=2", &register, "--savepoint"]).arg(savepoint)).unwrap();
-        cluster.until("the new changes arrive", || Ok((left.visible("out").len() >= 610).then_some(()))).unwrap();
+        // The savepoint names the folder in which it was made. Each run must have a register of its
+        // own.
+        let register = format!(
+            "--option=register=file://{}",
+            left.project.join("checkpoints/weir").display()
+        );
+        let job = outcome(
+            cluster
+                .submit(&left.project)
+                .args(["--parallelism=2", &register, "--savepoint"])
+                .arg(savepoint),
+        )
+        .unwrap();
+        cluster
+            .until("the new changes arrive", || {
+                Ok((left.visible("out").len() >= 610).then_some(()))
+            })
+            .unwrap();
         cluster.stop(&job, false).unwrap();
 
         let alone = Project::default();
         let out = alone.folder("out");
-        alone.write("weir.yaml", fs::read_to_string(&left.config).unwrap().replace("follow: true", "follow: false"));
+        alone.write(
+            "weir.yaml",
+            fs::read_to_string(&left.config)
+                .unwrap()
+                .replace("follow: true", "follow: false"),
+        );
         alone.run(0).await;
         assert_eq!(left.visible("out"), sorted_lines(files(&out)));
     }

@@ -23,14 +23,28 @@ impl Left {
         let config = fs::read_to_string(paths::released(version, &format!("{name}.yaml"))).unwrap();
         let before = fs::read_to_string(project.join("port")).unwrap_or_default();
         // By chance, the port can be the same. Weir refuses to rename a target to its own name.
-        let before = if values.contains(&("PORT", &before)) { "1" } else { &before };
-        let config = values.iter().fold(config.replace("BEFORE", before), |config, (name, value)| config.replace(name, value));
-        Self { config: project.write("weir.yaml", config), project }
+        let before = if values.contains(&("PORT", &before)) {
+            "1"
+        } else {
+            &before
+        };
+        let config = values
+            .iter()
+            .fold(config.replace("BEFORE", before), |config, (name, value)| {
+                config.replace(name, value)
+            });
+        Self {
+            config: project.write("weir.yaml", config),
+            project,
+        }
     }
 
     /// The folders of the file sinks.
     fn folders(&self) -> Vec<&'static str> {
-        ["out", "late"].into_iter().filter(|folder| self.project.join(folder).is_dir()).collect()
+        ["out", "late"]
+            .into_iter()
+            .filter(|folder| self.project.join(folder).is_dir())
+            .collect()
     }
 
     /// Runs a pipeline with a bounded source to its end. Returns the log.
@@ -40,23 +54,35 @@ impl Left {
     }
 
     pub(super) async fn owed(&self) -> Value {
-        weir(&self.config, &["transactions", "p", "--json"]).await.json()
+        weir(&self.config, &["transactions", "p", "--json"])
+            .await
+            .json()
     }
 
     /// Deletes the prepared files, so that the host must write the decided records again.
     pub(super) async fn lose_transactions(&self) {
-        for folder in self.folders().into_iter().map(|folder| self.project.join(folder)) {
-            compare::temporary_files(&folder).iter().for_each(|name| fs::remove_file(folder.join(name)).unwrap());
+        for folder in self
+            .folders()
+            .into_iter()
+            .map(|folder| self.project.join(folder))
+        {
+            compare::temporary_files(&folder)
+                .iter()
+                .for_each(|name| fs::remove_file(folder.join(name)).unwrap());
         }
         let owed = self.owed().await;
         for transaction in owed["transactions"].as_array().unwrap() {
             let label = transaction["label"].as_str().unwrap();
-            if self
-                .folders()
-                .iter()
-                .all(|folder| files(&self.project.join(folder)).iter().all(|file| !file.to_str().unwrap().contains(label)))
-            {
-                let end = weir(&self.config, &["resolve", "p", label, "--as", "lost", "--yes"]).await;
+            if self.folders().iter().all(|folder| {
+                files(&self.project.join(folder))
+                    .iter()
+                    .all(|file| !file.to_str().unwrap().contains(label))
+            }) {
+                let end = weir(
+                    &self.config,
+                    &["resolve", "p", label, "--as", "lost", "--yes"],
+                )
+                .await;
                 assert_eq!(end.code, Some(0), "{}", end.stderr);
             }
         }
@@ -66,10 +92,13 @@ impl Left {
     pub(super) async fn run(&self, mut has_read_all: impl AsyncFnMut() -> bool) -> String {
         assert_ne!(self.owed().await["transactions"], Value::Array(Vec::new()));
         let mut host = Host::start(&self.config, &[]);
-        host.runs_until("all records are read", &mut has_read_all).await;
+        host.runs_until("all records are read", &mut has_read_all)
+            .await;
         host.runs_until("nothing is owed", async || {
             let owed = self.owed().await;
-            ["transactions", "sweeps"].iter().all(|list| owed[list].as_array().unwrap().is_empty())
+            ["transactions", "sweeps"]
+                .iter()
+                .all(|list| owed[list].as_array().unwrap().is_empty())
         })
         .await;
         host.terminate();
@@ -84,7 +113,10 @@ impl Left {
 
     /// The bodies that a webhook has taken, by their keys.
     pub(super) fn requests(&self, file: &str) -> BTreeMap<String, String> {
-        sorted_lines([self.project.join(file)]).iter().map(|line| serde_json::from_str(line).unwrap()).collect()
+        sorted_lines([self.project.join(file)])
+            .iter()
+            .map(|line| serde_json::from_str(line).unwrap())
+            .collect()
     }
 
     /// Replaces the data of a cluster's only broker with that in the archive.
@@ -106,13 +138,27 @@ impl Left {
     pub(super) fn assert_same_files(&self, log: &str) {
         assert!(!self.expected("out").is_empty());
         for folder in self.folders() {
-            assert_eq!(self.visible(folder), self.expected(folder), "{folder}\n{log}");
-            assert_eq!(compare::temporary_files(&self.project.join(folder)), Vec::<String>::new(), "{folder}");
+            assert_eq!(
+                self.visible(folder),
+                self.expected(folder),
+                "{folder}\n{log}"
+            );
+            assert_eq!(
+                compare::temporary_files(&self.project.join(folder)),
+                Vec::<String>::new(),
+                "{folder}"
+            );
         }
     }
 
     pub(super) async fn gives_the_same_files(&self) -> String {
-        let log = self.run(async || self.folders().iter().all(|folder| self.visible(folder).len() >= self.expected(folder).len())).await;
+        let log = self
+            .run(async || {
+                self.folders()
+                    .iter()
+                    .all(|folder| self.visible(folder).len() >= self.expected(folder).len())
+            })
+            .await;
         self.assert_same_files(&log);
         log
     }
@@ -120,18 +166,38 @@ impl Left {
     pub(super) async fn repairs_with_the_same_bytes(&self) {
         self.lose_transactions().await;
         self.gives_the_same_files().await;
-        assert!(files(&self.project.join("out")).iter().any(|file| file.to_str().unwrap().contains("-a2")), "no second attempt");
+        assert!(
+            files(&self.project.join("out"))
+                .iter()
+                .any(|file| file.to_str().unwrap().contains("-a2")),
+            "no second attempt"
+        );
     }
 }
 
 /// The visible files of a folder and its subfolders.
 pub(super) fn files(folder: &Path) -> Vec<PathBuf> {
-    let visible = fs::read_dir(folder).unwrap().map(Result::unwrap).filter(|entry| !entry.file_name().as_encoded_bytes().starts_with(b"."));
-    visible.map(|entry| entry.path()).flat_map(|path| if path.is_dir() { files(&path) } else { vec![path] }).collect()
+    let visible = fs::read_dir(folder)
+        .unwrap()
+        .map(Result::unwrap)
+        .filter(|entry| !entry.file_name().as_encoded_bytes().starts_with(b"."));
+    visible
+        .map(|entry| entry.path())
+        .flat_map(|path| {
+            if path.is_dir() {
+                files(&path)
+            } else {
+                vec![path]
+            }
+        })
+        .collect()
 }
 
 pub(super) fn sorted_lines(files: impl IntoIterator<Item = PathBuf>) -> Vec<String> {
-    let text: String = files.into_iter().map(|file| fs::read_to_string(file).unwrap()).collect();
+    let text: String = files
+        .into_iter()
+        .map(|file| fs::read_to_string(file).unwrap())
+        .collect();
     let mut lines: Vec<String> = text.split_terminator('\n').map(String::from).collect();
     lines.sort();
     lines

@@ -1,5 +1,5 @@
-//! Reads and writes the fields of one CSV row. The `csv` crates do not say whether a field had quotes,
-//! and only quotes tell the text `\N` from NULL.
+//! Reads and writes the fields of one CSV row. The `csv` crates do not say whether a field had
+//! quotes, and only quotes tell the text `\N` from NULL.
 
 use std::borrow::Cow;
 use std::ops::Range;
@@ -21,7 +21,10 @@ pub type Field<'r> = Option<Cow<'r, [u8]>>;
 /// and is the last item. Only a field with a quote inside is copied.
 #[inline]
 pub fn fields(row: &[u8]) -> impl Iterator<Item = Result<Field<'_>, &'static str>> {
-    Fields(Split { row: without_line_end(row), start: 0 })
+    Fields(Split {
+        row: without_line_end(row),
+        start: 0,
+    })
 }
 
 /// Removes `\n`, `\r\n` or `\r`. A producer may have sent a row to Kafka with its line end.
@@ -84,7 +87,9 @@ impl<'a> Iterator for Fields<'a> {
 #[inline(always)]
 fn skip_quoted(mut rest: &[u8]) -> Result<&[u8], &'static str> {
     while let [b'"', inside @ ..] = rest {
-        rest = find(inside, b'"').and_then(|quote| inside.get(quote + 1..)).ok_or(OPEN_QUOTE)?;
+        rest = find(inside, b'"')
+            .and_then(|quote| inside.get(quote + 1..))
+            .ok_or(OPEN_QUOTE)?;
     }
     Ok(rest)
 }
@@ -102,7 +107,9 @@ pub fn decode(written: &[u8]) -> Field<'_> {
 
 fn undouble(mut inside: &[u8]) -> Vec<u8> {
     let mut text = Vec::with_capacity(inside.len());
-    while let Some((piece, rest)) = find(inside, b'"').and_then(|quote| inside.split_at_checked(quote + 1)) {
+    while let Some((piece, rest)) =
+        find(inside, b'"').and_then(|quote| inside.split_at_checked(quote + 1))
+    {
         append(&mut text, piece);
         inside = rest.get(1..).unwrap_or_default();
     }
@@ -120,28 +127,48 @@ pub fn value(written: &[u8]) -> Option<Value<'_>> {
     })
 }
 
-/// Checks the quotes of a record that may hold several rows. In a file, a misplaced quote would join
-/// the record with those that follow it.
+/// Checks the quotes of a record that may hold several rows. In a file, a misplaced quote would
+/// join the record with those that follow it.
 #[inline]
 pub fn check_quotes(record: &[u8]) -> Result<(), &'static str> {
-    let mut rest = if find(record, b'"').is_some() { record } else { &[] };
+    let mut rest = if find(record, b'"').is_some() {
+        record
+    } else {
+        &[]
+    };
     while !rest.is_empty() {
         rest = match skip_quoted(rest)? {
             [b',' | b'\n', next @ ..] | [b'\r', b'\n', next @ ..] => next,
             [] | [b'\r'] => break,
             after if after.len() < rest.len() => return Err(AFTER_QUOTE),
-            plain => plain.splitn(2, |byte| matches!(byte, b',' | b'\n')).nth(1).unwrap_or_default(),
+            plain => plain
+                .splitn(2, |byte| matches!(byte, b',' | b'\n'))
+                .nth(1)
+                .unwrap_or_default(),
         };
     }
     Ok(())
 }
 
 /// Sets the span of each field that has a column.
-pub(crate) fn scan_row(row: &[u8], columns: usize, rows: Rows, needed: usize, spans: &mut Vec<Range<usize>>) -> Result<(), String> {
+pub(crate) fn scan_row(
+    row: &[u8],
+    columns: usize,
+    rows: Rows,
+    needed: usize,
+    spans: &mut Vec<Range<usize>>,
+) -> Result<(), String> {
     let (row, most) = match rows {
         Rows::Loose if columns > 0 => (without_line_end(row), needed),
         // Steps keep a carriage return that no line feed follows, and their output must not change.
-        _ => (if row.ends_with(b"\n") { without_line_end(row) } else { row }, usize::MAX),
+        _ => (
+            if row.ends_with(b"\n") {
+                without_line_end(row)
+            } else {
+                row
+            },
+            usize::MAX,
+        ),
     };
     spans.clear();
     let (mut start, mut fields) = (0, 0);
@@ -159,7 +186,9 @@ pub(crate) fn scan_row(row: &[u8], columns: usize, rows: Rows, needed: usize, sp
     match columns {
         0 => Err("the CSV columns have no names; set `columns` at the source".to_owned()),
         _ if fields == columns || rows == Rows::Loose => Ok(()),
-        _ => Err(format!("the row has {fields} fields, and the header has {columns}")),
+        _ => Err(format!(
+            "the row has {fields} fields, and the header has {columns}"
+        )),
     }
 }
 
@@ -168,7 +197,9 @@ pub fn write(value: &Value<'_>, out: &mut Vec<u8>) {
     match value {
         Value::Missing | Value::Null => out.extend_from_slice(NULL),
         Value::Text(text) => write_text(text.as_bytes(), out),
-        Value::Number(written) | Value::Boolean(written) => out.extend_from_slice(written.as_bytes()),
+        Value::Number(written) | Value::Boolean(written) => {
+            out.extend_from_slice(written.as_bytes())
+        }
         Value::Nested(written) => {
             let mut compact = Vec::new();
             json::write_compact(written.as_bytes(), &mut compact);
@@ -179,7 +210,9 @@ pub fn write(value: &Value<'_>, out: &mut Vec<u8>) {
 
 /// Blank text gets quotes too, because readers skip a blank row.
 fn write_text(text: &[u8], out: &mut Vec<u8>) {
-    let needs_quotes = text.trim_ascii().is_empty() || text == NULL || text.iter().any(|byte| b",\"\r\n".contains(byte));
+    let needs_quotes = text.trim_ascii().is_empty()
+        || text == NULL
+        || text.iter().any(|byte| b",\"\r\n".contains(byte));
     if !needs_quotes {
         return out.extend_from_slice(text);
     }

@@ -1,8 +1,9 @@
 //! Cuts bytes into records, without I/O. A cutter examines a window of bytes and reports how many
 //! it consumed.
 //!
-//! Each format has a module: `lines`, `json`, `list` and `csv`. `document` finds a list in an object, `utf16` decodes UTF-16, `dialect`
-//! describes CSV variants, and `bad` locates undecodable records.
+//! Each format has a module: `lines`, `json`, `list` and `csv`. `document` finds a list in an
+//! object, `utf16` decodes UTF-16, `dialect` describes CSV variants, and `bad` locates undecodable
+//! records.
 
 mod bad;
 mod csv;
@@ -155,17 +156,26 @@ pub enum LateEnd {
 impl Cutter {
     /// Cuts lines of any bytes.
     pub fn lines() -> Self {
-        Self { format: Format::Lines, encoding: Encoding::Utf8 }
+        Self {
+            format: Format::Lines,
+            encoding: Encoding::Utf8,
+        }
     }
 
     /// Cuts JSON lines. With `validate`, each line is parsed.
     pub fn json(validate: bool) -> Self {
-        Self { format: Format::Json { validate }, ..Self::lines() }
+        Self {
+            format: Format::Json { validate },
+            ..Self::lines()
+        }
     }
 
     /// Cuts CSV rows of `fields` fields.
     pub fn csv(dialect: Dialect, fields: usize) -> Self {
-        Self { format: Format::Csv(Box::new(CsvCutter::new(fields, dialect))), ..Self::lines() }
+        Self {
+            format: Format::Csv(Box::new(CsvCutter::new(fields, dialect))),
+            ..Self::lines()
+        }
     }
 
     /// Sets the detected encoding. The `lines` format ignores it, because lines are raw bytes.
@@ -183,8 +193,8 @@ impl Cutter {
         }
     }
 
-    /// Cuts the items of JSON lists from now on. Call it if [`begins_list`] says so. With a `path`, each list lies
-    /// there in a document.
+    /// Cuts the items of JSON lists from now on. Call it if [`begins_list`] says so. With a `path`,
+    /// each list lies there in a document.
     pub fn set_list(&mut self, path: Vec<String>) {
         self.format = Format::List { path };
     }
@@ -197,21 +207,41 @@ impl Cutter {
 
     /// The separator of CSV fields.
     pub fn separator(&self) -> Option<u8> {
-        if let Format::Csv(csv) = &self.format { Some(csv.separator()) } else { None }
+        if let Format::Csv(csv) = &self.format {
+            Some(csv.separator())
+        } else {
+            None
+        }
     }
 
     /// Cuts whole records off the front, as many as the limits allow.
     pub fn cut(&mut self, window: Window<'_>, limits: &CutLimits) -> Result<Cut, Problem> {
-        let Encoding::Utf16 { big_endian } = self.encoding else { return self.format.cut(window, limits) };
+        let Encoding::Utf16 { big_endian } = self.encoding else {
+            return self.format.cut(window, limits);
+        };
         let decoded = Decoded::new(window.bytes, big_endian, window.first, window.last);
         let text = decoded.text.as_bytes();
-        let cut = self.format.cut(Window { bytes: text, first: false, ..window }, limits);
-        let cut = cut.map_err(|problem| Problem { at: decoded.outside(problem.at), ..problem })?;
+        let cut = self.format.cut(
+            Window {
+                bytes: text,
+                first: false,
+                ..window
+            },
+            limits,
+        );
+        let cut = cut.map_err(|problem| Problem {
+            at: decoded.outside(problem.at),
+            ..problem
+        })?;
         let records = match cut.records {
             Records::Window(range) => Records::Copied(text.get(range).unwrap_or_default().to_vec()),
             copied => copied,
         };
-        Ok(Cut { taken: decoded.outside(cut.taken), records, ..cut })
+        Ok(Cut {
+            taken: decoded.outside(cut.taken),
+            records,
+            ..cut
+        })
     }
 
     /// Emits held separator-only rows as records, up to the limits.
@@ -227,13 +257,18 @@ impl Cutter {
     pub fn late_end(&self, window: &[u8], grows: bool) -> LateEnd {
         let (text, width) = match self.encoding {
             Encoding::Utf8 => (window.get(..2).unwrap_or(window).to_vec(), 1),
-            Encoding::Utf16 { big_endian } => {
-                (Decoded::new(window.get(..4).unwrap_or(window), big_endian, false, false).text.into_bytes(), 2)
-            }
+            Encoding::Utf16 { big_endian } => (
+                Decoded::new(window.get(..4).unwrap_or(window), big_endian, false, false)
+                    .text
+                    .into_bytes(),
+                2,
+            ),
         };
         match (&self.format, text.as_slice()) {
             (Format::Csv(csv), [first, ..]) if csv.line_end() == *first => LateEnd::Here(width),
-            (Format::Lines | Format::Json { .. } | Format::List { .. }, [b'\n', ..]) => LateEnd::Here(width),
+            (Format::Lines | Format::Json { .. } | Format::List { .. }, [b'\n', ..]) => {
+                LateEnd::Here(width)
+            }
             (Format::Json { .. } | Format::Csv(_), [b'\r', b'\n']) => LateEnd::Here(2 * width),
             (Format::Json { .. } | Format::Csv(_), [b'\r'] | []) if grows => LateEnd::Open,
             _ => LateEnd::Other,
@@ -247,18 +282,35 @@ impl Cutter {
         let end = match self.encoding {
             Encoding::Utf8 => memchr::memchr(line_end, window).map(|end| end + 1),
             Encoding::Utf16 { big_endian } => {
-                let unit = if big_endian { [0, line_end] } else { [line_end, 0] };
-                window.as_chunks().0.iter().position(|pair| *pair == unit).map(|at| 2 * at + 2)
+                let unit = if big_endian {
+                    [0, line_end]
+                } else {
+                    [line_end, 0]
+                };
+                window
+                    .as_chunks()
+                    .0
+                    .iter()
+                    .position(|pair| *pair == unit)
+                    .map(|at| 2 * at + 2)
             }
         };
-        let whole_units = if self.encoding == Encoding::Utf8 || last { window.len() } else { window.len() & !1 };
+        let whole_units = if self.encoding == Encoding::Utf8 || last {
+            window.len()
+        } else {
+            window.len() & !1
+        };
         (end.unwrap_or(whole_units), end.is_some())
     }
 }
 
 impl Format {
     fn line_end(&self) -> u8 {
-        if let Self::Csv(csv) = self { csv.line_end() } else { b'\n' }
+        if let Self::Csv(csv) = self {
+            csv.line_end()
+        } else {
+            b'\n'
+        }
     }
 
     fn cut(&mut self, window: Window<'_>, limits: &CutLimits) -> Result<Cut, Problem> {
@@ -280,8 +332,8 @@ fn line_feeds(bytes: &[u8]) -> u64 {
 
 /// A buffer that begins with `start`, and will grow to a batch.
 ///
-/// glibc may answer a request for up to 1 KiB with memory of another thread, and lets it grow there.
-/// From such a start, each thread of a long run would come to keep the memory of a batch.
+/// glibc may answer a request for up to 1 KiB with memory of another thread, and lets it grow
+/// there. From such a start, each thread of a long run would come to keep the memory of a batch.
 pub fn batch_buffer(start: &[u8]) -> Vec<u8> {
     let mut buffer = Vec::with_capacity(start.len().max(4096));
     buffer.extend_from_slice(start);
@@ -292,7 +344,10 @@ pub fn batch_buffer(start: &[u8]) -> Vec<u8> {
 fn too_long(window: &[u8], limits: &CutLimits, last: bool) -> Option<Problem> {
     let limit = limits.record_bytes.min(limits.bytes);
     // At the end, a line feed is added and counts.
-    (window.len() + usize::from(last) > limit).then_some(Problem { at: 0, kind: ProblemKind::TooLong { limit } })
+    (window.len() + usize::from(last) > limit).then_some(Problem {
+        at: 0,
+        kind: ProblemKind::TooLong { limit },
+    })
 }
 
 /// The last record of a file, which has no line feed.
@@ -301,5 +356,13 @@ fn unterminated(record: &[u8], taken: usize, lines: u64, ends: bool) -> Cut {
     copy.extend_from_slice(record);
     copy.push(b'\n');
     let ends = ends.then(|| vec![copy.len() as u32]);
-    Cut { taken, lines, count: 1, records: Records::Copied(copy), ends, unterminated: true, held: 0 }
+    Cut {
+        taken,
+        lines,
+        count: 1,
+        records: Records::Copied(copy),
+        ends,
+        unterminated: true,
+        held: 0,
+    }
 }

@@ -1,8 +1,10 @@
-//! Turns Avro, Protobuf, Parquet's values, Kafka Connect's JSON and change events into plain JSON. The same input always gives
-//! the same bytes, also in a later version, because a repair compares them.
+//! Turns Avro, Protobuf, Parquet's values, Kafka Connect's JSON and change events into plain JSON.
+//! The same input always gives the same bytes, also in a later version, because a repair compares
+//! them.
 //!
-//! Modules in reading order: [`frame`] finds a record's schema id, [`avro`], [`protobuf`] and [`connect`] read
-//! schemas and values, `temporal` and `scalar` spell each type, `describe` names it, and [`changes`] makes rows of events.
+//! Modules in reading order: [`frame`] finds a record's schema id, [`avro`], [`protobuf`] and
+//! [`connect`] read schemas and values, `temporal` and `scalar` spell each type, `describe` names
+//! it, and [`changes`] makes rows of events.
 
 pub mod avro;
 pub mod changes;
@@ -45,7 +47,10 @@ pub struct Choices {
 
 impl From<Bytes> for Choices {
     fn from(bytes: Bytes) -> Self {
-        Self { bytes, ..Self::default() }
+        Self {
+            bytes,
+            ..Self::default()
+        }
     }
 }
 
@@ -82,7 +87,8 @@ impl<'a> Datum<'a> {
         }
     }
 
-    /// Its fields, or those of the field `inside`. A value that is no object is one column without a name.
+    /// Its fields, or those of the field `inside`. A value that is no object is one column without
+    /// a name.
     pub fn columns(&self, inside: Option<&str>) -> Vec<Column> {
         match self {
             Self::Json(_) => Vec::new(),
@@ -98,7 +104,11 @@ impl<'a> Datum<'a> {
             Self::Json(_) => Vec::new(),
             Self::Connect(schema, _) => schema.remarks(inside),
             Self::Avro(schema, _) => schema.remarks(inside),
-            Self::Protobuf(message, _) => Vec::from_iter(message.drops_extensions().then(|| (String::new(), Remark::Extensions))),
+            Self::Protobuf(message, _) => Vec::from_iter(
+                message
+                    .drops_extensions()
+                    .then(|| (String::new(), Remark::Extensions)),
+            ),
         }
     }
 
@@ -128,7 +138,11 @@ impl<'a> Datum<'a> {
 
     /// Appends some fields of an object, and returns their places in `out`. A missing field's place
     /// is empty.
-    fn pick<const N: usize>(self, names: [&str; N], out: &mut Vec<u8>) -> Result<[Range<usize>; N], String> {
+    fn pick<const N: usize>(
+        self,
+        names: [&str; N],
+        out: &mut Vec<u8>,
+    ) -> Result<[Range<usize>; N], String> {
         let mut places = [const { 0..0 }; N];
         let found = |name: &str, place| {
             if let Some(slot) = slot_of(name, &names, &mut places) {
@@ -138,11 +152,17 @@ impl<'a> Datum<'a> {
         let (kind, text) = match self {
             Self::Json(text) => (&connect::Type::PLAIN, text),
             Self::Connect(schema, text) => (&schema.root, text),
-            Self::Protobuf(message, bytes) => return message.write_fields(bytes, out, found).map(|()| places),
-            Self::Avro(schema, bytes) => return schema.write_fields(bytes, out, found).map(|()| places),
+            Self::Protobuf(message, bytes) => {
+                return message.write_fields(bytes, out, found).map(|()| places);
+            }
+            Self::Avro(schema, bytes) => {
+                return schema.write_fields(bytes, out, found).map(|()| places);
+            }
         };
         for (name, written) in json::members(text)? {
-            let Some(slot) = slot_of(&name, &names, &mut places) else { continue };
+            let Some(slot) = slot_of(&name, &names, &mut places) else {
+                continue;
+            };
             let start = out.len();
             kind.field(&name).write(written, out)?;
             *slot = start..out.len();
@@ -152,7 +172,11 @@ impl<'a> Datum<'a> {
 }
 
 fn slot_of<'a, T>(name: &str, names: &[&str], slots: &'a mut [T]) -> Option<&'a mut T> {
-    slots.get_mut(names.iter().position(|wanted| crate::short::is_same(wanted.as_bytes(), name.as_bytes()))?)
+    slots.get_mut(
+        names
+            .iter()
+            .position(|wanted| crate::short::is_same(wanted.as_bytes(), name.as_bytes()))?,
+    )
 }
 
 /// Checks that bytes are one JSON value, and returns it without the white space around it.
@@ -165,10 +189,14 @@ fn parse_schema(text: &str) -> Result<serde_json::Value, String> {
     if text.len() > MAX_SCHEMA_BYTES {
         return Err("it has more than 4 MiB".to_owned());
     }
-    serde_json::from_str(text).map_err(|error| format!("it is not JSON of at most 127 levels: {error}"))
+    serde_json::from_str(text)
+        .map_err(|error| format!("it is not JSON of at most 127 levels: {error}"))
 }
 
 /// The start of a name from a record or a schema, for a message.
 fn quoted(name: &str) -> String {
-    format!("`{}`", name.chars().take(100).collect::<String>().escape_debug())
+    format!(
+        "`{}`",
+        name.chars().take(100).collect::<String>().escape_debug()
+    )
 }

@@ -1,5 +1,6 @@
-//! Guesses the types of fields from their values. A guessed type takes each of these values without a change.
-//! `seen` finds the type of one field. `habits` finds how all records write null, numbers and dates.
+//! Guesses the types of fields from their values. A guessed type takes each of these values without
+//! a change. `seen` finds the type of one field. `habits` finds how all records write null, numbers
+//! and dates.
 
 mod habits;
 mod seen;
@@ -32,15 +33,18 @@ pub struct Reading {
     pub decimal_mark: Option<Mark>,
     /// Whether it reads only times in ISO 8601, and only numbers as JSON writes them.
     pub is_strict: bool,
-    /// Whether times without a zone stay as they are written. Otherwise one with a date counts as UTC, and one without is text.
+    /// Whether times without a zone stay as they are written. Otherwise one with a date counts as
+    /// UTC, and one without is text.
     pub keeps_local_times: bool,
-    /// Whether the file has semicolons, which suggest decimal commas. Then `1.200` may mean 1200, and a single `2,2` is a number.
+    /// Whether the file has semicolons, which suggest decimal commas. Then `1.200` may mean 1200,
+    /// and a single `2,2` is a number.
     pub has_semicolons: bool,
     /// Whether the source has the key `null`.
     pub has_null_word: bool,
 }
 
-/// Collects what the values of each field have in common. A record that cannot be read adds nothing.
+/// Collects what the values of each field have in common. A record that cannot be read adds
+/// nothing.
 #[derive(Default)]
 pub struct Guess {
     /// In the order of their first appearance.
@@ -66,8 +70,15 @@ impl Guess {
 
     /// For CSV rows under this header.
     pub fn csv(header: &[String]) -> Self {
-        let fields = header.iter().map(|name| Field { name: name.clone(), ..Field::default() });
-        Self { fields: fields.collect(), is_csv: true, ..Self::default() }
+        let fields = header.iter().map(|name| Field {
+            name: name.clone(),
+            ..Field::default()
+        });
+        Self {
+            fields: fields.collect(),
+            is_csv: true,
+            ..Self::default()
+        }
     }
 
     /// Call it before the first record.
@@ -79,7 +90,11 @@ impl Guess {
     /// Takes one record.
     pub fn add(&mut self, record: &[u8]) {
         if self.is_csv {
-            for (field, cell) in self.fields.iter_mut().zip(csv::fields(record).map_while(Result::ok)) {
+            for (field, cell) in self
+                .fields
+                .iter_mut()
+                .zip(csv::fields(record).map_while(Result::ok))
+            {
                 if let Some(cell) = cell.as_deref().map(String::from_utf8_lossy) {
                     field.clues.add_cell(&cell);
                     field.seen.add_cell(&cell, self.reading);
@@ -88,10 +103,17 @@ impl Guess {
             return;
         }
         for (name, written) in json::members(record).into_iter().flatten() {
-            let place = self.places.get(&*name).copied().unwrap_or(self.fields.len());
+            let place = self
+                .places
+                .get(&*name)
+                .copied()
+                .unwrap_or(self.fields.len());
             if place == self.fields.len() {
                 self.places.insert(name.to_string(), place);
-                self.fields.push(Field { name: name.into_owned(), ..Field::default() });
+                self.fields.push(Field {
+                    name: name.into_owned(),
+                    ..Field::default()
+                });
             }
             if let Some((field, value)) = self.fields.get_mut(place).zip(json::value(written)) {
                 if let Value::Text(text) = &value {
@@ -109,30 +131,58 @@ impl Guess {
 
     /// Takes a field's type from the records' schema.
     pub fn declare(&mut self, name: &str, kind: &str) {
-        self.fields.iter_mut().filter(|field| field.name == name).for_each(|field| field.seen.declare(kind));
+        self.fields
+            .iter_mut()
+            .filter(|field| field.name == name)
+            .for_each(|field| field.seen.declare(kind));
     }
 
-    /// Whether a sink would reject a record for a field without a name, such as the index that pandas writes.
+    /// Whether a sink would reject a record for a field without a name, such as the index that
+    /// pandas writes.
     pub fn has_unnamed_values(&self) -> bool {
-        self.fields.iter().any(|field| field.name.is_empty() && (!self.is_csv || field.seen.has_values()))
+        self.fields
+            .iter()
+            .any(|field| field.name.is_empty() && (!self.is_csv || field.seen.has_values()))
     }
 
     /// The keys that would give more fields a type. Guess again with them.
     pub fn habits(&self) -> Habits {
-        Habits::of(&Vec::from_iter(self.fields.iter().map(|field| &field.clues)), self.reading)
+        Habits::of(
+            &Vec::from_iter(self.fields.iter().map(|field| &field.clues)),
+            self.reading,
+        )
     }
 
     /// One column for each field that has a name.
     pub fn columns(self) -> Vec<Column> {
-        let has_commas = self.fields.iter().any(|field| field.clues.proves_decimal_commas(self.reading));
-        let has_points = self.fields.iter().any(|field| field.clues.has_decimal_points());
-        let doubts_points = self.reading.decimal_mark.is_none() && (has_commas || self.reading.has_semicolons && !has_points);
+        let has_commas = self
+            .fields
+            .iter()
+            .any(|field| field.clues.proves_decimal_commas(self.reading));
+        let has_points = self
+            .fields
+            .iter()
+            .any(|field| field.clues.has_decimal_points());
+        let doubts_points = self.reading.decimal_mark.is_none()
+            && (has_commas || self.reading.has_semicolons && !has_points);
         let column = |Field { name, seen, clues }: Field| {
             let is_doubted = doubts_points && clues.has_doubtful_points();
-            let kind = if is_doubted { "string".to_owned() } else { seen.kind(self.reading) };
+            let kind = if is_doubted {
+                "string".to_owned()
+            } else {
+                seen.kind(self.reading)
+            };
             let doubt = clues.doubt(self.reading).filter(|_| kind == "string");
-            Column { name, kind, note: doubt.map(str::to_owned).or_else(|| seen.note(self.reading)) }
+            Column {
+                name,
+                kind,
+                note: doubt.map(str::to_owned).or_else(|| seen.note(self.reading)),
+            }
         };
-        self.fields.into_iter().filter(|field| !field.name.is_empty()).map(column).collect()
+        self.fields
+            .into_iter()
+            .filter(|field| !field.name.is_empty())
+            .map(column)
+            .collect()
     }
 }

@@ -46,12 +46,18 @@ struct Member {
 impl Wanted {
     /// Returns the index of the path's span.
     pub(crate) fn add(&mut self, path: &[String], spans: &mut Vec<Range<usize>>) -> usize {
-        let Some((name, rest)) = path.split_first() else { return 0 };
+        let Some((name, rest)) = path.split_first() else {
+            return 0;
+        };
         match self.0.iter_mut().find(|member| member.name == *name) {
             Some(member) if rest.is_empty() => member.index,
             Some(member) => member.inside.add(rest, spans),
             None => {
-                self.0.push(Member { name: name.clone(), index: spans.len(), inside: Self::default() });
+                self.0.push(Member {
+                    name: name.clone(),
+                    index: spans.len(),
+                    inside: Self::default(),
+                });
                 spans.push(0..0);
                 self.add(path, spans)
             }
@@ -71,7 +77,13 @@ pub(crate) struct LastObject {
 impl LastObject {
     /// Sets the spans if the record has the same layout, and valid values.
     fn fits(&self, record: &[u8], allowed: Depth, spans: &mut [Range<usize>]) -> bool {
-        let mut scanner = Scanner { spans, depth: 1, allowed, top: &mut Vec::new(), is_plain: true };
+        let mut scanner = Scanner {
+            spans,
+            depth: 1,
+            allowed,
+            top: &mut Vec::new(),
+            is_plain: true,
+        };
         let end = self.layout.walk(record, 0, |start, index| {
             let end = scanner.value(record, start, &[]).ok()?;
             if let Some(index) = index {
@@ -113,29 +125,53 @@ pub fn check(record: &[u8], depth: Depth) -> Result<(), String> {
     scan(record, &[], depth, &mut [], &mut Vec::new()).map(|_| ())
 }
 
-/// Checks that a record is one object, and gives all its names in order, also repeated ones. Each comes
-/// with its value as written, which [`value`] decodes. A name that is not Unicode keeps its escapes.
+/// Checks that a record is one object, and gives all its names in order, also repeated ones. Each
+/// comes with its value as written, which [`value`] decodes. A name that is not Unicode keeps its
+/// escapes.
 pub fn members(record: &[u8]) -> Result<impl Iterator<Item = (Cow<'_, str>, &str)>, String> {
     let mut gap = 0;
-    Ok(top_values(record, b"{", NO_OBJECT)?.map(move |(text, span)| {
-        let start = std::mem::replace(&mut gap, span.end);
-        let (before, is_quote) = (record.get(start..span.start).unwrap_or_default(), |byte: &u8| *byte == b'"');
-        let quotes = before.iter().position(is_quote).zip(before.iter().rposition(is_quote));
-        let quoted = quotes.and_then(|(first, last)| text.get(start + first..=start + last)).unwrap_or_default();
-        let name = if let Some(Value::Text(name)) = value(quoted) { name } else { quoted.into() };
-        (name, text.get(span).unwrap_or_default())
-    }))
+    Ok(
+        top_values(record, b"{", NO_OBJECT)?.map(move |(text, span)| {
+            let start = std::mem::replace(&mut gap, span.end);
+            let (before, is_quote) = (
+                record.get(start..span.start).unwrap_or_default(),
+                |byte: &u8| *byte == b'"',
+            );
+            let quotes = before
+                .iter()
+                .position(is_quote)
+                .zip(before.iter().rposition(is_quote));
+            let quoted = quotes
+                .and_then(|(first, last)| text.get(start + first..=start + last))
+                .unwrap_or_default();
+            let name = if let Some(Value::Text(name)) = value(quoted) {
+                name
+            } else {
+                quoted.into()
+            };
+            (name, text.get(span).unwrap_or_default())
+        }),
+    )
 }
 
 /// Checks that a value is one list, and gives its items as written.
 pub fn items(list: &[u8]) -> Result<impl Iterator<Item = &str>, String> {
-    Ok(top_values(list, b"[", "the value is not a JSON list")?.filter_map(|(text, span)| text.get(span)))
+    Ok(top_values(list, b"[", "the value is not a JSON list")?
+        .filter_map(|(text, span)| text.get(span)))
 }
 
-fn top_values<'a>(json: &'a [u8], open: &[u8], other: &str) -> Result<impl Iterator<Item = (&'a str, Range<usize>)> + use<'a>, String> {
+fn top_values<'a>(
+    json: &'a [u8],
+    open: &[u8],
+    other: &str,
+) -> Result<impl Iterator<Item = (&'a str, Range<usize>)> + use<'a>, String> {
     let mut top = Vec::with_capacity(16);
     let text = scan(json, &[], Depth::Any, &mut [], &mut top)?;
-    if json.trim_ascii_start().starts_with(open) { Ok(top.into_iter().map(move |(span, _)| (text, span))) } else { Err(other.to_owned()) }
+    if json.trim_ascii_start().starts_with(open) {
+        Ok(top.into_iter().map(move |(span, _)| (text, span)))
+    } else {
+        Err(other.to_owned())
+    }
 }
 
 /// Checks that a record is UTF-8.
@@ -152,11 +188,25 @@ fn scan<'a>(
     top: &mut Vec<TopValue>,
 ) -> Result<&'a str, String> {
     let text = utf8(bytes)?;
-    let mut scanner = Scanner { spans, depth: 0, allowed, top, is_plain: true };
-    match scanner.value(bytes, space(bytes, 0), wanted).map(|end| space(bytes, end)) {
+    let mut scanner = Scanner {
+        spans,
+        depth: 0,
+        allowed,
+        top,
+        is_plain: true,
+    };
+    match scanner
+        .value(bytes, space(bytes, 0), wanted)
+        .map(|end| space(bytes, end))
+    {
         Ok(end) if end == bytes.len() => Ok(text),
-        _ if scanner.depth > MAX_DEPTH => Err(format!("the record is nested more than {MAX_DEPTH} levels deep")),
-        Ok(at) | Err(at) if at < bytes.len() => Err(format!("the record is not valid JSON: see its byte {}", at + 1)),
+        _ if scanner.depth > MAX_DEPTH => Err(format!(
+            "the record is nested more than {MAX_DEPTH} levels deep"
+        )),
+        Ok(at) | Err(at) if at < bytes.len() => Err(format!(
+            "the record is not valid JSON: see its byte {}",
+            at + 1
+        )),
         Ok(_) | Err(_) => Err("the record is not valid JSON: it ends too early".to_owned()),
     }
 }
@@ -200,7 +250,12 @@ impl Scanner<'_> {
     }
 
     /// The rest of an object or a list.
-    fn items<const CLOSE: u8>(&mut self, bytes: &[u8], mut at: usize, wanted: &[Member]) -> Scanned {
+    fn items<const CLOSE: u8>(
+        &mut self,
+        bytes: &[u8],
+        mut at: usize,
+        wanted: &[Member],
+    ) -> Scanned {
         self.depth += 1;
         if self.depth > PLAIN_DEPTH {
             self.is_plain = false;
@@ -211,8 +266,17 @@ impl Scanner<'_> {
         at = space(bytes, at);
         if bytes.get(at) != Some(&CLOSE) {
             loop {
-                at = space(bytes, if CLOSE == b'}' { self.member(bytes, at, wanted) } else { self.item(bytes, at) }?);
-                let Ok(next) = word(bytes, at, b",") else { break };
+                at = space(
+                    bytes,
+                    if CLOSE == b'}' {
+                        self.member(bytes, at, wanted)
+                    } else {
+                        self.item(bytes, at)
+                    }?,
+                );
+                let Ok(next) = word(bytes, at, b",") else {
+                    break;
+                };
                 at = space(bytes, next);
             }
         }
@@ -227,8 +291,13 @@ impl Scanner<'_> {
             return Err(at);
         }
         self.depth -= 1;
-        let mut values = serde_json::Deserializer::from_slice(bytes.get(at..).ok_or(at)?).into_iter::<IgnoredAny>();
-        values.next().and_then(Result::ok).map(|_| at + values.byte_offset()).ok_or(at)
+        let mut values = serde_json::Deserializer::from_slice(bytes.get(at..).ok_or(at)?)
+            .into_iter::<IgnoredAny>();
+        values
+            .next()
+            .and_then(Result::ok)
+            .map(|_| at + values.byte_offset())
+            .ok_or(at)
     }
 
     #[inline(always)]
@@ -243,16 +312,25 @@ impl Scanner<'_> {
     #[inline(always)]
     fn member(&mut self, bytes: &[u8], at: usize, wanted: &[Member]) -> Scanned {
         let (after_name, has_escapes) = string(bytes, word(bytes, at, b"\"")?)?;
-        let find = |name: &[u8]| wanted.iter().find(|member| is_same(member.name.as_bytes(), name));
+        let find = |name: &[u8]| {
+            wanted
+                .iter()
+                .find(|member| is_same(member.name.as_bytes(), name))
+        };
         let member = match has_escapes {
             true => {
                 self.is_plain = false;
-                bytes.get(at..after_name).and_then(unescape).and_then(|name| find(name.as_bytes()))
+                bytes
+                    .get(at..after_name)
+                    .and_then(unescape)
+                    .and_then(|name| find(name.as_bytes()))
             }
             false => bytes.get(at + 1..after_name - 1).and_then(find),
         };
         let start = space(bytes, word(bytes, space(bytes, after_name), b":")?);
-        let (index, inside) = member.map_or((None, &[][..]), |member| (Some(member.index), &member.inside.0));
+        let (index, inside) = member.map_or((None, &[][..]), |member| {
+            (Some(member.index), &member.inside.0)
+        });
         if !inside.is_empty() {
             self.forget(inside);
         }
@@ -302,7 +380,11 @@ fn more_space(bytes: &[u8], mut at: usize) -> usize {
 #[inline(always)]
 fn word(bytes: &[u8], at: usize, expected: &[u8]) -> Scanned {
     let end = at + expected.len();
-    if bytes.get(at..end) == Some(expected) { Ok(end) } else { Err(at) }
+    if bytes.get(at..end) == Some(expected) {
+        Ok(end)
+    } else {
+        Err(at)
+    }
 }
 
 #[inline(always)]
@@ -320,7 +402,13 @@ fn number(bytes: &[u8], start: usize) -> Result<(usize, bool), usize> {
         at = digits(bytes, at + 1)?;
     }
     if matches!(bytes.get(at), Some(b'e' | b'E')) {
-        return Ok((digits(bytes, at + 1 + usize::from(matches!(bytes.get(at + 1), Some(b'+' | b'-'))))?, true));
+        return Ok((
+            digits(
+                bytes,
+                at + 1 + usize::from(matches!(bytes.get(at + 1), Some(b'+' | b'-'))),
+            )?,
+            true,
+        ));
     }
     Ok((at, at - start > plain::DOUBLE_DIGITS))
 }
@@ -329,7 +417,11 @@ fn number(bytes: &[u8], start: usize) -> Result<(usize, bool), usize> {
 #[inline(always)]
 fn string(bytes: &[u8], at: usize) -> Result<(usize, bool), usize> {
     let at = plain_text(bytes, at);
-    if bytes.get(at) == Some(&b'"') { Ok((at + 1, false)) } else { escapes(bytes, at).map(|end| (end, true)) }
+    if bytes.get(at) == Some(&b'"') {
+        Ok((at + 1, false))
+    } else {
+        escapes(bytes, at).map(|end| (end, true))
+    }
 }
 
 /// The rest of a string, from its first escape on.
@@ -338,8 +430,20 @@ fn escapes(bytes: &[u8], mut at: usize) -> Scanned {
     loop {
         let length = match bytes.get(at..) {
             Some([b'"', ..]) => return Ok(at + 1),
-            Some([b'\\', b'"' | b'\\' | b'/' | b'b' | b'f' | b'n' | b'r' | b't', ..]) => 2,
-            Some([b'\\', b'u', code @ ..]) if code.get(..4).is_some_and(|code| code.iter().all(u8::is_ascii_hexdigit)) => 6,
+            Some(
+                [
+                    b'\\',
+                    b'"' | b'\\' | b'/' | b'b' | b'f' | b'n' | b'r' | b't',
+                    ..,
+                ],
+            ) => 2,
+            Some([b'\\', b'u', code @ ..])
+                if code
+                    .get(..4)
+                    .is_some_and(|code| code.iter().all(u8::is_ascii_hexdigit)) =>
+            {
+                6
+            }
             _ => return Err(at),
         };
         at = plain_text(bytes, at + length);
@@ -358,7 +462,9 @@ pub fn value(written: &str) -> Option<Value<'_>> {
     Some(match bytes.first() {
         None => Value::Missing,
         Some(b'n') => Value::Null,
-        Some(b'"') if plain_text(bytes, 1) + 1 == bytes.len() => Value::Text(written.get(1..bytes.len() - 1)?.into()),
+        Some(b'"') if plain_text(bytes, 1) + 1 == bytes.len() => {
+            Value::Text(written.get(1..bytes.len() - 1)?.into())
+        }
         Some(b'"') => Value::Text(unescape(bytes)?.into()),
         Some(b't' | b'f') => Value::Boolean(written),
         Some(b'{' | b'[') => Value::Nested(written),
@@ -372,7 +478,9 @@ pub fn write(value: &Value<'_>, out: &mut Vec<u8>) {
     match value {
         Value::Missing | Value::Null => out.extend_from_slice(b"null"),
         Value::Text(text) => write_text(text, out),
-        Value::Number(written) | Value::Boolean(written) => out.extend_from_slice(written.as_bytes()),
+        Value::Number(written) | Value::Boolean(written) => {
+            out.extend_from_slice(written.as_bytes())
+        }
         Value::Nested(written) => write_compact(written.as_bytes(), out),
     }
 }
@@ -381,7 +489,8 @@ pub fn write(value: &Value<'_>, out: &mut Vec<u8>) {
 /// unchecked. Any other must be one JSON value, because only then are its line feeds white space.
 pub fn write_line(record: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
     if find(record, b'\n').is_some() {
-        check(record, Depth::Any).map_err(|reason| format!("a line feed cannot be removed, because {reason}"))?;
+        check(record, Depth::Any)
+            .map_err(|reason| format!("a line feed cannot be removed, because {reason}"))?;
         write_compact(record, out);
     } else {
         out.extend_from_slice(record);
@@ -408,7 +517,11 @@ pub fn write_text(text: &str, out: &mut Vec<u8>) {
 pub fn write_compact(json: &[u8], out: &mut Vec<u8>) {
     let mut at = space(json, 0);
     while let Some(byte) = json.get(at) {
-        let end = if *byte == b'"' { string(json, at + 1).map_or(json.len(), |(end, _)| end) } else { at + 1 };
+        let end = if *byte == b'"' {
+            string(json, at + 1).map_or(json.len(), |(end, _)| end)
+        } else {
+            at + 1
+        };
         out.extend_from_slice(json.get(at..end).unwrap_or_default());
         at = space(json, end);
     }

@@ -1,12 +1,13 @@
-//! Reads the fields of records, for steps and sinks alike. This crate keeps I/O and Weir's own types
-//! out, so it builds on both sides of the sandbox.
+//! Reads the fields of records, for steps and sinks alike. This crate keeps I/O and Weir's own
+//! types out, so it builds on both sides of the sandbox.
 //!
 //! In reading order: a [`Picker`] finds each wanted [`Field`] in a record, and gives its [`Value`].
-//! [`json`] and [`csv`] have the syntax, [`Number`] reads decimals exactly, and [`time`] reads times.
-//! [`types`] names the types of fields, and [`guess`] finds them. An error in a record is a text: the reason for rejecting it.
-//! With the feature `cut`, the module `cut` finds the records in the bytes of a file. With `decode`, the
-//! module of that name turns Avro, Protobuf, Kafka Connect's JSON and change events into plain JSON. With `zones`,
-//! time zones have names. With `url`, the module of that name splits the URLs of HTTP servers.
+//! [`json`] and [`csv`] have the syntax, [`Number`] reads decimals exactly, and [`time`] reads
+//! times. [`types`] names the types of fields, and [`guess`] finds them. An error in a record is a
+//! text: the reason for rejecting it. With the feature `cut`, the module `cut` finds the records in
+//! the bytes of a file. With `decode`, the module of that name turns Avro, Protobuf, Kafka
+//! Connect's JSON and change events into plain JSON. With `zones`, time zones have names. With
+//! `url`, the module of that name splits the URLs of HTTP servers.
 //!
 //! ```
 //! use weir_formats::{Field, Picker, Value};

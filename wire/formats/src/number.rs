@@ -27,14 +27,20 @@ impl<'a> Number<'a> {
     #[inline]
     pub fn parse(text: &'a [u8]) -> Option<Self> {
         let negative = text.strip_prefix(b"-");
-        let (whole, rest) = split_digits(negative.or_else(|| text.strip_prefix(b"+")).unwrap_or(text));
+        let (whole, rest) =
+            split_digits(negative.or_else(|| text.strip_prefix(b"+")).unwrap_or(text));
         let (fraction, rest) = split_digits(rest.strip_prefix(b".").unwrap_or(rest));
         let exponent = match rest {
             [] => 0,
             [b'e' | b'E', exponent @ ..] => str::from_utf8(exponent).ok()?.parse().ok()?,
             _ => return None,
         };
-        (whole.len() + fraction.len() > 0).then_some(Self { is_negative: negative.is_some(), whole, fraction, exponent })
+        (whole.len() + fraction.len() > 0).then_some(Self {
+            is_negative: negative.is_some(),
+            whole,
+            fraction,
+            exponent,
+        })
     }
 
     #[inline]
@@ -46,13 +52,20 @@ impl<'a> Number<'a> {
     /// point. `None` for zero.
     fn significant(&self) -> Option<(impl Iterator<Item = u8>, i64, i64)> {
         let leading = self.digits().position(|digit| digit != b'0')?;
-        let count = self.whole.len() + self.fraction.len() - leading - self.digits().rev().position(|digit| digit != b'0')?;
-        Some((self.digits().skip(leading).take(count), count as i64, self.whole.len() as i64 - leading as i64 + i64::from(self.exponent)))
+        let count = self.whole.len() + self.fraction.len()
+            - leading
+            - self.digits().rev().position(|digit| digit != b'0')?;
+        Some((
+            self.digits().skip(leading).take(count),
+            count as i64,
+            self.whole.len() as i64 - leading as i64 + i64::from(self.exponent),
+        ))
     }
 
     /// The places after the point that the value needs.
     pub fn decimals(&self) -> i64 {
-        self.significant().map_or(0, |(_, count, point)| (count - point).max(0))
+        self.significant()
+            .map_or(0, |(_, count, point)| (count - point).max(0))
     }
 
     /// The places before the point that it needs.
@@ -63,10 +76,16 @@ impl<'a> Number<'a> {
     /// The value in units of 10⁻⁹, with halves rounded away from zero; `None` from 10²⁹ on.
     #[inline]
     pub fn billionths(&self) -> Option<i128> {
-        let is_short = self.exponent == 0 && (self.whole.len() + self.fraction.len()) as i64 <= U64_DIGITS;
-        let size = match (Self::PLACES as usize).checked_sub(self.fraction.len()).filter(|_| is_short) {
+        let is_short =
+            self.exponent == 0 && (self.whole.len() + self.fraction.len()) as i64 <= U64_DIGITS;
+        let size = match (Self::PLACES as usize)
+            .checked_sub(self.fraction.len())
+            .filter(|_| is_short)
+        {
             Some(zeros) => {
-                let digits = self.digits().fold(0, |value, digit| value * 10 + u64::from(digit - b'0'));
+                let digits = self
+                    .digits()
+                    .fold(0, |value, digit| value * 10 + u64::from(digit - b'0'));
                 i128::from(digits) * i128::from(10_u64.pow(zeros as u32))
             }
             None => self.rounded()?,
@@ -75,22 +94,32 @@ impl<'a> Number<'a> {
     }
 
     fn rounded(&self) -> Option<i128> {
-        let Some((mut digits, _, point)) = self.significant() else { return Some(0) };
+        let Some((mut digits, _, point)) = self.significant() else {
+            return Some(0);
+        };
         let mut next = || digits.next().map_or(0, |digit| i128::from(digit - b'0'));
         match point + i64::from(Self::PLACES) {
             ..0 => Some(0),
-            kept @ 0..=MAX_DIGITS => Some((0..kept).fold(0, |value, _| value * 10 + next()) + i128::from(next() >= 5)),
+            kept @ 0..=MAX_DIGITS => {
+                Some((0..kept).fold(0, |value, _| value * 10 + next()) + i128::from(next() >= 5))
+            }
             _ => None,
         }
     }
 
     /// Appends the one spelling of this value, with every digit. Keys in state files have it.
     pub fn write(&self, out: &mut Vec<u8>) {
-        let Some((mut digits, count, point)) = self.significant() else { return out.push(b'0') };
+        let Some((mut digits, count, point)) = self.significant() else {
+            return out.push(b'0');
+        };
         let zeros = |count: i64| repeat_n(b'0', count as usize);
         out.extend(self.is_negative.then_some(b'-'));
         if !(-MAX_ZEROS..=count + MAX_ZEROS).contains(&point) {
-            out.extend(digits.chain([b'e']).chain(itoa::Buffer::new().format(point - count).bytes()));
+            out.extend(
+                digits
+                    .chain([b'e'])
+                    .chain(itoa::Buffer::new().format(point - count).bytes()),
+            );
         } else if point >= count {
             out.extend(digits.chain(zeros(point - count)));
         } else if point > 0 {

@@ -62,23 +62,35 @@ enum Syntax {
 }
 
 impl Picker {
-    /// For records that are one JSON object each. If an object has a name twice, the last one counts.
+    /// For records that are one JSON object each. If an object has a name twice, the last one
+    /// counts.
     pub fn json() -> Self {
         Self::json_with(json::Depth::Any)
     }
 
     /// Like [`Picker::json`], with a choice about deep records.
     pub fn json_with(depth: json::Depth) -> Self {
-        Self { syntax: Syntax::Json(json::Wanted::default(), json::LastObject::default(), depth), spans: Vec::new() }
+        Self {
+            syntax: Syntax::Json(json::Wanted::default(), json::LastObject::default(), depth),
+            spans: Vec::new(),
+        }
     }
 
     /// For CSV rows under this header. If it has a name twice, the first one counts.
     pub fn csv(columns: Vec<String>, rows: Rows) -> Self {
-        Self { syntax: Syntax::Csv { columns, rows, needed: 0 }, spans: Vec::new() }
+        Self {
+            syntax: Syntax::Csv {
+                columns,
+                rows,
+                needed: 0,
+            },
+            spans: Vec::new(),
+        }
     }
 
-    /// Adds a field, before the first record. It fails for a name that the CSV header lacks. An empty
-    /// header takes any field, because `weir check` reads no header; then every row is rejected.
+    /// Adds a field, before the first record. It fails for a name that the CSV header lacks. An
+    /// empty header takes any field, because `weir check` reads no header; then every row is
+    /// rejected.
     pub fn want(&mut self, field: &Field) -> Result<Slot, String> {
         let (index, others) = match &mut self.syntax {
             Syntax::Json(wanted, ..) => {
@@ -86,36 +98,62 @@ impl Picker {
                 (indexes.next().unwrap_or(0), indexes.collect())
             }
             Syntax::Csv { columns, .. } if columns.is_empty() => (0, Vec::new()),
-            Syntax::Csv { columns, needed, .. } => {
+            Syntax::Csv {
+                columns, needed, ..
+            } => {
                 let index = column(columns, &field.name())?;
                 *needed = (index + 1).max(*needed);
                 (index, Vec::new())
             }
         };
-        Ok(Slot { field: field.clone(), index, others })
+        Ok(Slot {
+            field: field.clone(),
+            index,
+            others,
+        })
     }
 
     /// Checks a record, and finds its fields.
     pub fn pick<'a>(&'a mut self, record: &'a [u8]) -> Result<Picked<'a>, String> {
         let record = match &mut self.syntax {
-            Syntax::Json(wanted, last, depth) => Record::Json(json::scan_object(record, wanted, last, *depth, &mut self.spans)?),
-            Syntax::Csv { columns, rows, needed } => {
-                csv::scan_row(record, columns.len(), *rows, *needed, &mut self.spans).map(|()| Record::Csv(record))?
-            }
+            Syntax::Json(wanted, last, depth) => Record::Json(json::scan_object(
+                record,
+                wanted,
+                last,
+                *depth,
+                &mut self.spans,
+            )?),
+            Syntax::Csv {
+                columns,
+                rows,
+                needed,
+            } => csv::scan_row(record, columns.len(), *rows, *needed, &mut self.spans)
+                .map(|()| Record::Csv(record))?,
         };
-        Ok(Picked { record, spans: &self.spans })
+        Ok(Picked {
+            record,
+            spans: &self.spans,
+        })
     }
 }
 
 fn column(columns: &[String], name: &str) -> Result<usize, String> {
-    columns.iter().position(|column| column == name).ok_or_else(|| {
-        let hint = match columns {
-            [only] if only.contains([';', '\t', '|']) => ". Set the source's `separator`",
-            all if all.iter().any(|column| column.trim() == name) => ". The header has spaces; name the source's `columns`",
-            _ => "",
-        };
-        format!("the input has no column `{name}`. Its columns are: {}{hint}", columns.join(", "))
-    })
+    columns
+        .iter()
+        .position(|column| column == name)
+        .ok_or_else(|| {
+            let hint = match columns {
+                [only] if only.contains([';', '\t', '|']) => ". Set the source's `separator`",
+                all if all.iter().any(|column| column.trim() == name) => {
+                    ". The header has spaces; name the source's `columns`"
+                }
+                _ => "",
+            };
+            format!(
+                "the input has no column `{name}`. Its columns are: {}{hint}",
+                columns.join(", ")
+            )
+        })
 }
 
 /// The fields of one record.
@@ -137,13 +175,15 @@ impl<'a> Picked<'a> {
     pub fn get(&self, slot: &Slot) -> Result<Value<'a>, String> {
         let value = match self.record {
             Record::Json(record) => json::value(self.written(record, slot)),
-            Record::Csv(record) => self.cell(record, slot).map_or(Some(Value::Missing), csv::value),
+            Record::Csv(record) => self
+                .cell(record, slot)
+                .map_or(Some(Value::Missing), csv::value),
         };
         value.ok_or_else(|| format!("`{}` is not valid UTF-8 text", slot.field))
     }
 
-    /// Text without its quotes, and any other value as it is written. `None` is null or missing. A CSV
-    /// field may have any encoding.
+    /// Text without its quotes, and any other value as it is written. `None` is null or missing. A
+    /// CSV field may have any encoding.
     #[inline]
     pub fn bytes(&self, slot: &Slot) -> Result<Option<Cow<'a, [u8]>>, String> {
         if let Record::Csv(record) = self.record {
@@ -152,9 +192,10 @@ impl<'a> Picked<'a> {
         Ok(match self.get(slot)? {
             Value::Missing | Value::Null => None,
             Value::Text(Cow::Owned(text)) => Some(text.into_bytes().into()),
-            Value::Text(Cow::Borrowed(text)) | Value::Number(text) | Value::Boolean(text) | Value::Nested(text) => {
-                Some(text.as_bytes().into())
-            }
+            Value::Text(Cow::Borrowed(text))
+            | Value::Number(text)
+            | Value::Boolean(text)
+            | Value::Nested(text) => Some(text.as_bytes().into()),
         })
     }
 
@@ -177,7 +218,10 @@ impl<'a> Picked<'a> {
     #[inline(always)]
     fn written(&self, record: &'a str, slot: &Slot) -> &'a str {
         let found = |index: &usize| self.spans.get(*index).filter(|span| span.start < span.end);
-        found(&slot.index).or_else(|| slot.others.iter().find_map(found)).and_then(|span| record.get(span.clone())).unwrap_or_default()
+        found(&slot.index)
+            .or_else(|| slot.others.iter().find_map(found))
+            .and_then(|span| record.get(span.clone()))
+            .unwrap_or_default()
     }
 
     #[inline(always)]

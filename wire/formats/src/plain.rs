@@ -1,4 +1,5 @@
-//! Fast paths for short numbers without an exponent, such as `-12` or `1.50`. `None` leaves a text to a full parser.
+//! Fast paths for short numbers without an exponent, such as `-12` or `1.50`. `None` leaves a text
+//! to a full parser.
 
 /// A double keeps any decimal with this many digits.
 pub const DOUBLE_DIGITS: usize = f64::DIGITS as usize;
@@ -26,7 +27,8 @@ pub fn double(number: &[u8]) -> Option<f64> {
     Plain::parse(number)?.double()
 }
 
-/// A double with the fewest digits that identify it, as JSON spells it. This is several times as fast as `format!`.
+/// A double with the fewest digits that identify it, as JSON spells it. This is several times as
+/// fast as `format!`.
 pub fn printed(double: f64, buffer: &mut [u8; 32]) -> &[u8] {
     let mut rest = buffer.as_mut_slice();
     // No double is too long for the buffer.
@@ -48,9 +50,18 @@ impl Plain {
     #[inline(always)]
     fn parse(number: &[u8]) -> Option<Self> {
         let ([b'-', size @ ..] | size) = number;
-        let (digits, decimals) = if size.len() <= size_of::<u64>() { read_word(size) } else { read_bytes(size) }?;
+        let (digits, decimals) = if size.len() <= size_of::<u64>() {
+            read_word(size)
+        } else {
+            read_bytes(size)
+        }?;
         let whole = size.len() - decimals.map_or(0, |decimals| decimals + 1);
-        (whole > 0).then_some(Self { is_negative: size.len() < number.len(), digits, whole, decimals: decimals.unwrap_or(0) })
+        (whole > 0).then_some(Self {
+            is_negative: size.len() < number.len(),
+            digits,
+            whole,
+            decimals: decimals.unwrap_or(0),
+        })
     }
 
     #[inline(always)]
@@ -91,23 +102,33 @@ fn read_bytes(text: &[u8]) -> Option<(u64, Option<usize>)> {
 #[inline(always)]
 fn read_word(text: &[u8]) -> Option<(u64, Option<usize>)> {
     let each = |byte: u8| u64::from_le_bytes([byte; 8]);
-    // Each byte of the word is a digit's value. The last is the highest, and zeros come before the first.
+    // Each byte of the word is a digit's value. The last is the highest, and zeros come before the
+    // first.
     let before = u64::BITS as usize - 8 * text.len();
     let mut word = match text.first_chunk().zip(text.last_chunk()) {
-        Some((first, last)) => u64::from(u32::from_le_bytes(*first)) << before | u64::from(u32::from_le_bytes(*last)) << 32,
+        Some((first, last)) => {
+            u64::from(u32::from_le_bytes(*first)) << before
+                | u64::from(u32::from_le_bytes(*last)) << 32
+        }
         None => {
             let place = |at: usize| Some(u64::from(*text.get(at)?) << (before + 8 * at));
             place(0)? | place(text.len() / 2)? | place(text.len() - 1)?
         }
     } ^ each(b'0') << before;
-    let (others, mut decimals) = ((word | word.wrapping_add(each(0x80 - 10))) & each(0x80), None);
+    let (others, mut decimals) = (
+        (word | word.wrapping_add(each(0x80 - 10))) & each(0x80),
+        None,
+    );
     if others != 0 {
         let point = others.trailing_zeros() - 7;
         if !others.is_power_of_two() || (word >> point) as u8 != b'.' ^ b'0' {
             return None;
         }
         let fraction = u64::MAX << point << 8;
-        (word, decimals) = (word & fraction | word << 8 & !fraction, Some(7 - point as usize / 8));
+        (word, decimals) = (
+            word & fraction | word << 8 & !fraction,
+            Some(7 - point as usize / 8),
+        );
     }
     // Each step joins two neighbours.
     let pairs = (word * 10 + (word >> 8)) & 0x00ff_00ff_00ff_00ff;
@@ -122,10 +143,22 @@ mod tests {
     #[test]
     fn a_word_reads_as_its_bytes_do() {
         for text in ["12345678", "99999999", "90.70605", ".1234567", "0000000."] {
-            for (length, byte) in (1..=8).flat_map(|length| (0..=u8::MAX).map(move |byte| (length, byte))) {
+            for (length, byte) in
+                (1..=8).flat_map(|length| (0..=u8::MAX).map(move |byte| (length, byte)))
+            {
                 for place in 0..length {
-                    let text = Vec::from_iter(text.bytes().take(length).enumerate().map(|(at, own)| if at == place { byte } else { own }));
-                    assert_eq!(read_word(&text), read_bytes(&text), "{}", text.escape_ascii());
+                    let text = Vec::from_iter(
+                        text.bytes()
+                            .take(length)
+                            .enumerate()
+                            .map(|(at, own)| if at == place { byte } else { own }),
+                    );
+                    assert_eq!(
+                        read_word(&text),
+                        read_bytes(&text),
+                        "{}",
+                        text.escape_ascii()
+                    );
                 }
             }
         }
@@ -144,8 +177,15 @@ mod tests {
             ("-", None, None),
             ("", None, None),
         ] {
-            assert_eq!((units(text.as_bytes(), 2), double(text.as_bytes())), (cents, float), "{text}");
+            assert_eq!(
+                (units(text.as_bytes(), 2), double(text.as_bytes())),
+                (cents, float),
+                "{text}"
+            );
         }
-        assert_eq!(printed(-f64::MIN_POSITIVE, &mut Default::default()), b"-2.2250738585072014e-308");
+        assert_eq!(
+            printed(-f64::MIN_POSITIVE, &mut Default::default()),
+            b"-2.2250738585072014e-308"
+        );
     }
 }

@@ -1,6 +1,7 @@
 //! Finds the first byte of a class, many bytes at a time.
 //!
-//! In WebAssembly, a loop costs a look at the clock even if it ends at once. So the first step stands alone.
+//! In WebAssembly, a loop costs a look at the clock even if it ends at once. So the first step
+//! stands alone.
 
 /// The place of the first `wanted` from `at` on, or else the end.
 #[inline(always)]
@@ -46,7 +47,9 @@ impl Class {
         each(0x80)
             & match self {
                 Self::Byte(wanted) => below(word ^ each(wanted), 1),
-                Self::Escaped => below(word ^ each(b'"'), 1) | below(word ^ each(b'\\'), 1) | below(word, b' '),
+                Self::Escaped => {
+                    below(word ^ each(b'"'), 1) | below(word ^ each(b'\\'), 1) | below(word, b' ')
+                }
                 Self::NoDigit => word | (word ^ each(b'0')).wrapping_add(each(0x80 - 10)),
             }
     }
@@ -55,14 +58,23 @@ impl Class {
     #[cfg(target_feature = "simd128")]
     #[inline(always)]
     fn in_vector(self, bytes: &[u8; 16]) -> u32 {
-        use std::arch::wasm32::{u8x16_add_sat, u8x16_bitmask, u8x16_eq, u8x16_splat as each, u64x2, v128_andnot, v128_or, v128_xor};
+        use std::arch::wasm32::{
+            u8x16_add_sat, u8x16_bitmask, u8x16_eq, u8x16_splat as each, u64x2, v128_andnot,
+            v128_or, v128_xor,
+        };
         let both = u128::from_le_bytes(*bytes);
         let vector = u64x2(both as u64, (both >> u64::BITS) as u64);
         // Only the top bit of each byte counts.
-        let (is, reaches) = (|byte| u8x16_eq(vector, each(byte)), |vector, limit: u8| u8x16_add_sat(vector, each(0x80 - limit)));
+        let (is, reaches) = (
+            |byte| u8x16_eq(vector, each(byte)),
+            |vector, limit: u8| u8x16_add_sat(vector, each(0x80 - limit)),
+        );
         u32::from(match self {
             Self::Byte(wanted) => u8x16_bitmask(is(wanted)),
-            Self::Escaped => !u8x16_bitmask(v128_andnot(reaches(vector, b' '), v128_or(is(b'"'), is(b'\\')))),
+            Self::Escaped => !u8x16_bitmask(v128_andnot(
+                reaches(vector, b' '),
+                v128_or(is(b'"'), is(b'\\')),
+            )),
             Self::NoDigit => u8x16_bitmask(reaches(v128_xor(vector, each(b'0')), 10)),
         })
     }
@@ -81,12 +93,15 @@ fn first(bytes: &[u8], at: usize, class: Class) -> usize {
     }
 }
 
-/// The bits of the next sixteen bytes. Near the end, it reads some earlier bytes too. `None` if there are too few.
+/// The bits of the next sixteen bytes. Near the end, it reads some earlier bytes too. `None` if
+/// there are too few.
 #[cfg(target_feature = "simd128")]
 #[inline(always)]
 fn step(bytes: &[u8], at: usize, class: Class) -> Option<u32> {
     let start = at.min(bytes.len().checked_sub(16)?);
-    class.in_vector(bytes.get(start..)?.first_chunk()?).checked_shr((at - start) as u32)
+    class
+        .in_vector(bytes.get(start..)?.first_chunk()?)
+        .checked_shr((at - start) as u32)
 }
 
 /// The closure gives each class its own code.
@@ -126,13 +141,25 @@ mod tests {
 
     #[test]
     fn each_byte_is_found_at_each_place_if_it_is_of_the_class() {
-        for (class, other) in [(Class::Byte(b','), b'-'), (Class::Escaped, b'#'), (Class::NoDigit, b'9')] {
-            for (length, byte) in (0..20).flat_map(|length| (0..=u8::MAX).map(move |byte| (length, byte))) {
+        for (class, other) in [
+            (Class::Byte(b','), b'-'),
+            (Class::Escaped, b'#'),
+            (Class::NoDigit, b'9'),
+        ] {
+            for (length, byte) in
+                (0..20).flat_map(|length| (0..=u8::MAX).map(move |byte| (length, byte)))
+            {
                 for place in 0..length {
-                    let bytes = Vec::from_iter((0..length).map(|at| if at == place { byte } else { other }));
+                    let bytes = Vec::from_iter(
+                        (0..length).map(|at| if at == place { byte } else { other }),
+                    );
                     let found = [0, place, place + 1].map(|at| first(&bytes, at, class));
                     let expected = if class.has(byte) { place } else { length };
-                    assert_eq!(found, [expected, expected, length], "{class:?} in {bytes:?}");
+                    assert_eq!(
+                        found,
+                        [expected, expected, length],
+                        "{class:?} in {bytes:?}"
+                    );
                 }
             }
         }

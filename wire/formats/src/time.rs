@@ -18,8 +18,8 @@ pub use zones::TimeZone;
 
 /// The years 1 to 9999, in milliseconds since 1970.
 pub const YEARS: Range<i64> = -62_135_596_800_000..253_402_300_800_000;
-/// The sizes of a count of seconds that is believed without a unit: from March 1973 to the year 2286,
-/// and as far before 1970. A day number, a year and a small id lie below.
+/// The sizes of a count of seconds that is believed without a unit: from March 1973 to the year
+/// 2286, and as far before 1970. A day number, a year and a small id lie below.
 const PLAUSIBLE_SECONDS: Range<u128> = 100_000_000..10_000_000_000;
 const BILLION: i128 = 1_000_000_000;
 
@@ -30,8 +30,8 @@ pub enum Problem {
     Unreadable,
     /// It is a number whose size tells no unit.
     NeedsUnit,
-    /// It is a plausible count of this many milliseconds, but it also spells a date with an hour, as
-    /// `2026030112` and `202603011200` do.
+    /// It is a plausible count of this many milliseconds, but it also spells a date with an hour,
+    /// as `2026030112` and `202603011200` do.
     Ambiguous(i64),
     /// It is a spelled time outside the years 1 to 9999.
     Year,
@@ -39,9 +39,9 @@ pub enum Problem {
     YearInUnit,
 }
 
-/// Reads every spelling of [`Parts::parse`] that has a date, RFC 2822, and numbers. `zone` is for text
-/// that names none. With a `unit`, every number counts from 1970, also `20260301`. Without one, the size
-/// of a number tells its unit. A leap second is the last millisecond of its minute.
+/// Reads every spelling of [`Parts::parse`] that has a date, RFC 2822, and numbers. `zone` is for
+/// text that names none. With a `unit`, every number counts from 1970, also `20260301`. Without
+/// one, the size of a number tells its unit. A leap second is the last millisecond of its minute.
 #[inline]
 pub fn read(text: &[u8], zone: &TimeZone, unit: Option<Unit>) -> Result<Timestamp, Problem> {
     let text = text.trim_ascii();
@@ -51,17 +51,26 @@ pub fn read(text: &[u8], zone: &TimeZone, unit: Option<Unit>) -> Result<Timestam
     };
     // Go and other languages write a time that was never set as the year 1 or 0.
     let first = YEARS.start - 366 * 86_400_000;
-    if (first..YEARS.end).contains(&time.ms) { Ok(time) } else { Err(Problem::Year) }
+    if (first..YEARS.end).contains(&time.ms) {
+        Ok(time)
+    } else {
+        Err(Problem::Year)
+    }
 }
 
 #[inline]
 fn read_other(text: &[u8], zone: &TimeZone, unit: Option<Unit>) -> Result<Timestamp, Problem> {
     match (Number::parse(text), unit) {
         (Some(number), Some(unit)) => unit.timestamp(&number),
-        (number, _) => match (Parts::parse(text).and_then(|parts| parts.timestamp(zone)), number) {
+        (number, _) => match (
+            Parts::parse(text).and_then(|parts| parts.timestamp(zone)),
+            number,
+        ) {
             (Some(time), _) => Ok(time),
             (None, Some(number)) => Unit::guess(text, &number)?.timestamp(&number),
-            (None, None) => spellings::rfc_2822(text).map(|ms| Timestamp { ms, nanos: 0 }).ok_or(Problem::Unreadable),
+            (None, None) => spellings::rfc_2822(text)
+                .map(|ms| Timestamp { ms, nanos: 0 })
+                .ok_or(Problem::Unreadable),
         },
     }
 }
@@ -111,11 +120,13 @@ pub struct Clock {
 }
 
 impl Parts {
-    /// Reads the common spellings that mean the same in every country. `01/02/2026` and `CST` do not.
+    /// Reads the common spellings that mean the same in every country. `01/02/2026` and `CST` do
+    /// not.
     ///
-    /// * A date is `2026-03-01`, `2026/3/1`, `2026.03.01`, `20260301`, or has its month's English name:
-    ///   `01/Mar/2026`, `1 March 2026`, `Sun, Mar 1, 2026`.
-    /// * A clock is `12:00`, `12:00:00`, `1:00 PM` or, after a date, `120000`. A fraction follows `.` or `,`.
+    /// * A date is `2026-03-01`, `2026/3/1`, `2026.03.01`, `20260301`, or has its month's English
+    ///   name: `01/Mar/2026`, `1 March 2026`, `Sun, Mar 1, 2026`.
+    /// * A clock is `12:00`, `12:00:00`, `1:00 PM` or, after a date, `120000`. A fraction follows
+    ///   `.` or `,`.
     /// * A zone is `Z`, `UTC`, `GMT`, `+01:00`, `+0100` or `+01`, also after a space.
     #[inline]
     pub fn parse(text: &[u8]) -> Option<Self> {
@@ -128,33 +139,60 @@ impl Parts {
         spellings::strict(text).or_else(|| spellings::common(text.trim_ascii(), order))
     }
 
-    /// Reads a count since 1970, as a time in UTC. Without a unit, its size must tell a plausible one.
+    /// Reads a count since 1970, as a time in UTC. Without a unit, its size must tell a plausible
+    /// one.
     pub fn from_number(text: &[u8], unit: Option<Unit>) -> Result<Self, Problem> {
         let number = Number::parse(text.trim_ascii()).ok_or(Problem::Unreadable)?;
         let unit = unit.map_or_else(|| Unit::guess(text.trim_ascii(), &number), Ok)?;
         let time = DateTime::from_timestamp_millis(unit.ms(&number)?).ok_or(Problem::YearInUnit)?;
-        let (count, per_nano) = (number.billionths().ok_or(Problem::YearInUnit)?, unit.per_second());
+        let (count, per_nano) = (
+            number.billionths().ok_or(Problem::YearInUnit)?,
+            unit.per_second(),
+        );
         let nanos = count.div_euclid(per_nano).rem_euclid(BILLION) as u32;
         let is_cut = count % per_nano != 0 || number.decimals() > i64::from(Number::PLACES);
-        let clock = Clock { hour: time.hour(), minute: time.minute(), second: time.second(), nanos, is_cut };
-        Ok(Self { date: Some(time.date_naive()), clock: Some(clock), zone: Some(Zone::default()) })
+        let clock = Clock {
+            hour: time.hour(),
+            minute: time.minute(),
+            second: time.second(),
+            nanos,
+            is_cut,
+        };
+        Ok(Self {
+            date: Some(time.date_naive()),
+            clock: Some(clock),
+            zone: Some(Zone::default()),
+        })
     }
 
     /// Milliseconds since 1970 UTC; `None` without a date. `zone` counts if the text names none.
     #[inline]
     pub fn ms(&self, zone: Zone) -> Option<i64> {
         let clock = self.clock.unwrap_or_default();
-        let minutes = i64::from(self.date?.to_epoch_days()) * 1440 + i64::from(clock.hour * 60 + clock.minute);
+        let minutes = i64::from(self.date?.to_epoch_days()) * 1440
+            + i64::from(clock.hour * 60 + clock.minute);
         Some(
-            (minutes - self.zone.unwrap_or(zone).minutes) * 60_000 + i64::from((clock.second * 1000 + clock.nanos / 1_000_000).min(59_999)),
+            (minutes - self.zone.unwrap_or(zone).minutes) * 60_000
+                + i64::from((clock.second * 1000 + clock.nanos / 1_000_000).min(59_999)),
         )
     }
 
     #[inline]
     fn timestamp(&self, zone: &TimeZone) -> Option<Timestamp> {
         let (ms, clock) = (self.ms(Zone::default())?, self.clock.unwrap_or_default());
-        let nanos = if clock.second < 60 { clock.nanos % 1_000_000 } else { clock.nanos + 1_000_000 };
-        Some(Timestamp { ms: if self.zone.is_some() { ms } else { zone.to_utc(ms) }, nanos })
+        let nanos = if clock.second < 60 {
+            clock.nanos % 1_000_000
+        } else {
+            clock.nanos + 1_000_000
+        };
+        Some(Timestamp {
+            ms: if self.zone.is_some() {
+                ms
+            } else {
+                zone.to_utc(ms)
+            },
+            nanos,
+        })
     }
 }
 
@@ -162,9 +200,21 @@ impl Parts {
 impl fmt::Display for Parts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.date.iter().try_for_each(|date| date.fmt(f))?;
-        let Some(Clock { hour, minute, second, nanos, .. }) = self.clock else { return Ok(()) };
+        let Some(Clock {
+            hour,
+            minute,
+            second,
+            nanos,
+            ..
+        }) = self.clock
+        else {
+            return Ok(());
+        };
         let fraction = format!(".{nanos:09}");
-        let (mark, fraction) = (if self.date.is_some() { "T" } else { "" }, fraction.trim_end_matches('0').trim_end_matches('.'));
+        let (mark, fraction) = (
+            if self.date.is_some() { "T" } else { "" },
+            fraction.trim_end_matches('0').trim_end_matches('.'),
+        );
         write!(f, "{mark}{hour:02}:{minute:02}:{second:02}{fraction}")?;
         self.zone.iter().try_for_each(|zone| zone.fmt(f))
     }
@@ -181,14 +231,21 @@ impl FromStr for Zone {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        spellings::strict_zone(text.as_bytes())
-            .ok_or_else(|| format!("`{text}` is not a fixed offset. Write `UTC` or for example \"+01:00\""))
+        spellings::strict_zone(text.as_bytes()).ok_or_else(|| {
+            format!("`{text}` is not a fixed offset. Write `UTC` or for example \"+01:00\"")
+        })
     }
 }
 
 impl fmt::Display for Zone {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}{:02}:{:02}", if self.minutes < 0 { '-' } else { '+' }, self.minutes.abs() / 60, self.minutes.abs() % 60)
+        write!(
+            f,
+            "{}{:02}:{:02}",
+            if self.minutes < 0 { '-' } else { '+' },
+            self.minutes.abs() / 60,
+            self.minutes.abs() % 60
+        )
     }
 }
 
@@ -206,7 +263,12 @@ pub enum Unit {
 }
 
 impl Unit {
-    const ALL: [Self; 4] = [Self::Seconds, Self::Milliseconds, Self::Microseconds, Self::Nanoseconds];
+    const ALL: [Self; 4] = [
+        Self::Seconds,
+        Self::Milliseconds,
+        Self::Microseconds,
+        Self::Nanoseconds,
+    ];
 
     /// Its spelling in a configuration.
     pub fn name(self) -> &'static str {
@@ -230,17 +292,35 @@ impl Unit {
 
     #[inline]
     fn timestamp(self, number: &Number<'_>) -> Result<Timestamp, Problem> {
-        let (count, per_ms) = (number.billionths().ok_or(Problem::YearInUnit)?, self.per_second() * 1_000_000);
-        let ms = i64::try_from(count.div_euclid(per_ms)).ok().filter(|ms| YEARS.contains(ms)).ok_or(Problem::YearInUnit)?;
-        Ok(Timestamp { ms, nanos: ((count - i128::from(ms) * per_ms) as u64 / self.per_second() as u64) as u32 })
+        let (count, per_ms) = (
+            number.billionths().ok_or(Problem::YearInUnit)?,
+            self.per_second() * 1_000_000,
+        );
+        let ms = i64::try_from(count.div_euclid(per_ms))
+            .ok()
+            .filter(|ms| YEARS.contains(ms))
+            .ok_or(Problem::YearInUnit)?;
+        Ok(Timestamp {
+            ms,
+            nanos: ((count - i128::from(ms) * per_ms) as u64 / self.per_second() as u64) as u32,
+        })
     }
 
     /// The one unit in which the number is a plausible time.
     fn guess(text: &[u8], number: &Number<'_>) -> Result<Self, Problem> {
-        let size = number.billionths().ok_or(Problem::NeedsUnit)?.unsigned_abs();
-        let fits = |unit: &Self| PLAUSIBLE_SECONDS.contains(&(size / (unit.per_second() * BILLION).unsigned_abs()));
+        let size = number
+            .billionths()
+            .ok_or(Problem::NeedsUnit)?
+            .unsigned_abs();
+        let fits = |unit: &Self| {
+            PLAUSIBLE_SECONDS.contains(&(size / (unit.per_second() * BILLION).unsigned_abs()))
+        };
         let unit = Self::ALL.into_iter().find(fits).ok_or(Problem::NeedsUnit)?;
-        if spellings::is_date_with_hour(text) { Err(Problem::Ambiguous(unit.ms(number)?)) } else { Ok(unit) }
+        if spellings::is_date_with_hour(text) {
+            Err(Problem::Ambiguous(unit.ms(number)?))
+        } else {
+            Ok(unit)
+        }
     }
 }
 

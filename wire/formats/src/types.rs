@@ -1,5 +1,5 @@
-//! The types of fields, for sources, steps and sinks alike. `text` has their spelling, and [`counts`] turns
-//! numbers with a unit into times.
+//! The types of fields, for sources, steps and sinks alike. `text` has their spelling, and
+//! [`counts`] turns numbers with a unit into times.
 
 pub mod counts;
 mod text;
@@ -93,17 +93,22 @@ impl Type {
     fn covers(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Long, Self::Int) | (Self::Double, Self::Float) => true,
-            (Self::Decimal(digits, scale), Self::Decimal(fewer, less)) => scale >= less && digits + less >= fewer + scale,
-            (Self::List(one), Self::List(other)) | (Self::Map(one), Self::Map(other)) => one.covers(other),
-            (Self::Struct(all), Self::Struct(some)) => {
-                some.iter().all(|(name, kind)| all.iter().any(|own| own.0 == *name && own.1.covers(kind)))
+            (Self::Decimal(digits, scale), Self::Decimal(fewer, less)) => {
+                scale >= less && digits + less >= fewer + scale
             }
+            (Self::List(one), Self::List(other)) | (Self::Map(one), Self::Map(other)) => {
+                one.covers(other)
+            }
+            (Self::Struct(all), Self::Struct(some)) => some
+                .iter()
+                .all(|(name, kind)| all.iter().any(|own| own.0 == *name && own.1.covers(kind))),
             _ => self == other,
         }
     }
 }
 
-/// A field at the top of a record. Spools and windows store it, so its fields and their order are durable.
+/// A field at the top of a record. Spools and windows store it, so its fields and their order are
+/// durable.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Column {
     /// The field's name.
@@ -123,16 +128,24 @@ pub struct Column {
 impl Column {
     /// One without flags.
     pub fn new(name: &str, kind: impl Into<Option<Type>>) -> Self {
-        Self { name: name.to_owned(), kind: kind.into(), ..Self::default() }
+        Self {
+            name: name.to_owned(),
+            kind: kind.into(),
+            ..Self::default()
+        }
     }
 
     /// Reads a type that `required` and `key` may follow. The error says what to write.
     pub fn declare(name: &str, text: &str) -> Result<Self, String> {
         let (mut column, mut rest) = (Self::new(name, None), text.trim());
         while let Some((before, flag @ ("required" | "key"))) = rest.rsplit_once(' ') {
-            (column.required, column.key, rest) = (true, column.key || flag == "key", before.trim_end());
+            (column.required, column.key, rest) =
+                (true, column.key || flag == "key", before.trim_end());
         }
-        Ok(Self { kind: Some(rest.parse()?), ..column })
+        Ok(Self {
+            kind: Some(rest.parse()?),
+            ..column
+        })
     }
 }
 
@@ -168,10 +181,20 @@ impl Schema {
     #[must_use]
     pub fn with_details(mut self, Details { key, bits }: &Details) -> Self {
         let own = self.key();
-        let is_other_order = own != *key && own.len() == key.len() && own.iter().all(|name| key.contains(name));
-        let is_binary = |name: &&String| self.get(name).is_some_and(|column| column.kind == Some(Type::Bytes));
-        self.details =
-            Details::new(if is_other_order { key.clone() } else { Vec::new() }, bits.iter().filter(is_binary).cloned().collect());
+        let is_other_order =
+            own != *key && own.len() == key.len() && own.iter().all(|name| key.contains(name));
+        let is_binary = |name: &&String| {
+            self.get(name)
+                .is_some_and(|column| column.kind == Some(Type::Bytes))
+        };
+        self.details = Details::new(
+            if is_other_order {
+                key.clone()
+            } else {
+                Vec::new()
+            },
+            bits.iter().filter(is_binary).cloned().collect(),
+        );
         if self.details != Details::default() {
             let mut hash = DefaultHasher::new();
             (&self.columns, &self.details).hash(&mut hash);
@@ -188,7 +211,11 @@ impl Schema {
     /// The names of the key's fields, in its order.
     pub fn key(&self) -> Vec<String> {
         if self.details.key.is_empty() {
-            self.columns.iter().filter(|column| column.key).map(|column| column.name.clone()).collect()
+            self.columns
+                .iter()
+                .filter(|column| column.key)
+                .map(|column| column.name.clone())
+                .collect()
         } else {
             self.details.key.clone()
         }
@@ -212,40 +239,80 @@ impl Schema {
     /// With declared columns in the place of its own. A declared key replaces its whole key.
     pub fn with_declared(&self, declared: &Self) -> Self {
         let keeps_key = declared.columns.iter().all(|column| !column.key);
-        let own = self.columns.iter().map(|own| Column { key: own.key && keeps_key, ..own.clone() });
+        let own = self.columns.iter().map(|own| Column {
+            key: own.key && keeps_key,
+            ..own.clone()
+        });
         let replace = |new: &Column| match self.get(&new.name) {
-            Some(own) => Column { kind: new.kind.clone(), required: new.required, key: new.key || own.key && keeps_key, ..own.clone() },
+            Some(own) => Column {
+                kind: new.kind.clone(),
+                required: new.required,
+                key: new.key || own.key && keeps_key,
+                ..own.clone()
+            },
             None => new.clone(),
         };
-        let details = Details::new(if keeps_key { self.key() } else { declared.key() }, self.details.bits.clone());
-        own.chain(declared.columns.iter().map(replace)).collect::<Self>().with_details(&details)
+        let details = Details::new(
+            if keeps_key {
+                self.key()
+            } else {
+                declared.key()
+            },
+            self.details.bits.clone(),
+        );
+        own.chain(declared.columns.iter().map(replace))
+            .collect::<Self>()
+            .with_details(&details)
     }
 
     /// The columns of both. Of two types, the newer one counts unless the older one covers it.
     pub fn merged(&self, newer: &Self) -> Self {
         let join = |new: &Column| match self.get(&new.name) {
             Some(old) => {
-                let stays = old.kind.as_ref().is_some_and(|old| new.kind.as_ref().is_none_or(|new| old.covers(new)));
-                Column { required: old.required && new.required, key: old.key || new.key, ..if stays { old } else { new }.clone() }
+                let stays = old
+                    .kind
+                    .as_ref()
+                    .is_some_and(|old| new.kind.as_ref().is_none_or(|new| old.covers(new)));
+                Column {
+                    required: old.required && new.required,
+                    key: old.key || new.key,
+                    ..if stays { old } else { new }.clone()
+                }
             }
-            None => Column { required: new.required && !self.has_values(), ..new.clone() },
+            None => Column {
+                required: new.required && !self.has_values(),
+                ..new.clone()
+            },
         };
-        let old = self.columns.iter().map(|old| Column { required: old.required && !newer.has_values(), ..old.clone() });
-        old.chain(newer.columns.iter().map(join)).collect::<Self>().with_details(&Details::new(newer.key(), newer.details.bits.clone()))
+        let old = self.columns.iter().map(|old| Column {
+            required: old.required && !newer.has_values(),
+            ..old.clone()
+        });
+        old.chain(newer.columns.iter().map(join))
+            .collect::<Self>()
+            .with_details(&Details::new(newer.key(), newer.details.bits.clone()))
     }
 
     /// False for that of a tombstone, which has only a key and metadata.
     pub fn has_values(&self) -> bool {
-        self.columns.iter().any(|column| !column.key && !column.metadata)
+        self.columns
+            .iter()
+            .any(|column| !column.key && !column.metadata)
     }
 
     /// The columns that pass. A part of a key is no key.
     pub fn filtered(&self, passes: impl Fn(&str) -> bool) -> Self {
-        let has_key = self.columns.iter().all(|column| !column.key || passes(&column.name));
+        let has_key = self
+            .columns
+            .iter()
+            .all(|column| !column.key || passes(&column.name));
         self.columns
             .iter()
             .filter(|column| passes(&column.name))
-            .map(|column| Column { key: column.key && has_key, ..column.clone() })
+            .map(|column| Column {
+                key: column.key && has_key,
+                ..column.clone()
+            })
             .collect::<Self>()
             .with_details(&self.details)
     }
@@ -254,7 +321,8 @@ impl Schema {
 /// A column takes the place of an earlier one with its name.
 impl FromIterator<Column> for Schema {
     fn from_iter<I: IntoIterator<Item = Column>>(all: I) -> Self {
-        let (mut columns, mut places, mut hash) = (Vec::new(), BTreeMap::new(), DefaultHasher::new());
+        let (mut columns, mut places, mut hash) =
+            (Vec::new(), BTreeMap::new(), DefaultHasher::new());
         for column in all {
             let place = *places.entry(column.name.clone()).or_insert(columns.len());
             match columns.get_mut(place) {
@@ -263,7 +331,16 @@ impl FromIterator<Column> for Schema {
             }
         }
         columns.hash(&mut hash);
-        Self { id: if columns.is_empty() { 0 } else { hash.finish() | 1 }, columns, places, details: Details::default() }
+        Self {
+            id: if columns.is_empty() {
+                0
+            } else {
+                hash.finish() | 1
+            },
+            columns,
+            places,
+            details: Details::default(),
+        }
     }
 }
 

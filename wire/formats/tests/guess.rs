@@ -6,7 +6,11 @@ use weir_formats::time::Order;
 
 fn kind(mut guess: Guess, records: impl Iterator<Item = String>) -> String {
     records.for_each(|record| guess.add(record.as_bytes()));
-    guess.columns().into_iter().map(|column| column.kind).collect()
+    guess
+        .columns()
+        .into_iter()
+        .map(|column| column.kind)
+        .collect()
 }
 
 #[test]
@@ -25,8 +29,14 @@ fn json_values_get_the_type_that_keeps_them_all() {
         ("0.5|9007199254740993", "decimal(38,1)"),
         (r#""12"|"007""#, "string"),
         (r#""2026-03-01"|null"#, "date"),
-        (r#""2026-03-01"|"2026-03-01T10:00:00.123456+01:00""#, "timestamp"),
-        (r#""2026-03-01 10:00:00"|"2026-03-01T10:00:00.123456789Z""#, "string"),
+        (
+            r#""2026-03-01"|"2026-03-01T10:00:00.123456+01:00""#,
+            "timestamp",
+        ),
+        (
+            r#""2026-03-01 10:00:00"|"2026-03-01T10:00:00.123456789Z""#,
+            "string",
+        ),
         (r#""2026.3.1""#, "string"),
         (r#""20260301120000""#, "string"),
         (r#""10:00:00""#, "string"),
@@ -34,7 +44,14 @@ fn json_values_get_the_type_that_keeps_them_all() {
         (r#""one"|[1]|2"#, "json"),
         ("null", "string"),
     ] {
-        assert_eq!(kind(Guess::json(), values.split('|').map(|value| format!(r#"{{"a":{value}}}"#))), expected, "{values}");
+        assert_eq!(
+            kind(
+                Guess::json(),
+                values.split('|').map(|value| format!(r#"{{"a":{value}}}"#))
+            ),
+            expected,
+            "{values}"
+        );
     }
 }
 
@@ -51,34 +68,82 @@ fn a_csv_field_is_a_number_unless_that_would_lose_a_character() {
         ("1|n/a", "string"),
         ("|", "string"),
     ] {
-        assert_eq!(kind(Guess::csv(&["a".to_owned()]), cells.split('|').map(str::to_owned)), expected, "{cells}");
+        assert_eq!(
+            kind(
+                Guess::csv(&["a".to_owned()]),
+                cells.split('|').map(str::to_owned)
+            ),
+            expected,
+            "{cells}"
+        );
     }
 }
 
 #[test]
 fn columns_keep_the_order_of_the_fields_and_bad_records_add_none() {
     let mut guess = Guess::json();
-    for record in [r#"{"z":1,"a":null}"#, "[1]", r#"{"cut":"#, r#"{"m":"x","z":2,"":3}"#] {
+    for record in [
+        r#"{"z":1,"a":null}"#,
+        "[1]",
+        r#"{"cut":"#,
+        r#"{"m":"x","z":2,"":3}"#,
+    ] {
         guess.add(record.as_bytes());
     }
-    let columns: Vec<_> = guess.columns().into_iter().map(|column| (column.name, column.note.is_some())).collect();
-    assert_eq!(columns, [("z".to_owned(), false), ("a".to_owned(), true), ("m".to_owned(), false)]);
+    let columns: Vec<_> = guess
+        .columns()
+        .into_iter()
+        .map(|column| (column.name, column.note.is_some()))
+        .collect();
+    assert_eq!(
+        columns,
+        [
+            ("z".to_owned(), false),
+            ("a".to_owned(), true),
+            ("m".to_owned(), false)
+        ]
+    );
 }
 
 /// Guesses twice, as `weir init` does. Rows are divided by `|`, and cells by `;`.
 fn with_habits(rows: &str, reading: Reading) -> (Habits, String) {
     let guess = |reading, null: Option<&str>| {
-        let header = Vec::from_iter((0..rows.split('|').next().unwrap_or_default().split(';').count()).map(|number| format!("c{number}")));
+        let header = Vec::from_iter(
+            (0..rows
+                .split('|')
+                .next()
+                .unwrap_or_default()
+                .split(';')
+                .count())
+                .map(|number| format!("c{number}")),
+        );
         let mut guess = Guess::csv(&header).with(reading);
         for row in rows.split('|') {
-            let cells = row.split(';').map(|cell| if Some(cell) == null { r"\N".to_owned() } else { format!("\"{cell}\"") });
+            let cells = row.split(';').map(|cell| {
+                if Some(cell) == null {
+                    r"\N".to_owned()
+                } else {
+                    format!("\"{cell}\"")
+                }
+            });
             guess.add(Vec::from_iter(cells).join(",").as_bytes());
         }
         guess
     };
     let habits = guess(reading, None).habits();
-    let columns = guess(Reading { decimal_mark: habits.decimal_mark, date_order: habits.date_order, ..reading }, habits.null).columns();
-    (habits, Vec::from_iter(columns.into_iter().map(|column| column.kind)).join(" "))
+    let columns = guess(
+        Reading {
+            decimal_mark: habits.decimal_mark,
+            date_order: habits.date_order,
+            ..reading
+        },
+        habits.null,
+    )
+    .columns();
+    (
+        habits,
+        Vec::from_iter(columns.into_iter().map(|column| column.kind)).join(" "),
+    )
 }
 
 const FOR_TABLES: Reading = Reading {
@@ -94,16 +159,73 @@ const FOR_TABLES: Reading = Reading {
 fn one_field_settles_what_another_leaves_open() {
     let none = Habits::default();
     for (rows, habits, kinds) in [
-        ("1;a|NA;NA", Habits { null: Some("NA"), ..none }, "long string"),
-        ("1;|;b", Habits { null: Some(""), ..none }, "long string"),
-        ("1.234,50;3|19,99;1.200", Habits { decimal_mark: Some(Mark::Comma), ..none }, "decimal(18,2) long"),
-        ("1,234,567;1,200|3;4", Habits { decimal_mark: Some(Mark::Point), ..none }, "long long"),
-        ("1,5;555 123 456", Habits { decimal_mark: Some(Mark::Comma), ..none }, "double string"),
-        ("13/02/2024;01.02.2024", Habits { date_order: Some(Order::DayFirst), ..none }, "date date"),
-        ("6/1/1930 22:00|6/30/1930 22:00", Habits { date_order: Some(Order::MonthFirst), ..none }, "local_timestamp"),
-        ("Jun 12 1998;10:00:00; 12;2024-01-01T10:00Z", none, "date time long timestamp"),
+        (
+            "1;a|NA;NA",
+            Habits {
+                null: Some("NA"),
+                ..none
+            },
+            "long string",
+        ),
+        (
+            "1;|;b",
+            Habits {
+                null: Some(""),
+                ..none
+            },
+            "long string",
+        ),
+        (
+            "1.234,50;3|19,99;1.200",
+            Habits {
+                decimal_mark: Some(Mark::Comma),
+                ..none
+            },
+            "decimal(18,2) long",
+        ),
+        (
+            "1,234,567;1,200|3;4",
+            Habits {
+                decimal_mark: Some(Mark::Point),
+                ..none
+            },
+            "long long",
+        ),
+        (
+            "1,5;555 123 456",
+            Habits {
+                decimal_mark: Some(Mark::Comma),
+                ..none
+            },
+            "double string",
+        ),
+        (
+            "13/02/2024;01.02.2024",
+            Habits {
+                date_order: Some(Order::DayFirst),
+                ..none
+            },
+            "date date",
+        ),
+        (
+            "6/1/1930 22:00|6/30/1930 22:00",
+            Habits {
+                date_order: Some(Order::MonthFirst),
+                ..none
+            },
+            "local_timestamp",
+        ),
+        (
+            "Jun 12 1998;10:00:00; 12;2024-01-01T10:00Z",
+            none,
+            "date time long timestamp",
+        ),
     ] {
-        assert_eq!(with_habits(rows, FOR_TABLES), (habits, kinds.to_owned()), "{rows}");
+        assert_eq!(
+            with_habits(rows, FOR_TABLES),
+            (habits, kinds.to_owned()),
+            "{rows}"
+        );
     }
 }
 
@@ -120,10 +242,44 @@ fn what_is_ambiguous_stays_text() {
         ("12:30", "string"),
         ("2024-01-01 10:00|2024-01-01T10:00Z", "string"),
     ] {
-        assert_eq!(with_habits(rows, FOR_TABLES), (Habits::default(), kinds.to_owned()), "{rows}");
+        assert_eq!(
+            with_habits(rows, FOR_TABLES),
+            (Habits::default(), kinds.to_owned()),
+            "{rows}"
+        );
     }
     assert_eq!(with_habits("1.200|3", FOR_TABLES).1, "double");
-    assert_eq!(with_habits("2|2,2|0", Reading { has_semicolons: true, ..FOR_TABLES }).1, "double");
-    assert_eq!(with_habits("1.200|3", Reading { has_semicolons: true, ..FOR_TABLES }).1, "string");
-    assert_eq!(with_habits("Jun 12 1998; 12;2024-01-01", Reading { is_strict: true, ..FOR_TABLES }).1, "string string date");
+    assert_eq!(
+        with_habits(
+            "2|2,2|0",
+            Reading {
+                has_semicolons: true,
+                ..FOR_TABLES
+            }
+        )
+        .1,
+        "double"
+    );
+    assert_eq!(
+        with_habits(
+            "1.200|3",
+            Reading {
+                has_semicolons: true,
+                ..FOR_TABLES
+            }
+        )
+        .1,
+        "string"
+    );
+    assert_eq!(
+        with_habits(
+            "Jun 12 1998; 12;2024-01-01",
+            Reading {
+                is_strict: true,
+                ..FOR_TABLES
+            }
+        )
+        .1,
+        "string string date"
+    );
 }

@@ -34,6 +34,11 @@ const CONTROL: u16 = 0x20;
 
 /// CRC-32C. WebAssembly has no instruction for it, and is faster with the larger table of `crc`.
 fn checksum(bytes: &[u8]) -> u32 {
-    static TABLE: crc::Crc<u32, crc::Table<16>> = crc::Crc::<u32, crc::Table<16>>::new(&crc::CRC_32_ISCSI);
-    if cfg!(target_family = "wasm") { TABLE.checksum(bytes) } else { crc32c::crc32c(bytes) }
+    static TABLE: crc::Crc<u32, crc::Table<16>> =
+        crc::Crc::<u32, crc::Table<16>>::new(&crc::CRC_32_ISCSI);
+    if cfg!(target_family = "wasm") {
+        TABLE.checksum(bytes)
+    } else {
+        crc32c::crc32c(bytes)
+    }
 }

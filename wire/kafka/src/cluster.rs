@@ -8,12 +8,16 @@ use std::time::{Duration, Instant};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
-use kafka_protocol::messages::{ApiVersionsRequest, DescribeConfigsRequest, FindCoordinatorRequest, MetadataRequest};
+use kafka_protocol::messages::{
+    ApiVersionsRequest, DescribeConfigsRequest, FindCoordinatorRequest, MetadataRequest,
+};
 use kafka_protocol::protocol::Request;
 
 use crate::connection::{Connection, api_versions};
 use crate::sasl::Attempt;
-use crate::{Address, Error, ErrorKind, Leader, Login, Network, Partition, Topic, TopicId, check, text};
+use crate::{
+    Address, Error, ErrorKind, Leader, Login, Network, Partition, Topic, TopicId, check, text,
+};
 
 /// Longest wait for a connection, so that a dead broker leaves time for the next one.
 const CONNECT_LIMIT: Duration = Duration::from_secs(5);
@@ -83,7 +87,10 @@ impl<N: Network> Cluster<N> {
 
     /// Names the client in the brokers' logs and quotas. The default is `weir`.
     pub fn with_client_id(self, client_id: &str) -> Self {
-        Self { client_id: client_id.to_owned(), ..self }
+        Self {
+            client_id: client_id.to_owned(),
+            ..self
+        }
     }
 
     /// Sets the deadline of all requests and retries that follow.
@@ -102,7 +109,10 @@ impl<N: Network> Cluster<N> {
 
     /// Repeats the work while its error is retriable and time is left. Each new try asks for the
     /// leaders again.
-    pub fn retry<T>(&mut self, mut work: impl FnMut(&mut Self) -> Result<T, Error>) -> Result<T, Error> {
+    pub fn retry<T>(
+        &mut self,
+        mut work: impl FnMut(&mut Self) -> Result<T, Error>,
+    ) -> Result<T, Error> {
         let mut pause = FIRST_PAUSE;
         loop {
             let result = work(self);
@@ -110,7 +120,9 @@ impl<N: Network> Cluster<N> {
                 self.forget_topics();
             }
             match result {
-                Err(error) if error.is_retriable() && pause < self.time_left() => std::thread::sleep(pause),
+                Err(error) if error.is_retriable() && pause < self.time_left() => {
+                    std::thread::sleep(pause)
+                }
                 result => return result,
             }
             pause = LONGEST_PAUSE.min(pause * 2);
@@ -125,7 +137,8 @@ impl<N: Network> Cluster<N> {
     pub fn ask_another(&mut self) {
         self.forget_topics();
         if self.brokers.len() > 1 {
-            self.turn = self.bootstrap.len() + (self.turn + 1).saturating_sub(self.bootstrap.len()) % self.brokers.len();
+            self.turn = self.bootstrap.len()
+                + (self.turn + 1).saturating_sub(self.bootstrap.len()) % self.brokers.len();
         }
     }
 
@@ -139,30 +152,56 @@ impl<N: Network> Cluster<N> {
     }
 
     /// The highest of these versions of a request that a broker has.
-    pub fn agree<R: Request>(&mut self, address: &Address, versions: RangeInclusive<i16>) -> Result<i16, Error> {
+    pub fn agree<R: Request>(
+        &mut self,
+        address: &Address,
+        versions: RangeInclusive<i16>,
+    ) -> Result<i16, Error> {
         self.connection(address)?.agree::<R>(versions)
     }
 
     /// Like [`Cluster::call`], with the highest of these versions that the broker has.
-    pub fn call_within<R: Request>(&mut self, address: &Address, request: &R, versions: RangeInclusive<i16>) -> Result<R::Response, Error> {
+    pub fn call_within<R: Request>(
+        &mut self,
+        address: &Address,
+        request: &R,
+        versions: RangeInclusive<i16>,
+    ) -> Result<R::Response, Error> {
         let version = self.agree::<R>(address, versions)?;
         self.call(address, request, version)
     }
 
     /// Sends a request once, and waits for its answer.
-    pub fn call<R: Request>(&mut self, address: &Address, request: &R, version: i16) -> Result<R::Response, Error> {
+    pub fn call<R: Request>(
+        &mut self,
+        address: &Address,
+        request: &R,
+        version: i16,
+    ) -> Result<R::Response, Error> {
         self.send(address, request, version)?;
         self.receive::<R>(address, version)
     }
 
     /// The first half of a call, so that several brokers can work at the same time.
-    pub fn send<R: Request>(&mut self, address: &Address, request: &R, version: i16) -> Result<(), Error> {
+    pub fn send<R: Request>(
+        &mut self,
+        address: &Address,
+        request: &R,
+        version: i16,
+    ) -> Result<(), Error> {
         let limit = self.limit(ANSWER_LIMIT);
         self.connection(address)?.send(request, version, limit)
     }
 
-    pub(crate) fn connection(&mut self, address: &Address) -> Result<&mut Connection<N::Stream>, Error> {
-        if self.connections.get(address).is_some_and(|connection| !connection.is_usable()) {
+    pub(crate) fn connection(
+        &mut self,
+        address: &Address,
+    ) -> Result<&mut Connection<N::Stream>, Error> {
+        if self
+            .connections
+            .get(address)
+            .is_some_and(|connection| !connection.is_usable())
+        {
             self.connections.remove(address);
         }
         let (to_connect, for_token) = (self.limit(CONNECT_LIMIT), self.limit(TOKEN_LIMIT));
@@ -170,10 +209,18 @@ impl<N: Network> Cluster<N> {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(place) => {
                 let open = |login: Option<&Attempt<'_>>| {
-                    Connection::open(self.network.connect(address, to_connect)?, address, &self.client_id, login, to_connect)
+                    Connection::open(
+                        self.network.connect(address, to_connect)?,
+                        address,
+                        &self.client_id,
+                        login,
+                        to_connect,
+                    )
                 };
                 place.insert(match &self.login {
-                    Some(login) => login.attempt(&self.network, for_token, |attempt| open(Some(attempt)))?,
+                    Some(login) => {
+                        login.attempt(&self.network, for_token, |attempt| open(Some(attempt)))?
+                    }
                     None => open(None)?,
                 })
             }
@@ -181,22 +228,44 @@ impl<N: Network> Cluster<N> {
     }
 
     /// Waits for the response to [`Cluster::send`].
-    pub fn receive<R: Request>(&mut self, address: &Address, version: i16) -> Result<R::Response, Error> {
+    pub fn receive<R: Request>(
+        &mut self,
+        address: &Address,
+        version: i16,
+    ) -> Result<R::Response, Error> {
         let limit = self.limit(ANSWER_LIMIT);
-        let connection = self.connections.get_mut(address).ok_or_else(|| Error::unavailable(format!("nothing was sent to {address}")))?;
+        let connection = self
+            .connections
+            .get_mut(address)
+            .ok_or_else(|| Error::unavailable(format!("nothing was sent to {address}")))?;
         connection.receive::<R>(version, limit)
     }
 
     /// Asks any broker. After a failure, the next call uses the next address.
-    pub fn call_any<R: Request>(&mut self, request: &R, version: i16) -> Result<R::Response, Error> {
+    pub fn call_any<R: Request>(
+        &mut self,
+        request: &R,
+        version: i16,
+    ) -> Result<R::Response, Error> {
         self.at_any(|cluster, address| cluster.call(address, request, version))
     }
 
-    fn at_any<T>(&mut self, work: impl FnOnce(&mut Self, &Address) -> Result<T, Error>) -> Result<T, Error> {
+    fn at_any<T>(
+        &mut self,
+        work: impl FnOnce(&mut Self, &Address) -> Result<T, Error>,
+    ) -> Result<T, Error> {
         let known = self.bootstrap.len() + self.brokers.len();
-        let address = self.bootstrap.iter().chain(self.brokers.values()).nth(self.turn % known.max(1)).cloned();
+        let address = self
+            .bootstrap
+            .iter()
+            .chain(self.brokers.values())
+            .nth(self.turn % known.max(1))
+            .cloned();
         let address = address.ok_or_else(|| Error::refused("`brokers` is empty"))?;
-        let answer = self.within(self.time_left() / if known > 1 { 2 } else { 1 }, |cluster| work(cluster, &address));
+        let answer = self.within(
+            self.time_left() / if known > 1 { 2 } else { 1 },
+            |cluster| work(cluster, &address),
+        );
         self.turn += usize::from(answer.as_ref().is_err_and(|error| !error.is_denial()));
         answer
     }
@@ -207,24 +276,44 @@ impl<N: Network> Cluster<N> {
         self.at_any(|cluster, address| cluster.describe_at(address, names))
     }
 
-    /// Describes those of the topics that are not cached, in one request. A second broker gets a try.
-    pub(crate) fn describe_new<'a>(&mut self, names: impl Iterator<Item = &'a String>) -> Result<(), Error> {
-        let mut new: Vec<String> = names.filter(|name| !self.topics.contains_key(*name)).cloned().collect();
+    /// Describes those of the topics that are not cached, in one request. A second broker gets a
+    /// try.
+    pub(crate) fn describe_new<'a>(
+        &mut self,
+        names: impl Iterator<Item = &'a String>,
+    ) -> Result<(), Error> {
+        let mut new: Vec<String> = names
+            .filter(|name| !self.topics.contains_key(*name))
+            .cloned()
+            .collect();
         new.dedup();
         if new.is_empty() {
             return Ok(());
         }
         // A broker's error may be about one topic alone.
         let mut describe = || {
-            self.describe(Some(&new))
-                .map(drop)
-                .or_else(|error| if matches!(error.kind, ErrorKind::Broker(_)) { Ok(()) } else { Err(error) })
+            self.describe(Some(&new)).map(drop).or_else(|error| {
+                if matches!(error.kind, ErrorKind::Broker(_)) {
+                    Ok(())
+                } else {
+                    Err(error)
+                }
+            })
         };
         describe().or_else(|_| describe())
     }
 
-    fn describe_at(&mut self, address: &Address, names: Option<&[String]>) -> Result<Vec<Topic>, Error> {
-        let wanted = names.map(|names| names.iter().map(|name| MetadataRequestTopic::default().with_name(Some(text(name)))).collect());
+    fn describe_at(
+        &mut self,
+        address: &Address,
+        names: Option<&[String]>,
+    ) -> Result<Vec<Topic>, Error> {
+        let wanted = names.map(|names| {
+            names
+                .iter()
+                .map(|name| MetadataRequestTopic::default().with_name(Some(text(name))))
+                .collect()
+        });
         // Below version 4, the request would create missing topics.
         let version = self.agree::<MetadataRequest>(address, 4..=12)?;
         let request = MetadataRequest::default()
@@ -233,35 +322,63 @@ impl<N: Network> Cluster<N> {
             .with_include_topic_authorized_operations(version >= 8);
         let answer = self.call(address, &request, version)?;
         if answer.brokers.is_empty() {
-            return Err(Error::unavailable(format!("{address} is starting, and knows no broker yet")));
+            return Err(Error::unavailable(format!(
+                "{address} is starting, and knows no broker yet"
+            )));
         }
         let id = answer.cluster_id.unwrap_or_default();
         let first = self.id.get_or_insert_with(|| id.to_string());
         if first != id.as_str() {
-            return Err(Error::refused(format!("`brokers` led to cluster {first} before, and leads to cluster {id} now")));
+            return Err(Error::refused(format!(
+                "`brokers` led to cluster {first} before, and leads to cluster {id} now"
+            )));
         }
-        self.brokers = answer.brokers.iter().map(|broker| (broker.node_id.0, Address::advertised(&broker.host, broker.port))).collect();
+        self.brokers = answer
+            .brokers
+            .iter()
+            .map(|broker| {
+                (
+                    broker.node_id.0,
+                    Address::advertised(&broker.host, broker.port),
+                )
+            })
+            .collect();
         self.has_controller = answer.controller_id.0 >= 0;
         let mut found = Vec::new();
         for mut topic in answer.topics {
             let name = topic.name.unwrap_or_default().to_string();
             self.topics.remove(&name);
-            if topic.error_code == ResponseError::UnknownTopicOrPartition.code() || topic.is_internal && names.is_none() {
+            if topic.error_code == ResponseError::UnknownTopicOrPartition.code()
+                || topic.is_internal && names.is_none()
+            {
                 continue;
             }
             check(topic.error_code, format_args!("topic {name}"))?;
-            topic.partitions.sort_by_key(|partition| partition.partition_index);
-            let leaders = topic.partitions.iter().map(|partition| Leader { node: partition.leader_id.0, epoch: partition.leader_epoch });
+            topic
+                .partitions
+                .sort_by_key(|partition| partition.partition_index);
+            let leaders = topic.partitions.iter().map(|partition| Leader {
+                node: partition.leader_id.0,
+                epoch: partition.leader_epoch,
+            });
             let stand_in = TopicId::stand_in(&id, &name);
             found.push(Topic {
                 name,
-                id: if topic.topic_id.is_nil() { stand_in } else { TopicId(topic.topic_id) },
+                id: if topic.topic_id.is_nil() {
+                    stand_in
+                } else {
+                    TopicId(topic.topic_id)
+                },
                 stand_in,
                 leaders: leaders.collect(),
                 operations: topic.topic_authorized_operations,
             });
         }
-        self.topics.extend(found.iter().map(|topic| (topic.name.clone(), topic.clone())));
+        self.topics.extend(
+            found
+                .iter()
+                .map(|topic| (topic.name.clone(), topic.clone())),
+        );
         Ok(found)
     }
 
@@ -289,15 +406,28 @@ impl<N: Network> Cluster<N> {
     /// The topic with this name, and this id if one is given. `None` only if every broker denies
     /// it, because a broker that starts or lags behind may not know a topic that exists.
     pub fn find(&mut self, name: &str, id: Option<TopicId>) -> Result<Option<&Topic>, Error> {
-        let has = |cluster: &Self| cluster.topics.get(name).is_some_and(|topic| id.is_none_or(|id| topic.has_id(id)));
+        let has = |cluster: &Self| {
+            cluster
+                .topics
+                .get(name)
+                .is_some_and(|topic| id.is_none_or(|id| topic.has_id(id)))
+        };
         if !has(self) {
             self.describe(Some(&[name.to_owned()]))?;
         }
         let mut doubt = None;
-        for broker in if has(self) { Vec::new() } else { self.brokers() } {
-            match self.within(CONNECT_LIMIT, |cluster| cluster.describe_at(&broker, Some(&[name.to_owned()]))) {
+        for broker in if has(self) {
+            Vec::new()
+        } else {
+            self.brokers()
+        } {
+            match self.within(CONNECT_LIMIT, |cluster| {
+                cluster.describe_at(&broker, Some(&[name.to_owned()]))
+            }) {
                 Ok(_) if has(self) => break,
-                Ok(_) if !self.has_controller => doubt = Some(format!("{broker} knows no controller")),
+                Ok(_) if !self.has_controller => {
+                    doubt = Some(format!("{broker} knows no controller"))
+                }
                 Err(error) if !error.is_lasting() => doubt = Some(error.message),
                 // A broker that refuses this client has no say.
                 Ok(_) | Err(_) => {}
@@ -305,7 +435,9 @@ impl<N: Network> Cluster<N> {
         }
         match doubt {
             _ if has(self) => Ok(self.topics.get(name)),
-            Some(doubt) => Err(Error::unavailable(format!("cannot tell whether topic {name} exists: {doubt}"))),
+            Some(doubt) => Err(Error::unavailable(format!(
+                "cannot tell whether topic {name} exists: {doubt}"
+            ))),
             None => Ok(None),
         }
     }
@@ -313,51 +445,89 @@ impl<N: Network> Cluster<N> {
     /// The id by which the brokers know a partition's topic now, if they have one.
     pub(crate) fn real_id(&self, partition: &Partition) -> Option<TopicId> {
         let described = || self.topics.get(&partition.topic).map(|topic| topic.id);
-        if partition.id.is_stand_in() { described().filter(|id| !id.is_stand_in()) } else { Some(partition.id) }
+        if partition.id.is_stand_in() {
+            described().filter(|id| !id.is_stand_in())
+        } else {
+            Some(partition.id)
+        }
     }
 
     /// The address and the epoch of a partition's leader. `None` if the topic was deleted, even if
     /// it was recreated.
     pub fn leader(&mut self, partition: &Partition) -> Result<Option<(Address, i32)>, Error> {
-        let Some(topic) = self.find(&partition.topic, Some(partition.id))? else { return Ok(None) };
+        let Some(topic) = self.find(&partition.topic, Some(partition.id))? else {
+            return Ok(None);
+        };
         let leader = topic.leaders.get(partition.index as usize).copied();
-        let found = leader.and_then(|leader| Some((self.brokers.get(&leader.node)?.clone(), leader.epoch)));
-        found.map(Some).ok_or_else(|| Error::unavailable(format!("{partition} has no leader")))
+        let found =
+            leader.and_then(|leader| Some((self.brokers.get(&leader.node)?.clone(), leader.epoch)));
+        found
+            .map(Some)
+            .ok_or_else(|| Error::unavailable(format!("{partition} has no leader")))
     }
 
     /// The broker that is in charge of a group or a transactional id now.
     pub fn coordinator(&mut self, kind: Coordinator, key: &str) -> Result<Address, Error> {
-        let request = FindCoordinatorRequest::default().with_key(text(key)).with_key_type(kind as i8);
-        let answer = self.at_any(|cluster, address| cluster.call_within(address, &request, 1..=3))?;
+        let request = FindCoordinatorRequest::default()
+            .with_key(text(key))
+            .with_key_type(kind as i8);
+        let answer =
+            self.at_any(|cluster, address| cluster.call_within(address, &request, 1..=3))?;
         check(answer.error_code, format_args!("the coordinator of {key}"))?;
         Ok(Address::advertised(&answer.host, answer.port))
     }
 
     /// The finalized level of the feature `transaction.version`, as a broker knows it now.
     pub fn transaction_version(&mut self, broker: &Address) -> Result<i16, Error> {
-        let features = self.call_within::<ApiVersionsRequest>(broker, &api_versions(), 0..=3)?.finalized_features;
-        Ok(features.iter().find(|feature| feature.name.as_str() == "transaction.version").map_or(0, |feature| feature.max_version_level))
+        let features = self
+            .call_within::<ApiVersionsRequest>(broker, &api_versions(), 0..=3)?
+            .finalized_features;
+        Ok(features
+            .iter()
+            .find(|feature| feature.name.as_str() == "transaction.version")
+            .map_or(0, |feature| feature.max_version_level))
     }
 
-    /// The settings of a topic or a broker. Empty if the user may not see them, or the broker has no
-    /// such request.
+    /// The settings of a topic or a broker. Empty if the user may not see them, or the broker has
+    /// no such request.
     pub fn settings(&mut self, resource: Resource<'_>) -> Result<BTreeMap<String, String>, Error> {
         self.identify()?;
-        let (node, address) = self.brokers.first_key_value().ok_or_else(|| Error::unavailable("the cluster names no broker"))?;
+        let (node, address) = self
+            .brokers
+            .first_key_value()
+            .ok_or_else(|| Error::unavailable("the cluster names no broker"))?;
         let (kind, name) = match resource {
             Resource::Topic(name) => (2, name.to_owned()),
             Resource::Broker => (4, node.to_string()),
         };
-        let resource =
-            DescribeConfigsResource::default().with_resource_type(kind).with_resource_name(text(&name)).with_configuration_keys(None);
+        let resource = DescribeConfigsResource::default()
+            .with_resource_type(kind)
+            .with_resource_name(text(&name))
+            .with_configuration_keys(None);
         let address = address.clone();
-        let Ok(version) = self.connection(&address)?.agree::<DescribeConfigsRequest>(1..=4) else { return Ok(BTreeMap::new()) };
-        let answer = self.call(&address, &DescribeConfigsRequest::default().with_resources(vec![resource]), version)?;
+        let Ok(version) = self
+            .connection(&address)?
+            .agree::<DescribeConfigsRequest>(1..=4)
+        else {
+            return Ok(BTreeMap::new());
+        };
+        let answer = self.call(
+            &address,
+            &DescribeConfigsRequest::default().with_resources(vec![resource]),
+            version,
+        )?;
         for result in &answer.results {
-            check(result.error_code, format_args!("the settings of {name}"))
-                .or_else(|error| if error.is_denial() { Ok(()) } else { Err(error) })?;
+            check(result.error_code, format_args!("the settings of {name}")).or_else(|error| {
+                if error.is_denial() {
+                    Ok(())
+                } else {
+                    Err(error)
+                }
+            })?;
         }
         let settings = answer.results.into_iter().flat_map(|result| result.configs);
-        Ok(settings.filter_map(|setting| Some((setting.name.to_string(), setting.value?.to_string()))).collect())
+        Ok(settings
+            .filter_map(|setting| Some((setting.name.to_string(), setting.value?.to_string())))
+            .collect())
     }
 }

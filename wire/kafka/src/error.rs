@@ -35,26 +35,39 @@ pub enum ErrorKind {
 impl Error {
     /// See [`ErrorKind::Unavailable`].
     pub fn unavailable(message: impl Display) -> Self {
-        Self { kind: ErrorKind::Unavailable, message: message.to_string() }
+        Self {
+            kind: ErrorKind::Unavailable,
+            message: message.to_string(),
+        }
     }
 
     /// See [`ErrorKind::Refused`].
     pub fn refused(message: impl Display) -> Self {
-        Self { kind: ErrorKind::Refused, message: message.to_string() }
+        Self {
+            kind: ErrorKind::Refused,
+            message: message.to_string(),
+        }
     }
 
     /// One side does not accept the other's certificate.
     pub fn tls_refused(broker: impl Display, why: impl Display) -> Self {
-        Self::refused(format!("no TLS with {broker}: {why}. Check `ca_file`, `cert_file` and `key_file`"))
+        Self::refused(format!(
+            "no TLS with {broker}: {why}. Check `ca_file`, `cert_file` and `key_file`"
+        ))
     }
 
     /// The connection ended during the TLS handshake.
     pub fn tls_cut_off(broker: impl Display, why: impl Display) -> Self {
-        Self::unavailable(format!("no TLS with {broker}: {why}. If this goes on, check whether the listener speaks TLS"))
+        Self::unavailable(format!(
+            "no TLS with {broker}: {why}. If this goes on, check whether the listener speaks TLS"
+        ))
     }
 
     pub(crate) fn malformed(message: impl Display) -> Self {
-        Self { kind: ErrorKind::Malformed, message: message.to_string() }
+        Self {
+            kind: ErrorKind::Malformed,
+            message: message.to_string(),
+        }
     }
 
     /// Whether the broker answered with this error.
@@ -81,7 +94,11 @@ impl Error {
             ErrorKind::Unavailable => true,
             ErrorKind::Refused | ErrorKind::Malformed | ErrorKind::Unreadable { .. } => false,
             ErrorKind::Broker(error) => {
-                error.is_retriable() || matches!(error, E::ConcurrentTransactions | E::BrokerNotAvailable | E::RebootstrapRequired)
+                error.is_retriable()
+                    || matches!(
+                        error,
+                        E::ConcurrentTransactions | E::BrokerNotAvailable | E::RebootstrapRequired
+                    )
             }
         }
     }
@@ -94,9 +111,19 @@ impl Error {
             ErrorKind::Unavailable | ErrorKind::Malformed => false,
             ErrorKind::Refused | ErrorKind::Unreadable { .. } => true,
             ErrorKind::Broker(error) => {
-                let is_unsupported =
-                    matches!(error, E::UnsupportedVersion | E::UnsupportedCompressionType | E::UnsupportedForMessageFormat);
-                let is_invalid = matches!(error, E::InvalidTopicException | E::InvalidGroupId | E::InvalidRequest | E::PolicyViolation);
+                let is_unsupported = matches!(
+                    error,
+                    E::UnsupportedVersion
+                        | E::UnsupportedCompressionType
+                        | E::UnsupportedForMessageFormat
+                );
+                let is_invalid = matches!(
+                    error,
+                    E::InvalidTopicException
+                        | E::InvalidGroupId
+                        | E::InvalidRequest
+                        | E::PolicyViolation
+                );
                 self.is_denial() || is_unsupported || is_invalid
             }
         }
@@ -107,6 +134,9 @@ impl Error {
 /// is about.
 pub fn check(code: i16, subject: impl Display) -> Result<(), Error> {
     ResponseError::try_from_code(code).map_or(Ok(()), |error| {
-        Err(Error { kind: ErrorKind::Broker(error), message: format!("{subject}: the broker answers {error:?} (error {code})") })
+        Err(Error {
+            kind: ErrorKind::Broker(error),
+            message: format!("{subject}: the broker answers {error:?} (error {code})"),
+        })
     })
 }

@@ -16,7 +16,12 @@ pub trait Network {
     fn connect(&self, address: &Address, limit: Duration) -> Result<Self::Stream, Error>;
 
     /// Connects to the issuer of tokens, whose URL says whether to encrypt.
-    fn connect_to_issuer(&self, address: &Address, tls: bool, limit: Duration) -> Result<Self::Stream, Error>;
+    fn connect_to_issuer(
+        &self,
+        address: &Address,
+        tls: bool,
+        limit: Duration,
+    ) -> Result<Self::Stream, Error>;
 
     /// Bytes that an attacker cannot predict.
     fn nonce(&self) -> Result<[u8; 24], Error>;
@@ -39,7 +44,10 @@ pub struct Address {
 
 impl Address {
     pub(crate) fn advertised(host: &str, port: i32) -> Self {
-        Self { host: host.to_owned(), port: u16::try_from(port).unwrap_or_default() }
+        Self {
+            host: host.to_owned(),
+            port: u16::try_from(port).unwrap_or_default(),
+        }
     }
 }
 
@@ -48,17 +56,33 @@ impl FromStr for Address {
 
     fn from_str(text: &str) -> Result<Self, Error> {
         let parsed = text.trim().rsplit_once(':').and_then(|(host, port)| {
-            let bracketed = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
-            let host = bracketed.or(Some(host).filter(|host| !host.is_empty() && !host.contains([':', '/', ',', ' '])))?;
-            Some(Self { host: host.to_owned(), port: port.parse().ok()? })
+            let bracketed = host
+                .strip_prefix('[')
+                .and_then(|host| host.strip_suffix(']'));
+            let host = bracketed
+                .or(Some(host)
+                    .filter(|host| !host.is_empty() && !host.contains([':', '/', ',', ' '])))?;
+            Some(Self {
+                host: host.to_owned(),
+                port: port.parse().ok()?,
+            })
         });
-        parsed.ok_or_else(|| Error::refused("each entry of `brokers` is one `host:port` without a scheme, such as `kafka1:9092`"))
+        parsed.ok_or_else(|| {
+            Error::refused(
+                "each entry of `brokers` is one `host:port` without a scheme, such as \
+                 `kafka1:9092`",
+            )
+        })
     }
 }
 
 impl fmt::Display for Address {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { host, port } = self;
-        if host.contains(':') { write!(f, "[{host}]:{port}") } else { write!(f, "{host}:{port}") }
+        if host.contains(':') {
+            write!(f, "[{host}]:{port}")
+        } else {
+            write!(f, "{host}:{port}")
+        }
     }
 }

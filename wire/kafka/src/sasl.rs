@@ -1,5 +1,5 @@
-//! Logins: SASL PLAIN (RFC 4616), SCRAM (RFC 5802) and OAUTHBEARER. Like Kafka, it does not normalise
-//! passwords.
+//! Logins: SASL PLAIN (RFC 4616), SCRAM (RFC 5802) and OAUTHBEARER. Like Kafka, it does not
+//! normalise passwords.
 
 mod aws;
 mod bearer;
@@ -27,8 +27,8 @@ use issuer::Issuer;
 /// stall the client.
 const ITERATIONS: RangeInclusive<u32> = 4096..=65_536;
 
-/// The key `sasl` of a configuration. [`Login::schema`] describes the keys, and [`Login::check`] their
-/// combinations. Clones share their token.
+/// The key `sasl` of a configuration. [`Login::schema`] describes the keys, and [`Login::check`]
+/// their combinations. Clones share their token.
 #[derive(Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Login {
@@ -57,7 +57,9 @@ pub(crate) struct Attempt<'a> {
 
 impl fmt::Debug for Login {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Login").field("mechanism", &self.mechanism).finish_non_exhaustive()
+        f.debug_struct("Login")
+            .field("mechanism", &self.mechanism)
+            .finish_non_exhaustive()
     }
 }
 
@@ -126,18 +128,50 @@ impl Login {
 
     /// Fails if the keys do not fit the mechanism.
     pub fn check(&self) -> Result<(), Error> {
-        let refuse = |is_wrong: bool, message: &str| if is_wrong { Err(Error::refused(message)) } else { Ok(()) };
-        let has_client = [&self.client_id, &self.client_secret, &self.scope, &self.audience].iter().any(|key| key.is_some());
+        let refuse = |is_wrong: bool, message: &str| {
+            if is_wrong {
+                Err(Error::refused(message))
+            } else {
+                Ok(())
+            }
+        };
+        let has_client = [
+            &self.client_id,
+            &self.client_secret,
+            &self.scope,
+            &self.audience,
+        ]
+        .iter()
+        .any(|key| key.is_some());
         if self.mechanism != Mechanism::Bearer {
-            refuse(self.user.is_none() || self.password.is_none(), "PLAIN and SCRAM need `user` and `password`")?;
-            let has_token =
-                has_client || self.aws.is_some() || self.token_file.is_some() || self.token_url.is_some() || !self.extensions.is_empty();
-            return refuse(has_token, "PLAIN and SCRAM take only `user` and `password`; for a token, write `mechanism: OAUTHBEARER`");
+            refuse(
+                self.user.is_none() || self.password.is_none(),
+                "PLAIN and SCRAM need `user` and `password`",
+            )?;
+            let has_token = has_client
+                || self.aws.is_some()
+                || self.token_file.is_some()
+                || self.token_url.is_some()
+                || !self.extensions.is_empty();
+            return refuse(
+                has_token,
+                "PLAIN and SCRAM take only `user` and `password`; for a token, write `mechanism: \
+                 OAUTHBEARER`",
+            );
         }
-        refuse(self.user.is_some() || self.password.is_some(), "OAUTHBEARER takes no `user` or `password`; remove them")?;
+        refuse(
+            self.user.is_some() || self.password.is_some(),
+            "OAUTHBEARER takes no `user` or `password`; remove them",
+        )?;
         if let Some(aws) = &self.aws {
-            let has_other = has_client || self.token_file.is_some() || self.token_url.is_some() || !self.extensions.is_empty();
-            refuse(has_other, "beside `aws`, `sasl` takes only `mechanism`; remove its other keys")?;
+            let has_other = has_client
+                || self.token_file.is_some()
+                || self.token_url.is_some()
+                || !self.extensions.is_empty();
+            refuse(
+                has_other,
+                "beside `aws`, `sasl` takes only `mechanism`; remove its other keys",
+            )?;
             return aws.signer().map(drop);
         }
         refuse(
@@ -145,7 +179,8 @@ impl Login {
             "OAUTHBEARER needs either `token_file` or `token_url`, or `aws` for MSK",
         )?;
         let is_extension = |(name, value): (&String, &String)| {
-            let is_name = !matches!(name.as_str(), "" | "auth") && name.bytes().all(|byte| byte.is_ascii_alphabetic());
+            let is_name = !matches!(name.as_str(), "" | "auth")
+                && name.bytes().all(|byte| byte.is_ascii_alphabetic());
             is_name && !value.is_empty() && value.bytes().all(|byte| (b' '..=b'~').contains(&byte))
         };
         refuse(
@@ -155,28 +190,46 @@ impl Login {
         let Some(url) = &self.token_url else {
             return refuse(
                 has_client,
-                "`token_file` takes no `client_id`, `client_secret`, `scope` or `audience` under `sasl`; remove them",
+                "`token_file` takes no `client_id`, `client_secret`, `scope` or `audience` under \
+                 `sasl`; remove them",
             );
         };
-        refuse(self.client_id.is_none() || self.client_secret.is_none(), "`token_url` needs `client_id` and `client_secret` under `sasl`")?;
+        refuse(
+            self.client_id.is_none() || self.client_secret.is_none(),
+            "`token_url` needs `client_id` and `client_secret` under `sasl`",
+        )?;
         Issuer::at(url).map(drop)
     }
 
     /// Warnings about secrets that travel unencrypted. `tls` is about the connections to brokers.
     pub fn warnings(&self, tls: bool) -> Vec<String> {
         let to_broker = match self.mechanism {
-            Mechanism::Plain if !tls => Some("SASL PLAIN sends the password unencrypted; add `tls: true`"),
-            Mechanism::Bearer if !tls => Some("SASL OAUTHBEARER sends the token unencrypted; add `tls: true`"),
+            Mechanism::Plain if !tls => {
+                Some("SASL PLAIN sends the password unencrypted; add `tls: true`")
+            }
+            Mechanism::Bearer if !tls => {
+                Some("SASL OAUTHBEARER sends the token unencrypted; add `tls: true`")
+            }
             _ => None,
         };
-        let to_issuer =
-            self.issuer().filter(|issuer| !issuer.0.tls).map(|_| "`token_url` gets the client's secret unencrypted; use `https`");
-        to_broker.into_iter().chain(to_issuer).map(str::to_owned).collect()
+        let to_issuer = self
+            .issuer()
+            .filter(|issuer| !issuer.0.tls)
+            .map(|_| "`token_url` gets the client's secret unencrypted; use `https`");
+        to_broker
+            .into_iter()
+            .chain(to_issuer)
+            .map(str::to_owned)
+            .collect()
     }
 
     /// Whether tokens come over TLS.
     pub fn has_tls_issuer(&self) -> bool {
-        self.issuer().is_some_and(|issuer| issuer.0.tls) || self.aws.as_ref().is_some_and(|aws| aws.credentials.uses_tls())
+        self.issuer().is_some_and(|issuer| issuer.0.tls)
+            || self
+                .aws
+                .as_ref()
+                .is_some_and(|aws| aws.credentials.uses_tls())
     }
 
     fn issuer(&self) -> Option<Issuer<'_>> {
@@ -185,8 +238,15 @@ impl Login {
 
     /// Lets a relative `token_file` start at a folder.
     pub fn in_folder(self, folder: &Path) -> Self {
-        let aws = self.aws.map(|aws| aws::Aws { credentials: aws.credentials.in_folder(folder), ..aws });
-        Self { aws, token_file: self.token_file.map(|file| folder.join(file)), ..self }
+        let aws = self.aws.map(|aws| aws::Aws {
+            credentials: aws.credentials.in_folder(folder),
+            ..aws
+        });
+        Self {
+            aws,
+            token_file: self.token_file.map(|file| folder.join(file)),
+            ..self
+        }
     }
 
     /// The password or the current token, for another client.
@@ -202,7 +262,13 @@ impl Login {
         connect: impl FnOnce(&Attempt<'_>) -> Result<T, Error>,
     ) -> Result<T, Error> {
         let nonce = BASE64.encode(&network.nonce()?);
-        let show = |secret| connect(&Attempt { login: self, secret, nonce });
+        let show = |secret| {
+            connect(&Attempt {
+                login: self,
+                secret,
+                nonce,
+            })
+        };
         match self.mechanism {
             Mechanism::Bearer => self.judge(self.token(network, limit).and_then(show)),
             _ => show(self.password.clone().unwrap_or_default()),
@@ -216,15 +282,26 @@ impl Attempt<'_> {
     }
 
     /// Logs in. `exchange` sends one message and returns the server's.
-    pub(crate) fn authenticate(&self, mut exchange: impl FnMut(String) -> Result<String, Error>) -> Result<(), Error> {
+    pub(crate) fn authenticate(
+        &self,
+        mut exchange: impl FnMut(String) -> Result<String, Error>,
+    ) -> Result<(), Error> {
         let advise = |error: Error| match error.kind {
-            ErrorKind::Refused => Error::refused(format!("{error}. Check `user` and `password` under `sasl`")),
+            ErrorKind::Refused => {
+                Error::refused(format!("{error}. Check `user` and `password` under `sasl`"))
+            }
             _ => error,
         };
         match self.login.mechanism {
-            Mechanism::Plain => exchange(format!("\0{}\0{}", self.user(), self.secret)).map(drop).map_err(advise),
-            Mechanism::ScramSha256 => self.scram::<Sha256>(|message| exchange(message).map_err(advise)),
-            Mechanism::ScramSha512 => self.scram::<Sha512>(|message| exchange(message).map_err(advise)),
+            Mechanism::Plain => exchange(format!("\0{}\0{}", self.user(), self.secret))
+                .map(drop)
+                .map_err(advise),
+            Mechanism::ScramSha256 => {
+                self.scram::<Sha256>(|message| exchange(message).map_err(advise))
+            }
+            Mechanism::ScramSha512 => {
+                self.scram::<Sha512>(|message| exchange(message).map_err(advise))
+            }
             Mechanism::Bearer => self.login.bear(&self.secret, exchange),
         }
     }
@@ -233,17 +310,27 @@ impl Attempt<'_> {
         self.login.user.as_deref().unwrap_or_default()
     }
 
-    fn scram<H: EagerHash>(&self, mut exchange: impl FnMut(String) -> Result<String, Error>) -> Result<(), Error> {
+    fn scram<H: EagerHash>(
+        &self,
+        mut exchange: impl FnMut(String) -> Result<String, Error>,
+    ) -> Result<(), Error> {
         let nonce = &self.nonce;
         let sign = |key: &[u8], text: &str| {
-            Hmac::<H>::new_from_slice(key).map(|mac| mac.chain_update(text).finalize().into_bytes().to_vec()).map_err(Error::malformed)
+            Hmac::<H>::new_from_slice(key)
+                .map(|mac| mac.chain_update(text).finalize().into_bytes().to_vec())
+                .map_err(Error::malformed)
         };
-        let first = format!("n={},r={nonce}", self.user().replace('=', "=3D").replace(',', "=2C"));
+        let first = format!(
+            "n={},r={nonce}",
+            self.user().replace('=', "=3D").replace(',', "=2C")
+        );
         let challenge = exchange(format!("n,,{first}"))?;
         let (Some(nonces), Some(salt), Some(iterations)) = (
             attribute(&challenge, "r=").filter(|both| both.starts_with(nonce)),
             attribute(&challenge, "s=").and_then(|salt| BASE64.decode(salt.as_bytes()).ok()),
-            attribute(&challenge, "i=").and_then(|count| count.parse().ok()).filter(|count| ITERATIONS.contains(count)),
+            attribute(&challenge, "i=")
+                .and_then(|count| count.parse().ok())
+                .filter(|count| ITERATIONS.contains(count)),
         ) else {
             return Err(Error::refused("the broker's SCRAM challenge is not valid"));
         };
@@ -252,15 +339,25 @@ impl Attempt<'_> {
         let last = format!("c=biws,r={nonces}");
         let transcript = format!("{first},{challenge},{last}");
         let key = sign(&salted, "Client Key")?;
-        let proof: Vec<u8> = sign(&H::digest(&key), &transcript)?.iter().zip(&key).map(|(a, b)| a ^ b).collect();
+        let proof: Vec<u8> = sign(&H::digest(&key), &transcript)?
+            .iter()
+            .zip(&key)
+            .map(|(a, b)| a ^ b)
+            .collect();
         let answer = exchange(format!("{last},p={}", BASE64.encode(&proof)))?;
-        if attribute(&answer, "v=") != Some(&BASE64.encode(&sign(&sign(&salted, "Server Key")?, &transcript)?)) {
-            return Err(Error::refused("the broker cannot prove that it knows the password, so it may be an impostor"));
+        if attribute(&answer, "v=")
+            != Some(&BASE64.encode(&sign(&sign(&salted, "Server Key")?, &transcript)?))
+        {
+            return Err(Error::refused(
+                "the broker cannot prove that it knows the password, so it may be an impostor",
+            ));
         }
         Ok(())
     }
 }
 
 fn attribute<'a>(message: &'a str, prefix: &str) -> Option<&'a str> {
-    message.split(',').find_map(|part| part.strip_prefix(prefix))
+    message
+        .split(',')
+        .find_map(|part| part.strip_prefix(prefix))
 }

@@ -22,7 +22,10 @@ impl TopicId {
     /// and two that count the earlier topics of this name.
     pub(crate) fn stand_in(cluster: &str, topic: &str) -> Self {
         let (mut bytes, hash) = ([0; 16], Sha256::digest(format!("{cluster}/{topic}")));
-        bytes.iter_mut().zip(STAND_IN.iter().chain(hash.iter().take(9))).for_each(|(to, from)| *to = *from);
+        bytes
+            .iter_mut()
+            .zip(STAND_IN.iter().chain(hash.iter().take(9)))
+            .for_each(|(to, from)| *to = *from);
         Self(Uuid::from_bytes(bytes))
     }
 
@@ -54,8 +57,12 @@ impl TryFrom<String> for TopicId {
     type Error = Error;
 
     fn try_from(text: String) -> Result<Self, Error> {
-        let id = BASE64URL_NOPAD.decode(text.as_bytes()).ok().and_then(|bytes| Uuid::from_slice(&bytes).ok());
-        id.map(Self).ok_or_else(|| Error::malformed("not a topic id"))
+        let id = BASE64URL_NOPAD
+            .decode(text.as_bytes())
+            .ok()
+            .and_then(|bytes| Uuid::from_slice(&bytes).ok());
+        id.map(Self)
+            .ok_or_else(|| Error::malformed("not a topic id"))
     }
 }
 
@@ -83,12 +90,18 @@ impl Topic {
 
     /// One of its partitions.
     pub fn partition(&self, index: i32) -> Partition {
-        Partition { topic: self.name.clone(), id: self.id, index }
+        Partition {
+            topic: self.name.clone(),
+            id: self.id,
+            index,
+        }
     }
 
     /// All its partitions, in order.
     pub fn partitions(&self) -> impl Iterator<Item = Partition> {
-        (0..).take(self.leaders.len()).map(|index| self.partition(index))
+        (0..)
+            .take(self.leaders.len())
+            .map(|index| self.partition(index))
     }
 
     /// Whether the user has the Read permission.
@@ -135,7 +148,12 @@ impl Partition {
 
     /// Parses the partition index from a split name.
     pub fn index_in(split: &str) -> Option<u32> {
-        split.strip_prefix("kafka:")?.split_once(':')?.1.parse().ok()
+        split
+            .strip_prefix("kafka:")?
+            .split_once(':')?
+            .1
+            .parse()
+            .ok()
     }
 }
 
@@ -147,5 +165,9 @@ impl fmt::Display for Partition {
 
 /// Whether Kafka allows a topic to have this name.
 pub fn is_topic_name(name: &str) -> bool {
-    !matches!(name, "" | "." | "..") && name.len() <= 249 && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte))
+    !matches!(name, "" | "." | "..")
+        && name.len() <= 249
+        && name
+            .bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte))
 }

@@ -1,5 +1,6 @@
-//! Asks an issuer for a bearer token, with client credentials (RFC 6749, section 4.4). This crate keeps sockets
-//! and clocks out: the caller sends each request, and keeps the token. Types with a secret have no `Debug`.
+//! Asks an issuer for a bearer token, with client credentials (RFC 6749, section 4.4). This crate
+//! keeps sockets and clocks out: the caller sends each request, and keeps the token. Types with a
+//! secret have no `Debug`.
 
 #[cfg(test)]
 mod tests;
@@ -11,7 +12,12 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
 
 /// Some issuers do not decode a header, so these stay as they are.
-const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~').remove(b'*');
+const ENCODED: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'-')
+    .remove(b'_')
+    .remove(b'.')
+    .remove(b'~')
+    .remove(b'*');
 
 /// The errors of RFC 6749, section 5.2, and some that issuers add.
 const CODES: [&str; 9] = [
@@ -94,7 +100,13 @@ impl Client {
             Place::Body => Place::Header,
         }))?;
         // A refusal of the other place must not hide the first reason, such as a wrong scope.
-        Ok(if second.status == 401 || second.code() == Some("invalid_client") { first } else { second })
+        Ok(
+            if second.status == 401 || second.code() == Some("invalid_client") {
+                first
+            } else {
+                second
+            },
+        )
     }
 
     /// Each spelling of the secret that an issuer could quote.
@@ -105,15 +117,27 @@ impl Client {
     fn request(&self, place: Place) -> Request {
         let mut headers = vec![
             ("Accept".to_owned(), "application/json".to_owned()),
-            ("Content-Type".to_owned(), "application/x-www-form-urlencoded".to_owned()),
+            (
+                "Content-Type".to_owned(),
+                "application/x-www-form-urlencoded".to_owned(),
+            ),
         ];
         let mut body = "grant_type=client_credentials".to_owned();
         for (name, value) in &self.fields {
             body += &format!("&{}={}", encode(name), encode(value));
         }
         match place {
-            Place::Header => headers.push(("Authorization".to_owned(), format!("Basic {}", self.basic()))),
-            Place::Body => body += &format!("&client_id={}&client_secret={}", encode(&self.id), encode(&self.secret)),
+            Place::Header => headers.push((
+                "Authorization".to_owned(),
+                format!("Basic {}", self.basic()),
+            )),
+            Place::Body => {
+                body += &format!(
+                    "&client_id={}&client_secret={}",
+                    encode(&self.id),
+                    encode(&self.secret)
+                )
+            }
         }
         Request { headers, body }
     }
@@ -130,8 +154,13 @@ impl Answer {
             (200, Value::String(text)) => {
                 let lifetime = self.field("expires_in");
                 // Some issuers send the number as a string.
-                let seconds = lifetime.as_u64().or_else(|| lifetime.as_str()?.parse().ok());
-                Ok(Token { text, lifetime: seconds.map(Duration::from_secs) })
+                let seconds = lifetime
+                    .as_u64()
+                    .or_else(|| lifetime.as_str()?.parse().ok());
+                Ok(Token {
+                    text,
+                    lifetime: seconds.map(Duration::from_secs),
+                })
             }
             (408 | 429 | 500.., _) => Err(NoToken::Unavailable),
             (400 | 401 | 403, _) => Err(NoToken::Refused),
@@ -146,14 +175,21 @@ impl Answer {
     }
 
     fn field(&self, name: &str) -> Value {
-        serde_json::from_slice::<Value>(&self.body).unwrap_or_default().get(name).cloned().unwrap_or_default()
+        serde_json::from_slice::<Value>(&self.body)
+            .unwrap_or_default()
+            .get(name)
+            .cloned()
+            .unwrap_or_default()
     }
 }
 
 /// The fields `scope` and `audience`, as far as they are given.
 pub fn usual_fields(scope: Option<&str>, audience: Option<&str>) -> Vec<(String, String)> {
     let fields = [("scope", scope), ("audience", audience)];
-    fields.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?.to_owned()))).collect()
+    fields
+        .into_iter()
+        .filter_map(|(name, value)| Some((name.to_owned(), value?.to_owned())))
+        .collect()
 }
 
 fn encode(text: &str) -> String {

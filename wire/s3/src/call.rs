@@ -51,19 +51,44 @@ pub(crate) struct Tries {
 }
 
 impl Call<Response> {
-    /// Any other request, such as one that creates a bucket for a test. Without a name, it goes to the
-    /// bucket itself.
-    pub fn other(method: Method, name: Option<&str>, query: &[(&'static str, &str)], body: Bytes) -> Self {
-        let operation = Operation { method, verb: "send a request to", rights: "the right for this request", creates: false };
+    /// Any other request, such as one that creates a bucket for a test. Without a name, it goes to
+    /// the bucket itself.
+    pub fn other(
+        method: Method,
+        name: Option<&str>,
+        query: &[(&'static str, &str)],
+        body: Bytes,
+    ) -> Self {
+        let operation = Operation {
+            method,
+            verb: "send a request to",
+            rights: "the right for this request",
+            creates: false,
+        };
         let call = Self::new(operation, name, |response, _| Some(response)).with_body(body);
-        query.iter().fold(call, |call, (name, value)| call.with_query(name, value))
+        query
+            .iter()
+            .fold(call, |call, (name, value)| call.with_query(name, value))
     }
 }
 
 impl<T> Call<T> {
-    pub(crate) fn new(operation: Operation, name: Option<&str>, read: fn(Response, &Bucket) -> Option<T>) -> Self {
+    pub(crate) fn new(
+        operation: Operation,
+        name: Option<&str>,
+        read: fn(Response, &Bucket) -> Option<T>,
+    ) -> Self {
         let (name, tries) = (name.map(str::to_owned), Tries::default());
-        Self { operation, name, query: Vec::new(), headers: Vec::new(), body: Bytes::new(), read, expect: |_| None, tries }
+        Self {
+            operation,
+            name,
+            query: Vec::new(),
+            headers: Vec::new(),
+            body: Bytes::new(),
+            read,
+            expect: |_| None,
+            tries,
+        }
     }
 
     /// Sets the type of the object that this call creates, such as `application/json`.
@@ -109,21 +134,53 @@ impl<T> Call<T> {
         let mut path = bucket.locate(self.name.as_deref())?;
         if !self.query.is_empty() {
             let start = |name: &str| if name == "prefix" { bucket.path() } else { "" };
-            let query: Vec<_> = self.query.iter().map(|(name, value)| (*name, format!("{}{value}", start(name)))).collect();
+            let query: Vec<_> = self
+                .query
+                .iter()
+                .map(|(name, value)| (*name, format!("{}{value}", start(name))))
+                .collect();
             path = format!("{path}?{}", encode_pairs(&query));
         }
-        let mut request = Request::new(self.operation.method, &bucket.server, path, self.body.clone());
-        let Operation { creates, method, .. } = self.operation;
-        let of_new = bucket.encryption.iter().chain(bucket.of_uploads.iter().filter(|_| method == Method::Post));
-        self.headers.iter().chain(of_new.filter(|_| creates)).for_each(|(name, value)| request.add(name, value));
-        bucket.acl.iter().filter(|_| creates).for_each(|acl| request.add("x-amz-acl", acl));
-        bucket.owner.iter().for_each(|owner| request.add("x-amz-expected-bucket-owner", owner));
+        let mut request = Request::new(
+            self.operation.method,
+            &bucket.server,
+            path,
+            self.body.clone(),
+        );
+        let Operation {
+            creates, method, ..
+        } = self.operation;
+        let of_new = bucket
+            .encryption
+            .iter()
+            .chain(bucket.of_uploads.iter().filter(|_| method == Method::Post));
+        self.headers
+            .iter()
+            .chain(of_new.filter(|_| creates))
+            .for_each(|(name, value)| request.add(name, value));
+        bucket
+            .acl
+            .iter()
+            .filter(|_| creates)
+            .for_each(|acl| request.add("x-amz-acl", acl));
+        bucket
+            .owner
+            .iter()
+            .for_each(|owner| request.add("x-amz-expected-bucket-owner", owner));
         Ok(request)
     }
 
     /// The start of each of its errors.
     pub(crate) fn failure(&self, bucket: &Bucket) -> String {
-        let prefix = self.query.iter().find(|(name, _)| *name == "prefix").map(|(_, prefix)| prefix);
-        format!("cannot {} {bucket}/{}", self.operation.verb, self.name.as_ref().or(prefix).map_or("", String::as_str))
+        let prefix = self
+            .query
+            .iter()
+            .find(|(name, _)| *name == "prefix")
+            .map(|(_, prefix)| prefix);
+        format!(
+            "cannot {} {bucket}/{}",
+            self.operation.verb,
+            self.name.as_ref().or(prefix).map_or("", String::as_str)
+        )
     }
 }

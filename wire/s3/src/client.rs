@@ -42,12 +42,21 @@ pub enum Verdict<T> {
 impl Client {
     /// The first call gets the keys.
     pub fn new(bucket: Bucket) -> Self {
-        Self { bucket, keyring: Keyring::default(), is_terse: false, store_warning: OnceLock::new(), skew: AtomicI64::new(0) }
+        Self {
+            bucket,
+            keyring: Keyring::default(),
+            is_terse: false,
+            store_warning: OnceLock::new(),
+            skew: AtomicI64::new(0),
+        }
     }
 
     /// Its errors leave out "cannot read s3://…", for a caller that names the operation itself.
     pub fn terse(bucket: Bucket) -> Self {
-        Self { is_terse: true, ..Self::new(bucket) }
+        Self {
+            is_terse: true,
+            ..Self::new(bucket)
+        }
     }
 
     /// Where the calls go.
@@ -63,7 +72,9 @@ impl Client {
     /// Sends a call until it has an answer or has failed.
     pub fn run<T>(&self, transport: &impl Transport, mut call: Call<T>) -> Result<T, Error> {
         loop {
-            let outcome = self.sign(transport, &mut call).and_then(|request| transport.exchange(&request));
+            let outcome = self
+                .sign(transport, &mut call)
+                .and_then(|request| transport.exchange(&request));
             match self.judge(transport, &mut call, outcome) {
                 Verdict::Done(answer) => return Ok(answer),
                 Verdict::Retry(pause) => transport.pause(pause),
@@ -84,60 +95,107 @@ impl Client {
     }
 
     /// Calls `read` with the token of each page of a listing. It returns the next one.
-    pub fn each_page(&self, prefix: &str, mut read: impl FnMut(Option<&str>) -> Result<Option<String>, Error>) -> Result<(), Error> {
+    pub fn each_page(
+        &self,
+        prefix: &str,
+        mut read: impl FnMut(Option<&str>) -> Result<Option<String>, Error>,
+    ) -> Result<(), Error> {
         let (mut tokens, mut token) = (BTreeSet::new(), None::<String>);
         loop {
             token = match read(token.as_deref())? {
                 None => return Ok(()),
                 Some(next) if tokens.insert(next.clone()) => Some(next),
-                Some(_) => return Err(Error::refused(format!("the listing of {}/{prefix} repeats a page", self.bucket))),
+                Some(_) => {
+                    return Err(Error::refused(format!(
+                        "the listing of {}/{prefix} repeats a page",
+                        self.bucket
+                    )));
+                }
             };
         }
     }
 
     /// The request for the next try. It first logs in through `transport`, if the keys are due.
     /// Pass an error on to [`Client::judge`], as the outcome of this try.
-    pub fn sign<T>(&self, transport: &impl Transport, call: &mut Call<T>) -> Result<Request, Error> {
+    pub fn sign<T>(
+        &self,
+        transport: &impl Transport,
+        call: &mut Call<T>,
+    ) -> Result<Request, Error> {
         let mut request = self.unsigned(transport, call)?;
         let (keys, serial) = self.keyring.keys(&self.bucket.source, transport)?;
         call.tries.keys = serial;
-        let now = UNIX_EPOCH + Duration::from_secs((seconds(transport.now()) + self.skew.load(Ordering::Relaxed)).unsigned_abs());
+        let now = UNIX_EPOCH
+            + Duration::from_secs(
+                (seconds(transport.now()) + self.skew.load(Ordering::Relaxed)).unsigned_abs(),
+            );
         sign(&mut request, UNSIGNED, &keys, &self.bucket.region, now);
         Ok(request)
     }
 
     /// The same request without a signature, for a caller that gets one elsewhere.
-    pub fn unsigned<T>(&self, transport: &impl Transport, call: &mut Call<T>) -> Result<Request, Error> {
+    pub fn unsigned<T>(
+        &self,
+        transport: &impl Transport,
+        call: &mut Call<T>,
+    ) -> Result<Request, Error> {
         call.tries.first.get_or_insert_with(|| transport.now());
         call.request(&self.bucket)
     }
 
     /// Judges the outcome of one try. It uses only the clock of `transport`.
-    pub fn judge<T>(&self, transport: &impl Transport, call: &mut Call<T>, outcome: Result<Response, Error>) -> Verdict<T> {
+    pub fn judge<T>(
+        &self,
+        transport: &impl Transport,
+        call: &mut Call<T>,
+        outcome: Result<Response, Error>,
+    ) -> Verdict<T> {
         let status = outcome.as_ref().map_or(0, |response| response.status);
-        let date = outcome.as_ref().ok().and_then(|response| httpdate::parse_http_date(response.header("date")?).ok());
+        let date = outcome
+            .as_ref()
+            .ok()
+            .and_then(|response| httpdate::parse_http_date(response.header("date")?).ok());
         let error = match outcome.and_then(|response| self.read(call, response)) {
             Ok(answer) => return Verdict::Done(answer),
             Err(error) => error,
         };
         let (tries, now) = (&mut call.tries, transport.now());
         if let Some(date) = date.filter(|_| error.code == "RequestTimeTooSkewed") {
-            self.skew.store(seconds(date) - seconds(now), Ordering::Relaxed);
+            self.skew
+                .store(seconds(date) - seconds(now), Ordering::Relaxed);
         }
         // Stores have many codes for keys that have ended.
-        if matches!(status, 400 | 401 | 403) && self.bucket.source.is_renewable() && !tries.has_renewed {
+        if matches!(status, 400 | 401 | 403)
+            && self.bucket.source.is_renewable()
+            && !tries.has_renewed
+        {
             tries.has_renewed = true;
             self.keyring.doubt(tries.keys);
             return Verdict::Retry(Duration::ZERO);
         }
         tries.failed += 1;
         let pause = jittered(FIRST_PAUSE * (1 << (tries.failed - 1).min(MAX_TRIES)), now);
-        let pause = if status == 429 { pause + PAUSE_AFTER_429 } else { pause };
-        let spent = tries.first.and_then(|first| now.duration_since(first).ok()).unwrap_or_default();
-        if error.kind == ErrorKind::Unavailable && !tries.is_single && tries.failed < MAX_TRIES && spent + pause <= PATIENCE {
+        let pause = if status == 429 {
+            pause + PAUSE_AFTER_429
+        } else {
+            pause
+        };
+        let spent = tries
+            .first
+            .and_then(|first| now.duration_since(first).ok())
+            .unwrap_or_default();
+        if error.kind == ErrorKind::Unavailable
+            && !tries.is_single
+            && tries.failed < MAX_TRIES
+            && spent + pause <= PATIENCE
+        {
             return Verdict::Retry(pause);
         }
-        Verdict::Failed(if self.is_terse { error } else { error.after(call.failure(&self.bucket)) })
+        Verdict::Failed(if self.is_terse {
+            error
+        } else {
+            error.after(call.failure(&self.bucket))
+        })
     }
 
     fn read<T>(&self, call: &Call<T>, response: Response) -> Result<T, Error> {
@@ -145,22 +203,47 @@ impl Client {
             self.store_warning.get_or_init(|| warning);
         }
         // The body of an object may look like an error. Only an object comes with an ETag.
-        let is_object = response.is_success() && call.operation.method == Method::Get && response.header("etag").is_some();
-        let refusal = if is_object { Refusal::bare(response.status) } else { Refusal::of(&response) };
-        let answer = if response.is_success() && refusal.is("") { (call.read)(response, &self.bucket) } else { (call.expect)(&refusal) };
+        let is_object = response.is_success()
+            && call.operation.method == Method::Get
+            && response.header("etag").is_some();
+        let refusal = if is_object {
+            Refusal::bare(response.status)
+        } else {
+            Refusal::of(&response)
+        };
+        let answer = if response.is_success() && refusal.is("") {
+            (call.read)(response, &self.bucket)
+        } else {
+            (call.expect)(&refusal)
+        };
         answer.ok_or_else(|| {
             let keys = self.keyring.current();
-            refusal.error(call.operation, &self.bucket, &keys.iter().flat_map(|keys| keys.secrets()).collect::<Vec<_>>())
+            refusal.error(
+                call.operation,
+                &self.bucket,
+                &keys
+                    .iter()
+                    .flat_map(|keys| keys.secrets())
+                    .collect::<Vec<_>>(),
+            )
         })
     }
 }
 
 fn seconds(time: SystemTime) -> i64 {
-    time.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs().cast_signed()
+    time.duration_since(UNIX_EPOCH)
+        .unwrap_or_default()
+        .as_secs()
+        .cast_signed()
 }
 
-/// Between half of `pause` and all of it. The clock's microseconds are random enough to spread retries.
+/// Between half of `pause` and all of it. The clock's microseconds are random enough to spread
+/// retries.
 fn jittered(pause: Duration, now: SystemTime) -> Duration {
-    let share = now.duration_since(UNIX_EPOCH).unwrap_or_default().subsec_micros() % 1000;
+    let share = now
+        .duration_since(UNIX_EPOCH)
+        .unwrap_or_default()
+        .subsec_micros()
+        % 1000;
     pause / 2 + pause / 2 * share / 1000
 }

@@ -87,7 +87,11 @@ pub struct BadKey {
 
 impl BadKey {
     pub(crate) fn new(key: &'static str, problem: impl Display, remedy: &'static str) -> Self {
-        Self { key, problem: problem.to_string(), remedy }
+        Self {
+            key,
+            problem: problem.to_string(),
+            remedy,
+        }
     }
 }
 
@@ -123,11 +127,27 @@ impl Config {
             Some(url) => {
                 let (mut server, prefix) = split_endpoint(url, name)?;
                 if self.bucket_in_host == Some(true) {
-                    // The same host with the name in the path has other keys, and so is another target.
-                    server.host = server.host.strip_prefix(&format!("{name}.")).unwrap_or(&server.host).to_owned();
-                    (Server { host: format!("{name}.{}", server.host), ..server }, prefix.to_owned(), Some(format!("{server}{prefix}")))
+                    // The same host with the name in the path has other keys, and so is another
+                    // target.
+                    server.host = server
+                        .host
+                        .strip_prefix(&format!("{name}."))
+                        .unwrap_or(&server.host)
+                        .to_owned();
+                    (
+                        Server {
+                            host: format!("{name}.{}", server.host),
+                            ..server
+                        },
+                        prefix.to_owned(),
+                        Some(format!("{server}{prefix}")),
+                    )
                 } else {
-                    (server.clone(), format!("{prefix}/{name}"), Some(format!("{server}{prefix}")))
+                    (
+                        server.clone(),
+                        format!("{prefix}/{name}"),
+                        Some(format!("{server}{prefix}")),
+                    )
                 }
             }
             None => {
@@ -136,7 +156,9 @@ impl Config {
             }
         };
         let (source, encryption) = (self.credentials.check(region)?, self.encryption_headers()?);
-        let may_repeat_name = endpoint.is_some() && self.bucket_in_host.is_none() && server.host.starts_with(&format!("{name}."));
+        let may_repeat_name = endpoint.is_some()
+            && self.bucket_in_host.is_none()
+            && server.host.starts_with(&format!("{name}."));
         Ok(Bucket {
             may_repeat_name,
             name: name.to_owned(),
@@ -156,14 +178,30 @@ impl Config {
     fn region(&self) -> Result<&str, BadKey> {
         let remedy = "write the bucket's region, such as `region: eu-west-1`";
         match (&self.region, &self.endpoint) {
-            (None, None) => Err(BadKey::new("url", "a bucket needs `region` on AWS, and `endpoint` elsewhere", remedy)),
+            (None, None) => Err(BadKey::new(
+                "url",
+                "a bucket needs `region` on AWS, and `endpoint` elsewhere",
+                remedy,
+            )),
             (None, Some(_)) => Ok(USUAL_REGION),
             (Some(region), Some(_)) if is_word(region, "-_.") => Ok(region),
-            (Some(region), None) if is_word(region, "-") && region.contains('-') && *region == region.to_lowercase() => Ok(region),
-            (Some(region), None) if region == "auto" => {
-                Err(BadKey::new("region", "AWS has no region `auto`", "add the `endpoint` of your store"))
+            (Some(region), None)
+                if is_word(region, "-")
+                    && region.contains('-')
+                    && *region == region.to_lowercase() =>
+            {
+                Ok(region)
             }
-            (Some(_), _) => Err(BadKey::new("region", "`region` is not the name of a region", remedy)),
+            (Some(region), None) if region == "auto" => Err(BadKey::new(
+                "region",
+                "AWS has no region `auto`",
+                "add the `endpoint` of your store",
+            )),
+            (Some(_), _) => Err(BadKey::new(
+                "region",
+                "`region` is not the name of a region",
+                remedy,
+            )),
         }
     }
 
@@ -175,12 +213,26 @@ impl Config {
         });
         match self.kms_key.as_deref() {
             Some(_) if matches!(self.encryption, None | Some(Encryption::Aes256)) => {
-                Err(BadKey::new("kms_key", "`kms_key` needs encryption with KMS", "write `encryption: aws:kms`"))
+                Err(BadKey::new(
+                    "kms_key",
+                    "`kms_key` needs encryption with KMS",
+                    "write `encryption: aws:kms`",
+                ))
             }
-            Some(key) if !is_word(key, "-_:/.") => Err(BadKey::new("kms_key", "`kms_key` is not a key's name", "write its id or its ARN")),
+            Some(key) if !is_word(key, "-_:/.") => Err(BadKey::new(
+                "kms_key",
+                "`kms_key` is not a key's name",
+                "write its id or its ARN",
+            )),
             key => {
-                let headers = [("x-amz-server-side-encryption", kind), ("x-amz-server-side-encryption-aws-kms-key-id", key)];
-                Ok(headers.into_iter().filter_map(|(name, value)| Some((name, value?.to_owned()))).collect())
+                let headers = [
+                    ("x-amz-server-side-encryption", kind),
+                    ("x-amz-server-side-encryption-aws-kms-key-id", key),
+                ];
+                Ok(headers
+                    .into_iter()
+                    .filter_map(|(name, value)| Some((name, value?.to_owned())))
+                    .collect())
             }
         }
     }
@@ -190,22 +242,47 @@ impl Config {
 fn split_url(url: &str) -> Result<(&str, String), BadKey> {
     let bad = |problem: &str, remedy| BadKey::new("url", problem, remedy);
     let rest = url.strip_prefix("s3://");
-    let rest = rest.ok_or_else(|| bad("`url` does not begin with `s3://`", "write `s3://BUCKET/PATH`, and a server under `endpoint`"))?;
+    let rest = rest.ok_or_else(|| {
+        bad(
+            "`url` does not begin with `s3://`",
+            "write `s3://BUCKET/PATH`, and a server under `endpoint`",
+        )
+    })?;
     let (name, path) = rest.split_once('/').unwrap_or((rest, ""));
-    if !is_word(name, "-._") || !(3..=255).contains(&name.len()) || !name.starts_with(|first: char| first.is_ascii_alphanumeric()) {
-        return Err(bad("`url` has no valid name of a bucket", "write `s3://BUCKET/PATH`, without a login or a port"));
+    if !is_word(name, "-._")
+        || !(3..=255).contains(&name.len())
+        || !name.starts_with(|first: char| first.is_ascii_alphanumeric())
+    {
+        return Err(bad(
+            "`url` has no valid name of a bucket",
+            "write `s3://BUCKET/PATH`, without a login or a port",
+        ));
     }
     if name.ends_with("--x-s3") {
-        return Err(bad("`url` names a directory bucket, which takes no `Content-MD5`", "use a general purpose bucket"));
+        return Err(bad(
+            "`url` names a directory bucket, which takes no `Content-MD5`",
+            "use a general purpose bucket",
+        ));
     }
-    let Some(path) = Some(path).filter(|path| !path.is_empty()) else { return Ok((name, String::new())) };
+    let Some(path) = Some(path).filter(|path| !path.is_empty()) else {
+        return Ok((name, String::new()));
+    };
     let path = path.strip_suffix('/').unwrap_or(path);
-    if path.split('/').any(|level| matches!(level, "" | "." | "..")) || path.contains(|letter: char| letter.is_control() || letter == '\\')
+    if path
+        .split('/')
+        .any(|level| matches!(level, "" | "." | ".."))
+        || path.contains(|letter: char| letter.is_control() || letter == '\\')
     {
-        return Err(bad("stores differ on the meaning of the path in `url`", "remove `//`, `.`, `..`, backslashes and control characters"));
+        return Err(bad(
+            "stores differ on the meaning of the path in `url`",
+            "remove `//`, `.`, `..`, backslashes and control characters",
+        ));
     }
     if path.len() > MAX_PATH_BYTES {
-        return Err(bad("the path in `url` is too long", "use at most 512 bytes"));
+        return Err(bad(
+            "the path in `url` is too long",
+            "use at most 512 bytes",
+        ));
     }
     Ok((name, format!("{path}/")))
 }
@@ -214,12 +291,18 @@ fn split_url(url: &str) -> Result<(&str, String), BadKey> {
 fn split_endpoint<'a>(url: &'a str, bucket: &str) -> Result<(Server, &'a str), BadKey> {
     let parsed = Server::parse(url).filter(|(_, prefix)| encode_path(prefix) == *prefix);
     let remedy = "write `https://HOST` or `http://HOST:PORT`, without a login or a query";
-    let (server, prefix) = parsed.ok_or_else(|| BadKey::new("endpoint", "`endpoint` is not the URL of a server", remedy))?;
+    let (server, prefix) = parsed
+        .ok_or_else(|| BadKey::new("endpoint", "`endpoint` is not the URL of a server", remedy))?;
     let prefix = prefix.trim_end_matches('/');
     // Consoles show such URLs. Each key would get the bucket's name as its first folder.
-    let is_virtual = server.host.starts_with(&format!("{bucket}.s3")) && server.host.contains(".amazonaws.");
+    let is_virtual =
+        server.host.starts_with(&format!("{bucket}.s3")) && server.host.contains(".amazonaws.");
     if is_virtual || prefix.ends_with(&format!("/{bucket}")) {
-        return Err(BadKey::new("endpoint", "`endpoint` has the bucket's name", "remove it there, because `url` names the bucket"));
+        return Err(BadKey::new(
+            "endpoint",
+            "`endpoint` has the bucket's name",
+            "remove it there, because `url` names the bucket",
+        ));
     }
     Ok((server, prefix))
 }
@@ -232,23 +315,39 @@ fn on_aws(bucket: &str, region: &str) -> (Server, String) {
         _ => "amazonaws.com",
     };
     // The certificate covers one level of names. Old buckets may have names that no host can have.
-    let (host, root) = match is_word(bucket, "-") && bucket.len() <= 63 && bucket == bucket.to_lowercase() {
-        true => (format!("{bucket}.s3.{region}.{domain}"), String::new()),
-        false => (format!("s3.{region}.{domain}"), format!("/{bucket}")),
-    };
-    (Server { https: true, host, port: 443 }, root)
+    let (host, root) =
+        match is_word(bucket, "-") && bucket.len() <= 63 && bucket == bucket.to_lowercase() {
+            true => (format!("{bucket}.s3.{region}.{domain}"), String::new()),
+            false => (format!("s3.{region}.{domain}"), format!("/{bucket}")),
+        };
+    (
+        Server {
+            https: true,
+            host,
+            port: 443,
+        },
+        root,
+    )
 }
 
 fn word(key: &'static str, value: Option<&str>) -> Result<Option<String>, BadKey> {
     if value.is_some_and(|value| !is_word(value, "-_")) {
-        return Err(BadKey::new(key, format!("`{key}` is not valid"), "write only letters, digits, `-` and `_`"));
+        return Err(BadKey::new(
+            key,
+            format!("`{key}` is not valid"),
+            "write only letters, digits, `-` and `_`",
+        ));
     }
     Ok(value.map(str::to_owned))
 }
 
 impl Bucket {
     /// Sets the storage class and the tags of objects that are uploaded in parts.
-    pub fn with_uploads(mut self, class: Option<&str>, tags: &[(&str, String)]) -> Result<Self, BadKey> {
+    pub fn with_uploads(
+        mut self,
+        class: Option<&str>,
+        tags: &[(&str, String)],
+    ) -> Result<Self, BadKey> {
         if matches!(class, Some("GLACIER" | "DEEP_ARCHIVE")) {
             return Err(BadKey::new(
                 "storage_class",
@@ -256,8 +355,10 @@ impl Bucket {
                 "let a lifecycle rule move them to this `storage_class`",
             ));
         }
-        self.of_uploads.extend(word("storage_class", class)?.map(|class| ("x-amz-storage-class", class)));
-        self.of_uploads.extend((!tags.is_empty()).then(|| ("x-amz-tagging", crate::http::encode_pairs(tags))));
+        self.of_uploads
+            .extend(word("storage_class", class)?.map(|class| ("x-amz-storage-class", class)));
+        self.of_uploads
+            .extend((!tags.is_empty()).then(|| ("x-amz-tagging", crate::http::encode_pairs(tags))));
         Ok(self)
     }
 
@@ -273,36 +374,67 @@ impl Bucket {
 
     /// The endpoint, the bucket and the path. On AWS, the name of a bucket is unique without a region.
     pub fn target(&self) -> String {
-        self.endpoint.as_ref().map_or_else(|| self.to_string(), |endpoint| format!("{self} at {endpoint}"))
+        self.endpoint.as_ref().map_or_else(
+            || self.to_string(),
+            |endpoint| format!("{self} at {endpoint}"),
+        )
     }
 
     /// The bucket without its path, and the path as a name in it.
     pub fn split_path(&self) -> Option<(Self, &str)> {
-        Some((Self { path: String::new(), ..self.clone() }, self.path.strip_suffix('/')?))
+        Some((
+            Self {
+                path: String::new(),
+                ..self.clone()
+            },
+            self.path.strip_suffix('/')?,
+        ))
     }
 
     /// Lets a relative file of credentials start at a folder.
     pub fn in_folder(self, folder: &Path) -> Self {
-        Self { source: self.source.in_folder(folder), ..self }
+        Self {
+            source: self.source.in_folder(folder),
+            ..self
+        }
     }
 
     /// Warnings about secrets that travel unencrypted, and about a doubtful `endpoint`.
     pub fn warnings(&self) -> Vec<String> {
         let is_open = matches!(&self.source, Source::WebIdentity { sts, .. } | Source::Assumed { sts, .. } if !sts.server.https && !sts.server.is_loopback());
-        let repeated = "`endpoint` begins with the bucket's name, so the store may put every file into a further folder of that name; \
-                        set `bucket_in_host: true`, or `false` if that is a coincidence";
-        let warnings = [(is_open, "`sts` gets the token and returns the keys unencrypted; use `https`"), (self.may_repeat_name, repeated)];
-        warnings.into_iter().filter(|(applies, _)| *applies).map(|(_, warning)| warning.to_owned()).collect()
+        let repeated = "`endpoint` begins with the bucket's name, so the store may put every file \
+                        into a further folder of that name; set `bucket_in_host: true`, or \
+                        `false` if that is a coincidence";
+        let warnings = [
+            (
+                is_open,
+                "`sts` gets the token and returns the keys unencrypted; use `https`",
+            ),
+            (self.may_repeat_name, repeated),
+        ];
+        warnings
+            .into_iter()
+            .filter(|(applies, _)| *applies)
+            .map(|(_, warning)| warning.to_owned())
+            .collect()
     }
 
     /// The whole key of an object below the path. It fails if stores would refuse or change that key.
     pub fn key(&self, name: &str) -> Result<String, Error> {
         let key = format!("{}{name}", self.path);
         if key.len() > MAX_KEY_BYTES {
-            return Err(Error::refused(format!("the key has {} bytes, and S3 takes {MAX_KEY_BYTES}; use shorter names", key.len())));
+            return Err(Error::refused(format!(
+                "the key has {} bytes, and S3 takes {MAX_KEY_BYTES}; use shorter names",
+                key.len()
+            )));
         }
-        if name.split('/').any(|level| matches!(level, "" | "." | "..")) {
-            return Err(Error::refused("the key has an empty level, `.` or `..`, which some stores would remove"));
+        if name
+            .split('/')
+            .any(|level| matches!(level, "" | "." | ".."))
+        {
+            return Err(Error::refused(
+                "the key has an empty level, `.` or `..`, which some stores would remove",
+            ));
         }
         Ok(key)
     }

@@ -13,8 +13,8 @@ use serde::Deserialize;
 use crate::{BadKey, Server};
 pub(crate) use keyring::Keyring;
 
-const FORMS: &str =
-    "write `access_key` and `secret_key`, or `file`, or `role_arn` with `token_file` and `sts`, or `url`, or `instance_url`";
+const FORMS: &str = "write `access_key` and `secret_key`, or `file`, or `role_arn` with \
+                     `token_file` and `sts`, or `url`, or `instance_url`";
 
 /// One of five forms: fixed keys, a file, web identity, a container's agent, or a machine's role.
 #[derive(Clone, Default, Deserialize, JsonSchema)]
@@ -75,11 +75,27 @@ pub struct Credentials {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Source {
     Fixed(Keys),
-    File { path: PathBuf, profile: String },
-    WebIdentity { role_arn: String, token_file: PathBuf, sts: Url },
-    Container { url: Url, token_file: Option<PathBuf> },
+    File {
+        path: PathBuf,
+        profile: String,
+    },
+    WebIdentity {
+        role_arn: String,
+        token_file: PathBuf,
+        sts: Url,
+    },
+    Container {
+        url: Url,
+        token_file: Option<PathBuf>,
+    },
     Instance(Server),
-    Assumed { base: Box<Source>, role_arn: String, external_id: Option<String>, sts: Url, region: String },
+    Assumed {
+        base: Box<Source>,
+        role_arn: String,
+        external_id: Option<String>,
+        sts: Url,
+        region: String,
+    },
 }
 
 #[derive(Clone, PartialEq, Eq)]
@@ -101,66 +117,155 @@ impl Credentials {
     /// The JSON Schema, for a configuration that writes its own by hand.
     pub fn schema() -> serde_json::Value {
         let mut schema = Self::json_schema(&mut Default::default()).to_value();
-        let keys = schema.get_mut("properties").and_then(|keys| keys.as_object_mut()).into_iter().flatten();
-        keys.filter_map(|(_, key)| key.as_object_mut()).for_each(|key| drop(key.remove("default")));
+        let keys = schema
+            .get_mut("properties")
+            .and_then(|keys| keys.as_object_mut())
+            .into_iter()
+            .flatten();
+        keys.filter_map(|(_, key)| key.as_object_mut())
+            .for_each(|key| drop(key.remove("default")));
         schema
     }
 
     /// Lets a relative file start at a folder.
     pub fn in_folder(self, folder: &Path) -> Self {
-        Self { file: self.file.map(|file| folder.join(file)), token_file: self.token_file.map(|file| folder.join(file)), ..self }
+        Self {
+            file: self.file.map(|file| folder.join(file)),
+            token_file: self.token_file.map(|file| folder.join(file)),
+            ..self
+        }
     }
 
     /// Whether keys may come over TLS.
     pub fn uses_tls(&self) -> bool {
         [&self.sts, &self.url, &self.instance_url]
             .into_iter()
-            .any(|url| url.as_deref().and_then(Server::parse).is_some_and(|(server, _)| server.https))
+            .any(|url| {
+                url.as_deref()
+                    .and_then(Server::parse)
+                    .is_some_and(|(server, _)| server.https)
+            })
     }
 
     /// `region` is the bucket's.
     pub(crate) fn check(&self, region: &str) -> Result<Source, BadKey> {
         let (role_arn, sts) = match self {
-            Self { assume_role: None, external_id: None, .. } => return self.form(),
-            Self { assume_role: Some(role), sts: Some(sts), .. } => (role.clone(), Url::parse("sts", sts)?),
-            _ => return Err(BadKey::new("credentials", "the role to assume is incomplete", "write both `assume_role` and `sts`")),
+            Self {
+                assume_role: None,
+                external_id: None,
+                ..
+            } => return self.form(),
+            Self {
+                assume_role: Some(role),
+                sts: Some(sts),
+                ..
+            } => (role.clone(), Url::parse("sts", sts)?),
+            _ => {
+                return Err(BadKey::new(
+                    "credentials",
+                    "the role to assume is incomplete",
+                    "write both `assume_role` and `sts`",
+                ));
+            }
         };
         let region = match sts.server.host.split('.').collect::<Vec<_>>().as_slice() {
             ["sts", "amazonaws", ..] => "us-east-1",
             ["sts" | "sts-fips", own, "amazonaws", ..] => own,
             _ => region,
         };
-        let base = Self { sts: self.role_arn.as_ref().and(self.sts.clone()), ..self.clone() }.form()?.into();
-        Ok(Source::Assumed { base, role_arn, external_id: self.external_id.clone(), region: region.to_owned(), sts })
+        let base = Self {
+            sts: self.role_arn.as_ref().and(self.sts.clone()),
+            ..self.clone()
+        }
+        .form()?
+        .into();
+        Ok(Source::Assumed {
+            base,
+            role_arn,
+            external_id: self.external_id.clone(),
+            region: region.to_owned(),
+            sts,
+        })
     }
 
     fn form(&self) -> Result<Source, BadKey> {
         let bad = |problem: &str| BadKey::new("credentials", problem, FORMS);
         let (source, keys): (_, &[&str]) = match self {
-            Self { access_key: Some(access), secret_key: Some(secret), .. } => {
-                let keys = Keys::new(access, secret, self.session_token.as_deref()).ok_or_else(|| {
-                    BadKey::new("credentials", "a key under `credentials` is empty or has invalid characters", "copy it again")
-                })?;
-                (Source::Fixed(keys), &["access_key", "secret_key", "session_token"])
+            Self {
+                access_key: Some(access),
+                secret_key: Some(secret),
+                ..
+            } => {
+                let keys =
+                    Keys::new(access, secret, self.session_token.as_deref()).ok_or_else(|| {
+                        BadKey::new(
+                            "credentials",
+                            "a key under `credentials` is empty or has invalid characters",
+                            "copy it again",
+                        )
+                    })?;
+                (
+                    Source::Fixed(keys),
+                    &["access_key", "secret_key", "session_token"],
+                )
             }
-            Self { file: Some(path), profile, .. } => {
-                (Source::File { path: path.clone(), profile: profile.as_deref().unwrap_or("default").to_owned() }, &["file", "profile"])
-            }
-            Self { role_arn: Some(role_arn), token_file: Some(file), sts: Some(sts), .. } => {
-                let source = Source::WebIdentity { role_arn: role_arn.clone(), token_file: file.clone(), sts: Url::parse("sts", sts)? };
+            Self {
+                file: Some(path),
+                profile,
+                ..
+            } => (
+                Source::File {
+                    path: path.clone(),
+                    profile: profile.as_deref().unwrap_or("default").to_owned(),
+                },
+                &["file", "profile"],
+            ),
+            Self {
+                role_arn: Some(role_arn),
+                token_file: Some(file),
+                sts: Some(sts),
+                ..
+            } => {
+                let source = Source::WebIdentity {
+                    role_arn: role_arn.clone(),
+                    token_file: file.clone(),
+                    sts: Url::parse("sts", sts)?,
+                };
                 (source, &["role_arn", "token_file", "sts"])
             }
-            Self { url: Some(url), token_file, .. } => {
-                (Source::Container { url: Url::parse("url", url)?, token_file: token_file.clone() }, &["url", "token_file"])
-            }
-            Self { instance_url: Some(url), .. } => match Url::parse("instance_url", url)? {
-                Url { server, path } if path == "/" => (Source::Instance(server), &["instance_url"]),
-                _ => return Err(BadKey::new("credentials", "`instance_url` has a path", "write only `http://` and the address")),
+            Self {
+                url: Some(url),
+                token_file,
+                ..
+            } => (
+                Source::Container {
+                    url: Url::parse("url", url)?,
+                    token_file: token_file.clone(),
+                },
+                &["url", "token_file"],
+            ),
+            Self {
+                instance_url: Some(url),
+                ..
+            } => match Url::parse("instance_url", url)? {
+                Url { server, path } if path == "/" => {
+                    (Source::Instance(server), &["instance_url"])
+                }
+                _ => {
+                    return Err(BadKey::new(
+                        "credentials",
+                        "`instance_url` has a path",
+                        "write only `http://` and the address",
+                    ));
+                }
             },
             _ => return Err(bad("`credentials` is incomplete")),
         };
         match self.given().find(|key| !keys.contains(key)) {
-            Some(other) => Err(bad(&format!("`{other}` and `{}` belong to different forms of `credentials`", keys.first().unwrap_or(&"")))),
+            Some(other) => Err(bad(&format!(
+                "`{other}` and `{}` belong to different forms of `credentials`",
+                keys.first().unwrap_or(&"")
+            ))),
             None => Ok(source),
         }
     }
@@ -178,7 +283,9 @@ impl Credentials {
             ("url", self.url.is_some()),
             ("instance_url", self.instance_url.is_some()),
         ];
-        all.into_iter().filter(|(_, is_given)| *is_given).map(|(key, _)| key)
+        all.into_iter()
+            .filter(|(_, is_given)| *is_given)
+            .map(|(key, _)| key)
     }
 }
 
@@ -188,8 +295,14 @@ impl Source {
     }
 
     pub(crate) fn in_folder(mut self, folder: &Path) -> Self {
-        if let Self::File { path, .. } | Self::WebIdentity { token_file: path, .. } | Self::Container { token_file: Some(path), .. } =
-            &mut self
+        if let Self::File { path, .. }
+        | Self::WebIdentity {
+            token_file: path, ..
+        }
+        | Self::Container {
+            token_file: Some(path),
+            ..
+        } = &mut self
         {
             *path = folder.join(&path);
         } else if let Self::Assumed { base, .. } = &mut self {
@@ -202,8 +315,12 @@ impl Source {
 impl Url {
     fn parse(key: &str, url: &str) -> Result<Self, BadKey> {
         let remedy = "write a whole URL that begins with `http://` or `https://`";
-        let (server, path) = Server::parse(url).ok_or_else(|| BadKey::new("credentials", format!("`{key}` is not a URL"), remedy))?;
-        Ok(Self { server, path: if path.is_empty() { "/" } else { path }.to_owned() })
+        let (server, path) = Server::parse(url)
+            .ok_or_else(|| BadKey::new("credentials", format!("`{key}` is not a URL"), remedy))?;
+        Ok(Self {
+            server,
+            path: if path.is_empty() { "/" } else { path }.to_owned(),
+        })
     }
 }
 
@@ -211,13 +328,24 @@ impl Keys {
     /// `None` if a header cannot carry them. A file or a variable often ends with a line feed, and an
     /// unset variable gives an empty token.
     fn new(access: &str, secret: &str, token: Option<&str>) -> Option<Self> {
-        let (access, secret, token) = (access.trim(), secret.trim(), token.map(str::trim).filter(|token| !token.is_empty()));
-        let is_valid = is_header_word(access) && !secret.is_empty() && token.is_none_or(is_header_word);
-        is_valid.then(|| Self { access: access.to_owned(), secret: secret.to_owned(), token: token.map(str::to_owned) })
+        let (access, secret, token) = (
+            access.trim(),
+            secret.trim(),
+            token.map(str::trim).filter(|token| !token.is_empty()),
+        );
+        let is_valid =
+            is_header_word(access) && !secret.is_empty() && token.is_none_or(is_header_word);
+        is_valid.then(|| Self {
+            access: access.to_owned(),
+            secret: secret.to_owned(),
+            token: token.map(str::to_owned),
+        })
     }
 
     pub(crate) fn secrets(&self) -> impl Iterator<Item = &str> {
-        [self.secret.as_str()].into_iter().chain(self.token.as_deref())
+        [self.secret.as_str()]
+            .into_iter()
+            .chain(self.token.as_deref())
     }
 }
 
@@ -233,7 +361,9 @@ impl fmt::Debug for Credentials {
 
 impl fmt::Debug for Url {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Url").field("server", &self.server).finish_non_exhaustive()
+        f.debug_struct("Url")
+            .field("server", &self.server)
+            .finish_non_exhaustive()
     }
 }
 

@@ -26,15 +26,26 @@ pub enum ErrorKind {
 impl Error {
     /// See [`ErrorKind::Unavailable`].
     pub fn unavailable(message: impl Display) -> Self {
-        Self { kind: ErrorKind::Unavailable, code: String::new(), message: message.to_string() }
+        Self {
+            kind: ErrorKind::Unavailable,
+            code: String::new(),
+            message: message.to_string(),
+        }
     }
 
     /// See [`ErrorKind::Refused`].
     pub fn refused(message: impl Display) -> Self {
-        Self { kind: ErrorKind::Refused, code: String::new(), message: message.to_string() }
+        Self {
+            kind: ErrorKind::Refused,
+            code: String::new(),
+            message: message.to_string(),
+        }
     }
 
     pub(crate) fn after(self, context: impl Display) -> Self {
-        Self { message: format!("{context}: {}", self.message), ..self }
+        Self {
+            message: format!("{context}: {}", self.message),
+            ..self
+        }
     }
 }

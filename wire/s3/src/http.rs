@@ -13,14 +13,19 @@ use weir_formats::url::{HttpUrl, host_header};
 use crate::Error;
 
 /// A signature leaves only these unencoded (RFC 3986, section 2.3).
-const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+const RESERVED: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'-')
+    .remove(b'.')
+    .remove(b'_')
+    .remove(b'~');
 const RESERVED_IN_PATH: &AsciiSet = &RESERVED.remove(b'/');
 const MAX_FILE_BYTES: u64 = 1024 * 1024;
 
 /// The client's way to the world. Only tests replace the provided methods.
 pub trait Transport {
-    /// Sends a request once, and reads the whole response, whatever its status. It follows no redirect.
-    /// A missing grant or a bad certificate is [`Error::refused`]. Other failures are [`Error::unavailable`].
+    /// Sends a request once, and reads the whole response, whatever its status. It follows no
+    /// redirect. A missing grant or a bad certificate is [`Error::refused`]. Other failures are
+    /// [`Error::unavailable`].
     fn exchange(&self, request: &Request) -> Result<Response, Error>;
 
     /// The wall clock, for signatures and the end of sessions.
@@ -51,12 +56,28 @@ pub struct Server {
 }
 
 impl Server {
-    /// Splits an `http` or `https` URL into its server and the rest, which is empty or begins with `/`.
-    /// `None` for other text, and for a URL with a login or a fragment.
+    /// Splits an `http` or `https` URL into its server and the rest, which is empty or begins with
+    /// `/`. `None` for other text, and for a URL with a login or a fragment.
     pub fn parse(url: &str) -> Option<(Self, &str)> {
-        let HttpUrl { https, login: None, host, port, rest, .. } = HttpUrl::parse(url)? else { return None };
-        let is_path = !rest.starts_with('?') && rest.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'#');
-        let is_host = match host.strip_prefix('[').and_then(|host| host.strip_suffix(']')) {
+        let HttpUrl {
+            https,
+            login: None,
+            host,
+            port,
+            rest,
+            ..
+        } = HttpUrl::parse(url)?
+        else {
+            return None;
+        };
+        let is_path = !rest.starts_with('?')
+            && rest
+                .bytes()
+                .all(|byte| byte.is_ascii_graphic() && byte != b'#');
+        let is_host = match host
+            .strip_prefix('[')
+            .and_then(|host| host.strip_suffix(']'))
+        {
             Some(address) => address.parse::<Ipv6Addr>().is_ok(),
             None => is_word(&host, "-._"),
         };
@@ -81,13 +102,22 @@ impl Server {
 
     /// Whether requests stay on this machine.
     pub fn is_loopback(&self) -> bool {
-        self.host == "localhost" || self.name().parse().is_ok_and(|address: IpAddr| address.is_loopback())
+        self.host == "localhost"
+            || self
+                .name()
+                .parse()
+                .is_ok_and(|address: IpAddr| address.is_loopback())
     }
 }
 
 impl Display for Server {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}://{}", if self.https { "https" } else { "http" }, self.authority())
+        write!(
+            f,
+            "{}://{}",
+            if self.https { "https" } else { "http" },
+            self.authority()
+        )
     }
 }
 
@@ -131,15 +161,27 @@ pub struct Request {
     pub headers: Vec<(String, String)>,
     /// Never sent in chunks.
     pub body: Bytes,
-    /// Whether it asks for credentials. The answer is small, so a transport waits only a few seconds.
+    /// Whether it asks for credentials. The answer is small, so a transport waits only a few
+    /// seconds.
     pub is_login: bool,
 }
 
 impl Request {
     /// Its only header is the length.
     pub fn new(method: Method, server: &Server, path: String, body: Bytes) -> Self {
-        let headers = method.has_body().then(|| ("content-length".to_owned(), body.len().to_string())).into_iter().collect();
-        Self { method, server: server.clone(), path, headers, body, is_login: false }
+        let headers = method
+            .has_body()
+            .then(|| ("content-length".to_owned(), body.len().to_string()))
+            .into_iter()
+            .collect();
+        Self {
+            method,
+            server: server.clone(),
+            path,
+            headers,
+            body,
+            is_login: false,
+        }
     }
 
     /// Adds a header.
@@ -162,7 +204,10 @@ pub struct Response {
 impl Response {
     /// The first header with this name.
     pub fn header(&self, name: &str) -> Option<&str> {
-        self.headers.iter().find(|(one, _)| one.eq_ignore_ascii_case(name)).map(|(_, value)| value.as_str())
+        self.headers
+            .iter()
+            .find(|(one, _)| one.eq_ignore_ascii_case(name))
+            .map(|(_, value)| value.as_str())
     }
 
     pub(crate) fn is_success(&self) -> bool {
@@ -172,7 +217,10 @@ impl Response {
 
 /// Whether a text has only letters, digits and the `marks`, and is not empty.
 pub(crate) fn is_word(text: &str, marks: &str) -> bool {
-    !text.is_empty() && text.chars().all(|letter| letter.is_ascii_alphanumeric() || marks.contains(letter))
+    !text.is_empty()
+        && text
+            .chars()
+            .all(|letter| letter.is_ascii_alphanumeric() || marks.contains(letter))
 }
 
 /// Percent-encodes one level of a path, or a value of a query, as a signature needs it.
@@ -186,11 +234,20 @@ pub(crate) fn encode_path(text: &str) -> String {
 
 /// A query or a form, sorted as a signature needs it.
 pub(crate) fn encode_pairs<V: AsRef<str>>(pairs: &[(&str, V)]) -> String {
-    let mut pairs: Vec<_> = pairs.iter().map(|(name, value)| (*name, value.as_ref())).collect();
+    let mut pairs: Vec<_> = pairs
+        .iter()
+        .map(|(name, value)| (*name, value.as_ref()))
+        .collect();
     pairs.sort_unstable();
     pairs
         .iter()
-        .map(|(name, value)| format!("{}={}", utf8_percent_encode(name, RESERVED), utf8_percent_encode(value, RESERVED)))
+        .map(|(name, value)| {
+            format!(
+                "{}={}",
+                utf8_percent_encode(name, RESERVED),
+                utf8_percent_encode(value, RESERVED)
+            )
+        })
         .collect::<Vec<_>>()
         .join("&")
 }

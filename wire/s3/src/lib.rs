@@ -1,11 +1,13 @@
-//! An S3 client, shared by the host's state store and the sink plugin. This crate keeps sockets, TLS
-//! and Weir's own types out. The caller provides a [`Transport`].
+//! An S3 client, shared by the host's state store and the sink plugin. This crate keeps sockets,
+//! TLS and Weir's own types out. The caller provides a [`Transport`].
 //!
-//! [`Config::check`] gives a [`Bucket`], and a [`Client`] sends each [`Call`] to it. [`Client::run`]
-//! waits for one call. To have several in flight, use [`Client::sign`] and [`Client::judge`].
+//! [`Config::check`] gives a [`Bucket`], and a [`Client`] sends each [`Call`] to it.
+//! [`Client::run`] waits for one call. To have several in flight, use [`Client::sign`] and
+//! [`Client::judge`].
 //!
-//! Modules in reading order: `config`, `http`, `client` (retries), `call`, `objects`, `reading` and `uploads`
-//! (the requests), `sign`, `refusal` (error answers), `credentials`, and `stores`. A [`Signer`] serves other services.
+//! Modules in reading order: `config`, `http`, `client` (retries), `call`, `objects`, `reading` and
+//! `uploads` (the requests), `sign`, `refusal` (error answers), `credentials`, and `stores`. A
+//! [`Signer`] serves other services.
 
 #![warn(clippy::indexing_slicing, clippy::string_slice, clippy::unreachable)]
 

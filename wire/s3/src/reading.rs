@@ -44,18 +44,29 @@ impl Call<Listing> {
     /// Lists the objects whose names begin with `prefix`, with their tags and sizes.
     pub fn list_details(prefix: &str, token: Option<&str>) -> Self {
         // XML cannot hold every character of a key.
-        let call =
-            Self::new(LIST, None, listing).with_query("list-type", "2").with_query("prefix", prefix).with_query("encoding-type", "url");
-        token.into_iter().fold(call, |call, token| call.with_query("continuation-token", token))
+        let call = Self::new(LIST, None, listing)
+            .with_query("list-type", "2")
+            .with_query("prefix", prefix)
+            .with_query("encoding-type", "url");
+        token.into_iter().fold(call, |call, token| {
+            call.with_query("continuation-token", token)
+        })
     }
 }
 
 impl Call<Piece> {
     /// Reads a range that is not empty, if the object has this tag.
     pub fn get_range(name: &str, tag: &str, range: Range<u64>) -> Self {
-        let read = |response: Response, _: &Bucket| Some(Piece::Found(Object { etag: etag(&response)?, body: response.body }));
+        let read = |response: Response, _: &Bucket| {
+            Some(Piece::Found(Object {
+                etag: etag(&response)?,
+                body: response.body,
+            }))
+        };
         let bytes = format!("bytes={}-{}", range.start, range.end.saturating_sub(1));
-        let call = Self::new(GET, Some(name), read).with_header("if-match", &format!("\"{tag}\"")).with_header("range", &bytes);
+        let call = Self::new(GET, Some(name), read)
+            .with_header("if-match", &format!("\"{tag}\""))
+            .with_header("range", &bytes);
         call.expecting(|refusal| match refusal.status {
             412 | 416 => Some(Piece::Replaced),
             _ if refusal.is("NoSuchKey") => Some(Piece::Missing),
@@ -69,10 +80,28 @@ fn listing(response: Response, bucket: &Bucket) -> Option<Listing> {
         let is_encoded = xml::text(root, "EncodingType") == Some("url");
         let listed = |entry| {
             let key = xml::text(entry, "Key")?;
-            let key = if is_encoded { percent_decode_str(&key.replace('+', " ")).decode_utf8_lossy().into_owned() } else { key.to_owned() };
-            let etag = xml::text(entry, "ETag").unwrap_or_default().trim_matches('"').to_owned();
-            Some(Listed { name: key.strip_prefix(bucket.path())?.to_owned(), etag, size: xml::text(entry, "Size")?.parse().ok()? })
+            let key = if is_encoded {
+                percent_decode_str(&key.replace('+', " "))
+                    .decode_utf8_lossy()
+                    .into_owned()
+            } else {
+                key.to_owned()
+            };
+            let etag = xml::text(entry, "ETag")
+                .unwrap_or_default()
+                .trim_matches('"')
+                .to_owned();
+            Some(Listed {
+                name: key.strip_prefix(bucket.path())?.to_owned(),
+                etag,
+                size: xml::text(entry, "Size")?.parse().ok()?,
+            })
         };
-        Some(Listing { objects: xml::children(root, "Contents").map(listed).collect::<Option<_>>()?, next: next_token(root)? })
+        Some(Listing {
+            objects: xml::children(root, "Contents")
+                .map(listed)
+                .collect::<Option<_>>()?,
+            next: next_token(root)?,
+        })
     })
 }

@@ -1,4 +1,5 @@
-//! Signs for services of AWS other than S3, with the same credentials: catalogs of Iceberg, and the brokers of MSK.
+//! Signs for services of AWS other than S3, with the same credentials: catalogs of Iceberg, and the
+//! brokers of MSK.
 
 use data_encoding::BASE64URL_NOPAD;
 
@@ -23,23 +24,56 @@ impl Signer {
     /// It reads no file and sends nothing.
     pub fn new(credentials: &Credentials, region: &str) -> Result<Self, BadKey> {
         if !is_word(region, "-") {
-            return Err(BadKey::new("region", "`region` is not the name of a region", "write for example `region: eu-west-1`"));
+            return Err(BadKey::new(
+                "region",
+                "`region` is not the name of a region",
+                "write for example `region: eu-west-1`",
+            ));
         }
-        Ok(Self { source: credentials.check(region)?, region: region.to_owned(), keyring: Keyring::default(), serial: 0 })
+        Ok(Self {
+            source: credentials.check(region)?,
+            region: region.to_owned(),
+            keyring: Keyring::default(),
+            serial: 0,
+        })
     }
 
     /// Signs the headers and the body. The query must be sorted.
-    pub fn sign(&mut self, transport: &impl Transport, service: &str, request: &mut Request) -> Result<(), Error> {
+    pub fn sign(
+        &mut self,
+        transport: &impl Transport,
+        service: &str,
+        request: &mut Request,
+    ) -> Result<(), Error> {
         let (keys, payload) = (self.keys(transport)?, hash(&request.body));
-        sign_for(service, request, &payload, &keys, &self.region, transport.now());
+        sign_for(
+            service,
+            request,
+            &payload,
+            &keys,
+            &self.region,
+            transport.now(),
+        );
         Ok(())
     }
 
     /// The bearer token for MSK's IAM login. It is a signed URL, which Weir hands to the broker.
     pub fn msk_token(&mut self, transport: &impl Transport) -> Result<String, Error> {
-        let (keys, server) =
-            (self.keys(transport)?, Server { https: true, host: format!("kafka.{}.amazonaws.com", self.region), port: 443 });
-        let url = presign(&server, "kafka-cluster:Connect", MSK_LIFE_S, &keys, &Scope::new("kafka-cluster", &self.region, transport.now()));
+        let (keys, server) = (
+            self.keys(transport)?,
+            Server {
+                https: true,
+                host: format!("kafka.{}.amazonaws.com", self.region),
+                port: 443,
+            },
+        );
+        let url = presign(
+            &server,
+            "kafka-cluster:Connect",
+            MSK_LIFE_S,
+            &keys,
+            &Scope::new("kafka-cluster", &self.region, transport.now()),
+        );
         Ok(BASE64URL_NOPAD.encode(format!("{url}&User-Agent=weir").as_bytes()))
     }
 
@@ -81,11 +115,16 @@ mod tests {
         Signer::new(&serde_json::from_value(keys).unwrap(), "eu-west-1").unwrap()
     }
 
-    /// The signatures are those of aws-msk-iam-sasl-signer-python 1.0.2, for the same keys and time.
+    /// The signatures are those of aws-msk-iam-sasl-signer-python 1.0.2, for the same keys and
+    /// time.
     #[test]
     fn the_token_for_msk_has_the_url_that_the_library_of_aws_signs() {
         for (session, pair, signature) in [
-            ("", "", "af7f8da39a6fd11d4317fea795f87cf8d037318dda2f45595f126d6f611f9233"),
+            (
+                "",
+                "",
+                "af7f8da39a6fd11d4317fea795f87cf8d037318dda2f45595f126d6f611f9233",
+            ),
             (
                 "a/token+of=tests",
                 "&X-Amz-Security-Token=a%2Ftoken%2Bof%3Dtests",
@@ -97,7 +136,10 @@ mod tests {
                  KEYOFTHETESTS%2F20260301%2Feu-west-1%2Fkafka-cluster%2Faws4_request&X-Amz-Date=20260301T120000Z&X-Amz-Expires=900{pair}\
                  &X-Amz-SignedHeaders=host&X-Amz-Signature={signature}&User-Agent=weir"
             );
-            assert_eq!(signer(session).msk_token(&Noon), Ok(BASE64URL_NOPAD.encode(url.as_bytes())));
+            assert_eq!(
+                signer(session).msk_token(&Noon),
+                Ok(BASE64URL_NOPAD.encode(url.as_bytes()))
+            );
         }
     }
 
@@ -109,6 +151,13 @@ mod tests {
         let mut request = Request::new(Method::Post, &server, path.to_owned(), "{}".into());
         request.add("content-type", "application/json");
         signer("").sign(&Noon, "s3tables", &mut request).unwrap();
-        assert!(request.headers.pop().unwrap().1.ends_with("=9ab50e704ade14bd41017cc2c27c3944838f1358ddf812a23217e50a6bc19ed2"));
+        assert!(
+            request
+                .headers
+                .pop()
+                .unwrap()
+                .1
+                .ends_with("=9ab50e704ade14bd41017cc2c27c3944838f1358ddf812a23217e50a6bc19ed2")
+        );
     }
 }

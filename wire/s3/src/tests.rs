@@ -19,7 +19,10 @@ use crate::*;
 /// 2013-05-24T00:00:00Z, the time of Amazon's examples.
 const START: Duration = Duration::from_secs(1_369_353_600);
 const SECRET: &str = "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY";
-const UPLOAD: Upload<'static> = Upload { name: "a", id: "u+/=" };
+const UPLOAD: Upload<'static> = Upload {
+    name: "a",
+    id: "u+/=",
+};
 
 #[derive(Default)]
 struct World {
@@ -37,7 +40,9 @@ impl World {
     }
 
     fn will_answer(&self, answers: impl IntoIterator<Item = Response>) {
-        self.answers.borrow_mut().extend(answers.into_iter().map(Ok));
+        self.answers
+            .borrow_mut()
+            .extend(answers.into_iter().map(Ok));
     }
 
     fn write(&self, path: &str, text: &str) {
@@ -54,7 +59,10 @@ impl World {
 impl Transport for World {
     fn exchange(&self, request: &Request) -> Result<Response, Error> {
         self.sent.borrow_mut().push(request.clone());
-        self.answers.borrow_mut().pop_front().unwrap_or_else(|| panic!("no answer for {}", line(request)))
+        self.answers
+            .borrow_mut()
+            .pop_front()
+            .unwrap_or_else(|| panic!("no answer for {}", line(request)))
     }
 
     fn now(&self) -> SystemTime {
@@ -66,14 +74,20 @@ impl Transport for World {
     }
 
     fn read_file(&self, path: &Path) -> io::Result<String> {
-        self.files.borrow().get(path).cloned().ok_or_else(|| io::ErrorKind::NotFound.into())
+        self.files
+            .borrow()
+            .get(path)
+            .cloned()
+            .ok_or_else(|| io::ErrorKind::NotFound.into())
     }
 }
 
 /// A usual configuration, with some keys replaced. Null removes one.
 fn check(keys: Value) -> Result<Bucket, BadKey> {
     let mut all = json!({ "url": "s3://lake/weir", "region": "eu-west-1", "credentials": { "access_key": "FIXED", "secret_key": SECRET } });
-    all.as_object_mut().unwrap().extend(keys.as_object().unwrap().clone());
+    all.as_object_mut()
+        .unwrap()
+        .extend(keys.as_object().unwrap().clone());
     serde_json::from_value::<Config>(all).unwrap().check()
 }
 
@@ -88,7 +102,11 @@ fn outcome<T>(call: Call<T>, response: Response) -> (Result<T, Error>, usize) {
 }
 
 fn response(status: u16, body: &str) -> Response {
-    Response { status, headers: Vec::new(), body: body.into() }
+    Response {
+        status,
+        headers: Vec::new(),
+        body: body.into(),
+    }
 }
 
 fn with(mut response: Response, name: &str, value: &str) -> Response {
@@ -101,13 +119,28 @@ fn object(body: &str) -> Response {
 }
 
 fn refusal(status: u16, code: &str) -> Response {
-    response(status, &format!("<?xml version=\"1.0\"?>\n<Error><Code>{code}</Code><Message>Some words.</Message></Error>"))
+    response(
+        status,
+        &format!(
+            "<?xml version=\"1.0\"?>\n<Error><Code>{code}</Code><Message>Some \
+             words.</Message></Error>"
+        ),
+    )
 }
 
 fn line(request: &Request) -> String {
-    format!("{} {}{}", request.method.name(), request.server, request.path)
+    format!(
+        "{} {}{}",
+        request.method.name(),
+        request.server,
+        request.path
+    )
 }
 
 fn header<'a>(request: &'a Request, name: &str) -> Option<&'a str> {
-    request.headers.iter().find(|(one, _)| one == name).map(|(_, value)| value.as_str())
+    request
+        .headers
+        .iter()
+        .find(|(one, _)| one == name)
+        .map(|(_, value)| value.as_str())
 }

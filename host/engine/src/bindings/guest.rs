@@ -1,8 +1,8 @@
 //! The calls and conversions that all contract versions share. Each version's file generates its
 //! types with this macro and adds the conversions that differ.
 
-/// Generates a version's types from its folder, and the calls over them. The braces hold the fields and
-/// arguments that it has beyond those of 0.1.0.
+/// Generates a version's types from its folder, and the calls over them. The braces hold the fields
+/// and arguments that it has beyond those of 0.1.0.
 macro_rules! guest {
     (
         $folder:literal,

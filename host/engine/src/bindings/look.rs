@@ -26,11 +26,16 @@ pub(crate) struct Look(TypedFunc<(), (Looked,)>);
 
 impl Look {
     /// Finds the function in an instance that has the export, and checks its type.
-    pub(super) fn find(store: &mut Store<State>, instance: &Instance) -> wasmtime::Result<Option<Self>> {
+    pub(super) fn find(
+        store: &mut Store<State>,
+        instance: &Instance,
+    ) -> wasmtime::Result<Option<Self>> {
         if instance.get_export_index(&mut *store, None, LOOK).is_none() {
             return Ok(None);
         }
-        Ok(Some(Self(function(store, instance, LOOK, "look")?.typed(&*store)?)))
+        Ok(Some(Self(
+            function(store, instance, LOOK, "look")?.typed(&*store)?,
+        )))
     }
 
     pub(crate) async fn call(self, store: &mut Store<State>) -> Answer<Fit> {

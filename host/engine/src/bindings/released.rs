@@ -1,4 +1,5 @@
-//! The adapter for sinks that were written before contract 0.3. No other code of the host knows these words.
+//! The adapter for sinks that were written before contract 0.3. No other code of the host knows
+//! these words.
 //!
 //! It also serves 0.3, because such a sink exports that contract once it is built with a newer SDK.
 
@@ -18,7 +19,10 @@ const SIGNS: [(&str, Cause); 6] = [
 
 /// The cause, and the rest of the message.
 pub(crate) fn read_sign(message: &str) -> (Option<Cause>, &str) {
-    SIGNS.iter().find_map(|(sign, cause)| Some((Some(*cause), message.strip_prefix(sign)?))).unwrap_or((None, message))
+    SIGNS
+        .iter()
+        .find_map(|(sign, cause)| Some((Some(*cause), message.strip_prefix(sign)?)))
+        .unwrap_or((None, message))
 }
 
 /// Adds the variables that say what `setup` now says.
@@ -29,7 +33,11 @@ pub(crate) fn with_variables(grants: &Grants, arrival: &Arrival) -> Grants {
         ("WEIR_REPLAY", arrival.replay.then_some("1")),
     ];
     let mut grants = grants.clone();
-    grants.env.extend(variables.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?.to_owned()))));
+    grants.env.extend(
+        variables
+            .into_iter()
+            .filter_map(|(name, value)| Some((name.to_owned(), value?.to_owned()))),
+    );
     grants
 }
 
@@ -54,7 +62,8 @@ mod tests {
             let said = format!("{sign}stored nothing: 422");
             let (cause, rest) = read_sign(&said);
             assert_eq!(rest, "stored nothing: 422");
-            let error = PluginError::new("hook", Call::Send, codes::PLUGIN_BAD_DATA, rest).with_cause(cause);
+            let error = PluginError::new("hook", Call::Send, codes::PLUGIN_BAD_DATA, rest)
+                .with_cause(cause);
             assert_eq!(error.to_string(), format!("plugin hook, send: {said}"));
         }
     }
@@ -62,15 +71,36 @@ mod tests {
     #[test]
     fn a_variable_is_set_only_if_it_holds() {
         let set = |arrival| {
-            with_variables(&Grants::default(), &arrival).env.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>()
+            with_variables(&Grants::default(), &arrival)
+                .env
+                .iter()
+                .map(|(name, value)| format!("{name}={value}"))
+                .collect::<Vec<_>>()
         };
-        assert_eq!(set(Arrival { updates: true, ..Arrival::default() }), ["WEIR_UPDATES=1"]);
-        assert_eq!(set(Arrival { unordered: Some("why".into()), updates: false, replay: true }), ["WEIR_REPLAY=1", "WEIR_UNORDERED=why"]);
+        assert_eq!(
+            set(Arrival {
+                updates: true,
+                ..Arrival::default()
+            }),
+            ["WEIR_UPDATES=1"]
+        );
+        assert_eq!(
+            set(Arrival {
+                unordered: Some("why".into()),
+                updates: false,
+                replay: true
+            }),
+            ["WEIR_REPLAY=1", "WEIR_UNORDERED=why"]
+        );
     }
 
     #[test]
     fn quoted_words_are_no_sign() {
-        for said in ["the target says stored nothing: 422", "bad value \", invoke: epoch too large: \"", "stored nothing"] {
+        for said in [
+            "the target says stored nothing: 422",
+            "bad value \", invoke: epoch too large: \"",
+            "stored nothing",
+        ] {
             assert_eq!(read_sign(said), (None, said));
         }
     }

@@ -1,4 +1,5 @@
-//! The export `weir:deferred/sender`. Each version uses the types of a sink contract, and so their conversions.
+//! The export `weir:deferred/sender`. Each version uses the types of a sink contract, and so their
+//! conversions.
 
 /// Generates the calls, beside those of `guest!`. The braces hold a further argument of `send`.
 macro_rules! sender {

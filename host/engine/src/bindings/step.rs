@@ -36,9 +36,19 @@ impl Exports for StepGuest {
         maker.engine()
     }
 
-    async fn start(store: &mut Store<State>, maker: &Self::Maker, _: &Grants) -> Result<(Self, Option<Timer>), StartError> {
-        let instance = maker.instantiate_async(&mut *store).await.map_err(StartError::Instantiate)?;
-        Ok((Self(generated::Step::new(store, &instance).map_err(StartError::Shape)?), None))
+    async fn start(
+        store: &mut Store<State>,
+        maker: &Self::Maker,
+        _: &Grants,
+    ) -> Result<(Self, Option<Timer>), StartError> {
+        let instance = maker
+            .instantiate_async(&mut *store)
+            .await
+            .map_err(StartError::Instantiate)?;
+        Ok((
+            Self(generated::Step::new(store, &instance).map_err(StartError::Shape)?),
+            None,
+        ))
     }
 }
 
@@ -47,28 +57,62 @@ impl StepGuest {
         self.0.weir_step_each().call_describe(store).await.map(Ok)
     }
 
-    pub(crate) async fn open(&self, store: &mut Store<State>, input: &Input, config: &str, span: &mut Option<Span>) -> Answer<Input> {
+    pub(crate) async fn open(
+        &self,
+        store: &mut Store<State>,
+        input: &Input,
+        config: &str,
+        span: &mut Option<Span>,
+    ) -> Answer<Input> {
         let columns: Vec<&str> = input.columns.iter().map(String::as_str).collect();
-        let setup = wit::Setup { input: wit::ShapeParam { format: lower(input.format), columns: &columns }, config };
-        Ok(match self.0.weir_step_each().call_open(store, setup).await? {
-            Ok(shape) => Ok(Input { format: lift(shape.format), columns: shape.columns }),
-            Err(error) => {
-                *span = error.span;
-                Err(refused(error.message))
-            }
-        })
+        let setup = wit::Setup {
+            input: wit::ShapeParam {
+                format: lower(input.format),
+                columns: &columns,
+            },
+            config,
+        };
+        Ok(
+            match self.0.weir_step_each().call_open(store, setup).await? {
+                Ok(shape) => Ok(Input {
+                    format: lift(shape.format),
+                    columns: shape.columns,
+                }),
+                Err(error) => {
+                    *span = error.span;
+                    Err(refused(error.message))
+                }
+            },
+        )
     }
 
     pub(crate) async fn apply(&self, store: &mut Store<State>, records: &Column) -> Answer<Passed> {
-        let records = wit::ColumnParam { bytes: &records.bytes, ends: &records.ends, absent: &records.absent };
-        Ok(match self.0.weir_step_each().call_apply(store, records).await? {
-            Ok(wit::Passed { values, origins, rejected }) => Ok(Passed {
-                values: Column { bytes: values.bytes.into(), ends: values.ends.into(), absent: values.absent.into() },
-                origins,
-                rejected: rejected.into_iter().map(|wit::Rejection { index, reason }| Rejection { index, reason }).collect(),
-            }),
-            Err(error) => Err(refused(error.message)),
-        })
+        let records = wit::ColumnParam {
+            bytes: &records.bytes,
+            ends: &records.ends,
+            absent: &records.absent,
+        };
+        Ok(
+            match self.0.weir_step_each().call_apply(store, records).await? {
+                Ok(wit::Passed {
+                    values,
+                    origins,
+                    rejected,
+                }) => Ok(Passed {
+                    values: Column {
+                        bytes: values.bytes.into(),
+                        ends: values.ends.into(),
+                        absent: values.absent.into(),
+                    },
+                    origins,
+                    rejected: rejected
+                        .into_iter()
+                        .map(|wit::Rejection { index, reason }| Rejection { index, reason })
+                        .collect(),
+                }),
+                Err(error) => Err(refused(error.message)),
+            },
+        )
     }
 }
 

@@ -16,14 +16,24 @@ pub(crate) struct Timer(TypedFunc<(bool,), (Ticked,)>);
 
 impl Timer {
     /// Finds the timer of an instance that has one, and checks its type.
-    pub(super) fn find(store: &mut Store<State>, instance: &Instance) -> wasmtime::Result<Option<Self>> {
-        let Some(interface) = instance.get_export_index(&mut *store, None, INTERFACE) else { return Ok(None) };
+    pub(super) fn find(
+        store: &mut Store<State>,
+        instance: &Instance,
+    ) -> wasmtime::Result<Option<Self>> {
+        let Some(interface) = instance.get_export_index(&mut *store, None, INTERFACE) else {
+            return Ok(None);
+        };
         let tick = instance.get_export_index(&mut *store, Some(&interface), "tick");
-        let tick = tick.ok_or_else(|| wasmtime::Error::msg(format!("`{INTERFACE}` has no function `tick`")))?;
+        let tick = tick
+            .ok_or_else(|| wasmtime::Error::msg(format!("`{INTERFACE}` has no function `tick`")))?;
         Ok(Some(Self(instance.get_typed_func(store, tick)?)))
     }
 
-    pub(crate) async fn tick(self, store: &mut Store<State>, last: bool) -> Answer<Option<Duration>> {
+    pub(crate) async fn tick(
+        self,
+        store: &mut Store<State>,
+        last: bool,
+    ) -> Answer<Option<Duration>> {
         let (answer,) = self.0.call_async(store, (last,)).await?;
         Ok(match answer {
             Ok(delay_ms) => Ok(delay_ms.map(|delay_ms| Duration::from_millis(delay_ms.into()))),

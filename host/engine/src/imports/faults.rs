@@ -1,7 +1,8 @@
 //! Interrupts a call at a chosen write or answer, for the conformance suite.
 //!
 //! Only the suite's instances are linked to these functions, so a pipeline never runs them. Each
-//! one counts, and calls the function that it replaces. `files`, `network` and `http` say what counts.
+//! one counts, and calls the function that it replaces. `files`, `network` and `http` say what
+//! counts.
 
 mod files;
 mod http;
@@ -90,7 +91,8 @@ impl Faults {
     /// Counts from zero again.
     pub(crate) fn plan(&self, fault: Option<Fault>) {
         let mut counters = self.counters();
-        (counters.planned, counters.activity, counters.writing_to) = (fault, Activity::default(), None);
+        (counters.planned, counters.activity, counters.writing_to) =
+            (fault, Activity::default(), None);
     }
 
     pub(crate) fn activity(&self) -> Activity {
@@ -100,7 +102,12 @@ impl Faults {
     /// Called before a write, with the index of its stream or file if it has one. The error is the
     /// trap that ends the instance.
     fn write(&self, to: Option<u32>) -> wasmtime::Result<Option<WriteFailure>> {
-        let Counters { planned, activity, writing_to, .. } = &mut *self.counters();
+        let Counters {
+            planned,
+            activity,
+            writing_to,
+            ..
+        } = &mut *self.counters();
         if *planned == Some(Fault::EndAfterWrite(activity.writes)) {
             activity.struck = true;
             wasmtime::bail!("the conformance suite ended the instance");
@@ -121,19 +128,34 @@ impl Faults {
     }
 
     /// Like `write`, for the network. A status can answer only a write that begins a request.
-    fn send(&self, to: Option<u32>, begins_request: bool) -> wasmtime::Result<Option<WriteFailure>> {
+    fn send(
+        &self,
+        to: Option<u32>,
+        begins_request: bool,
+    ) -> wasmtime::Result<Option<WriteFailure>> {
         let failure = self.write(to)?;
         let activity = &mut self.counters().activity;
         activity.uses_network = true;
         if begins_request && activity.requests.len() < MAX_PAUSES {
             activity.requests.push(activity.writes);
         }
-        Ok(failure.map(|failure| if matches!(failure, WriteFailure::Status(_)) && !begins_request { WriteFailure::Lost } else { failure }))
+        Ok(failure.map(|failure| {
+            if matches!(failure, WriteFailure::Status(_)) && !begins_request {
+                WriteFailure::Lost
+            } else {
+                failure
+            }
+        }))
     }
 
     /// Called when an answer is there. Returns whether the plugin must not get it.
     fn drops_answer(&self) -> bool {
-        let Counters { planned, activity, writing_to, .. } = &mut *self.counters();
+        let Counters {
+            planned,
+            activity,
+            writing_to,
+            ..
+        } = &mut *self.counters();
         activity.answers = activity.answers.saturating_add(1);
         *writing_to = None;
         let drops = *planned == Some(Fault::DropAnswer(activity.answers));
@@ -190,7 +212,11 @@ fn add_stream_writes(linker: &mut Linker<State>) -> wasmtime::Result<()> {
 
 /// The log does not count, and the body of an HTTP request counts as a part of that request.
 /// The inner error goes to the plugin.
-async fn before_write(state: &mut State, stream: &Resource<DynOutputStream>, bytes: &[u8]) -> wasmtime::Result<io::Result<()>> {
+async fn before_write(
+    state: &mut State,
+    stream: &Resource<DynOutputStream>,
+    bytes: &[u8],
+) -> wasmtime::Result<io::Result<()>> {
     let (faults, table) = (state.faults.clone(), state.ctx().table);
     let socket = parent_of(table, stream, &faults.counters().sockets);
     if let Some(socket) = socket {
@@ -201,21 +227,36 @@ async fn before_write(state: &mut State, stream: &Resource<DynOutputStream>, byt
         };
     }
     let is_file = parent_of(table, stream, &faults.counters().file_streams).is_some();
-    Ok(if is_file && faults.write(Some(stream.rep()))?.is_some() { Err(rustix::io::Errno::IO.into()) } else { Ok(()) })
+    Ok(if is_file && faults.write(Some(stream.rep()))?.is_some() {
+        Err(rustix::io::Errno::IO.into())
+    } else {
+        Ok(())
+    })
 }
 
 /// Which of these entries of the table owns a stream. The streams of a TLS connection belong to its
 /// socket, too.
-fn parent_of<'c, T: 'static>(table: &ResourceTable, stream: &Resource<T>, candidates: impl IntoIterator<Item = &'c u32>) -> Option<u32> {
+fn parent_of<'c, T: 'static>(
+    table: &ResourceTable,
+    stream: &Resource<T>,
+    candidates: impl IntoIterator<Item = &'c u32>,
+) -> Option<u32> {
     let wanted = table.get(stream).ok()?;
     candidates.into_iter().copied().find(|parent| {
         let parent = Resource::<()>::new_borrow(*parent);
         let mut children = table.iter_children(&parent).into_iter().flatten();
-        children.any(|child| child.downcast_ref::<T>().is_some_and(|child| std::ptr::eq(child, wanted)))
+        children.any(|child| {
+            child
+                .downcast_ref::<T>()
+                .is_some_and(|child| std::ptr::eq(child, wanted))
+        })
     })
 }
 
-fn for_plugin<T>(table: &mut ResourceTable, result: StreamResult<T>) -> wasmtime::Result<Result<T, streams::StreamError>> {
+fn for_plugin<T>(
+    table: &mut ResourceTable,
+    result: StreamResult<T>,
+) -> wasmtime::Result<Result<T, streams::StreamError>> {
     Ok(match result {
         Ok(value) => Ok(value),
         Err(error) => Err(streams::Host::convert_stream_error(table, error)?),
@@ -236,14 +277,26 @@ mod tests {
         faults.write(None).unwrap();
         assert!(!faults.drops_answer() && !faults.activity().struck);
         assert!(faults.write(None).is_err());
-        assert_eq!(faults.activity(), Activity { writes: 2, answers: 1, pauses: vec![1], struck: true, ..Activity::default() });
+        assert_eq!(
+            faults.activity(),
+            Activity {
+                writes: 2,
+                answers: 1,
+                pauses: vec![1],
+                struck: true,
+                ..Activity::default()
+            }
+        );
     }
 
     #[test]
     fn only_the_planned_answer_is_dropped() {
         let faults = Faults::default();
         faults.plan(Some(Fault::DropAnswer(2)));
-        assert_eq!([(); 3].map(|()| faults.drops_answer()), [false, true, false]);
+        assert_eq!(
+            [(); 3].map(|()| faults.drops_answer()),
+            [false, true, false]
+        );
         assert!(faults.activity().struck);
     }
 
@@ -252,7 +305,9 @@ mod tests {
         let faults = Faults::default();
         (0..3).for_each(|_| assert_eq!(faults.write(Some(7)).unwrap(), None));
         faults.drops_answer();
-        [7, 7, 8].into_iter().for_each(|stream| assert_eq!(faults.write(Some(stream)).unwrap(), None));
+        [7, 7, 8]
+            .into_iter()
+            .for_each(|stream| assert_eq!(faults.write(Some(stream)).unwrap(), None));
         assert_eq!(faults.activity().pauses, [3, 5]);
     }
 }

@@ -28,7 +28,8 @@ pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> 
     linker.allow_shadowing(true);
     linker.instance(INTERFACE)?.func_wrap_async(
         "[method]descriptor.write",
-        |store: StoreContextMut<'_, State>, (descriptor, bytes, offset): (Resource<Descriptor>, WasmList<u8>, u64)| {
+        |store: StoreContextMut<'_, State>,
+         (descriptor, bytes, offset): (Resource<Descriptor>, WasmList<u8>, u64)| {
             Box::new(async move { Ok((write(store, &descriptor, &bytes, offset).await?,)) })
         },
     )?;
@@ -51,14 +52,17 @@ pub(super) async fn write(
     let bytes = bytes.as_le_slice(&store);
     // A write to a pipe or device can block for ever, and so can reading metadata on a network
     // mount.
-    let here = Here::begin(spare_threads).filter(|_| file.metadata().is_ok_and(|meta| meta.is_file()));
+    let here =
+        Here::begin(spare_threads).filter(|_| file.metadata().is_ok_and(|meta| meta.is_file()));
     let written = if here.is_some() {
         file.write_at(bytes, offset)
     } else {
         let copy = bytes.to_vec();
         tokio::task::spawn_blocking(move || file.write_at(&copy, offset)).await?
     };
-    Ok(written.map(|written| written as u64).map_err(ErrorCode::from))
+    Ok(written
+        .map(|written| written as u64)
+        .map_err(ErrorCode::from))
 }
 
 /// Parts the errors that a plugin gets from those that end it.
@@ -74,8 +78,18 @@ pub(super) fn for_plugin<T>(result: FsResult<T>) -> wasmtime::Result<Result<T, E
 pub(crate) fn is_local(folder: &Path) -> bool {
     // Their numbers in `statfs`: ext, XFS, Btrfs, F2FS, ZFS, bcachefs, tmpfs, and the overlay of
     // containers.
-    const LOCAL: [u32; 8] = [0xef53, 0x5846_5342, 0x9123_683e, 0xf2f5_2010, 0x2fc1_2fc1, 0xca45_1a4e, 0x0102_1994, 0x794c_7630];
-    rustix::fs::statfs(folder).is_ok_and(|found| u32::try_from(found.f_type).is_ok_and(|number| LOCAL.contains(&number)))
+    const LOCAL: [u32; 8] = [
+        0xef53,
+        0x5846_5342,
+        0x9123_683e,
+        0xf2f5_2010,
+        0x2fc1_2fc1,
+        0xca45_1a4e,
+        0x0102_1994,
+        0x794c_7630,
+    ];
+    rustix::fs::statfs(folder)
+        .is_ok_and(|found| u32::try_from(found.f_type).is_ok_and(|number| LOCAL.contains(&number)))
 }
 
 /// The number of writes running on the host's threads, across all instances.
@@ -88,7 +102,10 @@ impl Here {
     /// `None`: no other thread would be left.
     fn begin(spare_threads: usize) -> Option<Self> {
         let more = |writing| (writing < spare_threads).then_some(writing + 1);
-        WRITING_HERE.try_update(Ordering::Relaxed, Ordering::Relaxed, more).ok().map(|_| Self)
+        WRITING_HERE
+            .try_update(Ordering::Relaxed, Ordering::Relaxed, more)
+            .ok()
+            .map(|_| Self)
     }
 }
 

@@ -12,7 +12,9 @@ const SEED: u64 = 0;
 
 pub(crate) fn lend(wasi: &mut WasiCtxBuilder) {
     let random = || Xoshiro256PlusPlus::seed_from_u64(SEED);
-    wasi.secure_random(random()).insecure_random(random()).insecure_random_seed(SEED.into());
+    wasi.secure_random(random())
+        .insecure_random(random())
+        .insecure_random_seed(SEED.into());
     wasi.wall_clock(Stopped).monotonic_clock(Stopped);
     // A socket's port would differ between instances.
     wasi.allow_tcp(false);

@@ -40,12 +40,14 @@ use crate::capabilities::{Asked, Grants, HostPort};
 use crate::imports::faults::{WriteFailure, fail_request};
 use crate::imports::log::Log;
 use crate::limits::{
-    HTTP_BETWEEN_BYTES_LIMIT, HTTP_BUFFERED_WRITES, HTTP_CONNECT_LIMIT, HTTP_FIRST_BYTE_LIMIT, HTTP_WRITE_BYTES, MAX_HOST_BYTES,
-    MAX_HTTP_REQUESTS,
+    HTTP_BETWEEN_BYTES_LIMIT, HTTP_BUFFERED_WRITES, HTTP_CONNECT_LIMIT, HTTP_FIRST_BYTE_LIMIT,
+    HTTP_WRITE_BYTES, MAX_HOST_BYTES, MAX_HTTP_REQUESTS,
 };
 
 /// Replaces some functions in a linker that has wasmtime's already.
-pub(crate) fn add_to_linker(linker: &mut wasmtime::component::Linker<crate::store::State>) -> wasmtime::Result<()> {
+pub(crate) fn add_to_linker(
+    linker: &mut wasmtime::component::Linker<crate::store::State>,
+) -> wasmtime::Result<()> {
     linker.allow_shadowing(true);
     unsent::add_to_linker(linker)?;
     handler::add_to_linker(linker)?;
@@ -81,7 +83,12 @@ pub(crate) struct Client {
 }
 
 impl Client {
-    pub(crate) fn new(grants: Arc<Grants>, tls: TlsConnector, gate: Gate, log: Arc<Log>) -> Arc<Self> {
+    pub(crate) fn new(
+        grants: Arc<Grants>,
+        tls: TlsConnector,
+        gate: Gate,
+        log: Arc<Log>,
+    ) -> Arc<Self> {
         let requests = Arc::new(Semaphore::new(MAX_HTTP_REQUESTS));
         Arc::new(Self {
             grants,
@@ -110,7 +117,11 @@ impl Client {
     }
 
     /// Sends a request, and returns when the head of its response is there.
-    async fn send(&self, request: Request<WasiBody>, options: Option<RequestOptions>) -> Result<Response<WasiBody>, Error> {
+    async fn send(
+        &self,
+        request: Request<WasiBody>,
+        options: Option<RequestOptions>,
+    ) -> Result<Response<WasiBody>, Error> {
         let what = format!("{} {}", request.method(), origin(request.uri()));
         let result = self.try_send(request, options.unwrap_or_default()).await;
         result.map_err(|failure| {
@@ -119,24 +130,46 @@ impl Client {
         })
     }
 
-    async fn try_send(&self, mut request: Request<WasiBody>, options: RequestOptions) -> Result<Response<WasiBody>, Failure> {
+    async fn try_send(
+        &self,
+        mut request: Request<WasiBody>,
+        options: RequestOptions,
+    ) -> Result<Response<WasiBody>, Failure> {
         let endpoint = self.admit(&request)?;
-        let permit = self
-            .requests
-            .clone()
-            .try_acquire_owned()
-            .map_err(|_| Failure::new(Error::ConnectionLimitReached, format!("more than {MAX_HTTP_REQUESTS} requests under way")))?;
+        let permit = self.requests.clone().try_acquire_owned().map_err(|_| {
+            Failure::new(
+                Error::ConnectionLimitReached,
+                format!("more than {MAX_HTTP_REQUESTS} requests under way"),
+            )
+        })?;
         // Send only the path. Scheme and authority are for proxies.
-        let path = request.uri().path_and_query().map_or("/", |path| path.as_str());
-        *request.uri_mut() = path.parse().map_err(|_| Failure::new(Error::HttpRequestUriInvalid, "the path is not valid".to_owned()))?;
+        let path = request
+            .uri()
+            .path_and_query()
+            .map_or("/", |path| path.as_str());
+        *request.uri_mut() = path.parse().map_err(|_| {
+            Failure::new(
+                Error::HttpRequestUriInvalid,
+                "the path is not valid".to_owned(),
+            )
+        })?;
         let (ended, mut request_ended) = watch::channel(false);
         let held = self.expectations.of(&mut request);
-        let length = request.headers().get(http::header::CONTENT_LENGTH).and_then(|value| value.to_str().ok()?.parse().ok());
-        let mut request = request.map(|body| SentBody::new(body, self.gate.clone(), ended, held, length));
+        let length = request
+            .headers()
+            .get(http::header::CONTENT_LENGTH)
+            .and_then(|value| value.to_str().ok()?.parse().ok());
+        let mut request =
+            request.map(|body| SentBody::new(body, self.gate.clone(), ended, held, length));
         let first_byte = options.first_byte_timeout.unwrap_or(HTTP_FIRST_BYTE_LIMIT);
 
         let (sender, response) = loop {
-            let (mut sender, reused) = self.connection(&endpoint, options.connect_timeout.unwrap_or(HTTP_CONNECT_LIMIT)).await?;
+            let (mut sender, reused) = self
+                .connection(
+                    &endpoint,
+                    options.connect_timeout.unwrap_or(HTTP_CONNECT_LIMIT),
+                )
+                .await?;
             let late = async {
                 // Either way it ends: the body was sent, or dropped.
                 let _ = request_ended.wait_for(|ended| *ended).await;
@@ -159,20 +192,31 @@ impl Client {
                 },
             }
         };
-        let between = options.between_bytes_timeout.unwrap_or(HTTP_BETWEEN_BYTES_LIMIT);
+        let between = options
+            .between_bytes_timeout
+            .unwrap_or(HTTP_BETWEEN_BYTES_LIMIT);
         let lease = self.pool.lease(endpoint, sender, request_ended);
-        Ok(response.map(|incoming| ReceivedBody::new(incoming, lease, permit, between).boxed_unsync()))
+        Ok(response
+            .map(|incoming| ReceivedBody::new(incoming, lease, permit, between).boxed_unsync()))
     }
 
     /// Checks a request against the grants.
     fn admit(&self, request: &Request<WasiBody>) -> Result<Endpoint, Failure> {
         if request.method() == Method::CONNECT {
-            return Err(Failure::new(Error::HttpRequestMethodInvalid, "plugins may not use CONNECT".to_owned()));
+            return Err(Failure::new(
+                Error::HttpRequestMethodInvalid,
+                "plugins may not use CONNECT".to_owned(),
+            ));
         }
         let invalid = |words: &str| Failure::new(Error::HttpRequestUriInvalid, words.to_owned());
-        let authority = request.uri().authority().ok_or_else(|| invalid("no host is named"))?;
+        let authority = request
+            .uri()
+            .authority()
+            .ok_or_else(|| invalid("no host is named"))?;
         if authority.as_str().contains('@') {
-            return Err(invalid("credentials in an address are not sent; use a header"));
+            return Err(invalid(
+                "credentials in an address are not sent; use a header",
+            ));
         }
         let tls = match request.uri().scheme_str() {
             Some("http") => false,
@@ -182,9 +226,15 @@ impl Client {
         if authority.host().len() > MAX_HOST_BYTES {
             return Err(invalid("the host name is too long"));
         }
-        let host = authority.host().trim_start_matches('[').trim_end_matches(']').to_ascii_lowercase();
+        let host = authority
+            .host()
+            .trim_start_matches('[')
+            .trim_end_matches(']')
+            .to_ascii_lowercase();
         // Normalize IPv6 addresses, as the grants do.
-        let host = host.parse::<std::net::Ipv6Addr>().map_or(host, |address| address.to_string());
+        let host = host
+            .parse::<std::net::Ipv6Addr>()
+            .map_or(host, |address| address.to_string());
         let port = authority.port_u16().unwrap_or(if tls { 443 } else { 80 });
         let address = HostPort { host, port };
         if !self.grants.allows_http(&address.host, port) {
@@ -197,16 +247,28 @@ impl Client {
     }
 
     /// An idle connection to that endpoint (true), or a new one (false).
-    async fn connection(&self, endpoint: &Endpoint, limit: Duration) -> Result<(SendRequest<SentBody>, bool), Failure> {
+    async fn connection(
+        &self,
+        endpoint: &Endpoint,
+        limit: Duration,
+    ) -> Result<(SendRequest<SentBody>, bool), Failure> {
         if let Some(sender) = self.pool.take(endpoint).await {
             return Ok((sender, true));
         }
-        match tokio::time::timeout(limit, connect::connect(endpoint, &self.tls, self.pool.reached(endpoint))).await {
+        match tokio::time::timeout(
+            limit,
+            connect::connect(endpoint, &self.tls, self.pool.reached(endpoint)),
+        )
+        .await
+        {
             Ok(result) => result.map(|(sender, address)| {
                 self.pool.has_reached(endpoint, address);
                 (sender, false)
             }),
-            Err(_) => Err(Failure::new(Error::ConnectionTimeout, format!("no connection within {} s", limit.as_secs_f32()))),
+            Err(_) => Err(Failure::new(
+                Error::ConnectionTimeout,
+                format!("no connection within {} s", limit.as_secs_f32()),
+            )),
         }
     }
 }
@@ -229,18 +291,33 @@ impl Failure {
             words = format!("{words}: {cause}");
             source = cause.source();
         }
-        Self { error: plugin_error(&error), words }
+        Self {
+            error: plugin_error(&error),
+            words,
+        }
     }
 }
 
 /// The nearest that wasi:http has for an error of hyper.
 fn plugin_error(error: &hyper::Error) -> Error {
-    let cut =
-        |kind| matches!(kind, std::io::ErrorKind::ConnectionReset | std::io::ErrorKind::BrokenPipe | std::io::ErrorKind::UnexpectedEof);
-    let io = error.source().and_then(|source| source.downcast_ref::<std::io::Error>());
+    let cut = |kind| {
+        matches!(
+            kind,
+            std::io::ErrorKind::ConnectionReset
+                | std::io::ErrorKind::BrokenPipe
+                | std::io::ErrorKind::UnexpectedEof
+        )
+    };
+    let io = error
+        .source()
+        .and_then(|source| source.downcast_ref::<std::io::Error>());
     if error.is_timeout() {
         Error::HttpResponseTimeout
-    } else if error.is_incomplete_message() || error.is_closed() || error.is_canceled() || io.is_some_and(|io| cut(io.kind())) {
+    } else if error.is_incomplete_message()
+        || error.is_closed()
+        || error.is_canceled()
+        || io.is_some_and(|io| cut(io.kind()))
+    {
         Error::ConnectionTerminated
     } else {
         Error::HttpProtocolError
@@ -249,8 +326,14 @@ fn plugin_error(error: &hyper::Error) -> Error {
 
 /// A query may hold a secret, and so may the path of a webhook.
 fn origin(uri: &Uri) -> String {
-    let authority = uri.authority().map(|authority| authority.as_str().rsplit('@').next().unwrap_or_default()).unwrap_or_default();
-    weir_records::text::clean_line(&format!("{}://{authority}", uri.scheme_str().unwrap_or("http")), 300)
+    let authority = uri
+        .authority()
+        .map(|authority| authority.as_str().rsplit('@').next().unwrap_or_default())
+        .unwrap_or_default();
+    weir_records::text::clean_line(
+        &format!("{}://{authority}", uri.scheme_str().unwrap_or("http")),
+        300,
+    )
 }
 
 /// The client as wasmtime-wasi-http calls it.
@@ -260,7 +343,13 @@ pub(crate) struct Hooks {
     pub(crate) failure: Option<WriteFailure>,
 }
 
-type Sent = Result<(Response<WasiBody>, Box<dyn Future<Output = Result<(), Error>> + Send>), Error>;
+type Sent = Result<
+    (
+        Response<WasiBody>,
+        Box<dyn Future<Output = Result<(), Error>> + Send>,
+    ),
+    Error,
+>;
 
 impl WasiHttpHooks for Hooks {
     fn send_request(
@@ -273,10 +362,13 @@ impl WasiHttpHooks for Hooks {
         Box::new(async move {
             let response = match failure {
                 None => client.send(request, options).await?,
-                Some(failure) => fail_request(request, failure, |request| client.send(request, options)).await?,
+                Some(failure) => {
+                    fail_request(request, failure, |request| client.send(request, options)).await?
+                }
             };
             // The connection already has a task, so that bodies flow between calls of the plugin.
-            let nothing_left: Box<dyn Future<Output = Result<(), Error>> + Send> = Box::new(std::future::ready(Ok(())));
+            let nothing_left: Box<dyn Future<Output = Result<(), Error>> + Send> =
+                Box::new(std::future::ready(Ok(())));
             Ok((response, nothing_left))
         })
     }
@@ -291,7 +383,9 @@ impl WasiHttpHooks for Hooks {
 
     fn p2_error_from_hyper(&mut self, error: &hyper::Error) -> ErrorCode {
         let failure = plugin_error(error);
-        self.client.log.note(&format!("reading a response: {error}"));
+        self.client
+            .log
+            .note(&format!("reading a response: {error}"));
         match failure {
             Error::HttpResponseTimeout => ErrorCode::HttpResponseTimeout,
             Error::ConnectionTerminated => ErrorCode::ConnectionTerminated,
@@ -301,5 +395,10 @@ impl WasiHttpHooks for Hooks {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::indexing_slicing)]
+#[allow(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::panic,
+    clippy::indexing_slicing
+)]
 mod tests;

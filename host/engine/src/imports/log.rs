@@ -18,7 +18,9 @@ use wasmtime_wasi::cli::{IsTerminal, StdoutStream};
 use wasmtime_wasi::p2::{OutputStream, Pollable, StreamResult};
 
 use crate::crash::{Crash, CrashReader};
-use crate::limits::{LOG_BYTES_PER_SECOND, LOG_LINES_PER_SECOND, LOG_TAIL_LINES, MAX_LOG_LINE_BYTES};
+use crate::limits::{
+    LOG_BYTES_PER_SECOND, LOG_LINES_PER_SECOND, LOG_TAIL_LINES, MAX_LOG_LINE_BYTES,
+};
 use weir_records::secrets::hide;
 use weir_records::text::{clean, clean_line};
 
@@ -47,16 +49,30 @@ impl Origin {
 
     /// For an instance that only answers `describe`.
     pub(crate) fn describing(plugin: &str) -> Self {
-        Self { plugin: plugin.to_owned(), role: "describe", ..Self::default() }
+        Self {
+            plugin: plugin.to_owned(),
+            role: "describe",
+            ..Self::default()
+        }
     }
 
     pub(crate) fn step(plugin: &str, pipeline: &str, step: &str) -> Self {
-        Self { plugin: plugin.to_owned(), pipeline: pipeline.to_owned(), sink: step.to_owned(), role: Self::STEP, ..Self::default() }
+        Self {
+            plugin: plugin.to_owned(),
+            pipeline: pipeline.to_owned(),
+            sink: step.to_owned(),
+            role: Self::STEP,
+            ..Self::default()
+        }
     }
 
     /// The log fields `step`, `sink` and `lane`.
     fn place(&self) -> (Option<&str>, Option<&str>, Option<u32>) {
-        if self.role == Self::STEP { (Some(&self.sink), None, None) } else { (None, Some(&self.sink), Some(self.lane)) }
+        if self.role == Self::STEP {
+            (Some(&self.sink), None, None)
+        } else {
+            (None, Some(&self.sink), Some(self.lane))
+        }
     }
 }
 
@@ -113,15 +129,24 @@ impl Log {
             dropped: 0,
             reported: Instant::now(),
         };
-        Arc::new(Self { origin, state: Mutex::new(state) })
+        Arc::new(Self {
+            origin,
+            state: Mutex::new(state),
+        })
     }
 
     pub(crate) fn stdout(self: &Arc<Self>) -> LogStream {
-        LogStream { log: self.clone(), stream: Stream::Stdout }
+        LogStream {
+            log: self.clone(),
+            stream: Stream::Stdout,
+        }
     }
 
     pub(crate) fn stderr(self: &Arc<Self>) -> LogStream {
-        LogStream { log: self.clone(), stream: Stream::Stderr }
+        LogStream {
+            log: self.clone(),
+            stream: Stream::Stderr,
+        }
     }
 
     /// The last lines, oldest first, unfinished ones included.
@@ -170,7 +195,10 @@ impl Log {
 
     fn end_line(&self, state: &mut State, stream: Stream) {
         let line = std::mem::take(state.line(stream));
-        let mut text = clean(hide(&String::from_utf8_lossy(&line.bytes)).trim_end_matches('\r'), MAX_LOG_LINE_BYTES);
+        let mut text = clean(
+            hide(&String::from_utf8_lossy(&line.bytes)).trim_end_matches('\r'),
+            MAX_LOG_LINE_BYTES,
+        );
         if line.cut {
             text.push_str(" [cut]");
         }
@@ -186,15 +214,24 @@ impl Log {
             if now.duration_since(state.reported) >= REPORT_INTERVAL {
                 self.report_dropped(state);
             }
-            let Origin { plugin, pipeline, role, .. } = &self.origin;
+            let Origin {
+                plugin,
+                pipeline,
+                role,
+                ..
+            } = &self.origin;
             let (step, sink, lane) = self.origin.place();
             match text.strip_prefix("warning: ") {
                 Some(text) if self.origin.is_echo(text) => {}
-                Some(text) => tracing::warn!(target: "weir::plugin", plugin, pipeline, step, sink, lane, role, stream, "{text}"),
+                Some(text) => {
+                    tracing::warn!(target: "weir::plugin", plugin, pipeline, step, sink, lane, role, stream, "{text}")
+                }
                 None if crate::bindings::released::reports_a_loss(text) => {
                     tracing::error!(target: "weir::plugin", plugin, pipeline, step, sink, lane, role, stream, "{text}")
                 }
-                None => tracing::info!(target: "weir::plugin", plugin, pipeline, step, sink, lane, role, stream, "{text}"),
+                None => {
+                    tracing::info!(target: "weir::plugin", plugin, pipeline, step, sink, lane, role, stream, "{text}")
+                }
             }
         } else {
             state.dropped += 1;
@@ -205,7 +242,12 @@ impl Log {
         let dropped = std::mem::take(&mut state.dropped);
         if dropped > 0 {
             state.reported = Instant::now();
-            let Origin { plugin, pipeline, role, .. } = &self.origin;
+            let Origin {
+                plugin,
+                pipeline,
+                role,
+                ..
+            } = &self.origin;
             let (step, sink, lane) = self.origin.place();
             tracing::warn!(target: "weir::plugin", plugin, pipeline, step, sink, lane, role, dropped, "{dropped} log lines dropped: the plugin writes too many");
         }
@@ -244,7 +286,11 @@ impl Line {
 
 impl Bucket {
     fn new(per_second: u64) -> Self {
-        Self { left: per_second, per_second, filled: Instant::now() }
+        Self {
+            left: per_second,
+            per_second,
+            filled: Instant::now(),
+        }
     }
 
     fn take(&mut self, amount: u64, now: Instant) -> bool {
@@ -317,7 +363,11 @@ impl OutputStream for LogStream {
 }
 
 impl AsyncWrite for LogStream {
-    fn poll_write(self: Pin<&mut Self>, _: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+    fn poll_write(
+        self: Pin<&mut Self>,
+        _: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
         self.log.write(self.stream, bytes);
         Poll::Ready(Ok(bytes.len()))
     }
@@ -348,9 +398,14 @@ mod tests {
         log.write(Stream::Stdout, b"o\n");
         log.write(Stream::Stdout, &vec![b'x'; 3 * MAX_LOG_LINE_BYTES]);
         let tail = log.tail();
-        assert_eq!(tail.get(..2), Some(["one".to_owned(), "two".to_owned()].as_slice()));
+        assert_eq!(
+            tail.get(..2),
+            Some(["one".to_owned(), "two".to_owned()].as_slice())
+        );
         assert!(tail.iter().any(|line| line == "err"));
-        assert!(tail.iter().any(|line| line.starts_with("xxx") && line.ends_with("[cut]") && line.len() < 2 * MAX_LOG_LINE_BYTES));
+        assert!(tail.iter().any(|line| line.starts_with("xxx")
+            && line.ends_with("[cut]")
+            && line.len() < 2 * MAX_LOG_LINE_BYTES));
     }
 
     #[test]

@@ -28,9 +28,16 @@ pub(crate) struct Schemas {
 
 impl Schemas {
     pub(crate) fn show(&mut self, batches: &[Batch]) {
-        self.in_hand.extend(batches.iter().map(|batch| batch.schema.clone()));
+        self.in_hand
+            .extend(batches.iter().map(|batch| batch.schema.clone()));
         if let Some(batch) = batches.first().filter(|_| self.table.wishes.headers) {
-            self.table.header = Some(batch.header.as_ref().unwrap_or(&self.table.first_header).clone());
+            self.table.header = Some(
+                batch
+                    .header
+                    .as_ref()
+                    .unwrap_or(&self.table.first_header)
+                    .clone(),
+            );
         }
     }
 
@@ -55,8 +62,22 @@ struct Column {
 
 impl From<&schema::Column> for Column {
     fn from(column: &schema::Column) -> Self {
-        let schema::Column { name, kind, required, key, has_default, metadata } = column.clone();
-        Self { name, kind: kind.map(String::from).unwrap_or_default(), required, key, has_default, metadata }
+        let schema::Column {
+            name,
+            kind,
+            required,
+            key,
+            has_default,
+            metadata,
+        } = column.clone();
+        Self {
+            name,
+            kind: kind.map(String::from).unwrap_or_default(),
+            required,
+            key,
+            has_default,
+            metadata,
+        }
     }
 }
 
@@ -65,23 +86,47 @@ pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> 
     let mut columns = linker.instance(for_sinks)?;
     columns.func_wrap("ask", |mut store, (keys,): (bool,)| {
         let own = &mut store.data_mut().schemas;
-        own.wanted = own.wanted.max(if keys { Wanted::Keys } else { Wanted::Columns });
+        own.wanted = own
+            .wanted
+            .max(if keys { Wanted::Keys } else { Wanted::Columns });
         Ok((own.are_offered,))
     })?;
     columns.func_wrap("ids", |store, (): ()| {
-        Ok((Vec::from_iter(store.data().schemas.in_hand.iter().map(|schema| schema.as_deref().map_or(0, Schema::id))),))
+        Ok((Vec::from_iter(
+            store
+                .data()
+                .schemas
+                .in_hand
+                .iter()
+                .map(|schema| schema.as_deref().map_or(0, Schema::id)),
+        ),))
     })?;
     columns.func_wrap("get", |store, (index,): (u32,)| {
-        let schema = store.data().schemas.in_hand.get(index as usize).and_then(Option::as_deref);
-        Ok((Vec::from_iter(schema.into_iter().flat_map(Schema::columns).map(Column::from)),))
+        let schema = store
+            .data()
+            .schemas
+            .in_hand
+            .get(index as usize)
+            .and_then(Option::as_deref);
+        Ok((Vec::from_iter(
+            schema
+                .into_iter()
+                .flat_map(Schema::columns)
+                .map(Column::from),
+        ),))
     })?;
     columns.func_wrap("plan", |mut store, (statement,): (String,)| {
         let all = &mut store.data_mut().schemas.statements;
-        all.extend((all.len() < MAX_STATEMENTS).then(|| clean(&hide(&statement), MAX_STATEMENT_BYTES)));
+        all.extend(
+            (all.len() < MAX_STATEMENTS).then(|| clean(&hide(&statement), MAX_STATEMENT_BYTES)),
+        );
         Ok(())
     })?;
-    linker.instance(for_steps)?.func_wrap("keep", |mut store, (written, removed): (Vec<String>, Vec<String>)| {
-        store.data_mut().schemas.touched = Some(Touched { written, removed });
-        Ok(())
-    })
+    linker.instance(for_steps)?.func_wrap(
+        "keep",
+        |mut store, (written, removed): (Vec<String>, Vec<String>)| {
+            store.data_mut().schemas.touched = Some(Touched { written, removed });
+            Ok(())
+        },
+    )
 }

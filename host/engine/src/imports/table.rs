@@ -69,26 +69,68 @@ pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> 
         own.wishes.connections = Some(most);
         Ok((own.facts.wanted_connections <= most / 2,))
     })?;
-    facts.func_wrap("has-filled", |store, (): ()| Ok((store.data().schemas.table.facts.has_filled.load(Ordering::Relaxed),)))?;
+    facts.func_wrap("has-filled", |store, (): ()| {
+        Ok((store
+            .data()
+            .schemas
+            .table
+            .facts
+            .has_filled
+            .load(Ordering::Relaxed),))
+    })?;
     facts.func_wrap("declared", |store, (): ()| {
-        Ok((Vec::from_iter(store.data().schemas.table.facts.declared.columns().iter().map(|column| column.name.clone())),))
+        Ok((Vec::from_iter(
+            store
+                .data()
+                .schemas
+                .table
+                .facts
+                .declared
+                .columns()
+                .iter()
+                .map(|column| column.name.clone()),
+        ),))
     })?;
-    facts.func_wrap("header", |store, (): ()| Ok((store.data().schemas.table.header.as_deref().cloned().unwrap_or_default(),)))?;
+    facts.func_wrap("header", |store, (): ()| {
+        Ok((store
+            .data()
+            .schemas
+            .table
+            .header
+            .as_deref()
+            .cloned()
+            .unwrap_or_default(),))
+    })?;
     facts.func_wrap("show-as", |mut store, (name,): (String,)| {
-        store.data_mut().schemas.table.shown_as = Some(clean_line(&hide_in_name(&name), MAX_TARGET_BYTES));
+        store.data_mut().schemas.table.shown_as =
+            Some(clean_line(&hide_in_name(&name), MAX_TARGET_BYTES));
         Ok(())
     })?;
-    facts.func_wrap("first-records", |store, (): ()| Ok((store.data().schemas.table.facts.first_records.clone(),)))?;
-    facts.func_wrap("would-reject", |mut store, (index, reason): (u32, String)| {
-        let own = &mut store.data_mut().schemas.table;
-        if (index as usize) < own.facts.first_records.len() {
-            own.rejected.insert(index, clean_line(&hide(&reason), MAX_REASON_BYTES));
-        }
-        Ok(())
+    facts.func_wrap("first-records", |store, (): ()| {
+        Ok((store.data().schemas.table.facts.first_records.clone(),))
     })?;
+    facts.func_wrap(
+        "would-reject",
+        |mut store, (index, reason): (u32, String)| {
+            let own = &mut store.data_mut().schemas.table;
+            if (index as usize) < own.facts.first_records.len() {
+                own.rejected
+                    .insert(index, clean_line(&hide(&reason), MAX_REASON_BYTES));
+            }
+            Ok(())
+        },
+    )?;
     facts.func_wrap("details-of", |store, (index,): (u32,)| {
-        let schema = store.data().schemas.in_hand.get(index as usize).and_then(Option::as_deref);
+        let schema = store
+            .data()
+            .schemas
+            .in_hand
+            .get(index as usize)
+            .and_then(Option::as_deref);
         let details = schema.map(Schema::details).cloned().unwrap_or_default();
-        Ok((Details { key: details.key, bits: details.bits },))
+        Ok((Details {
+            key: details.key,
+            bits: details.bits,
+        },))
     })
 }

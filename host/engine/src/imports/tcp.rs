@@ -31,24 +31,34 @@ pub(crate) struct Sockets {
 
 impl Sockets {
     pub(crate) fn new(grants: Vec<TcpGrant>, log: Arc<Log>) -> Arc<Self> {
-        Arc::new(Self { grants, log, resolved: Mutex::default(), asked: Mutex::default() })
+        Arc::new(Self {
+            grants,
+            log,
+            resolved: Mutex::default(),
+            asked: Mutex::default(),
+        })
     }
 
     /// Lets an instance connect to granted addresses. It can neither listen nor use UDP. It gets a
     /// socket even without a grant, so that the refusal of its connect can name the address.
     pub(crate) fn lend(self: &Arc<Self>, wasi: &mut WasiCtxBuilder) {
         let sockets = self.clone();
-        wasi.allow_tcp(true).allow_udp(false).allow_ip_name_lookup(false).socket_addr_check(move |address, purpose| {
-            let sockets = sockets.clone();
-            Box::pin(async move {
-                match purpose {
-                    // Asked before each connect.
-                    SocketAddrUse::TcpBind => address.port() == 0 && address.ip().is_unspecified(),
-                    SocketAddrUse::TcpConnect => sockets.admit(address).await,
-                    _ => false,
-                }
-            })
-        });
+        wasi.allow_tcp(true)
+            .allow_udp(false)
+            .allow_ip_name_lookup(false)
+            .socket_addr_check(move |address, purpose| {
+                let sockets = sockets.clone();
+                Box::pin(async move {
+                    match purpose {
+                        // Asked before each connect.
+                        SocketAddrUse::TcpBind => {
+                            address.port() == 0 && address.ip().is_unspecified()
+                        }
+                        SocketAddrUse::TcpConnect => sockets.admit(address).await,
+                        _ => false,
+                    }
+                })
+            });
     }
 
     /// The connection attempts since the last call.
@@ -62,12 +72,19 @@ impl Sockets {
     }
 
     async fn admit(&self, address: SocketAddr) -> bool {
-        let admitted = self.grants.iter().any(|grant| grant.covers_address(address)) || self.has_granted_name(address).await;
+        let admitted = self
+            .grants
+            .iter()
+            .any(|grant| grant.covers_address(address))
+            || self.has_granted_name(address).await;
         if admitted {
             lock(&self.asked).admitted = true;
         } else {
             let name = self.names_of(address.ip()).pop();
-            self.deny(name.map_or_else(|| address.to_string(), |name| format!("{name}:{}", address.port())));
+            self.deny(name.map_or_else(
+                || address.to_string(),
+                |name| format!("{name}:{}", address.port()),
+            ));
         }
         admitted
     }
@@ -76,7 +93,13 @@ impl Sockets {
         // The names that had this address come first, so that a name without an answer does not
         // delay the others.
         let mut names = self.names_of(address.ip());
-        names.extend(self.grants.iter().filter_map(TcpGrant::name).cloned().collect::<BTreeSet<_>>());
+        names.extend(
+            self.grants
+                .iter()
+                .filter_map(TcpGrant::name)
+                .cloned()
+                .collect::<BTreeSet<_>>(),
+        );
         for name in names {
             if self.is_server(&name, address).await {
                 return true;
@@ -86,21 +109,38 @@ impl Sockets {
     }
 
     fn names_of(&self, ip: IpAddr) -> Vec<String> {
-        lock(&self.resolved).iter().filter(|(_, (_, ips))| ips.contains(&ip)).map(|(name, _)| name.clone()).collect()
+        lock(&self.resolved)
+            .iter()
+            .filter(|(_, (_, ips))| ips.contains(&ip))
+            .map(|(name, _)| name.clone())
+            .collect()
     }
 
     /// Whether a grant covers the name at this port, and the address is one of the name's.
     pub(crate) async fn is_server(&self, name: &str, address: SocketAddr) -> bool {
         if let Ok(ip) = name.parse::<IpAddr>() {
-            return ip == address.ip() && self.grants.iter().any(|grant| grant.covers_address(address));
+            return ip == address.ip()
+                && self
+                    .grants
+                    .iter()
+                    .any(|grant| grant.covers_address(address));
         }
         let name = normal(name);
-        if !self.grants.iter().any(|grant| grant.covers_port(address.port()) && grant.covers_name(&name)) {
+        if !self
+            .grants
+            .iter()
+            .any(|grant| grant.covers_port(address.port()) && grant.covers_name(&name))
+        {
             return false;
         }
-        let is_known =
-            lock(&self.resolved).get(&name).is_some_and(|(time, ips)| time.elapsed() < LOOKUP_LIFETIME && ips.contains(&address.ip()));
-        is_known || self.look_up(&name).await.is_ok_and(|ips| ips.contains(&address.ip()))
+        let is_known = lock(&self.resolved).get(&name).is_some_and(|(time, ips)| {
+            time.elapsed() < LOOKUP_LIFETIME && ips.contains(&address.ip())
+        });
+        is_known
+            || self
+                .look_up(&name)
+                .await
+                .is_ok_and(|ips| ips.contains(&address.ip()))
     }
 
     /// The addresses of a name that a grant covers. Any other name could carry records to a name
@@ -111,7 +151,9 @@ impl Sockets {
         }
         // No grant can help with such a name, and a URL may hold a password.
         if name.contains([':', '/', '@', '=', ' ']) {
-            self.log.note("a host name has a port, a login or other parts of a URL; write only the name");
+            self.log.note(
+                "a host name has a port, a login or other parts of a URL; write only the name",
+            );
             return Err(ErrorCode::InvalidArgument);
         }
         let name = normal(name);
@@ -119,11 +161,14 @@ impl Sockets {
             self.deny(format!("{}:PORT", clean_line(&name, MAX_HOST_BYTES)));
             return Err(ErrorCode::AccessDenied);
         }
-        let answer = tokio::time::timeout(LOOKUP_LIMIT, tokio::net::lookup_host((name.clone(), 0))).await;
-        let found = answer.unwrap_or_else(|late| Err(late.into())).map_err(|error| {
-            self.log.note(&format!("cannot look up {name}: {error}"));
-            ErrorCode::NameUnresolvable
-        })?;
+        let answer =
+            tokio::time::timeout(LOOKUP_LIMIT, tokio::net::lookup_host((name.clone(), 0))).await;
+        let found = answer
+            .unwrap_or_else(|late| Err(late.into()))
+            .map_err(|error| {
+                self.log.note(&format!("cannot look up {name}: {error}"));
+                ErrorCode::NameUnresolvable
+            })?;
         let ips: Vec<IpAddr> = found.map(|address| address.ip().to_canonical()).collect();
         let mut resolved = lock(&self.resolved);
         if resolved.len() >= MAX_RESOLVED_NAMES {
@@ -158,31 +203,56 @@ mod tests {
 
     fn sockets(grants: &[&str]) -> Arc<Sockets> {
         let log = Log::new(Origin::default());
-        Sockets::new(grants.iter().map(|grant| grant.parse().unwrap()).collect(), log)
+        Sockets::new(
+            grants.iter().map(|grant| grant.parse().unwrap()).collect(),
+            log,
+        )
     }
 
     #[tokio::test]
     async fn a_granted_name_admits_its_present_addresses_at_its_port() {
         let sockets = sockets(&["localhost:9"]);
         let former: SocketAddr = "127.0.0.9:9".parse().unwrap();
-        lock(&sockets.resolved).insert("localhost".into(), (Instant::now() - LOOKUP_LIFETIME, vec![former.ip()]));
+        lock(&sockets.resolved).insert(
+            "localhost".into(),
+            (Instant::now() - LOOKUP_LIFETIME, vec![former.ip()]),
+        );
         assert!(!sockets.admit(former).await);
         assert!(sockets.admit("127.0.0.1:9".parse().unwrap()).await);
         assert!(!sockets.admit("127.0.0.1:10".parse().unwrap()).await);
-        assert!(sockets.log.tail().concat().contains(r#"add `grant: { tcp: ["localhost:10"] }`"#));
+        assert!(
+            sockets
+                .log
+                .tail()
+                .concat()
+                .contains(r#"add `grant: { tcp: ["localhost:10"] }`"#)
+        );
     }
 
     #[tokio::test]
     async fn a_name_without_a_grant_is_not_looked_up() {
-        assert_eq!(sockets(&["127.0.0.0/8:9", "*.localhost:9"]).look_up("localhost").await, Err(ErrorCode::AccessDenied));
+        assert_eq!(
+            sockets(&["127.0.0.0/8:9", "*.localhost:9"])
+                .look_up("localhost")
+                .await,
+            Err(ErrorCode::AccessDenied)
+        );
     }
 
     #[tokio::test]
     async fn a_url_in_place_of_a_name_is_neither_shown_nor_offered_as_a_grant() {
         let sockets = sockets(&["localhost:9"]);
-        assert_eq!(sockets.look_up("postgres://me:abc@localhost/shop").await, Err(ErrorCode::InvalidArgument));
+        assert_eq!(
+            sockets.look_up("postgres://me:abc@localhost/shop").await,
+            Err(ErrorCode::InvalidArgument)
+        );
         let log = sockets.log.tail().concat();
-        assert!(log.contains("write only the name") && !log.contains("abc") && sockets.take_asked().denied.is_none(), "{log}");
+        assert!(
+            log.contains("write only the name")
+                && !log.contains("abc")
+                && sockets.take_asked().denied.is_none(),
+            "{log}"
+        );
     }
 
     #[tokio::test]
@@ -196,7 +266,11 @@ mod tests {
             ("127.0.0.1", "127.0.0.2:9", false),
             ("other.invalid", "127.0.0.1:9", false),
         ] {
-            assert_eq!(sockets.is_server(name, address.parse().unwrap()).await, accepted, "{name} at {address}");
+            assert_eq!(
+                sockets.is_server(name, address.parse().unwrap()).await,
+                accepted,
+                "{name} at {address}"
+            );
         }
     }
 }

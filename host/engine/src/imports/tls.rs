@@ -29,7 +29,13 @@ const BUFFER_BYTES: usize = 256 * 1024;
 const ALERT_WAIT: Duration = Duration::from_millis(200);
 
 type Streams = (Resource<DynInputStream>, Resource<DynOutputStream>);
-type Arguments = (Resource<TcpSocket>, Resource<DynInputStream>, Resource<DynOutputStream>, String, u32);
+type Arguments = (
+    Resource<TcpSocket>,
+    Resource<DynInputStream>,
+    Resource<DynOutputStream>,
+    String,
+    u32,
+);
 
 /// The interface's `failure`.
 #[derive(ComponentType, Lower)]
@@ -43,51 +49,102 @@ enum Failure {
 
 pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> {
     let mut certificates = linker.instance(CERTIFICATES)?;
-    certificates.func_wrap("last-server", |store, (): ()| Ok((store.data().last_server.clone(),)))?;
-    certificates.func_wrap("authorities", |store, (): ()| Ok((store.data().authorities.clone(),)))?;
-    linker.instance(PRIVATE_AUTHORITY)?.func_wrap("trust-alone", |mut store, (): ()| {
-        let state = store.data_mut();
-        Ok((weir_tls::trusting_only(state.tls.config(), &state.authorities).map(|config| state.tls = config.into()).is_some(),))
+    certificates.func_wrap("last-server", |store, (): ()| {
+        Ok((store.data().last_server.clone(),))
     })?;
-    linker.instance(INTERFACE)?.func_wrap_async("handshake", |mut store, arguments: Arguments| {
-        Box::new(async move { Ok((handshake(store.data_mut(), arguments).await?,)) })
-    })
+    certificates.func_wrap("authorities", |store, (): ()| {
+        Ok((store.data().authorities.clone(),))
+    })?;
+    linker
+        .instance(PRIVATE_AUTHORITY)?
+        .func_wrap("trust-alone", |mut store, (): ()| {
+            let state = store.data_mut();
+            Ok((
+                weir_tls::trusting_only(state.tls.config(), &state.authorities)
+                    .map(|config| state.tls = config.into())
+                    .is_some(),
+            ))
+        })?;
+    linker
+        .instance(INTERFACE)?
+        .func_wrap_async("handshake", |mut store, arguments: Arguments| {
+            Box::new(async move { Ok((handshake(store.data_mut(), arguments).await?,)) })
+        })
 }
 
-async fn handshake(state: &mut State, (socket, input, output, name, timeout_ms): Arguments) -> wasmtime::Result<Result<Streams, Failure>> {
+async fn handshake(
+    state: &mut State,
+    (socket, input, output, name, timeout_ms): Arguments,
+) -> wasmtime::Result<Result<Streams, Failure>> {
     let table = state.ctx().table;
-    let (input, output) = (take_child(table, input, &socket)?, take_child(table, output, &socket)?);
-    let Ok(peer) = state.sockets().remote_address(Resource::new_borrow(socket.rep())).map(SocketAddr::from) else {
-        return Ok(Err(Failure::Unavailable("the connection has ended".to_owned())));
+    let (input, output) = (
+        take_child(table, input, &socket)?,
+        take_child(table, output, &socket)?,
+    );
+    let Ok(peer) = state
+        .sockets()
+        .remote_address(Resource::new_borrow(socket.rep()))
+        .map(SocketAddr::from)
+    else {
+        return Ok(Err(Failure::Unavailable(
+            "the connection has ended".to_owned(),
+        )));
     };
     let (sockets, connector) = (state.sockets.clone(), state.tls.clone());
-    let (true, Ok(server)) = (sockets.is_server(&name, peer).await, ServerName::try_from(name)) else {
-        return Ok(Err(Failure::Refused(format!("the server name is not a granted name of {peer}"))));
+    let (true, Ok(server)) = (
+        sockets.is_server(&name, peer).await,
+        ServerName::try_from(name),
+    ) else {
+        return Ok(Err(Failure::Refused(format!(
+            "the server name is not a granted name of {peer}"
+        ))));
     };
     let (near, far) = tokio::io::duplex(BUFFER_BYTES);
     tokio::spawn(relay(input, output, far));
-    let connected = tokio::time::timeout(Duration::from_millis(timeout_ms.into()), connector.connect(server, near)).await;
+    let connected = tokio::time::timeout(
+        Duration::from_millis(timeout_ms.into()),
+        connector.connect(server, near),
+    )
+    .await;
     let (reader, writer) = match connected.unwrap_or_else(|late| Err(late.into())) {
         Ok(stream) => {
-            state.last_server = stream.get_ref().1.peer_certificates().and_then(<[_]>::first).map(|certificate| certificate.to_vec());
+            state.last_server = stream
+                .get_ref()
+                .1
+                .peer_certificates()
+                .and_then(<[_]>::first)
+                .map(|certificate| certificate.to_vec());
             tokio::io::split(stream)
         }
         // rustls's own errors have this kind.
-        Err(error) if error.kind() == std::io::ErrorKind::InvalidData => return Ok(Err(Failure::Refused(weir_tls::explain(&error)))),
+        Err(error) if error.kind() == std::io::ErrorKind::InvalidData => {
+            return Ok(Err(Failure::Refused(weir_tls::explain(&error))));
+        }
         Err(error) => return Ok(Err(Failure::Unavailable(error.to_string()))),
     };
     let input: DynInputStream = Box::new(AsyncReadStream::new(reader));
     // Half, so that a write with the framing of TLS passes the relay in one piece.
     let output: DynOutputStream = Box::new(AsyncWriteStream::new(BUFFER_BYTES / 2, writer));
     let table = state.ctx().table;
-    Ok(Ok((table.push_child(input, &socket)?, table.push_child(output, &socket)?)))
+    Ok(Ok((
+        table.push_child(input, &socket)?,
+        table.push_child(output, &socket)?,
+    )))
 }
 
 /// Takes a stream out of the table. With the stream of another socket, the check of the server's
 /// name would prove nothing.
-fn take_child<T: Any>(table: &mut ResourceTable, stream: Resource<T>, socket: &Resource<TcpSocket>) -> wasmtime::Result<T> {
+fn take_child<T: Any>(
+    table: &mut ResourceTable,
+    stream: Resource<T>,
+    socket: &Resource<TcpSocket>,
+) -> wasmtime::Result<T> {
     let wanted = table.get(&stream)?;
-    if !table.iter_children(socket)?.any(|child| child.downcast_ref::<T>().is_some_and(|child| std::ptr::eq(child, wanted))) {
+    if !table.iter_children(socket)?.any(|child| {
+        child
+            .downcast_ref::<T>()
+            .is_some_and(|child| std::ptr::eq(child, wanted))
+    }) {
         wasmtime::bail!("the streams of a TLS handshake must be those of its socket");
     }
     Ok(table.delete(stream)?)
@@ -107,7 +164,11 @@ async fn relay(mut input: DynInputStream, mut output: DynOutputStream, pipe: Dup
     let outward = async {
         let mut buffer = BytesMut::with_capacity(BUFFER_BYTES);
         while let Ok(1..) = from_tls.read_buf(&mut buffer).await {
-            let written = tokio::time::timeout(TLS_WRITE_LIMIT, write_all(&mut output, buffer.split().freeze())).await;
+            let written = tokio::time::timeout(
+                TLS_WRITE_LIMIT,
+                write_all(&mut output, buffer.split().freeze()),
+            )
+            .await;
             if !matches!(written, Ok(Ok(()))) {
                 return tokio::time::sleep(ALERT_WAIT).await;
             }

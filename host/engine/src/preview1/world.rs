@@ -1,4 +1,5 @@
-//! The types of a module's imports and exports. `build.rs` collects them from `wit/` and `sdk/wit/`.
+//! The types of a module's imports and exports. `build.rs` collects them from `wit/` and
+//! `sdk/wit/`.
 
 use weir_protocol::Hash;
 use wit_parser::{Resolve, SourceMap, UnresolvedPackageGroup, WorldId};
@@ -13,19 +14,43 @@ pub(super) fn digest() -> Hash {
 /// A world with these exports, which may import all of WASI and TLS. A component keeps only the
 /// imports that its code uses.
 pub(super) fn exporting(exports: &[&str]) -> Result<(Resolve, WorldId), String> {
-    let packages = PACKAGES.iter().copied().map(parse).collect::<Result<Vec<_>, _>>()?;
+    let packages = PACKAGES
+        .iter()
+        .copied()
+        .map(parse)
+        .collect::<Result<Vec<_>, _>>()?;
     let mut resolve = Resolve::default();
-    resolve.push_groups(parse(&["package weir:empty;"])?, packages).map_err(|error| error.to_string())?;
-    let interfaces = resolve.interfaces.iter().filter_map(|(id, _)| resolve.id_of(id));
+    resolve
+        .push_groups(parse(&["package weir:empty;"])?, packages)
+        .map_err(|error| error.to_string())?;
+    let interfaces = resolve
+        .interfaces
+        .iter()
+        .filter_map(|(id, _)| resolve.id_of(id));
     let imports = interfaces
         .filter(|name| {
-            ["wasi:", "weir:net/", "weir:schema/", "weir:table/facts", "weir:trust/"].iter().any(|package| name.starts_with(package))
+            [
+                "wasi:",
+                "weir:net/",
+                "weir:schema/",
+                "weir:table/facts",
+                "weir:trust/",
+            ]
+            .iter()
+            .any(|package| name.starts_with(package))
         })
         .map(|name| format!("import {name};"));
-    let items: String = imports.chain(exports.iter().map(|name| format!("export {name};"))).collect();
-    let package =
-        resolve.push_group(parse(&[&format!("package weir:module; world plugin {{ {items} }}")])?).map_err(|error| error.to_string())?;
-    let world = resolve.select_world(&[package], None).map_err(|error| error.to_string())?;
+    let items: String = imports
+        .chain(exports.iter().map(|name| format!("export {name};")))
+        .collect();
+    let package = resolve
+        .push_group(parse(&[&format!(
+            "package weir:module; world plugin {{ {items} }}"
+        )])?)
+        .map_err(|error| error.to_string())?;
+    let world = resolve
+        .select_world(&[package], None)
+        .map_err(|error| error.to_string())?;
     Ok((resolve, world))
 }
 

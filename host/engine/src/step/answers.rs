@@ -12,9 +12,21 @@ use crate::limits::{MAX_DOCUMENTATION_BYTES, MAX_HEADER_BYTES};
 use crate::plugin::check_texts;
 
 pub(super) fn description(raw: Description) -> Result<StepDescription, String> {
-    let Description { name, version, summary, documentation, config_schema } = raw;
+    let Description {
+        name,
+        version,
+        summary,
+        documentation,
+        config_schema,
+    } = raw;
     let config_schema = check_texts(&name, &version, &summary, &documentation, &config_schema)?;
-    Ok(StepDescription { name, version, summary, documentation: clean(&documentation, MAX_DOCUMENTATION_BYTES), config_schema })
+    Ok(StepDescription {
+        name,
+        version,
+        summary,
+        documentation: clean(&documentation, MAX_DOCUMENTATION_BYTES),
+        config_schema,
+    })
 }
 
 pub(super) fn shape(output: &Input, input: &Input) -> Result<(), String> {
@@ -24,7 +36,9 @@ pub(super) fn shape(output: &Input, input: &Input) -> Result<(), String> {
         _ if output == input => Ok(()),
         (Format::Csv, 0) => Err("its output is CSV without column names".to_owned()),
         (Format::Csv, ..=MAX_HEADER_BYTES) | (_, 0) => Ok(()),
-        (Format::Csv, _) => Err(format!("the column names of its output have more than {MAX_HEADER_BYTES} bytes")),
+        (Format::Csv, _) => Err(format!(
+            "the column names of its output have more than {MAX_HEADER_BYTES} bytes"
+        )),
         _ => Err("its output has column names, but is not CSV".to_owned()),
     }
 }
@@ -34,44 +48,82 @@ pub(super) fn span(span: Span, config_json: &str) -> Option<ConfigSpan> {
     let config: serde_json::Value = serde_json::from_str(config_json).ok()?;
     let text = config.pointer(&span.pointer)?.as_str().unwrap_or_default();
     let start = text.floor_char_boundary(span.start as usize);
-    Some(ConfigSpan { pointer: span.pointer, range: start..text.ceil_char_boundary(span.end as usize).max(start) })
+    Some(ConfigSpan {
+        pointer: span.pointer,
+        range: start..text.ceil_char_boundary(span.end as usize).max(start),
+    })
 }
 
 /// Checks the answer to `input`. `format` is that of the output.
-pub(super) fn passed(mut passed: Passed, input: &Column, format: Format) -> Result<Passed, (Code, String)> {
+pub(super) fn passed(
+    mut passed: Passed,
+    input: &Column,
+    format: Format,
+) -> Result<Passed, (Code, String)> {
     let malformed = |what| (codes::PLUGIN_ANSWER, what);
     column(&passed.values).map_err(malformed)?;
     origins(&passed, input.count()).map_err(malformed)?;
     if matches!(format, Format::Json | Format::Lines) {
         line_feeds(&passed, input).map_err(malformed)?;
     }
-    passed.rejected = rejections(passed.rejected, &passed.origins, input.count()).map_err(|what| (codes::PLUGIN_REJECTION, what))?;
+    passed.rejected = rejections(passed.rejected, &passed.origins, input.count())
+        .map_err(|what| (codes::PLUGIN_REJECTION, what))?;
     Ok(passed)
 }
 
-fn column(Column { bytes, ends, absent }: &Column) -> Result<(), String> {
+fn column(
+    Column {
+        bytes,
+        ends,
+        absent,
+    }: &Column,
+) -> Result<(), String> {
     if !ends.is_sorted() || ends.last().map_or(0, |end| *end as usize) != bytes.len() {
-        return Err(format!("`ends` must never fall, and must finish at the length of `bytes`, which is {}", bytes.len()));
+        return Err(format!(
+            "`ends` must never fall, and must finish at the length of `bytes`, which is {}",
+            bytes.len()
+        ));
     }
     if !absent.is_sorted_by(|one, next| one < next) {
         return Err("the indexes in `absent` must rise".to_owned());
     }
-    let is_empty = |index: usize| ends.get(index) == Some(index.checked_sub(1).and_then(|before| ends.get(before)).unwrap_or(&0));
+    let is_empty = |index: usize| {
+        ends.get(index)
+            == Some(
+                index
+                    .checked_sub(1)
+                    .and_then(|before| ends.get(before))
+                    .unwrap_or(&0),
+            )
+    };
     match absent.iter().find(|index| !is_empty(**index as usize)) {
-        Some(index) => Err(format!("`absent` names output record {index}, which has bytes or does not exist")),
+        Some(index) => Err(format!(
+            "`absent` names output record {index}, which has bytes or does not exist"
+        )),
         None => Ok(()),
     }
 }
 
-fn origins(Passed { values, origins, .. }: &Passed, inputs: u32) -> Result<(), String> {
+fn origins(
+    Passed {
+        values, origins, ..
+    }: &Passed,
+    inputs: u32,
+) -> Result<(), String> {
     if origins.len() != values.ends.len() {
-        return Err(format!("it returned {} origins for {} records", origins.len(), values.count()));
+        return Err(format!(
+            "it returned {} origins for {} records",
+            origins.len(),
+            values.count()
+        ));
     }
     if !origins.is_sorted() {
         return Err("the indexes in `origins` must never fall".to_owned());
     }
     match origins.last().filter(|last| **last >= inputs) {
-        Some(last) => Err(format!("`origins` names record {last} of a batch of {inputs}, counted from 0")),
+        Some(last) => Err(format!(
+            "`origins` names record {last} of a batch of {inputs}, counted from 0"
+        )),
         None => Ok(()),
     }
 }
@@ -90,17 +142,29 @@ fn line_feeds(passed: &Passed, input: &Column) -> Result<(), String> {
         .zip(&passed.origins)
         .find(|(value, origin)| has_one(*value) && allowed.get(**origin as usize) != Some(&true))
     {
-        Some((_, origin)) => Err(format!("it added a line feed to the output of record {origin} of a batch")),
+        Some((_, origin)) => Err(format!(
+            "it added a line feed to the output of record {origin} of a batch"
+        )),
         None => Ok(()),
     }
 }
 
-fn rejections(rejected: Vec<Rejection>, origins: &[u32], inputs: u32) -> Result<Vec<Rejection>, String> {
+fn rejections(
+    rejected: Vec<Rejection>,
+    origins: &[u32],
+    inputs: u32,
+) -> Result<Vec<Rejection>, String> {
     if !rejected.is_sorted_by_key(|rejection| rejection.index) {
         return Err("the indexes in `rejected` must rise".to_owned());
     }
-    if let Some(both) = rejected.iter().find(|rejection| origins.binary_search(&rejection.index).is_ok()) {
-        return Err(format!("it rejected record {} of a batch, and also returned output for it", both.index));
+    if let Some(both) = rejected
+        .iter()
+        .find(|rejection| origins.binary_search(&rejection.index).is_ok())
+    {
+        return Err(format!(
+            "it rejected record {} of a batch, and also returned output for it",
+            both.index
+        ));
     }
     checked_rejections(rejected, inputs)
 }

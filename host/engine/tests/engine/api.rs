@@ -21,12 +21,16 @@ async fn futures_can_be_spawned(
 ) {
     let (grants, limits) = (Grants::default(), Limits::default());
     send(plugin.probe(request, &grants, &limits)).await.unwrap();
-    let writer = send(plugin.open_writer(request, &grants, &limits)).await.unwrap();
+    let writer = send(plugin.open_writer(request, &grants, &limits))
+        .await
+        .unwrap();
     let mut open = send(writer.begin(transaction)).await.unwrap();
     send(open.invoke(batch)).await.unwrap();
     let (writer, _) = send(open.precommit()).await.unwrap();
     send(writer.close()).await.unwrap();
-    let mut committer = send(plugin.open_committer(request, &grants, &limits)).await.unwrap();
+    let mut committer = send(plugin.open_committer(request, &grants, &limits))
+        .await
+        .unwrap();
     send(committer.commit(commit)).await.unwrap();
     send(committer.abort(abort)).await.unwrap();
 }
@@ -45,9 +49,15 @@ fn every_code_is_one_of_a_kind_and_says_what_to_do() {
     for code in codes::ALL {
         let text = code.text;
         assert!(seen.insert(text), "{text} is there twice");
-        assert!(text.bytes().all(|b| b.is_ascii_lowercase() || b == b'-'), "{text}");
+        assert!(
+            text.bytes().all(|b| b.is_ascii_lowercase() || b == b'-'),
+            "{text}"
+        );
         for sentence in [code.meaning, code.remedy] {
-            assert!(sentence.ends_with('.') && sentence.len() > 10, "{text}: {sentence}");
+            assert!(
+                sentence.ends_with('.') && sentence.len() > 10,
+                "{text}: {sentence}"
+            );
         }
     }
 }

@@ -1,6 +1,11 @@
 //! The engine, with real components.
 
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test that cannot go on must say so and end")]
+#![allow(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::panic,
+    reason = "a test that cannot go on must say so and end"
+)]
 
 #[path = "../../../../tests/src/built.rs"]
 mod built;

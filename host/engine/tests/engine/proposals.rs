@@ -21,25 +21,51 @@ const OBJECTS: &str = r"
         (global.set $list (struct.new $node (array.new_default $bytes (i32.const 1024)) (ref.null $node)))
         (br_if $again (local.tee $kib (i32.sub (local.get $kib) (i32.const 1))))))";
 const TAG: &str = "(tag $failure (param i32))";
-const CATCH: &str = "(drop (block $caught (result i32) (try_table (catch $failure $caught) (throw $failure (i32.const 1))) unreachable))";
+const CATCH: &str = "(drop (block $caught (result i32) (try_table (catch $failure $caught) (throw \
+                     $failure (i32.const 1))) unreachable))";
 
 /// A sink whose `open` runs this code first.
 pub(crate) fn opening_with(imports: &str, definitions: &str, code: &str) -> Vec<u8> {
-    module(&[(";; IMPORTS", imports), (";; EXPORTS", definitions), ("(drop (call $fd_write", &format!("{code} (drop (call $fd_write"))])
+    module(&[
+        (";; IMPORTS", imports),
+        (";; EXPORTS", definitions),
+        (
+            "(drop (call $fd_write",
+            &format!("{code} (drop (call $fd_write"),
+        ),
+    ])
 }
 
 /// Opens it with 16 MiB. `None` if the code has run to its end, where the module's assertion fails.
 async fn failure(plugin: &Plugin) -> Option<PluginError> {
-    let limits = Limits { memory_bytes: 16 << 20, ..Limits::default() };
-    let error = plugin.probe(&request(json!({})), &Grants::default(), &limits).await.unwrap_err();
+    let limits = Limits {
+        memory_bytes: 16 << 20,
+        ..Limits::default()
+    };
+    let error = plugin
+        .probe(&request(json!({})), &Grants::default(), &limits)
+        .await
+        .unwrap_err();
     (!error.message().contains("Assertion failed")).then_some(error)
 }
 
 #[tokio::test]
 async fn an_exception_can_be_caught_and_is_a_crash_otherwise() {
-    assert!(failure(&sink(&opening_with("", TAG, CATCH)).await).await.is_none());
-    let error = failure(&sink(&opening_with("", TAG, "(throw $failure (i32.const 1))")).await).await.unwrap();
-    assert_eq!((error.code(), error.message()), (codes::PLUGIN_TRAP, "it crashed: it did not catch an exception"));
+    assert!(
+        failure(&sink(&opening_with("", TAG, CATCH)).await)
+            .await
+            .is_none()
+    );
+    let error = failure(&sink(&opening_with("", TAG, "(throw $failure (i32.const 1))")).await)
+        .await
+        .unwrap();
+    assert_eq!(
+        (error.code(), error.message()),
+        (
+            codes::PLUGIN_TRAP,
+            "it crashed: it did not catch an exception"
+        )
+    );
 }
 
 #[tokio::test]
@@ -47,14 +73,20 @@ async fn collected_objects_without_end_meet_the_memory_limit() {
     let plugin = sink(&opening_with("", OBJECTS, "(call $keep (i64.const -1))")).await;
     for _ in 0..2 {
         let error = failure(&plugin).await.unwrap();
-        assert!(error.code() == codes::PLUGIN_MEMORY && error.message().contains("its 16 MiB"), "{error}");
+        assert!(
+            error.code() == codes::PLUGIN_MEMORY && error.message().contains("its 16 MiB"),
+            "{error}"
+        );
     }
     assert_eq!(plugin.describe_again().await.unwrap()[0].name, "tiny");
 }
 
 #[tokio::test]
 async fn collected_objects_and_linear_memory_share_the_limit() {
-    let (keep, grow) = ("(call $keep (i64.const 3000))", "(drop (memory.grow (i32.const 192)))");
+    let (keep, grow) = (
+        "(call $keep (i64.const 3000))",
+        "(drop (memory.grow (i32.const 192)))",
+    );
     let huge = "(drop (array.new_default $bytes (i32.const 0x7000_0000)))";
     for (code, fits) in [
         (keep, true),
@@ -65,7 +97,11 @@ async fn collected_objects_and_linear_memory_share_the_limit() {
         (huge, false),
     ] {
         let error = failure(&sink(&opening_with("", OBJECTS, code)).await).await;
-        assert_eq!(error.as_ref().map(PluginError::code), (!fits).then_some(codes::PLUGIN_MEMORY), "{code}: {error:?}");
+        assert_eq!(
+            error.as_ref().map(PluginError::code),
+            (!fits).then_some(codes::PLUGIN_MEMORY),
+            "{code}: {error:?}"
+        );
     }
 }
 
@@ -81,9 +117,27 @@ async fn each_compiler_has_its_own_cache_entries_and_the_quick_one_passes_except
         (&catching, Compiler::Quick, 3),
         (&catching, Compiler::Optimizing, 3),
     ] {
-        let options = EngineOptions { cache: Some(cache.clone()), compiler, ..EngineOptions::default() };
-        assert!(failure(&load_with(options, bytes).await.unwrap().into_sink().unwrap()).await.is_none());
-        assert_eq!(std::fs::read_dir(&cache).unwrap().count(), entries, "{compiler:?}");
+        let options = EngineOptions {
+            cache: Some(cache.clone()),
+            compiler,
+            ..EngineOptions::default()
+        };
+        assert!(
+            failure(
+                &load_with(options, bytes)
+                    .await
+                    .unwrap()
+                    .into_sink()
+                    .unwrap()
+            )
+            .await
+            .is_none()
+        );
+        assert_eq!(
+            std::fs::read_dir(&cache).unwrap().count(),
+            entries,
+            "{compiler:?}"
+        );
     }
 }
 
@@ -96,12 +150,23 @@ async fn a_plugin_for_wasi_0_3_is_told_so() {
         component(r#"(import "wasi:clocks/monotonic-clock@0.3.0" (instance))"#),
         component("(core func (canon waitable-set.new))"),
         component("(type (func async))"),
-        module(&[(";; IMPORTS", r#"(import "wasi:random/random@0.3.0-rc-2026-03-15" "get-random-u64" (func (result i64)))"#)]),
-        module(&[("weir:sink/sink@0.2.0#open", "[async-lift]weir:sink/sink@0.2.0#open")]),
+        module(&[(
+            ";; IMPORTS",
+            r#"(import "wasi:random/random@0.3.0-rc-2026-03-15" "get-random-u64" (func (result i64)))"#,
+        )]),
+        module(&[(
+            "weir:sink/sink@0.2.0#open",
+            "[async-lift]weir:sink/sink@0.2.0#open",
+        )]),
     ] {
         let error = load(&bytes).await.unwrap_err();
-        assert!(error.code() == codes::PLUGIN_ASYNC && error.to_string().contains("WASI 0.3"), "{error}");
+        assert!(
+            error.code() == codes::PLUGIN_ASYNC && error.to_string().contains("WASI 0.3"),
+            "{error}"
+        );
     }
-    let error = load(&component("(core module (memory 1 1 shared))")).await.unwrap_err();
+    let error = load(&component("(core module (memory 1 1 shared))"))
+        .await
+        .unwrap_err();
     assert_eq!(error.code(), codes::PLUGIN_COMPILE, "{error}");
 }

@@ -11,11 +11,17 @@ use weir_records::step::Passed;
 use weir_records::{Column, Format, Input, codes};
 
 const UNRULY: &str = "test-guests/unruly-step.wasm";
-const LINES: Input = Input { format: Format::Lines, columns: Vec::new() };
+const LINES: Input = Input {
+    format: Format::Lines,
+    columns: Vec::new(),
+};
 
 async fn unruly() -> StepPlugin {
     static PLUGIN: tokio::sync::OnceCell<StepPlugin> = tokio::sync::OnceCell::const_new();
-    PLUGIN.get_or_init(|| async { engine().await.load_step(&component(UNRULY)).await.unwrap() }).await.clone()
+    PLUGIN
+        .get_or_init(|| async { engine().await.load_step(&component(UNRULY)).await.unwrap() })
+        .await
+        .clone()
 }
 
 fn setup(config: Value) -> StepSetup {
@@ -29,8 +35,17 @@ fn setup(config: Value) -> StepSetup {
 }
 
 async fn apply(config: Value, records: &[Option<&str>]) -> Result<Passed, SourceError> {
-    let records: Column = records.iter().map(|record| record.map(str::as_bytes)).collect();
-    unruly().await.step(setup(config)).open(&LINES).await?.apply(&records).await
+    let records: Column = records
+        .iter()
+        .map(|record| record.map(str::as_bytes))
+        .collect();
+    unruly()
+        .await
+        .step(setup(config))
+        .open(&LINES)
+        .await?
+        .apply(&records)
+        .await
 }
 
 #[tokio::test]
@@ -38,7 +53,12 @@ async fn null_and_empty_records_line_feeds_and_the_longest_record_pass() {
     let longest = "x".repeat(MAX_RECORD_BYTES);
     let records = [None, Some(""), Some("a\nb"), None, Some(longest.as_str())];
     let passed = apply(json!({}), &records).await.unwrap();
-    assert!(passed.values.values().eq(records.map(|record| record.map(str::as_bytes))));
+    assert!(
+        passed
+            .values
+            .values()
+            .eq(records.map(|record| record.map(str::as_bytes)))
+    );
     assert_eq!(passed.origins, [0, 1, 2, 3, 4]);
 }
 
@@ -46,10 +66,19 @@ async fn null_and_empty_records_line_feeds_and_the_longest_record_pass() {
 async fn a_step_is_not_a_sink_and_a_sink_is_not_a_step() {
     let engine = engine().await;
     let error = engine.load(&component(UNRULY)).await.unwrap_err();
-    assert!(error.to_string().contains("a step plugin, not a sink"), "{error}");
+    assert!(
+        error.to_string().contains("a step plugin, not a sink"),
+        "{error}"
+    );
     // Its `describe` would trap, so the engine refuses it before it runs.
-    let error = engine.load_step(&component("test-guests/describe-trap.wasm")).await.unwrap_err();
-    assert!(error.to_string().contains("a sink plugin, not a step"), "{error}");
+    let error = engine
+        .load_step(&component("test-guests/describe-trap.wasm"))
+        .await
+        .unwrap_err();
+    assert!(
+        error.to_string().contains("a sink plugin, not a step"),
+        "{error}"
+    );
 }
 
 #[tokio::test]
@@ -57,30 +86,87 @@ async fn a_malformed_answer_is_refused() {
     let (answer, rejection) = (codes::PLUGIN_ANSWER, codes::PLUGIN_REJECTION);
     for (given, code, words) in [
         (json!({ "bytes": "ab" }), answer, "`ends`"),
-        (json!({ "bytes": "ab", "ends": [3], "origins": [0] }), answer, "`ends`"),
-        (json!({ "bytes": "ab", "ends": [3, 2], "origins": [0, 1] }), answer, "`ends`"),
-        (json!({ "bytes": "ab", "ends": [2], "origins": [0], "absent": [0] }), answer, "`absent` names"),
-        (json!({ "ends": [0], "origins": [0], "absent": [1] }), answer, "`absent` names"),
-        (json!({ "ends": [0], "origins": [0], "absent": [0, 0] }), answer, "`absent` must rise"),
-        (json!({ "ends": [0, 0], "origins": [0] }), answer, "1 origins for 2"),
-        (json!({ "ends": [0, 0], "origins": [1, 0] }), answer, "`origins` must never fall"),
-        (json!({ "ends": [0], "origins": [2] }), answer, "record 2 of a batch of 2"),
-        (json!({ "bytes": "a\n", "ends": [2], "origins": [0] }), answer, "line feed"),
-        (json!({ "rejected": [2] }), rejection, "record 2 of a batch of 2"),
+        (
+            json!({ "bytes": "ab", "ends": [3], "origins": [0] }),
+            answer,
+            "`ends`",
+        ),
+        (
+            json!({ "bytes": "ab", "ends": [3, 2], "origins": [0, 1] }),
+            answer,
+            "`ends`",
+        ),
+        (
+            json!({ "bytes": "ab", "ends": [2], "origins": [0], "absent": [0] }),
+            answer,
+            "`absent` names",
+        ),
+        (
+            json!({ "ends": [0], "origins": [0], "absent": [1] }),
+            answer,
+            "`absent` names",
+        ),
+        (
+            json!({ "ends": [0], "origins": [0], "absent": [0, 0] }),
+            answer,
+            "`absent` must rise",
+        ),
+        (
+            json!({ "ends": [0, 0], "origins": [0] }),
+            answer,
+            "1 origins for 2",
+        ),
+        (
+            json!({ "ends": [0, 0], "origins": [1, 0] }),
+            answer,
+            "`origins` must never fall",
+        ),
+        (
+            json!({ "ends": [0], "origins": [2] }),
+            answer,
+            "record 2 of a batch of 2",
+        ),
+        (
+            json!({ "bytes": "a\n", "ends": [2], "origins": [0] }),
+            answer,
+            "line feed",
+        ),
+        (
+            json!({ "rejected": [2] }),
+            rejection,
+            "record 2 of a batch of 2",
+        ),
         (json!({ "rejected": [1, 0] }), rejection, "must rise"),
         (json!({ "rejected": [1, 1] }), rejection, "twice"),
-        (json!({ "ends": [0], "origins": [1], "rejected": [1] }), rejection, "also returned output"),
+        (
+            json!({ "ends": [0], "origins": [1], "rejected": [1] }),
+            rejection,
+            "also returned output",
+        ),
     ] {
-        let error = apply(json!({ "answer": given }), &[Some("a"), Some("b\n")]).await.unwrap_err();
-        assert!(error.code == code && !error.retry && error.message.contains(words), "{given}: {error:?}");
+        let error = apply(json!({ "answer": given }), &[Some("a"), Some("b\n")])
+            .await
+            .unwrap_err();
+        assert!(
+            error.code == code && !error.retry && error.message.contains(words),
+            "{given}: {error:?}"
+        );
     }
 }
 
 #[tokio::test]
 async fn a_reason_is_cleaned_and_cut() {
-    let passed = apply(json!({ "answer": { "rejected": [0], "reason": "\u{1b}[31m".repeat(1000) } }), &[Some("a")]).await.unwrap();
+    let passed = apply(
+        json!({ "answer": { "rejected": [0], "reason": "\u{1b}[31m".repeat(1000) } }),
+        &[Some("a")],
+    )
+    .await
+    .unwrap();
     let reason = &passed.rejected[0].reason;
-    assert!(reason.len() <= MAX_REASON_BYTES && reason.starts_with("\u{fffd}[31m"), "{reason}");
+    assert!(
+        reason.len() <= MAX_REASON_BYTES && reason.starts_with("\u{fffd}[31m"),
+        "{reason}"
+    );
 }
 
 #[tokio::test]
@@ -88,13 +174,33 @@ async fn each_failure_has_its_code() {
     for (breach, code, retry, words) in [
         ("traps", codes::PLUGIN_TRAP, true, "apply: it crashed"),
         ("hoards", codes::PLUGIN_MEMORY, false, "of the step"),
-        ("refuses", codes::PLUGIN_REFUSED, false, "apply: as the config says"),
-        ("says-csv", codes::PLUGIN_ANSWER, false, "without column names"),
+        (
+            "refuses",
+            codes::PLUGIN_REFUSED,
+            false,
+            "apply: as the config says",
+        ),
+        (
+            "says-csv",
+            codes::PLUGIN_ANSWER,
+            false,
+            "without column names",
+        ),
         ("says-one-column", codes::PLUGIN_ANSWER, false, "is not CSV"),
-        ("says-huge-header", codes::PLUGIN_ANSWER, false, "more than 1048576 bytes"),
+        (
+            "says-huge-header",
+            codes::PLUGIN_ANSWER,
+            false,
+            "more than 1048576 bytes",
+        ),
     ] {
-        let error = apply(json!({ "breach": breach }), &[Some("a")]).await.unwrap_err();
-        assert!(error.code == code && error.retry == retry && error.message.contains(words), "{breach}: {error:?}");
+        let error = apply(json!({ "breach": breach }), &[Some("a")])
+            .await
+            .unwrap_err();
+        assert!(
+            error.code == code && error.retry == retry && error.message.contains(words),
+            "{breach}: {error:?}"
+        );
     }
 }
 
@@ -104,13 +210,22 @@ async fn an_endless_loop_ends_its_instance() {
     setup.limits.call = Duration::from_secs(2);
     let mut step = unruly().await.open(&setup, &LINES).await.unwrap();
     for code in [codes::PLUGIN_TIMEOUT, codes::PLUGIN_DEAD] {
-        assert_eq!(step.call(&Column::default()).await.unwrap_err().code(), code);
+        assert_eq!(
+            step.call(&Column::default()).await.unwrap_err().code(),
+            code
+        );
     }
 }
 
 #[tokio::test]
 async fn clocks_stand_still_and_every_instance_draws_the_same_numbers() {
-    let output = async |breach| apply(json!({ "breach": breach }), &[Some("a")]).await.unwrap().values.bytes;
+    let output = async |breach| {
+        apply(json!({ "breach": breach }), &[Some("a")])
+            .await
+            .unwrap()
+            .values
+            .bytes
+    };
     assert_eq!(output("reads-clocks").await, "Ok(0ns) 0ns");
     assert_eq!(output("draws").await, output("draws").await);
 }
@@ -124,7 +239,15 @@ async fn a_span_is_fitted_to_the_config() {
         (("/span", 1, 2), Some(0..0)),
         (("/missing", 0, 1), None),
     ] {
-        let failed = unruly().await.check(&setup(json!({ "map": "aüb", "span": span })), &LINES).await.unwrap_err();
-        assert_eq!((failed.error.code(), failed.span.map(|span| span.range)), (codes::PLUGIN_REFUSED, range), "{span:?}");
+        let failed = unruly()
+            .await
+            .check(&setup(json!({ "map": "aüb", "span": span })), &LINES)
+            .await
+            .unwrap_err();
+        assert_eq!(
+            (failed.error.code(), failed.span.map(|span| span.range)),
+            (codes::PLUGIN_REFUSED, range),
+            "{span:?}"
+        );
     }
 }

@@ -8,7 +8,9 @@ use tokio::sync::OnceCell;
 use weir_engine::{Engine, EngineOptions, Folder, Grants, Plugin};
 use weir_ledger::{Claim, Rights};
 use weir_protocol::{AbortPermit, CommitPermit, Lane, LedgerId, SinkId, SplitId, Transaction};
-use weir_records::{Batch, CommitFailure, CommitProblem, Format, Framing, Input, OpenRequest, PluginError};
+use weir_records::{
+    Batch, CommitFailure, CommitProblem, Format, Framing, Input, OpenRequest, PluginError,
+};
 
 /// The file of a built component, such as `test-guests/unruly.wasm`.
 pub(crate) fn component(path: &str) -> PathBuf {
@@ -19,12 +21,28 @@ pub(crate) fn component(path: &str) -> PathBuf {
 pub(crate) async fn engine() -> Engine {
     static ENGINE: OnceCell<Engine> = OnceCell::const_new();
     let folder = |variable| std::env::var_os(variable).map(PathBuf::from);
-    let cache = folder("XDG_CACHE_HOME").or_else(|| Some(folder("HOME")?.join(".cache"))).unwrap().join("weir/compiled");
-    ENGINE.get_or_init(|| async { Engine::new(EngineOptions { cache: Some(cache), ..EngineOptions::default() }).unwrap() }).await.clone()
+    let cache = folder("XDG_CACHE_HOME")
+        .or_else(|| Some(folder("HOME")?.join(".cache")))
+        .unwrap()
+        .join("weir/compiled");
+    ENGINE
+        .get_or_init(|| async {
+            Engine::new(EngineOptions {
+                cache: Some(cache),
+                ..EngineOptions::default()
+            })
+            .unwrap()
+        })
+        .await
+        .clone()
 }
 
 pub(crate) async fn plugin(path: &str) -> Plugin {
-    engine().await.load(&component(path)).await.unwrap_or_else(|error| panic!("{error}"))
+    engine()
+        .await
+        .load(&component(path))
+        .await
+        .unwrap_or_else(|error| panic!("{error}"))
 }
 
 pub(crate) fn request(config: serde_json::Value) -> OpenRequest {
@@ -33,7 +51,10 @@ pub(crate) fn request(config: serde_json::Value) -> OpenRequest {
         sink: sink(),
         lane: Lane(0),
         lanes: 1,
-        input: Input { format: Format::Lines, columns: Vec::new() },
+        input: Input {
+            format: Format::Lines,
+            columns: Vec::new(),
+        },
         arrival: Default::default(),
         config_json: config.to_string(),
     }
@@ -46,13 +67,31 @@ pub(crate) fn sink() -> SinkId {
 /// A folder granted as `/out`.
 pub(crate) fn folder() -> (TempDir, Grants) {
     let folder = tempfile::tempdir().unwrap();
-    let granted = Folder { guest: "/out".to_owned(), host: folder.path().to_owned(), write: true };
-    (folder, Grants { folders: vec![granted], ..Grants::default() })
+    let granted = Folder {
+        guest: "/out".to_owned(),
+        host: folder.path().to_owned(),
+        write: true,
+    };
+    (
+        folder,
+        Grants {
+            folders: vec![granted],
+            ..Grants::default()
+        },
+    )
 }
 
 fn claim(epoch: u64) -> Claim {
-    let mut rights = Rights::new(LedgerId::from_random([7; 8]), "orders".parse().unwrap(), Rights::manifest(1, &[sink()], "f")).unwrap();
-    (0..epoch).flat_map(|_| rights.claim(&sink()).unwrap()).last().unwrap()
+    let mut rights = Rights::new(
+        LedgerId::from_random([7; 8]),
+        "orders".parse().unwrap(),
+        Rights::manifest(1, &[sink()], "f"),
+    )
+    .unwrap();
+    (0..epoch)
+        .flat_map(|_| rights.claim(&sink()).unwrap())
+        .last()
+        .unwrap()
 }
 
 /// The transaction of one epoch.
@@ -70,12 +109,25 @@ pub(crate) fn lines(first: u64, lines: &[&str]) -> Batch {
     });
     let ends = ends.collect();
     let split = SplitId::try_from("orders.txt".to_owned()).unwrap();
-    Batch::new(split, first, u32::try_from(lines.len()).unwrap(), Framing::LineFeed, Bytes::from(text), Some(ends))
+    Batch::new(
+        split,
+        first,
+        u32::try_from(lines.len()).unwrap(),
+        Framing::LineFeed,
+        Bytes::from(text),
+        Some(ends),
+    )
 }
 
 /// The right to commit, as a ledger gives it once a decision is durable.
-pub(crate) fn commit_permit(transaction: &Transaction, format: &str, handle: Vec<u8>) -> CommitPermit {
-    claim(transaction.epoch.0).to_commit(format, &handle).unwrap()
+pub(crate) fn commit_permit(
+    transaction: &Transaction,
+    format: &str,
+    handle: Vec<u8>,
+) -> CommitPermit {
+    claim(transaction.epoch.0)
+        .to_commit(format, &handle)
+        .unwrap()
 }
 
 /// The plugin's error behind a commit that failed.
@@ -115,8 +167,12 @@ impl Captured {
             }
         }
         let buffer = std::sync::Arc::new(std::sync::Mutex::new(Vec::new()));
-        let subscriber = tracing_subscriber::fmt().with_ansi(false).with_writer(Sink(buffer.clone())).finish();
-        tracing::subscriber::set_global_default(subscriber).expect("one test of a binary captures its log");
+        let subscriber = tracing_subscriber::fmt()
+            .with_ansi(false)
+            .with_writer(Sink(buffer.clone()))
+            .finish();
+        tracing::subscriber::set_global_default(subscriber)
+            .expect("one test of a binary captures its log");
         Self(buffer)
     }
 

@@ -21,15 +21,20 @@ const ROWS_PER_STATEMENT: usize = 5_000;
 macro_rules! insert {
     ($rows:literal) => {
         concat!(
-            "INSERT INTO dead_letter SELECT $2, value ->> 0, value ->> 1, $3, $4, CAST(value ->> 2 AS INTEGER), value ->> 3, 'open' FROM ",
+            "INSERT INTO dead_letter SELECT $2, value ->> 0, value ->> 1, $3, $4, CAST(value ->> \
+             2 AS INTEGER), value ->> 3, 'open' FROM ",
             $rows,
             " WHERE TRUE ON CONFLICT (pipeline, letter, sink) DO UPDATE
-             SET epoch = excluded.epoch, behind_steps = excluded.behind_steps, reason = excluded.reason, state = excluded.state
+             SET epoch = excluded.epoch, behind_steps = excluded.behind_steps, reason = \
+             excluded.reason, state = excluded.state
              WHERE dead_letter.epoch < excluded.epoch AND excluded.is_repeat = 0"
         )
     };
 }
-const INSERT: OverLabels = OverLabels { sqlite: insert!("json_each($1)"), postgres: insert!("json_array_elements($1::json)") };
+const INSERT: OverLabels = OverLabels {
+    sqlite: insert!("json_each($1)"),
+    postgres: insert!("json_array_elements($1::json)"),
+};
 
 #[async_trait]
 impl<D: Database> Letters for D {
@@ -45,7 +50,12 @@ impl<D: Database> Letters for D {
         session.end_with(counts).await
     }
 
-    async fn list_letters(&self, pipeline: &PipelineId, epoch: Epoch, refused: &[Refused]) -> Result<(), LedgerError> {
+    async fn list_letters(
+        &self,
+        pipeline: &PipelineId,
+        epoch: Epoch,
+        refused: &[Refused],
+    ) -> Result<(), LedgerError> {
         let mut session = self.begin(Work::Resolve(pipeline)).await?;
         let listed = list(session.conn(), pipeline, epoch, refused).await;
         session.finish(listed, Step::WriteNotes).await
@@ -61,13 +71,19 @@ impl<D: Database> Letters for D {
 }
 
 /// Runs in the write of a decision.
-pub(crate) async fn follow_decision(sql: &mut impl Sql, decision: &Decision) -> Result<(), LedgerError> {
+pub(crate) async fn follow_decision(
+    sql: &mut impl Sql,
+    decision: &Decision,
+) -> Result<(), LedgerError> {
     if let Some(to) = decision.rewound_to {
         return rewind(sql, &decision.pipeline, to).await;
     }
     let mut refused = Vec::new();
     for handle in decision.prepared() {
-        let is_behind_steps = handle.slices.iter().any(|slice| slice.to.0.starts_with(Position::STEPS_PREFIX));
+        let is_behind_steps = handle
+            .slices
+            .iter()
+            .any(|slice| slice.to.0.starts_with(Position::STEPS_PREFIX));
         for letter in &handle.dead_letters {
             refused.extend(letter.refusals.iter().map(|refusal| Refused {
                 split: letter.split.clone(),
@@ -82,8 +98,16 @@ pub(crate) async fn follow_decision(sql: &mut impl Sql, decision: &Decision) -> 
 }
 
 /// A Flink job writes letters without the ledger.
-pub(crate) async fn note_move(sql: &mut impl Sql, pipeline: &PipelineId) -> Result<(), LedgerError> {
-    sql.run("INSERT INTO unlisted_letters VALUES ($1, 0) ON CONFLICT DO NOTHING", &[pipeline.into()]).await.map(drop)
+pub(crate) async fn note_move(
+    sql: &mut impl Sql,
+    pipeline: &PipelineId,
+) -> Result<(), LedgerError> {
+    sql.run(
+        "INSERT INTO unlisted_letters VALUES ($1, 0) ON CONFLICT DO NOTHING",
+        &[pipeline.into()],
+    )
+    .await
+    .map(drop)
 }
 
 /// Notes a letter as replayed, or as discarded. False if it has such a note already.
@@ -94,29 +118,64 @@ pub(crate) async fn close(
     (letter, name): (&str, &str),
     hash: &str,
 ) -> Result<bool, LedgerError> {
-    let [pipeline, sink, letter, name, hash] = [pipeline.as_str(), sink.as_str(), letter, name, hash].map(Value::Text);
-    if sql.run("INSERT INTO replay_letter VALUES ($1, $2, $3, $4) ON CONFLICT DO NOTHING", &[pipeline, sink, letter, hash]).await? == 0 {
+    let [pipeline, sink, letter, name, hash] =
+        [pipeline.as_str(), sink.as_str(), letter, name, hash].map(Value::Text);
+    if sql
+        .run(
+            "INSERT INTO replay_letter VALUES ($1, $2, $3, $4) ON CONFLICT DO NOTHING",
+            &[pipeline, sink, letter, hash],
+        )
+        .await?
+        == 0
+    {
         return Ok(false);
     }
-    let update = "UPDATE dead_letter SET state = 'closed', reason = '' WHERE pipeline = $1 AND letter = $2 AND sink IN ($3, '')";
+    let update = "UPDATE dead_letter SET state = 'closed', reason = '' WHERE pipeline = $1 AND \
+                  letter = $2 AND sink IN ($3, '')";
     sql.run(update, &[pipeline, name, sink]).await.map(|_| true)
 }
 
 /// A reader may find a ledger that has no such list yet.
-pub(crate) async fn count_open(sql: &mut impl Sql) -> Result<BTreeMap<PipelineId, u64>, LedgerError> {
-    if sql.row("SELECT 1 FROM _sqlx_migrations WHERE description = 'letters'", &[]).await?.is_none() {
+pub(crate) async fn count_open(
+    sql: &mut impl Sql,
+) -> Result<BTreeMap<PipelineId, u64>, LedgerError> {
+    if sql
+        .row(
+            "SELECT 1 FROM _sqlx_migrations WHERE description = 'letters'",
+            &[],
+        )
+        .await?
+        .is_none()
+    {
         return Ok(BTreeMap::new());
     }
-    let count = "SELECT pipeline, count(DISTINCT letter) AS letters FROM dead_letter WHERE state = 'open' GROUP BY pipeline";
-    sql.rows(count, &[]).await?.iter().map(|row| Ok((row.text("pipeline")?.to_owned().try_into()?, row.unsigned("letters")?))).collect()
+    let count = "SELECT pipeline, count(DISTINCT letter) AS letters FROM dead_letter WHERE state \
+                 = 'open' GROUP BY pipeline";
+    sql.rows(count, &[])
+        .await?
+        .iter()
+        .map(|row| {
+            Ok((
+                row.text("pipeline")?.to_owned().try_into()?,
+                row.unsigned("letters")?,
+            ))
+        })
+        .collect()
 }
 
-/// The letters of a queue belong to its pipeline. That has read their records in its newest epoch at the latest.
-async fn list<S: Sql>(sql: &mut S, pipeline: &PipelineId, epoch: Epoch, refused: &[Refused]) -> Result<(), LedgerError> {
+/// The letters of a queue belong to its pipeline. That has read their records in its newest epoch
+/// at the latest.
+async fn list<S: Sql>(
+    sql: &mut S,
+    pipeline: &PipelineId,
+    epoch: Epoch,
+    refused: &[Refused],
+) -> Result<(), LedgerError> {
     if refused.is_empty() {
         return Ok(());
     }
-    let find = "SELECT pipeline, head_epoch FROM pipeline WHERE pipeline = (SELECT pipeline FROM replay_queue WHERE queue = $1)";
+    let find = "SELECT pipeline, head_epoch FROM pipeline WHERE pipeline = (SELECT pipeline FROM \
+                replay_queue WHERE queue = $1)";
     let owner = sql.row(find, &[pipeline.into()]).await?;
     let (pipeline, epoch) = match &owner {
         Some(owner) => (owner.text("pipeline")?, owner.signed("head_epoch")?),
@@ -125,19 +184,31 @@ async fn list<S: Sql>(sql: &mut S, pipeline: &PipelineId, epoch: Epoch, refused:
     for some in refused.chunks(ROWS_PER_STATEMENT) {
         let row = |one: &Refused| {
             let sink = one.sink.as_ref().map_or("", SinkId::as_str);
-            json!([name(one.split.as_str(), one.record), sink, u8::from(one.is_behind_steps), short_reason(&one.reason)])
+            json!([
+                name(one.split.as_str(), one.record),
+                sink,
+                u8::from(one.is_behind_steps),
+                short_reason(&one.reason)
+            ])
         };
         let rows = serde_json::Value::from_iter(some.iter().map(row)).to_string();
-        let values = [Value::Text(&rows), Value::Text(pipeline), Value::Number(epoch), Value::Number(owner.is_some().into())];
+        let values = [
+            Value::Text(&rows),
+            Value::Text(pipeline),
+            Value::Number(epoch),
+            Value::Number(owner.is_some().into()),
+        ];
         sql.run(S::dialect(INSERT), &values).await?;
     }
     Ok(())
 }
 
 async fn rewind(sql: &mut impl Sql, pipeline: &PipelineId, to: Epoch) -> Result<(), LedgerError> {
-    let mark = "UPDATE dead_letter SET state = CASE WHEN is_repeat = 1 AND $2 > 0 THEN 'maybe-rewound' ELSE 'rewound' END
+    let mark = "UPDATE dead_letter SET state = CASE WHEN is_repeat = 1 AND $2 > 0 THEN \
+                'maybe-rewound' ELSE 'rewound' END
         WHERE pipeline = $1 AND epoch > $2 AND state IN ('open', 'maybe-rewound')";
-    sql.run(mark, &[pipeline.into(), Value::Number(signed(to.0)?)]).await?;
+    sql.run(mark, &[pipeline.into(), Value::Number(signed(to.0)?)])
+        .await?;
     let older = match to {
         Epoch::GENESIS => "DELETE FROM unlisted_letters WHERE pipeline = $1",
         _ => "UPDATE unlisted_letters SET was_rewound = 1 WHERE pipeline = $1",
@@ -147,28 +218,72 @@ async fn rewind(sql: &mut impl Sql, pipeline: &PipelineId, to: Epoch) -> Result<
 
 async fn book(sql: &mut impl Sql, pipeline: &PipelineId) -> Result<Book, LedgerError> {
     let mut book = Book::default();
-    for row in sql.rows("SELECT * FROM dead_letter WHERE pipeline = $1", &[pipeline.into()]).await? {
+    for row in sql
+        .rows(
+            "SELECT * FROM dead_letter WHERE pipeline = $1",
+            &[pipeline.into()],
+        )
+        .await?
+    {
         let state = match row.text("state")? {
             "open" => State::Open,
             "closed" => State::Closed,
             "rewound" => State::Rewound,
             "maybe-rewound" => State::MaybeRewound,
-            other => return Err(LedgerError::corrupt(format!("a dead letter has the state {other:?}"))),
+            other => {
+                return Err(LedgerError::corrupt(format!(
+                    "a dead letter has the state {other:?}"
+                )));
+            }
         };
-        let sink = Some(row.text("sink")?).filter(|sink| !sink.is_empty()).map(|sink| sink.to_owned().try_into()).transpose()?;
-        let (epoch, reason) = (Epoch(row.unsigned("epoch")?), row.text("reason")?.to_owned());
-        let listed = Listed { epoch, reason, is_behind_steps: row.signed("behind_steps")? != 0, state };
-        book.listed.insert((row.text("letter")?.to_owned(), sink), listed);
+        let sink = Some(row.text("sink")?)
+            .filter(|sink| !sink.is_empty())
+            .map(|sink| sink.to_owned().try_into())
+            .transpose()?;
+        let (epoch, reason) = (
+            Epoch(row.unsigned("epoch")?),
+            row.text("reason")?.to_owned(),
+        );
+        let listed = Listed {
+            epoch,
+            reason,
+            is_behind_steps: row.signed("behind_steps")? != 0,
+            state,
+        };
+        book.listed
+            .insert((row.text("letter")?.to_owned(), sink), listed);
     }
-    for row in sql.rows("SELECT * FROM replay_letter WHERE pipeline = $1", &[pipeline.into()]).await? {
+    for row in sql
+        .rows(
+            "SELECT * FROM replay_letter WHERE pipeline = $1",
+            &[pipeline.into()],
+        )
+        .await?
+    {
         let closed = match row.text("hash")? {
             DISCARDED => Closed::Discarded,
             hash => Closed::Replayed(hash.to_owned().try_into()?),
         };
-        book.closed.insert((row.text("letter")?.to_owned(), row.text("sink")?.to_owned().try_into()?), closed);
+        book.closed.insert(
+            (
+                row.text("letter")?.to_owned(),
+                row.text("sink")?.to_owned().try_into()?,
+            ),
+            closed,
+        );
     }
-    if let Some(row) = sql.row("SELECT was_rewound FROM unlisted_letters WHERE pipeline = $1", &[pipeline.into()]).await? {
-        book.unlisted = if row.signed("was_rewound")? == 0 { Unlisted::Possible } else { Unlisted::MaybeRewound };
+    if let Some(row) = sql
+        .row(
+            "SELECT was_rewound FROM unlisted_letters WHERE pipeline = $1",
+            &[pipeline.into()],
+        )
+        .await?
+    {
+        book.unlisted = if row.signed("was_rewound")? == 0 {
+            Unlisted::Possible
+        } else {
+            Unlisted::MaybeRewound
+        };
     }
     Ok(book)
 }

@@ -1,4 +1,5 @@
-//! Writes a ledger as a script for `psql`. This needs no `pg_dump`, which must be as new as the server.
+//! Writes a ledger as a script for `psql`. This needs no `pg_dump`, which must be as new as the
+//! server.
 
 use std::io::{self, Write};
 use std::path::Path;
@@ -15,8 +16,10 @@ use crate::sql::{Columns, Sql};
 use crate::{BackupError, LedgerReader as _};
 
 /// The table in which sqlx 0.9 notes the migrations.
-const MIGRATIONS_TABLE: &str = "CREATE TABLE _sqlx_migrations (version BIGINT PRIMARY KEY, description TEXT NOT NULL, \
-    installed_on TIMESTAMPTZ NOT NULL DEFAULT now(), success BOOLEAN NOT NULL, checksum BYTEA NOT NULL, execution_time BIGINT NOT NULL);";
+const MIGRATIONS_TABLE: &str = "CREATE TABLE _sqlx_migrations (version BIGINT PRIMARY KEY, \
+                                description TEXT NOT NULL, installed_on TIMESTAMPTZ NOT NULL \
+                                DEFAULT now(), success BOOLEAN NOT NULL, checksum BYTEA NOT NULL, \
+                                execution_time BIGINT NOT NULL);";
 /// Each table comes after those that it refers to. No host holds the lease of a copy.
 const TABLES: [&str; 19] = [
     "_sqlx_migrations",
@@ -39,26 +42,55 @@ const TABLES: [&str; 19] = [
     "unlisted_letters",
     "finished_split",
 ];
-const SEQUENCES: &str = "SELECT setval(pg_get_serial_sequence('replacement', 'number'), max(number)) FROM replacement;";
+const SEQUENCES: &str =
+    "SELECT setval(pg_get_serial_sequence('replacement', 'number'), max(number)) FROM replacement;";
 
 impl PostgresReader {
-    /// Writes one snapshot of the ledger, and returns the facts in it. The script restores all of it or
-    /// nothing, and fails if the schema has a ledger. `path` names `out` in errors.
-    pub async fn dump(&self, path: &Path, out: &mut (impl Write + Send)) -> Result<Vec<PipelineFacts>, BackupError> {
-        let failed = |error: io::Error| BackupError::Copy { path: path.to_owned(), message: error.to_string() };
+    /// Writes one snapshot of the ledger, and returns the facts in it. The script restores all of
+    /// it or nothing, and fails if the schema has a ledger. `path` names `out` in errors.
+    pub async fn dump(
+        &self,
+        path: &Path,
+        out: &mut (impl Write + Send),
+    ) -> Result<Vec<PipelineFacts>, BackupError> {
+        let failed = |error: io::Error| BackupError::Copy {
+            path: path.to_owned(),
+            message: error.to_string(),
+        };
         let (url, mut session) = (self.slot.url(), self.slot.begin_reading().await?);
         let line = session.conn();
-        // The server would otherwise write times in a style that the restoring one may read differently.
+        // The server would otherwise write times in a style that the restoring one may read
+        // differently.
         line.execute("SET LOCAL DateStyle = ISO").await?;
-        let newest = line.row("SELECT max(version) AS version FROM _sqlx_migrations", &[]).await?;
+        let newest = line
+            .row("SELECT max(version) AS version FROM _sqlx_migrations", &[])
+            .await?;
         let version = newest.map_or(Ok(0), |row| row.signed("version"))?;
-        let present = line.rows("SELECT tablename::text AS name FROM pg_tables WHERE schemaname = current_schema()", &[]).await?;
-        out.write_all(head(url.schema(), version).as_bytes()).map_err(failed)?;
-        for table in TABLES.into_iter().filter(|table| present.iter().any(|row| row.text("name").is_ok_and(|name| name == *table))) {
+        let present = line
+            .rows(
+                "SELECT tablename::text AS name FROM pg_tables WHERE schemaname = current_schema()",
+                &[],
+            )
+            .await?;
+        out.write_all(head(url.schema(), version).as_bytes())
+            .map_err(failed)?;
+        for table in TABLES.into_iter().filter(|table| {
+            present
+                .iter()
+                .any(|row| row.text("name").is_ok_and(|name| name == *table))
+        }) {
             writeln!(out, "COPY {table} FROM stdin;").map_err(failed)?;
             let copy = format!("COPY {table} TO STDOUT");
-            let mut rows = answered(url, ANSWER_TIMEOUT, timeout(ANSWER_TIMEOUT, line.conn().copy_out_raw(&copy)).await)?;
-            while let Some(row) = answered(url, ANSWER_TIMEOUT, timeout(ANSWER_TIMEOUT, rows.try_next()).await)? {
+            let mut rows = answered(
+                url,
+                ANSWER_TIMEOUT,
+                timeout(ANSWER_TIMEOUT, line.conn().copy_out_raw(&copy)).await,
+            )?;
+            while let Some(row) = answered(
+                url,
+                ANSWER_TIMEOUT,
+                timeout(ANSWER_TIMEOUT, rows.try_next()).await,
+            )? {
                 out.write_all(&row).map_err(failed)?;
             }
             writeln!(out, "\\.").map_err(failed)?;
@@ -75,11 +107,16 @@ impl PostgresReader {
 
 /// Creates the empty tables. A user may own the schema without the right to create one.
 fn head(schema: &str, version: i64) -> String {
-    let migrations: String = MIGRATIONS.iter().filter(|one| one.version <= version).map(|one| one.sql.as_str()).collect();
+    let migrations: String = MIGRATIONS
+        .iter()
+        .filter(|one| one.version <= version)
+        .map(|one| one.sql.as_str())
+        .collect();
     format!(
-        "-- A ledger of Weir. Restore it with: psql --file=FILE URL\n\\set ON_ERROR_STOP on\nSET client_encoding = 'UTF8';\nBEGIN;\n\
-         DO $$ BEGIN IF to_regnamespace('\"{schema}\"') IS NULL THEN CREATE SCHEMA \"{schema}\"; END IF; END $$;\n\
-         SET LOCAL search_path = \"{schema}\";\n{MIGRATIONS_TABLE}\n{migrations}"
+        "-- A ledger of Weir. Restore it with: psql --file=FILE URL\n\\set ON_ERROR_STOP on\nSET \
+         client_encoding = 'UTF8';\nBEGIN;\nDO $$ BEGIN IF to_regnamespace('\"{schema}\"') IS \
+         NULL THEN CREATE SCHEMA \"{schema}\"; END IF; END $$;\nSET LOCAL search_path = \
+         \"{schema}\";\n{MIGRATIONS_TABLE}\n{migrations}"
     )
 }
 
@@ -90,7 +127,15 @@ mod tests {
     #[test]
     fn every_table_but_the_lease_is_copied() {
         let script = head("weir", i64::MAX);
-        let created = script.split("CREATE TABLE ").skip(1).filter_map(|rest| rest.split(' ').next());
-        assert_eq!(created.filter(|table| *table != "lease").collect::<Vec<_>>(), TABLES);
+        let created = script
+            .split("CREATE TABLE ")
+            .skip(1)
+            .filter_map(|rest| rest.split(' ').next());
+        assert_eq!(
+            created
+                .filter(|table| *table != "lease")
+                .collect::<Vec<_>>(),
+            TABLES
+        );
     }
 }

@@ -21,7 +21,11 @@ const CREATION_LOCK: i32 = 0x5765_6972;
 
 /// The number of the newest migration.
 fn schema_version() -> i64 {
-    MIGRATIONS.iter().map(|migration| migration.version).max().unwrap_or_default()
+    MIGRATIONS
+        .iter()
+        .map(|migration| migration.version)
+        .max()
+        .unwrap_or_default()
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,7 +43,10 @@ pub(super) enum Contents {
 }
 
 /// Creates or migrates the ledger if needed. Returns its id, and whether it was created.
-pub(super) async fn prepare(url: &PostgresUrl, create: bool) -> Result<(LedgerId, bool), LedgerError> {
+pub(super) async fn prepare(
+    url: &PostgresUrl,
+    create: bool,
+) -> Result<(LedgerId, bool), LedgerError> {
     let mut connection = connect(url, Purpose::Decide).await?;
     connection.check_server(Purpose::Decide).await?;
     let created = match contents(&mut connection, url).await? {
@@ -52,22 +59,36 @@ pub(super) async fn prepare(url: &PostgresUrl, create: bool) -> Result<(LedgerId
 }
 
 /// Inspects a schema without changing it.
-pub(super) async fn contents(connection: &mut Connection, url: &PostgresUrl) -> Result<Contents, LedgerError> {
-    answered(url, ANSWER_TIMEOUT, timeout(ANSWER_TIMEOUT, look(connection.conn(), url.schema())).await)
+pub(super) async fn contents(
+    connection: &mut Connection,
+    url: &PostgresUrl,
+) -> Result<Contents, LedgerError> {
+    answered(
+        url,
+        ANSWER_TIMEOUT,
+        timeout(ANSWER_TIMEOUT, look(connection.conn(), url.schema())).await,
+    )
 }
 
 async fn look(conn: &mut PgConnection, schema: &str) -> Result<Contents, sqlx::Error> {
     let select = query(
-        "SELECT count(*) AS tables, count(*) FILTER (WHERE relname IN ('ledger', '_sqlx_migrations')) AS ours
-         FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE n.nspname = $1 AND c.relkind = 'r'",
+        "SELECT count(*) AS tables, count(*) FILTER (WHERE relname IN ('ledger', \
+         '_sqlx_migrations')) AS ours
+         FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE \
+         n.nspname = $1 AND c.relkind = 'r'",
     );
     let row = select.bind(schema).fetch_one(&mut *conn).await?;
-    match (row.try_get::<i64, _>("tables")?, row.try_get::<i64, _>("ours")?) {
+    match (
+        row.try_get::<i64, _>("tables")?,
+        row.try_get::<i64, _>("ours")?,
+    ) {
         (0, _) => return Ok(Contents::Nothing),
         (_, 2) => {}
         (_, _) => return Ok(Contents::Other),
     }
-    let newest: Option<i64> = query_scalar("SELECT max(version) FROM _sqlx_migrations").fetch_one(conn).await?;
+    let newest: Option<i64> = query_scalar("SELECT max(version) FROM _sqlx_migrations")
+        .fetch_one(conn)
+        .await?;
     Ok(match newest {
         Some(version) => match version.cmp(&schema_version()) {
             Ordering::Less => Contents::OlderLedger,
@@ -86,18 +107,27 @@ pub(super) fn refusal(url: &PostgresUrl, contents: Contents) -> LedgerError {
         Contents::Ledger => "it is a ledger".to_owned(),
         Contents::NewerLedger(version) => {
             format!(
-                "it has schema version {version}, and this program knows versions up to {}; use the newer program that wrote it",
+                "it has schema version {version}, and this program knows versions up to {}; use \
+                 the newer program that wrote it",
                 schema_version()
             )
         }
-        Contents::OlderLedger => "it was written by an older program; start it once with this one".to_owned(),
-        Contents::Other => format!("the schema {schema} holds tables that are not a ledger's; choose another schema with `?schema=`"),
+        Contents::OlderLedger => {
+            "it was written by an older program; start it once with this one".to_owned()
+        }
+        Contents::Other => format!(
+            "the schema {schema} holds tables that are not a ledger's; choose another schema with \
+             `?schema=`"
+        ),
     };
     cannot_open(url, message)
 }
 
 fn cannot_open(url: &PostgresUrl, message: String) -> LedgerError {
-    LedgerError::CannotOpen { url: url.to_string(), message }
+    LedgerError::CannotOpen {
+        url: url.to_string(),
+        message,
+    }
 }
 
 /// Why creation or migration failed.
@@ -117,20 +147,26 @@ impl From<sqlx::Error> for Failure {
 impl Failure {
     fn into_ledger_error(self, url: &PostgresUrl) -> LedgerError {
         match self {
-            Self::Sql(error) | Self::Migration(MigrateError::Execute(error) | MigrateError::ExecuteMigration(error, _)) => {
-                match explain(url, &error) {
-                    LedgerError::CannotOpen { url, message } if message.contains("permission denied for database") => {
-                        let message = format!(
-                            "{message}: this user may not create a schema in it; ask an administrator to create a schema that this user owns"
-                        );
-                        LedgerError::CannotOpen { url, message }
-                    }
-                    error => error,
+            Self::Sql(error)
+            | Self::Migration(
+                MigrateError::Execute(error) | MigrateError::ExecuteMigration(error, _),
+            ) => match explain(url, &error) {
+                LedgerError::CannotOpen { url, message }
+                    if message.contains("permission denied for database") =>
+                {
+                    let message = format!(
+                        "{message}: this user may not create a schema in it; ask an administrator \
+                         to create a schema that this user owns"
+                    );
+                    LedgerError::CannotOpen { url, message }
                 }
-            }
+                error => error,
+            },
             Self::Migration(error) => cannot_open(url, error.to_string()),
             Self::Refused(contents) => refusal(url, contents),
-            Self::Random(error) => cannot_open(url, format!("cannot generate its random id: {error}")),
+            Self::Random(error) => {
+                cannot_open(url, format!("cannot generate its random id: {error}"))
+            }
         }
     }
 }
@@ -148,27 +184,44 @@ async fn write_schema(connection: &mut Connection, url: &PostgresUrl) -> Result<
 /// first.
 async fn migrate(conn: &mut PgConnection, schema: &str) -> Result<bool, Failure> {
     let mut tx = conn.begin().await?;
-    query("SELECT pg_advisory_xact_lock($1, hashtext($2))").bind(CREATION_LOCK).bind(schema).execute(&mut *tx).await?;
+    query("SELECT pg_advisory_xact_lock($1, hashtext($2))")
+        .bind(CREATION_LOCK)
+        .bind(schema)
+        .execute(&mut *tx)
+        .await?;
     let created = match look(&mut tx, schema).await? {
         Contents::Ledger => return Ok(false),
         Contents::Nothing => true,
         Contents::OlderLedger => false,
-        other @ (Contents::NewerLedger(_) | Contents::Other) => return Err(Failure::Refused(other)),
+        other @ (Contents::NewerLedger(_) | Contents::Other) => {
+            return Err(Failure::Refused(other));
+        }
     };
     if created {
-        let exists: bool = query_scalar("SELECT to_regnamespace($1) IS NOT NULL").bind(schema).fetch_one(&mut *tx).await?;
+        let exists: bool = query_scalar("SELECT to_regnamespace($1) IS NOT NULL")
+            .bind(schema)
+            .fetch_one(&mut *tx)
+            .await?;
         if !exists {
             // The name has only lowercase letters, digits and underscores. It is quoted because it
             // may be an SQL keyword.
-            query(AssertSqlSafe(format!("CREATE SCHEMA \"{schema}\""))).execute(&mut *tx).await?;
+            query(AssertSqlSafe(format!("CREATE SCHEMA \"{schema}\"")))
+                .execute(&mut *tx)
+                .await?;
         }
     }
-    MIGRATIONS.run_direct(None, &mut *tx, false).await.map_err(Failure::Migration)?;
+    MIGRATIONS
+        .run_direct(None, &mut *tx, false)
+        .await
+        .map_err(Failure::Migration)?;
     if created {
         let mut random = [0; 8];
         getrandom::fill(&mut random).map_err(Failure::Random)?;
         let id = LedgerId::from_random(random).to_string();
-        query("INSERT INTO ledger (one, id) VALUES (1, $1)").bind(id).execute(&mut *tx).await?;
+        query("INSERT INTO ledger (one, id) VALUES (1, $1)")
+            .bind(id)
+            .execute(&mut *tx)
+            .await?;
     }
     step::commit(Step::Create, tx.commit()).await?;
     Ok(created)

@@ -31,10 +31,17 @@ impl PostgresReader {
             other => return Err(refusal(url, other)),
         }
         let id = rows::ledger_id(&mut connection).await?;
-        Ok(Some(Self { id, slot: Slot::new(url, id, Purpose::Read, &Arc::default()) }))
+        Ok(Some(Self {
+            id,
+            slot: Slot::new(url, id, Purpose::Read, &Arc::default()),
+        }))
     }
 
-    async fn facts(&self, pipeline: &PipelineId, extent: Extent) -> Result<Option<PipelineFacts>, LedgerError> {
+    async fn facts(
+        &self,
+        pipeline: &PipelineId,
+        extent: Extent,
+    ) -> Result<Option<PipelineFacts>, LedgerError> {
         let mut session = self.slot.begin_reading().await?;
         let facts = rows::facts(session.conn(), self.id, pipeline, extent).await?;
         session.rollback().await?;
@@ -77,7 +84,11 @@ impl LedgerReader for PostgresReader {
         Ok(standing)
     }
 
-    async fn finished(&self, pipeline: &PipelineId, after: Option<&SplitId>) -> Result<Positions, LedgerError> {
+    async fn finished(
+        &self,
+        pipeline: &PipelineId,
+        after: Option<&SplitId>,
+    ) -> Result<Positions, LedgerError> {
         let mut session = self.slot.begin_reading().await?;
         let page = crate::finished::page(session.conn(), pipeline, after).await?;
         session.rollback().await?;

@@ -66,17 +66,32 @@ pub(super) struct Slot {
 }
 
 impl Slot {
-    pub(super) fn new(url: &PostgresUrl, ledger: LedgerId, purpose: Purpose, memory: &Arc<Memory>) -> Self {
-        Self { url: url.clone(), ledger, purpose, idle: Mutex::new(None), memory: memory.clone() }
+    pub(super) fn new(
+        url: &PostgresUrl,
+        ledger: LedgerId,
+        purpose: Purpose,
+        memory: &Arc<Memory>,
+    ) -> Self {
+        Self {
+            url: url.clone(),
+            ledger,
+            purpose,
+            idle: Mutex::new(None),
+            memory: memory.clone(),
+        }
     }
 
     pub(super) fn url(&self) -> &PostgresUrl {
         &self.url
     }
 
-    /// Runs one statement that commits by itself. In a transaction, the server would count the upload
-    /// of a large value as idle time.
-    pub(super) async fn run_alone(&self, sql: &'static str, values: &[Value<'_>]) -> Result<(), LedgerError> {
+    /// Runs one statement that commits by itself. In a transaction, the server would count the
+    /// upload of a large value as idle time.
+    pub(super) async fn run_alone(
+        &self,
+        sql: &'static str,
+        values: &[Value<'_>],
+    ) -> Result<(), LedgerError> {
         let mut session = self.begin_with("SELECT id FROM ledger").await?;
         session.conn().run(sql, values).await?;
         session.keep();
@@ -85,17 +100,22 @@ impl Slot {
 
     /// Begins a write transaction. Each statement sees all commits made before it.
     pub(super) async fn begin(&self) -> Result<Session<'_, Connection>, LedgerError> {
-        self.begin_with("BEGIN ISOLATION LEVEL READ COMMITTED READ WRITE; SELECT id FROM ledger").await
+        self.begin_with("BEGIN ISOLATION LEVEL READ COMMITTED READ WRITE; SELECT id FROM ledger")
+            .await
     }
 
     /// Begins a transaction that reads one snapshot of the database.
     pub(super) async fn begin_reading(&self) -> Result<Session<'_, Connection>, LedgerError> {
-        self.begin_with("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SELECT id FROM ledger").await
+        self.begin_with("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SELECT id FROM ledger")
+            .await
     }
 
     /// Every transaction first checks the ledger's id, because the schema can be replaced at any
     /// time.
-    async fn begin_with(&self, begin: &'static str) -> Result<Session<'_, Connection>, LedgerError> {
+    async fn begin_with(
+        &self,
+        begin: &'static str,
+    ) -> Result<Session<'_, Connection>, LedgerError> {
         let mut slot = self.idle.lock().await;
         // The server may have closed the idle connection. Nothing was written yet, so it is safe to
         // reconnect.
@@ -119,7 +139,10 @@ impl Slot {
 
     fn check(&self, found: LedgerId) -> Result<(), LedgerError> {
         if found != self.ledger {
-            return Err(LedgerError::corrupt(format!("another ledger has replaced ledger {} at {}", self.ledger, self.url)));
+            return Err(LedgerError::corrupt(format!(
+                "another ledger has replaced ledger {} at {}",
+                self.ledger, self.url
+            )));
         }
         Ok(())
     }
@@ -129,7 +152,11 @@ impl Slot {
 impl Transactional for Connection {
     /// After an error the outcome is unknown. A retry of the ledger call finds it out.
     async fn commit_step(&mut self, step: Step) -> Result<(), LedgerError> {
-        step::commit(step, self.execute("COMMIT")).await.map_err(|error| LedgerError::Unavailable { message: error.to_string() })
+        step::commit(step, self.execute("COMMIT"))
+            .await
+            .map_err(|error| LedgerError::Unavailable {
+                message: error.to_string(),
+            })
     }
 
     /// If it fails, the server rolls back when the connection closes.
@@ -149,19 +176,38 @@ pub(crate) struct Connection {
 
 /// Connects with the settings for `purpose`, which go into the startup message. Most poolers refuse
 /// such a message. Some silently drop the settings, so they are checked afterwards.
-pub(super) async fn connect(url: &PostgresUrl, purpose: Purpose) -> Result<Connection, LedgerError> {
+pub(super) async fn connect(
+    url: &PostgresUrl,
+    purpose: Purpose,
+) -> Result<Connection, LedgerError> {
     let options = url.options().map_err(|error| explain(url, &error))?;
     let settings = settings(options, url, purpose);
-    let conn = answered(url, CONNECT_TIMEOUT, timeout(CONNECT_TIMEOUT, settings.connect()).await)?;
+    let conn = answered(
+        url,
+        CONNECT_TIMEOUT,
+        timeout(CONNECT_TIMEOUT, settings.connect()).await,
+    )?;
     let version = conn.server_version_num().unwrap_or_default() / 10_000;
     if version < OLDEST_SERVER {
         let message = format!(
-            "it is served by PostgreSQL {version}, or by something else that speaks its protocol; PostgreSQL {OLDEST_SERVER} or newer is needed"
+            "it is served by PostgreSQL {version}, or by something else that speaks its protocol; \
+             PostgreSQL {OLDEST_SERVER} or newer is needed"
         );
-        return Err(LedgerError::CannotOpen { url: url.to_string(), message });
+        return Err(LedgerError::CannotOpen {
+            url: url.to_string(),
+            message,
+        });
     }
-    let answer = if purpose == Purpose::Beat { BEAT_TIMEOUT } else { ANSWER_TIMEOUT };
-    let mut connection = Connection { conn, url: url.clone(), answer };
+    let answer = if purpose == Purpose::Beat {
+        BEAT_TIMEOUT
+    } else {
+        ANSWER_TIMEOUT
+    };
+    let mut connection = Connection {
+        conn,
+        url: url.clone(),
+        answer,
+    };
     connection.check_settings().await?;
     Ok(connection)
 }
@@ -172,32 +218,46 @@ fn settings(options: PgConnectOptions, url: &PostgresUrl, purpose: Purpose) -> P
         Purpose::Beat => ("off", "off"),
         Purpose::Read => ("on", "on"),
     };
-    options.application_name(&format!("weir {}", url.schema())).disable_statement_logging().options([
-        ("search_path", url.schema()),
-        ("synchronous_commit", synced),
-        ("default_transaction_read_only", read_only),
-        ("lock_timeout", LOCK_TIMEOUT),
-        ("idle_in_transaction_session_timeout", IDLE_IN_TRANSACTION),
-        ("statement_timeout", "0"),
-        ("client_min_messages", "warning"),
-    ])
+    options
+        .application_name(&format!("weir {}", url.schema()))
+        .disable_statement_logging()
+        .options([
+            ("search_path", url.schema()),
+            ("synchronous_commit", synced),
+            ("default_transaction_read_only", read_only),
+            ("lock_timeout", LOCK_TIMEOUT),
+            ("idle_in_transaction_session_timeout", IDLE_IN_TRANSACTION),
+            ("statement_timeout", "0"),
+            ("client_min_messages", "warning"),
+        ])
 }
 
 impl Connection {
     /// Begins a transaction and returns the ledger's id, in one round trip.
     async fn begin(&mut self, begin: &'static str) -> Result<LedgerId, LedgerError> {
-        let rows = answered(&self.url, self.answer, timeout(self.answer, raw_sql(begin).fetch_all(&mut self.conn)).await)?;
-        let row = rows.first().ok_or_else(|| LedgerError::corrupt("it has no id"))?;
+        let rows = answered(
+            &self.url,
+            self.answer,
+            timeout(self.answer, raw_sql(begin).fetch_all(&mut self.conn)).await,
+        )?;
+        let row = rows
+            .first()
+            .ok_or_else(|| LedgerError::corrupt("it has no id"))?;
         rows::name(row.text("id")?)
     }
 
     /// Checks that the startup settings took effect. Without the time-outs a frozen host would keep
     /// its locks. With the wrong schema, Weir would create a second ledger.
     async fn check_settings(&mut self) -> Result<(), LedgerError> {
-        let select = "SELECT current_setting('search_path') AS search_path, current_setting('lock_timeout') AS lock_timeout,
-             current_setting('idle_in_transaction_session_timeout') AS idle_in_transaction_session_timeout,
+        let select = "SELECT current_setting('search_path') AS search_path, \
+                      current_setting('lock_timeout') AS lock_timeout,
+             current_setting('idle_in_transaction_session_timeout') AS \
+                      idle_in_transaction_session_timeout,
              current_setting('statement_timeout') AS statement_timeout";
-        let row = self.row(select, &[]).await?.ok_or_else(|| LedgerError::corrupt("the server does not report its settings"))?;
+        let row = self
+            .row(select, &[])
+            .await?
+            .ok_or_else(|| LedgerError::corrupt("the server does not report its settings"))?;
         let wanted = [
             ("search_path", self.url.schema()),
             ("lock_timeout", LOCK_TIMEOUT),
@@ -208,9 +268,13 @@ impl Connection {
             let found = row.text(name)?;
             if found != wanted {
                 let message = format!(
-                    "{name} is {found} on this connection, but Weir asked for {wanted}: a pooler drops settings. Connect directly to the server"
+                    "{name} is {found} on this connection, but Weir asked for {wanted}: a pooler \
+                     drops settings. Connect directly to the server"
                 );
-                return Err(LedgerError::CannotOpen { url: self.url.to_string(), message });
+                return Err(LedgerError::CannotOpen {
+                    url: self.url.to_string(),
+                    message,
+                });
             }
         }
         Ok(())
@@ -218,24 +282,38 @@ impl Connection {
 
     /// Checks that the server accepts writes and syncs commits.
     pub(super) async fn check_server(&mut self, purpose: Purpose) -> Result<(), LedgerError> {
-        let select =
-            "SELECT pg_is_in_recovery() AS standby, current_setting('fsync') AS fsync, current_setting('synchronous_commit') AS synced";
-        let row = self.row(select, &[]).await?.ok_or_else(|| LedgerError::corrupt("the server does not report its settings"))?;
+        let select = "SELECT pg_is_in_recovery() AS standby, current_setting('fsync') AS fsync, \
+                      current_setting('synchronous_commit') AS synced";
+        let row = self
+            .row(select, &[])
+            .await?
+            .ok_or_else(|| LedgerError::corrupt("the server does not report its settings"))?;
         if row.flag("standby")? {
             let message = format!("{} is a standby server, which is read-only", self.url);
             return Err(LedgerError::Unavailable { message });
         }
         let (fsync, synced) = (row.text("fsync")?, row.text("synced")?);
         if purpose == Purpose::Decide && (fsync != "on" || synced != "on") {
-            let message = format!("the server does not sync commits: fsync is {fsync}, synchronous_commit is {synced}");
-            return Err(LedgerError::CannotOpen { url: self.url.to_string(), message });
+            let message = format!(
+                "the server does not sync commits: fsync is {fsync}, synchronous_commit is \
+                 {synced}"
+            );
+            return Err(LedgerError::CannotOpen {
+                url: self.url.to_string(),
+                message,
+            });
         }
         Ok(())
     }
 
     /// Runs a statement that has no parameters.
     pub(super) async fn execute(&mut self, sql: &'static str) -> Result<(), LedgerError> {
-        answered(&self.url, self.answer, timeout(self.answer, raw_sql(sql).execute(&mut self.conn)).await).map(drop)
+        answered(
+            &self.url,
+            self.answer,
+            timeout(self.answer, raw_sql(sql).execute(&mut self.conn)).await,
+        )
+        .map(drop)
     }
 
     pub(super) fn conn(&mut self) -> &mut PgConnection {
@@ -251,10 +329,18 @@ impl Sql for Connection {
         Ok(answered(&self.url, self.answer, done)?.rows_affected())
     }
 
-    async fn rows(&mut self, sql: &'static str, values: &[Value<'_>]) -> Result<Vec<PgRow>, LedgerError> {
+    async fn rows(
+        &mut self,
+        sql: &'static str,
+        values: &[Value<'_>],
+    ) -> Result<Vec<PgRow>, LedgerError> {
         let mut found = bound(sql, values).fetch(&mut self.conn);
         let mut rows = Vec::new();
-        while let Some(row) = answered(&self.url, self.answer, timeout(self.answer, found.try_next()).await)? {
+        while let Some(row) = answered(
+            &self.url,
+            self.answer,
+            timeout(self.answer, found.try_next()).await,
+        )? {
             rows.push(row);
         }
         Ok(rows)
@@ -265,17 +351,29 @@ impl Sql for Connection {
     }
 
     async fn lock(&mut self, pipeline: &PipelineId) -> Result<(), LedgerError> {
-        self.rows("SELECT 1 FROM pipeline WHERE pipeline = $1 FOR UPDATE", &[pipeline.into()]).await?;
+        self.rows(
+            "SELECT 1 FROM pipeline WHERE pipeline = $1 FOR UPDATE",
+            &[pipeline.into()],
+        )
+        .await?;
         Ok(())
     }
 
     async fn now_ms(&mut self) -> Result<i64, LedgerError> {
-        let row = self.row("SELECT (extract(epoch FROM clock_timestamp()) * 1000)::bigint AS now", &[]).await?;
+        let row = self
+            .row(
+                "SELECT (extract(epoch FROM clock_timestamp()) * 1000)::bigint AS now",
+                &[],
+            )
+            .await?;
         row.map_or(Ok(0), |row| row.signed("now"))
     }
 }
 
-fn bound<'q>(sql: &'static str, values: &[Value<'_>]) -> sqlx::query::Query<'q, Postgres, PgArguments> {
+fn bound<'q>(
+    sql: &'static str,
+    values: &[Value<'_>],
+) -> sqlx::query::Query<'q, Postgres, PgArguments> {
     values.iter().fold(query(sql), |query, value| match *value {
         Value::Text(text) => query.bind(text.to_owned()),
         Value::Number(number) => query.bind(number),
@@ -308,10 +406,16 @@ fn unreadable(error: &sqlx::Error) -> LedgerError {
 }
 
 /// Converts a time-out or a database error into a ledger error.
-pub(super) fn answered<T>(url: &PostgresUrl, limit: Duration, answer: Result<Result<T, sqlx::Error>, Elapsed>) -> Result<T, LedgerError> {
+pub(super) fn answered<T>(
+    url: &PostgresUrl,
+    limit: Duration,
+    answer: Result<Result<T, sqlx::Error>, Elapsed>,
+) -> Result<T, LedgerError> {
     match answer {
         Ok(answer) => answer.map_err(|error| explain(url, &error)),
-        Err(_) => Err(LedgerError::Unavailable { message: format!("{url} has not answered for {} seconds", limit.as_secs()) }),
+        Err(_) => Err(LedgerError::Unavailable {
+            message: format!("{url} has not answered for {} seconds", limit.as_secs()),
+        }),
     }
 }
 
@@ -319,27 +423,42 @@ pub(super) fn answered<T>(url: &PostgresUrl, limit: Duration, answer: Result<Res
 /// (<https://www.postgresql.org/docs/current/errcodes-appendix.html>). Nothing was written, so the
 /// caller may retry unless an operator has to act first.
 pub(super) fn explain(url: &PostgresUrl, error: &sqlx::Error) -> LedgerError {
-    let cannot_open = |message: String| LedgerError::CannotOpen { url: url.to_string(), message };
+    let cannot_open = |message: String| LedgerError::CannotOpen {
+        url: url.to_string(),
+        message,
+    };
     let Some(database) = error.as_database_error() else {
         return match error {
             sqlx::Error::Tls(_) | sqlx::Error::Configuration(_) => cannot_open(error.to_string()),
             // The TLS library reports an untrusted certificate this way.
-            sqlx::Error::Io(io) if io.kind() == std::io::ErrorKind::InvalidData => cannot_open(error.to_string()),
-            _ => LedgerError::Unavailable { message: format!("{url}: {error}") },
+            sqlx::Error::Io(io) if io.kind() == std::io::ErrorKind::InvalidData => {
+                cannot_open(error.to_string())
+            }
+            _ => LedgerError::Unavailable {
+                message: format!("{url}: {error}"),
+            },
         };
     };
-    let (code, message) = (database.code().unwrap_or_default().into_owned(), database.message().to_owned());
+    let (code, message) = (
+        database.code().unwrap_or_default().into_owned(),
+        database.message().to_owned(),
+    );
     match (code.get(..2).unwrap_or_default(), code.as_str()) {
         // Wrong password, user or database, or missing permissions.
         ("28" | "3D", _) | (_, "42501") => cannot_open(message),
         // A setting that the server does not have or that a pooler does not pass on.
         (_, "42704" | "22023" | "0A000") => cannot_open(message),
-        ("08", _) if message.contains("startup parameter") => {
-            cannot_open(format!("{message}: a pooler refuses the settings that a ledger needs. Connect directly to the server"))
-        }
+        ("08", _) if message.contains("startup parameter") => cannot_open(format!(
+            "{message}: a pooler refuses the settings that a ledger needs. Connect directly to \
+             the server"
+        )),
         // The caller's input was already checked, so a constraint violation means inconsistent
         // facts. The other codes mean missing or damaged tables.
-        ("23" | "XX" | "3F", _) | (_, "42P01" | "42703") => LedgerError::corrupt(format!("{url}: {message}")),
-        _ => LedgerError::Unavailable { message: format!("{url}: {message}") },
+        ("23" | "XX" | "3F", _) | (_, "42P01" | "42703") => {
+            LedgerError::corrupt(format!("{url}: {message}"))
+        }
+        _ => LedgerError::Unavailable {
+            message: format!("{url}: {message}"),
+        },
     }
 }

@@ -27,8 +27,9 @@ pub struct PostgresUrl {
 impl PostgresUrl {
     /// Parses a URL. An error never quotes the URL, which may contain a password.
     pub fn parse(text: &str) -> Result<Self, String> {
-        let mut url =
-            Url::parse(text).map_err(|error| format!("it is not a URL ({error}); write special characters as `%` and two digits"))?;
+        let mut url = Url::parse(text).map_err(|error| {
+            format!("it is not a URL ({error}); write special characters as `%` and two digits")
+        })?;
         if !matches!(url.scheme(), "postgres" | "postgresql") {
             return Err("it does not begin with `postgres://`".to_owned());
         }
@@ -42,18 +43,31 @@ impl PostgresUrl {
                 "sslcert" => kept.push(("sslcert", absolute("sslcert", &value)?)),
                 "sslkey" => kept.push(("sslkey", absolute("sslkey", &value)?)),
                 "host" => kept.push(("host", absolute("host", &value)?)),
-                "password" => return Err("its password is given as an option; write it before the `@`, or in `~/.pgpass`".to_owned()),
+                "password" => {
+                    return Err(
+                        "its password is given as an option; write it before the `@`, or in \
+                         `~/.pgpass`"
+                            .to_owned(),
+                    );
+                }
                 other => {
-                    let known = "`sslmode`, `sslrootcert`, `sslcert`, `sslkey`, `host` and `schema`";
-                    return Err(format!("`{other}` is not an option of a ledger; the options are {known}"));
+                    let known =
+                        "`sslmode`, `sslrootcert`, `sslcert`, `sslkey`, `host` and `schema`";
+                    return Err(format!(
+                        "`{other}` is not an option of a ledger; the options are {known}"
+                    ));
                 }
             }
         }
         let is_name = schema.starts_with(|first: char| first.is_ascii_lowercase() || first == '_')
-            && schema.chars().all(|letter| letter.is_ascii_lowercase() || letter.is_ascii_digit() || letter == '_');
+            && schema.chars().all(|letter| {
+                letter.is_ascii_lowercase() || letter.is_ascii_digit() || letter == '_'
+            });
         if !is_name || schema.len() > MAX_NAME_BYTES || schema.starts_with("pg_") {
             return Err(
-                "`schema` is invalid; use 1 to 63 lowercase letters, digits and `_`, and do not begin with a digit or `pg_`".to_owned()
+                "`schema` is invalid; use 1 to 63 lowercase letters, digits and `_`, and do not \
+                 begin with a digit or `pg_`"
+                    .to_owned(),
             );
         }
         url.set_query(None);
@@ -79,14 +93,20 @@ impl PostgresUrl {
 fn ssl_mode(value: &str) -> Result<String, String> {
     match value {
         "disable" | "prefer" | "require" | "verify-ca" | "verify-full" => Ok(value.to_owned()),
-        _ => Err("`sslmode` is invalid; use `disable`, `prefer`, `require`, `verify-ca` or `verify-full`".to_owned()),
+        _ => Err(
+            "`sslmode` is invalid; use `disable`, `prefer`, `require`, `verify-ca` or \
+             `verify-full`"
+                .to_owned(),
+        ),
     }
 }
 
 fn absolute(key: &str, value: &str) -> Result<String, String> {
     match Path::new(value).is_absolute() {
         true => Ok(value.to_owned()),
-        false => Err(format!("`{key}` must be an absolute path, which begins with `/`")),
+        false => Err(format!(
+            "`{key}` must be an absolute path, which begins with `/`"
+        )),
     }
 }
 
@@ -117,17 +137,33 @@ mod tests {
 
     #[test]
     fn a_password_is_never_shown() {
-        for text in ["postgres://weir:s3cret@db.example/shop", "postgres://weir:s3%2Fcret@db.example/shop?schema=two&sslmode=require"] {
+        for text in [
+            "postgres://weir:s3cret@db.example/shop",
+            "postgres://weir:s3%2Fcret@db.example/shop?schema=two&sslmode=require",
+        ] {
             let url = PostgresUrl::parse(text).unwrap();
-            for shown in [url.to_string(), format!("{url:?}"), format!("{:?}", Some(&url))] {
-                assert!(!shown.contains("s3") && shown.contains("weir:***@db.example"), "{shown}");
+            for shown in [
+                url.to_string(),
+                format!("{url:?}"),
+                format!("{:?}", Some(&url)),
+            ] {
+                assert!(
+                    !shown.contains("s3") && shown.contains("weir:***@db.example"),
+                    "{shown}"
+                );
             }
         }
         assert_eq!(
-            PostgresUrl::parse("postgres://db.example/shop?schema=two").unwrap().to_string(),
+            PostgresUrl::parse("postgres://db.example/shop?schema=two")
+                .unwrap()
+                .to_string(),
             "postgres://db.example/shop?schema=two"
         );
-        for text in ["postgres://weir:s3cret@db.example:port/shop", "postgres://weir:s3cret@/shop?x=1", "postgres:///x?password=s3cret"] {
+        for text in [
+            "postgres://weir:s3cret@db.example:port/shop",
+            "postgres://weir:s3cret@/shop?x=1",
+            "postgres:///x?password=s3cret",
+        ] {
             let said = PostgresUrl::parse(text).unwrap_err();
             assert!(!said.contains("s3cret"), "{said}");
         }
@@ -137,10 +173,19 @@ mod tests {
     fn what_would_weaken_a_ledger_or_is_not_understood_is_refused() {
         for (text, said) in [
             ("mysql://db.example/shop", "postgres://"),
-            ("postgres://db.example/shop?options=-csynchronous_commit%3Doff", "`options` is not an option"),
-            ("postgres://db.example/shop?options[synchronous_commit]=off", "is not an option"),
+            (
+                "postgres://db.example/shop?options=-csynchronous_commit%3Doff",
+                "`options` is not an option",
+            ),
+            (
+                "postgres://db.example/shop?options[synchronous_commit]=off",
+                "is not an option",
+            ),
             ("postgres://db.example/shop?sslmode=allow", "`sslmode` is"),
-            ("postgres://db.example/shop?sslrootcert=ca.pem", "absolute path"),
+            (
+                "postgres://db.example/shop?sslrootcert=ca.pem",
+                "absolute path",
+            ),
             ("postgres://db.example/shop?schema=Shop", "`schema` is"),
             ("postgres://db.example/shop?schema=a;b", "`schema` is"),
             ("postgres://db.example/shop?schema=pg_weir", "`schema` is"),
@@ -153,7 +198,17 @@ mod tests {
 
     #[test]
     fn a_ledger_has_a_schema_of_its_own_unless_another_is_named() {
-        assert_eq!(PostgresUrl::parse("postgres://db.example/shop").unwrap().schema(), "weir");
-        assert_eq!(PostgresUrl::parse("postgresql://db.example/shop?schema=ledger_2").unwrap().schema(), "ledger_2");
+        assert_eq!(
+            PostgresUrl::parse("postgres://db.example/shop")
+                .unwrap()
+                .schema(),
+            "weir"
+        );
+        assert_eq!(
+            PostgresUrl::parse("postgresql://db.example/shop?schema=ledger_2")
+                .unwrap()
+                .schema(),
+            "ledger_2"
+        );
     }
 }

@@ -16,7 +16,13 @@ use crate::step::Step;
 impl<D: Database> Queues for D {
     async fn list(&self) -> Result<Vec<Queue>, LedgerError> {
         let mut session = self.begin(Work::Read).await?;
-        let queues = session.conn().rows("SELECT * FROM replay_queue ORDER BY queue", &[]).await?.iter().map(queue).collect();
+        let queues = session
+            .conn()
+            .rows("SELECT * FROM replay_queue ORDER BY queue", &[])
+            .await?
+            .iter()
+            .map(queue)
+            .collect();
         session.end_with(queues).await
     }
 
@@ -26,41 +32,106 @@ impl<D: Database> Queues for D {
         session.finish(taken, Step::WriteNotes).await
     }
 
-    async fn read(&self, queue: &PipelineId, numbers: Range<u64>) -> Result<Vec<Vec<u8>>, LedgerError> {
+    async fn read(
+        &self,
+        queue: &PipelineId,
+        numbers: Range<u64>,
+    ) -> Result<Vec<Vec<u8>>, LedgerError> {
         let mut session = self.begin(Work::Read).await?;
-        let select = "SELECT body FROM replay_record WHERE queue = $1 AND number >= $2 AND number < $3 ORDER BY number";
-        let rows = session.conn().rows(select, &[queue.into(), number(numbers.start)?, number(numbers.end)?]).await?;
-        let bodies = rows.iter().map(|row| row.bytes("body").map(Vec::from)).collect();
+        let select = "SELECT body FROM replay_record WHERE queue = $1 AND number >= $2 AND number \
+                      < $3 ORDER BY number";
+        let rows = session
+            .conn()
+            .rows(
+                select,
+                &[queue.into(), number(numbers.start)?, number(numbers.end)?],
+            )
+            .await?;
+        let bodies = rows
+            .iter()
+            .map(|row| row.bytes("body").map(Vec::from))
+            .collect();
         session.end_with(bodies).await
     }
 
     async fn remove_delivered(&self, queue: &PipelineId, end: u64) -> Result<(), LedgerError> {
-        let (mut session, values) = (self.begin(Work::Resolve(queue)).await?, [queue.into(), number(end)?]);
-        session.conn().run("UPDATE replay_queue SET delivered = $2 WHERE queue = $1 AND delivered < $2", &values).await?;
-        let removed = session.conn().run("DELETE FROM replay_record WHERE queue = $1 AND number < $2", &values).await;
+        let (mut session, values) = (
+            self.begin(Work::Resolve(queue)).await?,
+            [queue.into(), number(end)?],
+        );
+        session
+            .conn()
+            .run(
+                "UPDATE replay_queue SET delivered = $2 WHERE queue = $1 AND delivered < $2",
+                &values,
+            )
+            .await?;
+        let removed = session
+            .conn()
+            .run(
+                "DELETE FROM replay_record WHERE queue = $1 AND number < $2",
+                &values,
+            )
+            .await;
         session.finish(removed.map(drop), Step::WriteNotes).await
     }
 }
 
-async fn append(sql: &mut impl Sql, queue: &Queue, entries: &[Entry]) -> Result<Vec<Taken>, LedgerError> {
-    let [id, pipeline, sink, format] = [queue.id.as_str(), queue.pipeline.as_str(), queue.sink.as_str(), &queue.format].map(Value::Text);
+async fn append(
+    sql: &mut impl Sql,
+    queue: &Queue,
+    entries: &[Entry],
+) -> Result<Vec<Taken>, LedgerError> {
+    let [id, pipeline, sink, format] = [
+        queue.id.as_str(),
+        queue.pipeline.as_str(),
+        queue.sink.as_str(),
+        &queue.format,
+    ]
+    .map(Value::Text);
     // This locks the row, so two commands take turns.
     let call = "INSERT INTO replay_queue VALUES ($1, $2, $3, $4, 0, 0, 1)
         ON CONFLICT (queue) DO UPDATE SET calls = replay_queue.calls + 1 RETURNING records";
-    let mut end = sql.row(call, &[id, pipeline, sink, format]).await?.map_or(Ok(0), |row| row.unsigned("records"))?;
+    let mut end = sql
+        .row(call, &[id, pipeline, sink, format])
+        .await?
+        .map_or(Ok(0), |row| row.unsigned("records"))?;
     let mut taken = Vec::new();
-    for Entry { letter, name, hash, records } in entries {
-        if !close(sql, &queue.pipeline, &queue.sink, (letter, name), &hash.to_string()).await? {
+    for Entry {
+        letter,
+        name,
+        hash,
+        records,
+    } in entries
+    {
+        if !close(
+            sql,
+            &queue.pipeline,
+            &queue.sink,
+            (letter, name),
+            &hash.to_string(),
+        )
+        .await?
+        {
             taken.push(Taken::Before);
             continue;
         }
         for body in records {
-            sql.run("INSERT INTO replay_record VALUES ($1, $2, $3)", &[id, number(end)?, Value::Bytes(body)]).await?;
+            sql.run(
+                "INSERT INTO replay_record VALUES ($1, $2, $3)",
+                &[id, number(end)?, Value::Bytes(body)],
+            )
+            .await?;
             end += 1;
         }
         taken.push(Taken::Now);
     }
-    sql.run("UPDATE replay_queue SET records = $2 WHERE queue = $1", &[id, number(end)?]).await.map(|_| taken)
+    sql.run(
+        "UPDATE replay_queue SET records = $2 WHERE queue = $1",
+        &[id, number(end)?],
+    )
+    .await
+    .map(|_| taken)
 }
 
 fn queue(row: &impl Columns) -> Result<Queue, LedgerError> {

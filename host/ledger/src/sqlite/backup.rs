@@ -32,26 +32,42 @@ pub enum BackupError {
 /// Copies the ledger at `from` to `to`, which must not exist. The copy gets its final name when it
 /// is complete and synced.
 pub(super) async fn copy(from: &Path, to: &Path) -> Result<(), BackupError> {
-    let failed = |message: String| BackupError::Copy { path: to.to_owned(), message };
+    let failed = |message: String| BackupError::Copy {
+        path: to.to_owned(),
+        message,
+    };
     let from = check_path(from)?;
     let absolute = std::path::absolute(to).map_err(|error| failed(error.to_string()))?;
     if fs::symlink_metadata(&absolute).is_ok() {
-        return Err(failed("the path already exists; choose a new name, because a backup never overwrites anything".to_owned()));
+        return Err(failed(
+            "the path already exists; choose a new name, because a backup never overwrites \
+             anything"
+                .to_owned(),
+        ));
     }
     let (Some(folder), Some(name)) = (absolute.parent(), absolute.file_name()) else {
         return Err(failed("the path has no file name".to_owned()));
     };
     if !folder.is_dir() {
-        return Err(failed(format!("the folder {} does not exist", folder.display())));
+        return Err(failed(format!(
+            "the folder {} does not exist",
+            folder.display()
+        )));
     }
     let mut random = [0; 8];
     getrandom::fill(&mut random).map_err(|error| failed(error.to_string()))?;
-    let made = folder.join(format!(".{}.{}.new", name.to_string_lossy(), HEXLOWER.encode(&random)));
+    let made = folder.join(format!(
+        ".{}.{}.new",
+        name.to_string_lossy(),
+        HEXLOWER.encode(&random)
+    ));
     let copied = async {
         if let Err(message) = read(&from, &Copy { to: &made }).await? {
             return Err(failed(message));
         }
-        prepare(&made).await.map_err(|error| failed(error.to_string()))?;
+        prepare(&made)
+            .await
+            .map_err(|error| failed(error.to_string()))?;
         publish(&made, &absolute).map_err(|error| failed(error.to_string()))
     };
     let copied = copied.await;
@@ -84,21 +100,34 @@ impl Question for Copy<'_> {
             Err(error) if error.kind() != ErrorKind::NotFound => return Ok(Err(error.to_string())),
             Ok(()) | Err(_) => {}
         }
-        let Some(to) = self.to.to_str() else { return Ok(Err("its name is not UTF-8".to_owned())) };
-        Ok(query("VACUUM INTO ?").bind(to.to_owned()).execute(conn).await.map(|_| ()).map_err(|error| error.to_string()))
+        let Some(to) = self.to.to_str() else {
+            return Ok(Err("its name is not UTF-8".to_owned()));
+        };
+        Ok(query("VACUUM INTO ?")
+            .bind(to.to_owned())
+            .execute(conn)
+            .await
+            .map(|_| ())
+            .map_err(|error| error.to_string()))
     }
 }
 
 /// Clears the copy's lease, and stores the time of the backup for the first host that uses it.
 async fn prepare(copy: &Path) -> Result<(), sqlx::Error> {
     let mut conn = options(copy).connect().await?;
-    query("PRAGMA journal_mode = WAL").execute(&mut conn).await?;
+    query("PRAGMA journal_mode = WAL")
+        .execute(&mut conn)
+        .await?;
     query("DELETE FROM lease").execute(&mut conn).await?;
     // An older ledger keeps its schema, so that the older program can still use the copy.
     if contents(&mut conn).await? == Contents::Ledger {
-        query("UPDATE ledger SET copied_at = CAST(unixepoch('subsec') * 1000 AS INTEGER)").execute(&mut conn).await?;
+        query("UPDATE ledger SET copied_at = CAST(unixepoch('subsec') * 1000 AS INTEGER)")
+            .execute(&mut conn)
+            .await?;
     }
-    query("PRAGMA wal_checkpoint(TRUNCATE)").execute(&mut conn).await?;
+    query("PRAGMA wal_checkpoint(TRUNCATE)")
+        .execute(&mut conn)
+        .await?;
     conn.close().await
 }
 

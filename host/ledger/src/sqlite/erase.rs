@@ -1,7 +1,7 @@
 //! Erases deleted rows, whose bytes SQLite leaves in its file and its log.
 //!
-//! `VACUUM` does that, but shortens the file, which every host takes for damage. So a table of zeros
-//! keeps the length. That table also tells the next process that the work is not done yet.
+//! `VACUUM` does that, but shortens the file, which every host takes for damage. So a table of
+//! zeros keeps the length. That table also tells the next process that the work is not done yet.
 
 use sqlx::{SqliteConnection, query, query_scalar};
 
@@ -11,7 +11,11 @@ use crate::LedgerError;
 /// Call it in the transaction that deletes.
 pub(super) async fn request(conn: &mut SqliteConnection) -> Result<(), LedgerError> {
     let create = "CREATE TABLE IF NOT EXISTS padding (zeros BLOB) STRICT";
-    query(create).execute(conn).await.map(drop).map_err(|error| before_commit(&error))
+    query(create)
+        .execute(conn)
+        .await
+        .map(drop)
+        .map_err(|error| before_commit(&error))
 }
 
 /// A failure, such as a full disk, must not keep a host from committing.
@@ -23,14 +27,33 @@ pub(super) async fn if_requested(writes: &Slot, reads: &Slot) {
 
 async fn erase(writes: &Slot, reads: &Slot) -> Result<(), LedgerError> {
     let (mut session, failed) = (writes.connection().await?, |error| before_commit(&error));
-    if query("SELECT 1 FROM sqlite_schema WHERE name = 'padding'").fetch_optional(session.conn()).await.map_err(failed)?.is_some() {
+    if query("SELECT 1 FROM sqlite_schema WHERE name = 'padding'")
+        .fetch_optional(session.conn())
+        .await
+        .map_err(failed)?
+        .is_some()
+    {
         // While this reader lasts, no checkpoint can show the shorter file.
         let mut reader = reads.begin().await?;
-        let pages: i64 = query_scalar("SELECT page_count FROM pragma_page_count").fetch_one(reader.conn()).await.map_err(failed)?;
-        query("VACUUM").execute(session.conn()).await.map_err(failed)?;
-        let pad = "INSERT INTO padding SELECT zeroblob(($1 - page_count + 2) * page_size) FROM pragma_page_count, pragma_page_size";
-        query(pad).bind(pages).execute(session.conn()).await.map_err(failed)?;
-        query("DROP TABLE padding").execute(session.conn()).await.map_err(failed)?;
+        let pages: i64 = query_scalar("SELECT page_count FROM pragma_page_count")
+            .fetch_one(reader.conn())
+            .await
+            .map_err(failed)?;
+        query("VACUUM")
+            .execute(session.conn())
+            .await
+            .map_err(failed)?;
+        let pad = "INSERT INTO padding SELECT zeroblob(($1 - page_count + 2) * page_size) FROM \
+                   pragma_page_count, pragma_page_size";
+        query(pad)
+            .bind(pages)
+            .execute(session.conn())
+            .await
+            .map_err(failed)?;
+        query("DROP TABLE padding")
+            .execute(session.conn())
+            .await
+            .map_err(failed)?;
         reader.rollback().await?;
         checkpoint(session.conn()).await?;
     }

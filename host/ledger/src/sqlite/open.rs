@@ -14,7 +14,10 @@ use sqlx::sqlite::SqliteConnection;
 use sqlx::{AssertSqlSafe, ConnectOptions, Connection, query, query_scalar};
 use weir_protocol::LedgerId;
 
-use super::session::{BUSY_TIMEOUT, SQLITE_BUSY, SQLITE_CANTOPEN, SQLITE_NOTADB, SQLITE_READONLY, checkpoint, options, result_code};
+use super::session::{
+    BUSY_TIMEOUT, SQLITE_BUSY, SQLITE_CANTOPEN, SQLITE_NOTADB, SQLITE_READONLY, checkpoint,
+    options, result_code,
+};
 use crate::LedgerError;
 use crate::migrations::SQLITE as MIGRATIONS;
 use crate::rows;
@@ -31,7 +34,11 @@ pub(super) const NOT_A_DATABASE: &str = "it is not a SQLite database";
 
 /// SQLite's `user_version` of a ledger of this program: the number of the newest migration.
 pub(super) fn schema_version() -> i64 {
-    MIGRATIONS.iter().map(|migration| migration.version).max().unwrap_or_default()
+    MIGRATIONS
+        .iter()
+        .map(|migration| migration.version)
+        .max()
+        .unwrap_or_default()
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,35 +59,58 @@ pub(super) enum Contents {
 /// Checks a path before SQLite does, to give precise errors. Returns the absolute path, which
 /// SQLite cannot mistake for a URI.
 pub(super) fn check_path(path: &Path) -> Result<PathBuf, LedgerError> {
-    let absolute = std::path::absolute(path).map_err(|error| cannot_open(path, error.to_string()))?;
+    let absolute =
+        std::path::absolute(path).map_err(|error| cannot_open(path, error.to_string()))?;
     match fs::metadata(&absolute) {
-        Ok(found) if found.is_dir() => Err(cannot_open(path, "it is a folder; name a file in it".to_owned())),
-        Ok(found) if !found.is_file() => Err(cannot_open(path, "it is neither a file nor a folder".to_owned())),
+        Ok(found) if found.is_dir() => Err(cannot_open(
+            path,
+            "it is a folder; name a file in it".to_owned(),
+        )),
+        Ok(found) if !found.is_file() => Err(cannot_open(
+            path,
+            "it is neither a file nor a folder".to_owned(),
+        )),
         Ok(_) => Ok(absolute),
-        Err(error) if error.kind() == ErrorKind::NotFound => Err(cannot_open(path, "there is no such file".to_owned())),
+        Err(error) if error.kind() == ErrorKind::NotFound => {
+            Err(cannot_open(path, "there is no such file".to_owned()))
+        }
         Err(error) => Err(cannot_open(path, error.to_string())),
     }
 }
 
 /// Like [`check_path`], for a file that will be written or created.
 pub(super) fn check_path_to_write(path: &Path, create: bool) -> Result<PathBuf, LedgerError> {
-    let absolute = std::path::absolute(path).map_err(|error| cannot_open(path, error.to_string()))?;
-    let is_missing = fs::metadata(&absolute).is_err_and(|error| error.kind() == ErrorKind::NotFound);
+    let absolute =
+        std::path::absolute(path).map_err(|error| cannot_open(path, error.to_string()))?;
+    let is_missing =
+        fs::metadata(&absolute).is_err_and(|error| error.kind() == ErrorKind::NotFound);
     if !(create && is_missing) {
         check_path(path)?;
-        may_write(&absolute).map_err(|error| cannot_open(path, format!("this user may not write it ({error})")))?;
+        may_write(&absolute)
+            .map_err(|error| cannot_open(path, format!("this user may not write it ({error})")))?;
     }
     check_folder(path, absolute)
 }
 
 /// The folder must be writable, for the file and its log.
 fn check_folder(path: &Path, absolute: PathBuf) -> Result<PathBuf, LedgerError> {
-    let Some(folder) = absolute.parent() else { return Ok(absolute) };
+    let Some(folder) = absolute.parent() else {
+        return Ok(absolute);
+    };
     if !folder.is_dir() {
-        return Err(cannot_open(path, format!("the folder {} does not exist", folder.display())));
+        return Err(cannot_open(
+            path,
+            format!("the folder {} does not exist", folder.display()),
+        ));
     }
     match may_write(folder) {
-        Err(error) => Err(cannot_open(path, format!("this user may not write its folder {} ({error})", folder.display()))),
+        Err(error) => Err(cannot_open(
+            path,
+            format!(
+                "this user may not write its folder {} ({error})",
+                folder.display()
+            ),
+        )),
         Ok(()) => Ok(absolute),
     }
 }
@@ -102,7 +132,9 @@ pub(super) async fn prepare(path: &Path, create: bool) -> Result<bool, LedgerErr
     let deadline = Instant::now() + BUSY_TIMEOUT;
     loop {
         match try_prepare(path).await {
-            Err(error) if result_code(&error.0) == Some(SQLITE_BUSY) && Instant::now() < deadline => {
+            Err(error)
+                if result_code(&error.0) == Some(SQLITE_BUSY) && Instant::now() < deadline =>
+            {
                 tokio::time::sleep(MIGRATE_RETRY).await
             }
             Err(error) => return Err(error.into_ledger_error(path)),
@@ -116,21 +148,29 @@ pub(super) async fn prepare(path: &Path, create: bool) -> Result<bool, LedgerErr
 /// process created the ledger first.
 async fn create_new(path: &Path) -> Result<bool, LedgerError> {
     let mut random = [0; 8];
-    getrandom::fill(&mut random).map_err(|error| cannot_open(path, format!("cannot generate its random id: {error}")))?;
+    getrandom::fill(&mut random)
+        .map_err(|error| cannot_open(path, format!("cannot generate its random id: {error}")))?;
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     let made = path.with_file_name(format!(".{name}.{}.new", HEXLOWER.encode(&random)));
-    let written =
-        write_new(&made, LedgerId::from_random(random)).await.map_err(|error| error.into_ledger_error(path)).and_then(|done| done);
+    let written = write_new(&made, LedgerId::from_random(random))
+        .await
+        .map_err(|error| error.into_ledger_error(path))
+        .and_then(|done| done);
     let named = written.and_then(|()| match fs::hard_link(&made, path) {
         Ok(()) => Ok(true),
         Err(error) if error.kind() == ErrorKind::AlreadyExists => Ok(false),
-        Err(error) => Err(cannot_open(path, format!("the new file cannot be linked to this path: {error}"))),
+        Err(error) => Err(cannot_open(
+            path,
+            format!("the new file cannot be linked to this path: {error}"),
+        )),
     });
     if let Err(error) = fs::remove_file(&made) {
         tracing::debug!(path = %made.display(), %error, "cannot remove the temporary name of a new ledger");
     }
     // The file's name must survive a crash as well as its content.
-    let synced = path.parent().map_or(Ok(()), |folder| File::open(folder).and_then(|folder| folder.sync_all()));
+    let synced = path.parent().map_or(Ok(()), |folder| {
+        File::open(folder).and_then(|folder| folder.sync_all())
+    });
     synced.map_err(|error| cannot_open(path, format!("its folder cannot be synced: {error}")))?;
     named
 }
@@ -162,7 +202,9 @@ impl SqlError {
         let words = match result_code(&self.0) {
             Some(SQLITE_NOTADB) => NOT_A_DATABASE.to_owned(),
             Some(SQLITE_READONLY) => "this user may not write it".to_owned(),
-            Some(SQLITE_CANTOPEN) => format!("this user may not open it or write its folder ({})", self.0),
+            Some(SQLITE_CANTOPEN) => {
+                format!("this user may not open it or write its folder ({})", self.0)
+            }
             Some(SQLITE_BUSY) => "another process keeps it locked".to_owned(),
             _ => self.0.to_string(),
         };
@@ -175,7 +217,9 @@ async fn try_prepare(path: &Path) -> Result<Result<(), LedgerError>, SqlError> {
     let prepared = match contents(&mut conn).await? {
         Contents::OlderLedger => write_schema(&mut conn, path, None).await?,
         Contents::Ledger => Ok(()),
-        other @ (Contents::Nothing | Contents::NewerLedger(_) | Contents::Other) => Err(refusal(path, other)),
+        other @ (Contents::Nothing | Contents::NewerLedger(_) | Contents::Other) => {
+            Err(refusal(path, other))
+        }
     };
     conn.close().await?;
     Ok(prepared)
@@ -184,29 +228,43 @@ async fn try_prepare(path: &Path) -> Result<Result<(), LedgerError>, SqlError> {
 /// The message for a file that cannot be used as it is.
 pub(super) fn refusal(path: &Path, contents: Contents) -> LedgerError {
     let message = match contents {
-        Contents::Nothing => "the file is empty: restore the ledger from a backup; if there never was one, delete the file".to_owned(),
+        Contents::Nothing => "the file is empty: restore the ledger from a backup; if there never \
+                              was one, delete the file"
+            .to_owned(),
         Contents::Ledger => "it is a ledger".to_owned(),
         Contents::NewerLedger(version) => {
             format!(
-                "it has schema version {version}, and this program knows versions up to {}; use the newer program that wrote it",
+                "it has schema version {version}, and this program knows versions up to {}; use \
+                 the newer program that wrote it",
                 schema_version()
             )
         }
-        Contents::OlderLedger => "it was written by an older program; start it once with this one".to_owned(),
+        Contents::OlderLedger => {
+            "it was written by an older program; start it once with this one".to_owned()
+        }
         Contents::Other => "it is a database, but not a ledger".to_owned(),
     };
     cannot_open(path, message)
 }
 
 pub(super) fn cannot_open(path: &Path, message: String) -> LedgerError {
-    LedgerError::CannotOpen { url: format!("sqlite://{}", path.display()), message }
+    LedgerError::CannotOpen {
+        url: format!("sqlite://{}", path.display()),
+        message,
+    }
 }
 
 /// Inspects a file without changing it.
 pub(super) async fn contents(conn: &mut SqliteConnection) -> Result<Contents, sqlx::Error> {
-    let application: i64 = query_scalar("PRAGMA application_id").fetch_one(&mut *conn).await?;
-    let version: i64 = query_scalar("PRAGMA user_version").fetch_one(&mut *conn).await?;
-    let tables: i64 = query_scalar("SELECT count(*) FROM sqlite_schema").fetch_one(&mut *conn).await?;
+    let application: i64 = query_scalar("PRAGMA application_id")
+        .fetch_one(&mut *conn)
+        .await?;
+    let version: i64 = query_scalar("PRAGMA user_version")
+        .fetch_one(&mut *conn)
+        .await?;
+    let tables: i64 = query_scalar("SELECT count(*) FROM sqlite_schema")
+        .fetch_one(&mut *conn)
+        .await?;
     Ok(match (application, version) {
         (APPLICATION_ID, version) => match version.cmp(&schema_version()) {
             Ordering::Less => Contents::OlderLedger,
@@ -220,9 +278,17 @@ pub(super) async fn contents(conn: &mut SqliteConnection) -> Result<Contents, sq
 
 /// Creates a ledger with the id `new`, or migrates an old one. Runs in one transaction, so that a
 /// kill changes nothing.
-async fn write_schema(conn: &mut SqliteConnection, path: &Path, new: Option<LedgerId>) -> Result<Result<(), LedgerError>, SqlError> {
-    query("PRAGMA journal_mode = WAL").execute(&mut *conn).await?;
-    query("PRAGMA synchronous = FULL").execute(&mut *conn).await?;
+async fn write_schema(
+    conn: &mut SqliteConnection,
+    path: &Path,
+    new: Option<LedgerId>,
+) -> Result<Result<(), LedgerError>, SqlError> {
+    query("PRAGMA journal_mode = WAL")
+        .execute(&mut *conn)
+        .await?;
+    query("PRAGMA synchronous = FULL")
+        .execute(&mut *conn)
+        .await?;
     let mut tx = conn.begin_with("BEGIN IMMEDIATE").await?;
     let before = contents(&mut tx).await?;
     match before {
@@ -233,15 +299,27 @@ async fn write_schema(conn: &mut SqliteConnection, path: &Path, new: Option<Ledg
     }
     match MIGRATIONS.run_direct(None, &mut *tx, false).await {
         Ok(()) => {}
-        Err(MigrateError::Execute(error) | MigrateError::ExecuteMigration(error, _)) => return Err(error.into()),
+        Err(MigrateError::Execute(error) | MigrateError::ExecuteMigration(error, _)) => {
+            return Err(error.into());
+        }
         Err(error) => return Ok(Err(cannot_open(path, error.to_string()))),
     }
     if let Some(id) = new {
-        query("INSERT INTO ledger (one, id) VALUES (1, ?)").bind(id.to_string()).execute(&mut *tx).await?;
-        query("PRAGMA application_id = 0x57656972").execute(&mut *tx).await?;
+        query("INSERT INTO ledger (one, id) VALUES (1, ?)")
+            .bind(id.to_string())
+            .execute(&mut *tx)
+            .await?;
+        query("PRAGMA application_id = 0x57656972")
+            .execute(&mut *tx)
+            .await?;
     }
     // A pragma takes no bound values.
-    query(AssertSqlSafe(format!("PRAGMA user_version = {}", schema_version()))).execute(&mut *tx).await?;
+    query(AssertSqlSafe(format!(
+        "PRAGMA user_version = {}",
+        schema_version()
+    )))
+    .execute(&mut *tx)
+    .await?;
     step::commit(Step::Create, tx.commit()).await?;
     Ok(Ok(()))
 }
@@ -249,8 +327,23 @@ async fn write_schema(conn: &mut SqliteConnection, path: &Path, new: Option<Ledg
 /// Logs the age of a backup when a host first uses it. Call this in the transaction that takes the
 /// lease.
 pub(super) async fn take_copy(conn: &mut SqliteConnection, path: &Path) -> Result<(), LedgerError> {
-    let Some(row) = conn.row("SELECT copied_at FROM ledger WHERE copied_at IS NOT NULL", &[]).await? else { return Ok(()) };
-    let age = Duration::from_millis(u64::try_from(conn.now_ms().await?.saturating_sub(row.signed("copied_at")?)).unwrap_or_default());
+    let Some(row) = conn
+        .row(
+            "SELECT copied_at FROM ledger WHERE copied_at IS NOT NULL",
+            &[],
+        )
+        .await?
+    else {
+        return Ok(());
+    };
+    let age = Duration::from_millis(
+        u64::try_from(
+            conn.now_ms()
+                .await?
+                .saturating_sub(row.signed("copied_at")?),
+        )
+        .unwrap_or_default(),
+    );
     conn.run("UPDATE ledger SET copied_at = NULL", &[]).await?;
     tracing::warn!(
         ledger = %path.display(),

@@ -44,8 +44,13 @@ async fn watch_over(path: &Path, file: &FileIdentity, mut commits: watch::Receiv
 /// still has the data.
 pub(super) async fn move_log(path: &Path) {
     let moved = async {
-        let mut conn = options(path).synchronous(SqliteSynchronous::Full).connect().await?;
-        query("PRAGMA wal_checkpoint(PASSIVE)").execute(&mut conn).await?;
+        let mut conn = options(path)
+            .synchronous(SqliteSynchronous::Full)
+            .connect()
+            .await?;
+        query("PRAGMA wal_checkpoint(PASSIVE)")
+            .execute(&mut conn)
+            .await?;
         conn.close().await
     };
     if let Err(error) = moved.await {

@@ -55,11 +55,27 @@ impl LedgerReader for SqliteReader {
     }
 
     async fn peek(&self, pipeline: &PipelineId) -> Result<Option<PipelineFacts>, LedgerError> {
-        read(&self.path, &Facts { ledger: self.id, pipeline, extent: Extent::Needed }).await
+        read(
+            &self.path,
+            &Facts {
+                ledger: self.id,
+                pipeline,
+                extent: Extent::Needed,
+            },
+        )
+        .await
     }
 
     async fn history(&self, pipeline: &PipelineId) -> Result<Option<PipelineFacts>, LedgerError> {
-        read(&self.path, &Facts { ledger: self.id, pipeline, extent: Extent::Kept }).await
+        read(
+            &self.path,
+            &Facts {
+                ledger: self.id,
+                pipeline,
+                extent: Extent::Kept,
+            },
+        )
+        .await
     }
 
     async fn times(&self, pipeline: &PipelineId) -> Result<Times, LedgerError> {
@@ -74,7 +90,11 @@ impl LedgerReader for SqliteReader {
         read(&self.path, &Standing).await
     }
 
-    async fn finished(&self, pipeline: &PipelineId, after: Option<&SplitId>) -> Result<Positions, LedgerError> {
+    async fn finished(
+        &self,
+        pipeline: &PipelineId,
+        after: Option<&SplitId>,
+    ) -> Result<Positions, LedgerError> {
         read(&self.path, &Finished(pipeline, after)).await
     }
 
@@ -92,7 +112,10 @@ pub(super) trait Question: Sync {
     type Answer: Send;
     /// Whether the query runs in a read transaction. `VACUUM INTO` opens one itself.
     const IN_TRANSACTION: bool = true;
-    fn ask(&self, conn: &mut SqliteConnection) -> impl Future<Output = Result<Self::Answer, LedgerError>> + Send;
+    fn ask(
+        &self,
+        conn: &mut SqliteConnection,
+    ) -> impl Future<Output = Result<Self::Answer, LedgerError>> + Send;
 }
 
 struct Id;
@@ -177,7 +200,11 @@ fn stamp(path: &Path) -> Result<Stamp, LedgerError> {
     let file = std::fs::metadata(path).map_err(|error| cannot_open(path, error.to_string()))?;
     let mut log = path.as_os_str().to_owned();
     log.push("-wal");
-    Ok(Stamp { log: Path::new(&log).exists(), size: file.len(), modified: file.modified().ok() })
+    Ok(Stamp {
+        log: Path::new(&log).exists(),
+        size: file.len(),
+        modified: file.modified().ok(),
+    })
 }
 
 /// Runs one query on a new connection.
@@ -199,17 +226,27 @@ pub(super) async fn read<Q: Question>(path: &Path, question: &Q) -> Result<Q::An
         }
     }
     Err(last.unwrap_or_else(|| LedgerError::Unavailable {
-        message: "it changed during every read, because hosts keep starting and stopping".to_owned(),
+        message: "it changed during every read, because hosts keep starting and stopping"
+            .to_owned(),
     }))
 }
 
-async fn read_once<Q: Question>(path: &Path, immutable: bool, question: &Q) -> Result<Q::Answer, LedgerError> {
+async fn read_once<Q: Question>(
+    path: &Path,
+    immutable: bool,
+    question: &Q,
+) -> Result<Q::Answer, LedgerError> {
     let told = |error: sqlx::Error| match result_code(&error) {
         Some(SQLITE_NOTADB) => cannot_open(path, NOT_A_DATABASE.to_owned()),
         Some(SQLITE_CANTOPEN) => cannot_open(path, error.to_string()),
         _ => before_commit(&error),
     };
-    let mut conn = options(path).read_only(true).immutable(immutable).connect().await.map_err(told)?;
+    let mut conn = options(path)
+        .read_only(true)
+        .immutable(immutable)
+        .connect()
+        .await
+        .map_err(told)?;
     if Q::IN_TRANSACTION {
         query("BEGIN").execute(&mut conn).await.map_err(told)?;
     }

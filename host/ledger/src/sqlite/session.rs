@@ -7,7 +7,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
-use sqlx::sqlite::{SqliteArguments, SqliteConnectOptions, SqliteConnection, SqliteRow, SqliteSynchronous};
+use sqlx::sqlite::{
+    SqliteArguments, SqliteConnectOptions, SqliteConnection, SqliteRow, SqliteSynchronous,
+};
 use sqlx::{ConnectOptions, Row, query, query_scalar};
 use tokio::sync::{Mutex, watch};
 use tokio::time::sleep;
@@ -50,7 +52,11 @@ pub(super) struct FileIdentity {
 impl FileIdentity {
     pub(super) fn of(path: &Path) -> std::io::Result<Self> {
         let file = std::fs::metadata(path)?;
-        Ok(Self { device: file.dev(), inode: file.ino(), longest: Arc::new(AtomicU64::new(file.len())) })
+        Ok(Self {
+            device: file.dev(),
+            inode: file.ino(),
+            longest: Arc::new(AtomicU64::new(file.len())),
+        })
     }
 
     /// Fails if the file was replaced or truncated. SQLite checks the name and the length only when
@@ -62,7 +68,10 @@ impl FileIdentity {
             Ok(file) if (file.dev(), file.ino()) == (self.device, self.inode) => file.len(),
             // Other hosts cannot see writes to an unlinked file, so fencing would fail.
             Ok(_) | Err(_) => {
-                return Err(LedgerError::corrupt(format!("{} was moved, deleted or replaced while it was in use", path.display())));
+                return Err(LedgerError::corrupt(format!(
+                    "{} was moved, deleted or replaced while it was in use",
+                    path.display()
+                )));
             }
         };
         if length < longest {
@@ -89,12 +98,22 @@ pub(super) struct Slot {
 
 impl Slot {
     pub(super) fn new(path: &Path, file: &FileIdentity, purpose: Purpose) -> Self {
-        Self { path: path.to_owned(), file: file.clone(), purpose, idle: Mutex::new(None), commits: watch::Sender::new(()) }
+        Self {
+            path: path.to_owned(),
+            file: file.clone(),
+            purpose,
+            idle: Mutex::new(None),
+            commits: watch::Sender::new(()),
+        }
     }
 
     /// Returns the file, and a channel that signals each commit until the slot is dropped.
     pub(super) fn watch(&self) -> (PathBuf, FileIdentity, watch::Receiver<()>) {
-        (self.path.clone(), self.file.clone(), self.commits.subscribe())
+        (
+            self.path.clone(),
+            self.file.clone(),
+            self.commits.subscribe(),
+        )
     }
 
     /// The connection, without a transaction.
@@ -116,7 +135,10 @@ impl Slot {
             Purpose::Read => query("BEGIN"),
             Purpose::Decide | Purpose::Beat => query("BEGIN IMMEDIATE"),
         };
-        begin.execute(session.conn()).await.map_err(|error| before_commit(&error))?;
+        begin
+            .execute(session.conn())
+            .await
+            .map_err(|error| before_commit(&error))?;
         Ok(session)
     }
 }
@@ -126,11 +148,18 @@ impl Transactional for SqliteConnection {
     /// After [`LedgerError::MustRestart`], this process cannot find out whether the commit
     /// succeeded.
     async fn commit_step(&mut self, step: Step) -> Result<(), LedgerError> {
-        step::commit(step, query("COMMIT").execute(self)).await.map(drop).map_err(|error| at_commit(&error))
+        step::commit(step, query("COMMIT").execute(self))
+            .await
+            .map(drop)
+            .map_err(|error| at_commit(&error))
     }
 
     async fn roll_back(&mut self) -> Result<bool, LedgerError> {
-        query("ROLLBACK").execute(self).await.map(|_| true).map_err(|error| before_commit(&error))
+        query("ROLLBACK")
+            .execute(self)
+            .await
+            .map(|_| true)
+            .map_err(|error| before_commit(&error))
     }
 }
 
@@ -151,19 +180,37 @@ pub(super) fn options(path: &Path) -> SqliteConnectOptions {
 async fn connect(path: &Path, purpose: Purpose) -> Result<SqliteConnection, LedgerError> {
     let options = match purpose {
         Purpose::Decide => options(path).synchronous(SqliteSynchronous::Full),
-        Purpose::Beat => options(path).synchronous(SqliteSynchronous::Normal).pragma("wal_autocheckpoint", "0"),
+        Purpose::Beat => options(path)
+            .synchronous(SqliteSynchronous::Normal)
+            .pragma("wal_autocheckpoint", "0"),
         Purpose::Read => options(path).pragma("query_only", "ON"),
     };
-    let mut conn = options.connect().await.map_err(|error| before_commit(&error))?;
+    let mut conn = options
+        .connect()
+        .await
+        .map_err(|error| before_commit(&error))?;
     if purpose == Purpose::Decide {
-        let wrong = |what: String| LedgerError::CannotOpen { url: path.display().to_string(), message: what };
-        let mode: String = query_scalar("PRAGMA journal_mode").fetch_one(&mut conn).await.map_err(|error| before_commit(&error))?;
+        let wrong = |what: String| LedgerError::CannotOpen {
+            url: path.display().to_string(),
+            message: what,
+        };
+        let mode: String = query_scalar("PRAGMA journal_mode")
+            .fetch_one(&mut conn)
+            .await
+            .map_err(|error| before_commit(&error))?;
         if mode != "wal" {
-            return Err(wrong(format!("its journal mode is {mode} and not wal; another program has changed it")));
+            return Err(wrong(format!(
+                "its journal mode is {mode} and not wal; another program has changed it"
+            )));
         }
-        let synchronous: i64 = query_scalar("PRAGMA synchronous").fetch_one(&mut conn).await.map_err(|error| before_commit(&error))?;
+        let synchronous: i64 = query_scalar("PRAGMA synchronous")
+            .fetch_one(&mut conn)
+            .await
+            .map_err(|error| before_commit(&error))?;
         if synchronous != SYNCHRONOUS_FULL {
-            return Err(wrong(format!("SQLite does not sync commits: PRAGMA synchronous is {synchronous}")));
+            return Err(wrong(format!(
+                "SQLite does not sync commits: PRAGMA synchronous is {synchronous}"
+            )));
         }
     }
     Ok(conn)
@@ -175,20 +222,31 @@ async fn connect(path: &Path, purpose: Purpose) -> Result<SqliteConnection, Ledg
 /// the newest writes has to finish first.
 pub(super) async fn checkpoint(conn: &mut SqliteConnection) -> Result<(), LedgerError> {
     // After a failed sync the kernel may have dropped the unwritten pages.
-    let failed = |error: sqlx::Error| LedgerError::MustRestart { message: error.to_string() };
+    let failed = |error: sqlx::Error| LedgerError::MustRestart {
+        message: error.to_string(),
+    };
     let deadline = Instant::now() + BUSY_TIMEOUT;
     loop {
-        let row = query("PRAGMA wal_checkpoint(TRUNCATE)").fetch_one(&mut *conn).await.map_err(failed)?;
-        let number = |at: usize| row.try_get::<i64, _>(at).map_err(|error| before_commit(&error));
+        let row = query("PRAGMA wal_checkpoint(TRUNCATE)")
+            .fetch_one(&mut *conn)
+            .await
+            .map_err(failed)?;
+        let number = |at: usize| {
+            row.try_get::<i64, _>(at)
+                .map_err(|error| before_commit(&error))
+        };
         let (busy, logged, moved) = (number(0)?, number(1)?, number(2)?);
         // Readers of the newest state are harmless. They only prevent truncation of the log.
         if busy == 0 || (logged >= 0 && moved == logged) {
             return Ok(());
         }
         if Instant::now() >= deadline {
-            let message = "another process has been reading the ledger since before its newest writes, so Weir cannot move them \
-                           into its file; end that process, which may be a frozen host";
-            return Err(LedgerError::Unavailable { message: message.to_owned() });
+            let message = "another process has been reading the ledger since before its newest \
+                           writes, so Weir cannot move them into its file; end that process, \
+                           which may be a frozen host";
+            return Err(LedgerError::Unavailable {
+                message: message.to_owned(),
+            });
         }
         sleep(CHECKPOINT_RETRY).await;
     }
@@ -215,14 +273,17 @@ pub(super) fn before_commit(error: &sqlx::Error) -> LedgerError {
     match result_code(error) {
         // The file was writable when it was opened. Either that has changed, or its header is
         // damaged.
-        Some(SQLITE_READONLY) => {
-            LedgerError::corrupt(format!("it is no longer writable: its header is damaged, or its disk is read-only now ({message})"))
-        }
+        Some(SQLITE_READONLY) => LedgerError::corrupt(format!(
+            "it is no longer writable: its header is damaged, or its disk is read-only now \
+             ({message})"
+        )),
         // The statements are fixed, so an invalid one means that the schema has changed.
         Some(SQLITE_ERROR) => LedgerError::corrupt(message),
         // The caller's input was already checked, so a constraint violation means inconsistent
         // facts.
-        Some(SQLITE_CORRUPT | SQLITE_NOTADB | SQLITE_CONSTRAINT) => LedgerError::Corrupt { message },
+        Some(SQLITE_CORRUPT | SQLITE_NOTADB | SQLITE_CONSTRAINT) => {
+            LedgerError::Corrupt { message }
+        }
         _ => LedgerError::Unavailable { message },
     }
 }
@@ -241,11 +302,22 @@ impl Sql for SqliteConnection {
     type Row = SqliteRow;
 
     async fn run(&mut self, sql: &'static str, values: &[Value<'_>]) -> Result<u64, LedgerError> {
-        Ok(bound(sql, values).execute(self).await.map_err(|error| before_commit(&error))?.rows_affected())
+        Ok(bound(sql, values)
+            .execute(self)
+            .await
+            .map_err(|error| before_commit(&error))?
+            .rows_affected())
     }
 
-    async fn rows(&mut self, sql: &'static str, values: &[Value<'_>]) -> Result<Vec<SqliteRow>, LedgerError> {
-        bound(sql, values).fetch_all(self).await.map_err(|error| before_commit(&error))
+    async fn rows(
+        &mut self,
+        sql: &'static str,
+        values: &[Value<'_>],
+    ) -> Result<Vec<SqliteRow>, LedgerError> {
+        bound(sql, values)
+            .fetch_all(self)
+            .await
+            .map_err(|error| before_commit(&error))
     }
 
     fn dialect(sql: OverLabels) -> &'static str {
@@ -258,12 +330,20 @@ impl Sql for SqliteConnection {
     }
 
     async fn now_ms(&mut self) -> Result<i64, LedgerError> {
-        let row = self.row("SELECT CAST(unixepoch('subsec') * 1000 AS INTEGER) AS now", &[]).await?;
+        let row = self
+            .row(
+                "SELECT CAST(unixepoch('subsec') * 1000 AS INTEGER) AS now",
+                &[],
+            )
+            .await?;
         row.map_or(Ok(0), |row| Columns::signed(&row, "now"))
     }
 }
 
-fn bound<'q>(sql: &'static str, values: &[Value<'_>]) -> sqlx::query::Query<'q, sqlx::Sqlite, SqliteArguments> {
+fn bound<'q>(
+    sql: &'static str,
+    values: &[Value<'_>],
+) -> sqlx::query::Query<'q, sqlx::Sqlite, SqliteArguments> {
     values.iter().fold(query(sql), |query, value| match *value {
         Value::Text(text) => query.bind(text.to_owned()),
         Value::Number(number) => query.bind(number),

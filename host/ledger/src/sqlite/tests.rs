@@ -1,7 +1,12 @@
 //! Tests that need internals: answers lost at the commit, and the sync behaviour of each
 //! connection.
 
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test may")]
+#![allow(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::panic,
+    reason = "a test may"
+)]
 
 use std::future::Future;
 use std::pin::pin;
@@ -10,7 +15,9 @@ use std::task::{Context, Poll, Waker};
 
 use sqlx::{AssertSqlSafe, ConnectOptions, Connection, query, query_scalar};
 use tempfile::TempDir;
-use weir_protocol::{Decision, Delivery, Generation, LedgerId, Manifest, Position, Positions, SplitId};
+use weir_protocol::{
+    Decision, Delivery, Generation, LedgerId, Manifest, Position, Positions, SplitId,
+};
 
 use super::*;
 use crate::memory::LostAnswer;
@@ -22,7 +29,9 @@ fn pipeline() -> PipelineId {
 
 async fn ledger() -> (TempDir, Arc<SqliteLedger>) {
     let folder = tempfile::tempdir().unwrap();
-    let (ledger, _) = SqliteLedger::open(&folder.path().join("weir.db"), true).await.unwrap();
+    let (ledger, _) = SqliteLedger::open(&folder.path().join("weir.db"), true)
+        .await
+        .unwrap();
     raise(&ledger, 0).await;
     (folder, Arc::new(ledger))
 }
@@ -37,13 +46,19 @@ async fn raise(ledger: &SqliteLedger, seen: u64) {
         window: None,
         past: Default::default(),
     };
-    ledger.raise_generation(&pipeline(), Generation(seen), &manifest).await.unwrap();
+    ledger
+        .raise_generation(&pipeline(), Generation(seen), &manifest)
+        .await
+        .unwrap();
 }
 
 /// The next decision of generation 1, which moves one split to `to`.
 async fn draft(ledger: &SqliteLedger, to: u8) -> Decision {
     let head = ledger.peek(&pipeline()).await.unwrap().unwrap().head;
-    let positions = Positions::from([(SplitId::try_from("a".to_owned()).unwrap(), Position(vec![to].into()))]);
+    let positions = Positions::from([(
+        SplitId::try_from("a".to_owned()).unwrap(),
+        Position(vec![to].into()),
+    )]);
     Decision {
         pipeline: pipeline(),
         generation: Generation(1),
@@ -61,7 +76,14 @@ async fn draft(ledger: &SqliteLedger, to: u8) -> Decision {
 }
 
 async fn decisions(ledger: &SqliteLedger) -> u64 {
-    ledger.peek(&pipeline()).await.unwrap().unwrap().head.epoch.0
+    ledger
+        .peek(&pipeline())
+        .await
+        .unwrap()
+        .unwrap()
+        .head
+        .epoch
+        .0
 }
 
 #[tokio::test]
@@ -71,10 +93,15 @@ async fn a_decision_whose_answer_to_commit_was_lost_is_made_once_when_it_is_sent
         let decision = draft(&ledger, 1).await;
         ledger.lost_answers.lock().unwrap().push_back(how);
         let answer = ledger.decide(&decision, &[]).await;
-        assert!(matches!(answer, Err(LedgerError::Unavailable { .. })), "{answer:?}");
+        assert!(
+            matches!(answer, Err(LedgerError::Unavailable { .. })),
+            "{answer:?}"
+        );
         assert_eq!(decisions(&ledger).await, u64::from(how == LostAnswer::Made));
         for _ in 0..2 {
-            assert!(matches!(ledger.decide(&decision, &[]).await.unwrap(), Decided::Made(made) if *made.get() == decision));
+            assert!(
+                matches!(ledger.decide(&decision, &[]).await.unwrap(), Decided::Made(made) if *made.get() == decision)
+            );
         }
         assert_eq!(decisions(&ledger).await, 1);
     }
@@ -90,7 +117,13 @@ async fn a_lost_answer_to_commit_is_told_apart_after_another_generation_came() {
         raise(&ledger, 1).await;
         match (how, ledger.decide(&decision, &[]).await.unwrap()) {
             (LostAnswer::Made, Decided::Made(made)) => assert_eq!(*made.get(), decision),
-            (LostAnswer::NotMade, Decided::Refused { generation: Generation(2), .. }) => {}
+            (
+                LostAnswer::NotMade,
+                Decided::Refused {
+                    generation: Generation(2),
+                    ..
+                },
+            ) => {}
             (how, other) => panic!("{how:?}: {other:?}"),
         }
     }
@@ -109,7 +142,9 @@ async fn a_decision_that_nobody_waited_for_is_found_made_or_can_still_be_made() 
             let mut call = pin!(ledger.decide(&decision, &[]));
             let mut finished = false;
             for _ in 0..polls {
-                if let Poll::Ready(answer) = call.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
+                if let Poll::Ready(answer) =
+                    call.as_mut().poll(&mut Context::from_waker(Waker::noop()))
+                {
                     answer.unwrap();
                     finished = true;
                     break;
@@ -121,7 +156,13 @@ async fn a_decision_that_nobody_waited_for_is_found_made_or_can_still_be_made() 
             // The polls that a call needs depend on the machine. More of them would test nothing.
             polls = if finished { 0 } else { polls + 1 };
         }
-        assert!(matches!(ledger.decide(&decision, &[]).await.unwrap(), Decided::Made(_)), "point {point}");
+        assert!(
+            matches!(
+                ledger.decide(&decision, &[]).await.unwrap(),
+                Decided::Made(_)
+            ),
+            "point {point}"
+        );
         assert_eq!(decisions(&ledger).await, before + 1, "point {point}");
     }
     assert!(abandoned > 50, "{abandoned}");
@@ -130,10 +171,17 @@ async fn a_decision_that_nobody_waited_for_is_found_made_or_can_still_be_made() 
 #[tokio::test]
 async fn only_a_connection_that_decides_syncs_and_checkpoints() {
     let (_folder, ledger) = ledger().await;
-    for (slot, synchronous, checkpoint_pages) in [(&ledger.decides, 2, 1000), (&ledger.beats, 1, 0)] {
+    for (slot, synchronous, checkpoint_pages) in [(&ledger.decides, 2, 1000), (&ledger.beats, 1, 0)]
+    {
         let mut session = slot.connection().await.unwrap();
-        let found: i64 = query_scalar("PRAGMA synchronous").fetch_one(session.conn()).await.unwrap();
-        let pages: i64 = query_scalar("PRAGMA wal_autocheckpoint").fetch_one(session.conn()).await.unwrap();
+        let found: i64 = query_scalar("PRAGMA synchronous")
+            .fetch_one(session.conn())
+            .await
+            .unwrap();
+        let pages: i64 = query_scalar("PRAGMA wal_autocheckpoint")
+            .fetch_one(session.conn())
+            .await
+            .unwrap();
         assert_eq!((found, pages), (synchronous, checkpoint_pages));
         session.keep();
     }
@@ -147,14 +195,37 @@ async fn only_a_connection_that_decides_syncs_and_checkpoints() {
 async fn a_ledger_whose_journal_mode_was_changed_is_refused() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("weir.db");
-    let mut conn = session::options(&path).create_if_missing(true).connect().await.unwrap();
-    query("CREATE TABLE ledger (id TEXT)").execute(&mut conn).await.unwrap();
-    query("INSERT INTO ledger VALUES (?)").bind(LedgerId::from_random([1; 8]).to_string()).execute(&mut conn).await.unwrap();
-    query("PRAGMA application_id = 0x57656972").execute(&mut conn).await.unwrap();
-    query(AssertSqlSafe(format!("PRAGMA user_version = {}", open::schema_version()))).execute(&mut conn).await.unwrap();
+    let mut conn = session::options(&path)
+        .create_if_missing(true)
+        .connect()
+        .await
+        .unwrap();
+    query("CREATE TABLE ledger (id TEXT)")
+        .execute(&mut conn)
+        .await
+        .unwrap();
+    query("INSERT INTO ledger VALUES (?)")
+        .bind(LedgerId::from_random([1; 8]).to_string())
+        .execute(&mut conn)
+        .await
+        .unwrap();
+    query("PRAGMA application_id = 0x57656972")
+        .execute(&mut conn)
+        .await
+        .unwrap();
+    query(AssertSqlSafe(format!(
+        "PRAGMA user_version = {}",
+        open::schema_version()
+    )))
+    .execute(&mut conn)
+    .await
+    .unwrap();
     conn.close().await.unwrap();
     let error = SqliteLedger::open(&path, true).await.unwrap_err();
-    assert!(error.to_string().contains("journal mode is delete"), "{error}");
+    assert!(
+        error.to_string().contains("journal mode is delete"),
+        "{error}"
+    );
 }
 
 /// A repeated call that reports a write as durable must sync it, whichever process committed it.
@@ -162,7 +233,11 @@ async fn a_ledger_whose_journal_mode_was_changed_is_refused() {
 #[tokio::test]
 async fn a_call_that_finds_its_fact_already_there_writes_and_syncs_all_the_same() {
     let (folder, ledger) = ledger().await;
-    let log = || std::fs::metadata(folder.path().join("weir.db-wal")).unwrap().len();
+    let log = || {
+        std::fs::metadata(folder.path().join("weir.db-wal"))
+            .unwrap()
+            .len()
+    };
     let decision = draft(&ledger, 1).await;
     ledger.decide(&decision, &[]).await.unwrap();
     for _ in 0..3 {
@@ -170,8 +245,14 @@ async fn a_call_that_finds_its_fact_already_there_writes_and_syncs_all_the_same(
         ledger.decide(&decision, &[]).await.unwrap();
         assert!(log() > before, "nothing was written, so nothing was synced");
     }
-    ledger.save_sighting(&pipeline(), Generation(1), b"seen", false).await.unwrap();
+    ledger
+        .save_sighting(&pipeline(), Generation(1), b"seen", false)
+        .await
+        .unwrap();
     let before = log();
-    ledger.save_sighting(&pipeline(), Generation(1), b"seen", true).await.unwrap();
+    ledger
+        .save_sighting(&pipeline(), Generation(1), b"seen", true)
+        .await
+        .unwrap();
     assert!(log() > before, "nothing was written, so nothing was synced");
 }

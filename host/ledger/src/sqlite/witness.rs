@@ -29,7 +29,11 @@ impl Witness {
     /// Follows symbolic links, as SQLite does for the log.
     pub(super) fn beside(ledger: &Path, id: LedgerId) -> Self {
         let file = fs::canonicalize(ledger).unwrap_or_else(|_| ledger.to_owned());
-        Self { path: file.with_file_name(format!(".weir-{id}.witness")), turn: Arc::default(), told: Arc::default() }
+        Self {
+            path: file.with_file_name(format!(".weir-{id}.witness")),
+            turn: Arc::default(),
+            told: Arc::default(),
+        }
     }
 
     pub(super) fn path(&self) -> &Path {
@@ -40,7 +44,9 @@ impl Witness {
     pub(super) fn read(&self) -> Marks {
         let text = fs::read_to_string(&self.path).unwrap_or_default();
         let mut lines = text.lines();
-        let (Some(marks), Some(hash)) = (lines.next(), lines.next()) else { return Marks::default() };
+        let (Some(marks), Some(hash)) = (lines.next(), lines.next()) else {
+            return Marks::default();
+        };
         if Hash::of(marks.as_bytes()).to_string() != hash {
             return Marks::default();
         }
@@ -68,7 +74,11 @@ impl Witness {
         let text = format!("{marks}\n{}\n", Hash::of(marks.as_bytes()));
         // Write in place, because a new file would cost more than the decision itself. Leftovers of
         // a longer text come after the hash, and are ignored.
-        let file = File::options().write(true).create(true).truncate(false).open(&self.path)?;
+        let file = File::options()
+            .write(true)
+            .create(true)
+            .truncate(false)
+            .open(&self.path)?;
         file.write_all_at(text.as_bytes(), 0)?;
         file.set_len(text.len() as u64)?;
         if was_missing && mark.head.epoch > Epoch::GENESIS {

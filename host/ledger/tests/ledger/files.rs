@@ -35,7 +35,10 @@ async fn start(path: &Path) -> Host {
 async fn refused(path: &Path, create: bool) -> String {
     match SqliteLedger::open(path, create).await {
         Err(error @ LedgerError::CannotOpen { .. }) => {
-            assert!(error.to_string().contains(&path.display().to_string()), "{error}");
+            assert!(
+                error.to_string().contains(&path.display().to_string()),
+                "{error}"
+            );
             error.to_string()
         }
         other => panic!("expected to be refused, got {other:?}"),
@@ -44,27 +47,49 @@ async fn refused(path: &Path, create: bool) -> String {
 
 /// A connection of some other program.
 async fn raw(path: &Path) -> SqliteConnection {
-    SqliteConnectOptions::new().filename(path).foreign_keys(false).create_if_missing(true).connect().await.unwrap()
+    SqliteConnectOptions::new()
+        .filename(path)
+        .foreign_keys(false)
+        .create_if_missing(true)
+        .connect()
+        .await
+        .unwrap()
 }
 
 async fn change(path: &Path, sql: &'static str) {
     let mut conn = raw(path).await;
     let changed = query(sql).execute(&mut conn).await.unwrap().rows_affected();
-    assert!(changed > 0 || sql.starts_with("PRAGMA") || sql.starts_with("CREATE"), "{sql} changed nothing");
+    assert!(
+        changed > 0 || sql.starts_with("PRAGMA") || sql.starts_with("CREATE"),
+        "{sql} changed nothing"
+    );
     conn.close().await.unwrap();
 }
 
 fn names(folder: &Path) -> BTreeSet<String> {
-    fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect()
+    fs::read_dir(folder)
+        .unwrap()
+        .map(|entry| entry.unwrap().file_name().into_string().unwrap())
+        .collect()
 }
 
 /// Copies a ledger that this process has open. Uses another process, because closing the file here
 /// would drop SQLite's locks on it.
 fn copy(from: &Path, to: &Path) {
     for end in ["", "-wal"] {
-        let (from, to) = (format!("{}{end}", from.display()), format!("{}{end}", to.display()));
+        let (from, to) = (
+            format!("{}{end}", from.display()),
+            format!("{}{end}", to.display()),
+        );
         if Path::new(&from).exists() {
-            assert!(Command::new("cp").arg(from).arg(to).status().unwrap().success());
+            assert!(
+                Command::new("cp")
+                    .arg(from)
+                    .arg(to)
+                    .status()
+                    .unwrap()
+                    .success()
+            );
         }
     }
 }
@@ -87,14 +112,36 @@ async fn a_ledger_is_created_only_if_that_is_wanted_and_keeps_its_id() {
 #[tokio::test]
 async fn a_path_that_cannot_be_a_ledger_is_refused_by_what_is_wrong_with_it() {
     let (folder, path) = folder();
-    assert!(refused(folder.path(), true).await.contains("it is a folder"));
-    assert!(refused(&folder.path().join("none/weir.db"), true).await.contains("none does not exist"));
-    assert!(refused(Path::new("/dev/null"), true).await.contains("neither a file nor a folder"));
+    assert!(
+        refused(folder.path(), true)
+            .await
+            .contains("it is a folder")
+    );
+    assert!(
+        refused(&folder.path().join("none/weir.db"), true)
+            .await
+            .contains("none does not exist")
+    );
+    assert!(
+        refused(Path::new("/dev/null"), true)
+            .await
+            .contains("neither a file nor a folder")
+    );
     fs::write(&path, "orders:\n  source: data\n".repeat(100)).unwrap();
     assert!(refused(&path, true).await.contains("not a SQLite database"));
-    assert!(refused(&path.join("weir.db"), true).await.contains("cannot open"));
+    assert!(
+        refused(&path.join("weir.db"), true)
+            .await
+            .contains("cannot open")
+    );
     let before = fs::read(&path).unwrap();
-    assert!(SqliteLedger::open_read_only(&path).await.unwrap_err().to_string().contains("not a SQLite database"));
+    assert!(
+        SqliteLedger::open_read_only(&path)
+            .await
+            .unwrap_err()
+            .to_string()
+            .contains("not a SQLite database")
+    );
     assert_eq!(fs::read(&path).unwrap(), before);
 }
 
@@ -104,7 +151,13 @@ async fn somebody_elses_database_is_refused_and_stays_as_it_is() {
     change(&path, "CREATE TABLE orders (id INTEGER)").await;
     let before = fs::read(&path).unwrap();
     assert!(refused(&path, true).await.contains("not a ledger"));
-    assert!(SqliteLedger::open_read_only(&path).await.unwrap_err().to_string().contains("not a ledger"));
+    assert!(
+        SqliteLedger::open_read_only(&path)
+            .await
+            .unwrap_err()
+            .to_string()
+            .contains("not a ledger")
+    );
     assert_eq!(fs::read(&path).unwrap(), before);
 }
 
@@ -114,7 +167,13 @@ async fn a_ledger_of_a_newer_program_is_refused_and_stays_as_it_is() {
     drop(open(&path).await);
     change(&path, "PRAGMA user_version = 99").await;
     assert!(refused(&path, true).await.contains("schema version 99"));
-    assert!(SqliteLedger::open_read_only(&path).await.unwrap_err().to_string().contains("schema version 99"));
+    assert!(
+        SqliteLedger::open_read_only(&path)
+            .await
+            .unwrap_err()
+            .to_string()
+            .contains("schema version 99")
+    );
 }
 
 #[tokio::test]
@@ -127,7 +186,11 @@ async fn a_file_with_nothing_in_it_is_a_ledger_that_was_cut_and_not_a_new_one() 
     for create in [false, true] {
         assert!(refused(&path, create).await.contains("empty"));
         assert_eq!(fs::metadata(&path).unwrap().len(), 0);
-        assert_eq!(fs::read(format!("{}-wal", path.display())).unwrap(), log, "its log is left alone");
+        assert_eq!(
+            fs::read(format!("{}-wal", path.display())).unwrap(),
+            log,
+            "its log is left alone"
+        );
     }
     let no_tables = folder.path().join("no-tables.db");
     change(&no_tables, "PRAGMA journal_mode = WAL").await;
@@ -138,10 +201,17 @@ async fn a_file_with_nothing_in_it_is_a_ledger_that_was_cut_and_not_a_new_one() 
 #[tokio::test]
 async fn what_a_killed_creation_left_is_in_nobodys_way() {
     let (folder, path) = folder();
-    fs::write(folder.path().join(".weir.db.0123456789abcdef.new"), "half a ledger").unwrap();
+    fs::write(
+        folder.path().join(".weir.db.0123456789abcdef.new"),
+        "half a ledger",
+    )
+    .unwrap();
     assert!(SqliteLedger::open(&path, true).await.unwrap().1);
     assert!(!SqliteLedger::open(&path, true).await.unwrap().1);
-    let left: Vec<_> = names(folder.path()).into_iter().filter(|name| name.ends_with(".new")).collect();
+    let left: Vec<_> = names(folder.path())
+        .into_iter()
+        .filter(|name| name.ends_with(".new"))
+        .collect();
     assert_eq!(left, [".weir.db.0123456789abcdef.new"]);
 }
 
@@ -152,13 +222,22 @@ async fn a_file_that_is_cut_under_a_running_host_stops_it() {
     host.run(2).await;
     let size = fs::metadata(&path).unwrap().len();
     for length in [size - 1, 0] {
-        fs::File::options().write(true).open(&path).unwrap().set_len(length).unwrap();
+        fs::File::options()
+            .write(true)
+            .open(&path)
+            .unwrap()
+            .set_len(length)
+            .unwrap();
         for answer in [
             host.ledger.decide(&host.draft(), &[]).await.map(|_| ()),
-            host.ledger.heartbeat(&Holder::this_process().unwrap()).await,
+            host.ledger
+                .heartbeat(&Holder::this_process().unwrap())
+                .await,
             host.ledger.peek(&pipeline()).await.map(|_| ()),
         ] {
-            let Err(LedgerError::Corrupt { message }) = answer else { panic!("{answer:?}") };
+            let Err(LedgerError::Corrupt { message }) = answer else {
+                panic!("{answer:?}")
+            };
             assert!(message.contains("was truncated"), "{message}");
         }
     }
@@ -171,7 +250,15 @@ async fn a_name_that_looks_like_a_url_is_a_name() {
         let path = folder.path().join(name);
         start(&path).await.run(1).await;
         assert!(names(folder.path()).contains(name));
-        assert!(SqliteLedger::open_read_only(&path).await.unwrap().peek(&pipeline()).await.unwrap().is_some());
+        assert!(
+            SqliteLedger::open_read_only(&path)
+                .await
+                .unwrap()
+                .peek(&pipeline())
+                .await
+                .unwrap()
+                .is_some()
+        );
     }
 }
 
@@ -183,7 +270,10 @@ async fn a_reader_sees_every_decision_while_a_host_writes() {
     assert_eq!(reader.id(), host.ledger.id());
     for _ in 0..20 {
         host.run(1).await;
-        assert_eq!(reader.peek(&pipeline()).await.unwrap().unwrap(), host.facts().await);
+        assert_eq!(
+            reader.peek(&pipeline()).await.unwrap().unwrap(),
+            host.facts().await
+        );
     }
     let other = SqliteLedger::open_read_only(&path).await.unwrap();
     let reading = tokio::spawn(async move {
@@ -196,7 +286,10 @@ async fn a_reader_sees_every_decision_while_a_host_writes() {
     });
     host.run(80).await;
     reading.await.unwrap();
-    assert_eq!(reader.pipelines().await.unwrap(), host.ledger.pipelines().await.unwrap());
+    assert_eq!(
+        reader.pipelines().await.unwrap(),
+        host.ledger.pipelines().await.unwrap()
+    );
 }
 
 #[tokio::test]
@@ -209,7 +302,14 @@ async fn a_reader_leaves_no_trace_without_a_host_and_after_a_killed_one() {
     let killed = folder.path().join("killed");
     fs::create_dir(&killed).unwrap();
     copy(&path, &killed.join("weir.db"));
-    assert!(Command::new("cp").arg(format!("{}-shm", path.display())).arg(killed.join("weir.db-shm")).status().unwrap().success());
+    assert!(
+        Command::new("cp")
+            .arg(format!("{}-shm", path.display()))
+            .arg(killed.join("weir.db-shm"))
+            .status()
+            .unwrap()
+            .success()
+    );
     let clean = folder.path().join("clean");
     fs::create_dir(&clean).unwrap();
     copy(&path, &clean.join("weir.db"));
@@ -217,12 +317,16 @@ async fn a_reader_leaves_no_trace_without_a_host_and_after_a_killed_one() {
     for place in [killed, clean] {
         let before = names(&place);
         let bytes = fs::read(place.join("weir.db")).unwrap();
-        let reader = SqliteLedger::open_read_only(&place.join("weir.db")).await.unwrap();
+        let reader = SqliteLedger::open_read_only(&place.join("weir.db"))
+            .await
+            .unwrap();
         assert_eq!(reader.peek(&pipeline()).await.unwrap(), Some(facts.clone()));
         assert_eq!(names(&place), before);
         assert_eq!(fs::read(place.join("weir.db")).unwrap(), bytes);
     }
-    let missing = SqliteLedger::open_read_only(&folder.path().join("none.db")).await.unwrap_err();
+    let missing = SqliteLedger::open_read_only(&folder.path().join("none.db"))
+        .await
+        .unwrap_err();
     assert!(missing.to_string().contains("no such file"), "{missing}");
 }
 
@@ -233,7 +337,10 @@ async fn history_goes_back_further_than_a_start_needs() {
     let decisions = host.run(250).await;
     let reader = SqliteLedger::open_read_only(&path).await.unwrap();
     let facts = reader.history(&pipeline()).await.unwrap().unwrap();
-    assert_eq!(facts.decisions, decisions[250 - weir_ledger::DECISIONS_KEPT as usize..]);
+    assert_eq!(
+        facts.decisions,
+        decisions[250 - weir_ledger::DECISIONS_KEPT as usize..]
+    );
     assert_eq!(facts.confirmations.len(), facts.decisions.len() - 1);
 }
 
@@ -248,10 +355,14 @@ async fn a_file_put_in_the_ledgers_place_under_a_running_host_stops_it() {
     fs::rename(&backup, &path).unwrap();
     for answer in [
         host.ledger.decide(&host.draft(), &[]).await.map(|_| ()),
-        host.ledger.heartbeat(&Holder::this_process().unwrap()).await,
+        host.ledger
+            .heartbeat(&Holder::this_process().unwrap())
+            .await,
         host.ledger.peek(&pipeline()).await.map(|_| ()),
     ] {
-        let Err(LedgerError::Corrupt { message }) = answer else { panic!("{answer:?}") };
+        let Err(LedgerError::Corrupt { message }) = answer else {
+            panic!("{answer:?}")
+        };
         assert!(message.contains("replaced"), "{message}");
     }
 }
@@ -272,18 +383,33 @@ async fn a_restored_older_copy_fences_what_was_decided_after_it() {
     assert_eq!(restored.ledger.id(), host.ledger.id());
     assert_eq!(restored.facts().await.decisions, decisions);
     for decision in &lost {
-        assert!(matches!(restored.ledger.decide(decision, &[]).await.unwrap(), Decided::Refused { generation: Generation(2), .. }));
+        assert!(matches!(
+            restored.ledger.decide(decision, &[]).await.unwrap(),
+            Decided::Refused {
+                generation: Generation(2),
+                ..
+            }
+        ));
     }
     let debts = restored.facts().await.debts;
-    assert_eq!((debts.len(), debts[0].base), (1, Epoch(2)), "what the copy does not know is swept, and found committed");
+    assert_eq!(
+        (debts.len(), debts[0].base),
+        (1, Epoch(2)),
+        "what the copy does not know is swept, and found committed"
+    );
 }
 
 #[tokio::test]
 async fn damage_is_named_by_what_does_not_fit() {
     for (sql, words) in [
-        ("UPDATE decision SET body = CAST(replace(CAST(body AS TEXT), 'a.jsonl', 'b.jsonl') AS BLOB) WHERE epoch = 2", "hash"),
         (
-            "UPDATE decision SET body = (SELECT body FROM decision WHERE epoch = 1), hash = (SELECT hash FROM decision WHERE epoch = 1) WHERE epoch = 2",
+            "UPDATE decision SET body = CAST(replace(CAST(body AS TEXT), 'a.jsonl', 'b.jsonl') AS \
+             BLOB) WHERE epoch = 2",
+            "hash",
+        ),
+        (
+            "UPDATE decision SET body = (SELECT body FROM decision WHERE epoch = 1), hash = \
+             (SELECT hash FROM decision WHERE epoch = 1) WHERE epoch = 2",
             "does not match its row",
         ),
         ("DELETE FROM decision WHERE epoch = 2", "out of turn"),
@@ -291,23 +417,47 @@ async fn damage_is_named_by_what_does_not_fit() {
         ("DELETE FROM decision WHERE epoch = 1", "snapshot"),
         ("UPDATE pipeline SET head_epoch = 2", "EO-4"),
         ("UPDATE pipeline SET head_hash = 'x'", "hash"),
-        ("UPDATE generation SET manifest = CAST(replace(CAST(manifest AS TEXT), '/out', '/tmp') AS BLOB)", "manifest"),
+        (
+            "UPDATE generation SET manifest = CAST(replace(CAST(manifest AS TEXT), '/out', \
+             '/tmp') AS BLOB)",
+            "manifest",
+        ),
         ("DELETE FROM generation", "manifest is missing"),
         ("UPDATE handle SET epoch = 1 WHERE epoch = 2", "EO-1"),
         ("UPDATE lease SET holder = x'7b7d'", "lease"),
     ] {
         let (_folder, path) = folder();
         let mut host = start(&path).await;
-        host.ledger.take_lease(&Holder::this_process().unwrap(), None).await.unwrap();
+        host.ledger
+            .take_lease(&Holder::this_process().unwrap(), None)
+            .await
+            .unwrap();
         host.run(3).await;
         drop(host);
         change(&path, sql).await;
         let ledger = open(&path).await;
-        let answers =
-            [ledger.peek(&pipeline()).await.map(|_| ()), ledger.take_lease(&Holder::this_process().unwrap(), None).await.map(|_| ())];
-        let messages: Vec<_> = answers.iter().filter_map(|answer| answer.as_ref().err()).map(ToString::to_string).collect();
-        assert!(answers.iter().all(|answer| matches!(answer, Ok(()) | Err(LedgerError::Corrupt { .. }))), "{sql}: {answers:?}");
-        assert!(messages.iter().any(|message| message.contains(words)), "{sql}: {answers:?}");
+        let answers = [
+            ledger.peek(&pipeline()).await.map(|_| ()),
+            ledger
+                .take_lease(&Holder::this_process().unwrap(), None)
+                .await
+                .map(|_| ()),
+        ];
+        let messages: Vec<_> = answers
+            .iter()
+            .filter_map(|answer| answer.as_ref().err())
+            .map(ToString::to_string)
+            .collect();
+        assert!(
+            answers
+                .iter()
+                .all(|answer| matches!(answer, Ok(()) | Err(LedgerError::Corrupt { .. }))),
+            "{sql}: {answers:?}"
+        );
+        assert!(
+            messages.iter().any(|message| message.contains(words)),
+            "{sql}: {answers:?}"
+        );
     }
 }
 
@@ -328,13 +478,21 @@ async fn logged(path: &Path) -> (Vec<Decision>, Vec<PipelineFacts>) {
 async fn a_torn_log_is_a_shorter_chain_and_never_half_a_decision() {
     let (folder, path) = folder();
     let (_, facts) = logged(&path).await;
-    let (file, log) = (fs::read(&path).unwrap(), fs::read(format!("{}-wal", path.display())).unwrap());
+    let (file, log) = (
+        fs::read(&path).unwrap(),
+        fs::read(format!("{}-wal", path.display())).unwrap(),
+    );
     assert!(log.len() > 100_000, "{}", log.len());
     let mut lengths = BTreeSet::new();
     let mut cases = TestRunner::deterministic();
     for _ in 0..400 {
-        let (cut, flip) =
-            (any::<prop::sample::Index>(), any::<Option<(prop::sample::Index, u8)>>()).new_tree(&mut cases).unwrap().current();
+        let (cut, flip) = (
+            any::<prop::sample::Index>(),
+            any::<Option<(prop::sample::Index, u8)>>(),
+        )
+            .new_tree(&mut cases)
+            .unwrap()
+            .current();
         let mut bytes = log[..=cut.index(log.len())].to_vec();
         if let Some((at, bits)) = flip {
             let at = at.index(bytes.len());
@@ -356,7 +514,10 @@ async fn a_torn_log_is_a_shorter_chain_and_never_half_a_decision() {
                 }
             },
             Err(LedgerError::CannotOpen { message, .. }) => {
-                assert!(message.contains("empty"), "the log was cut before the ledger: {message}")
+                assert!(
+                    message.contains("empty"),
+                    "the log was cut before the ledger: {message}"
+                )
             }
             Err(error) => panic!("{error}"),
         }
@@ -374,7 +535,10 @@ async fn a_flipped_byte_in_the_file_never_shows_a_decision_that_was_not_made() {
     let (mut noticed, mut harmless) = (0, 0);
     let mut cases = TestRunner::deterministic();
     for _ in 0..500 {
-        let (at, bits) = (any::<prop::sample::Index>(), 1_u8..=255).new_tree(&mut cases).unwrap().current();
+        let (at, bits) = (any::<prop::sample::Index>(), 1_u8..=255)
+            .new_tree(&mut cases)
+            .unwrap()
+            .current();
         let mut bytes = file.clone();
         bytes[at.index(file.len())] ^= bits;
         fs::write(&flipped, &bytes).unwrap();
@@ -385,30 +549,62 @@ async fn a_flipped_byte_in_the_file_never_shows_a_decision_that_was_not_made() {
         match facts {
             Ok(Some(facts)) => {
                 harmless += 1;
-                assert!(facts.decisions.iter().all(|decision| decisions.contains(decision)));
+                assert!(
+                    facts
+                        .decisions
+                        .iter()
+                        .all(|decision| decisions.contains(decision))
+                );
                 assert_eq!(facts.head, decisions[39].head().unwrap());
             }
             Ok(None) => noticed += 1,
-            Err(LedgerError::Corrupt { .. } | LedgerError::CannotOpen { .. } | LedgerError::Unavailable { .. }) => noticed += 1,
+            Err(
+                LedgerError::Corrupt { .. }
+                | LedgerError::CannotOpen { .. }
+                | LedgerError::Unavailable { .. },
+            ) => noticed += 1,
             Err(error) => panic!("{error}"),
         }
     }
-    assert!(noticed > 50 && harmless > 10, "{noticed} noticed, {harmless} harmless");
+    assert!(
+        noticed > 50 && harmless > 10,
+        "{noticed} noticed, {harmless} harmless"
+    );
 }
 
 #[tokio::test]
 async fn a_frozen_process_that_keeps_the_lock_is_named_by_its_pid() {
     let (_folder, path) = folder();
     let ledger = open(&path).await;
-    let frozen = Holder { pid: 1, process_start_ticks: 0, ..Holder::this_process().unwrap() };
-    assert_eq!(ledger.take_lease(&frozen, None).await.unwrap(), LeaseAnswer::Taken);
+    let frozen = Holder {
+        pid: 1,
+        process_start_ticks: 0,
+        ..Holder::this_process().unwrap()
+    };
+    assert_eq!(
+        ledger.take_lease(&frozen, None).await.unwrap(),
+        LeaseAnswer::Taken
+    );
     let mut conn = raw(&path).await;
     query("BEGIN IMMEDIATE").execute(&mut conn).await.unwrap();
     let other = open_beside(&path).await;
-    let error = other.take_lease(&Holder::this_process().unwrap(), None).await.unwrap_err();
-    assert!(matches!(&error, LedgerError::CannotOpen { .. }) && error.to_string().contains("process 1 on"), "{error}");
+    let error = other
+        .take_lease(&Holder::this_process().unwrap(), None)
+        .await
+        .unwrap_err();
+    assert!(
+        matches!(&error, LedgerError::CannotOpen { .. })
+            && error.to_string().contains("process 1 on"),
+        "{error}"
+    );
     query("ROLLBACK").execute(&mut conn).await.unwrap();
-    assert!(matches!(other.take_lease(&Holder::this_process().unwrap(), None).await.unwrap(), LeaseAnswer::Held { .. }));
+    assert!(matches!(
+        other
+            .take_lease(&Holder::this_process().unwrap(), None)
+            .await
+            .unwrap(),
+        LeaseAnswer::Held { .. }
+    ));
 }
 
 /// Opens a ledger whose write lock is taken.
@@ -439,10 +635,22 @@ mod restored {
 
     async fn refusal(path: &Path) -> String {
         let ledger = open(path).await;
-        let seen = SqliteLedger::open_read_only(path).await.unwrap().peek(&pipeline()).await.unwrap().unwrap().generation;
-        let raised = ledger.raise_generation(&pipeline(), seen, &manifest()).await.map(|_| ());
+        let seen = SqliteLedger::open_read_only(path)
+            .await
+            .unwrap()
+            .peek(&pipeline())
+            .await
+            .unwrap()
+            .unwrap()
+            .generation;
+        let raised = ledger
+            .raise_generation(&pipeline(), seen, &manifest())
+            .await
+            .map(|_| ());
         let peeked = ledger.peek(&pipeline()).await.map(|_| ());
-        let (Err(error @ LedgerError::Older { .. }), Err(LedgerError::Older { .. })) = (raised, peeked) else {
+        let (Err(error @ LedgerError::Older { .. }), Err(LedgerError::Older { .. })) =
+            (raised, peeked)
+        else {
             panic!("it was not noticed")
         };
         assert_eq!(error.code(), weir_ledger::codes::LEDGER_IS_OLDER);
@@ -450,13 +658,17 @@ mod restored {
     }
 
     fn witness(folder: &Path) -> PathBuf {
-        let found: Vec<_> = names(folder).into_iter().filter(|name| name.ends_with(".witness")).collect();
+        let found: Vec<_> = names(folder)
+            .into_iter()
+            .filter(|name| name.ends_with(".witness"))
+            .collect();
         assert_eq!(found.len(), 1, "{found:?}");
         folder.join(&found[0])
     }
 
     #[tokio::test]
-    async fn an_older_copy_in_the_ledgers_place_is_refused_with_what_it_lacks_until_its_witness_is_deleted() {
+    async fn an_older_copy_in_the_ledgers_place_is_refused_with_what_it_lacks_until_its_witness_is_deleted()
+     {
         let (folder, path) = folder();
         let copy = older(&path, 3).await;
         let newest = folder.path().join("newest");
@@ -464,12 +676,22 @@ mod restored {
         restore(&copy, &path);
         for _ in 0..2 {
             let message = refusal(&path).await;
-            assert!(message.contains("epochs 3 to 5 of pipeline orders"), "{message}");
-            assert!(message.contains(&witness(folder.path()).display().to_string()), "{message}");
+            assert!(
+                message.contains("epochs 3 to 5 of pipeline orders"),
+                "{message}"
+            );
+            assert!(
+                message.contains(&witness(folder.path()).display().to_string()),
+                "{message}"
+            );
         }
         // Another pipeline in the ledger is up to date. Its writes keep this pipeline's mark in the
         // witness.
-        open(&path).await.raise_generation(&"other".parse().unwrap(), Generation(0), &manifest()).await.unwrap();
+        open(&path)
+            .await
+            .raise_generation(&"other".parse().unwrap(), Generation(0), &manifest())
+            .await
+            .unwrap();
         refusal(&path).await;
         restore(&newest, &path);
         assert_eq!(start(&path).await.run(1).await[0].epoch, Epoch(6));
@@ -501,7 +723,10 @@ mod restored {
         let decided = host.decide(&[]).await;
         let copy = path.with_extension("copy");
         SqliteLedger::backup(&path, &copy).await.unwrap();
-        host.ledger.replace(&pipeline(), Generation(1), &host.replacement(&decided, 2)).await.unwrap();
+        host.ledger
+            .replace(&pipeline(), Generation(1), &host.replacement(&decided, 2))
+            .await
+            .unwrap();
         drop(host);
         restore(&copy, &path);
         let message = refusal(&path).await;
@@ -509,7 +734,8 @@ mod restored {
     }
 
     #[tokio::test]
-    async fn a_copy_that_lacks_later_starts_alone_goes_on_after_their_generations_and_sweeps_them() {
+    async fn a_copy_that_lacks_later_starts_alone_goes_on_after_their_generations_and_sweeps_them()
+    {
         let (_folder, path) = folder();
         let copy = older(&path, 0).await;
         start(&path).await;
@@ -517,7 +743,13 @@ mod restored {
         restore(&copy, &path);
         let host = start(&path).await;
         assert_eq!(host.generation, Generation(4));
-        let owed: Vec<_> = host.facts().await.debts.iter().map(|debt| debt.generation.0).collect();
+        let owed: Vec<_> = host
+            .facts()
+            .await
+            .debts
+            .iter()
+            .map(|debt| debt.generation.0)
+            .collect();
         assert_eq!(owed, [1, 2, 3]);
     }
 
@@ -539,14 +771,25 @@ mod restored {
         assert!(refusal(&renamed).await.contains("epochs 3 to 4"));
         let elsewhere = tempfile::tempdir().unwrap();
         std::os::unix::fs::symlink(&renamed, elsewhere.path().join("weir.db")).unwrap();
-        assert!(refusal(&elsewhere.path().join("weir.db")).await.contains("epochs 3 to 4"));
+        assert!(
+            refusal(&elsewhere.path().join("weir.db"))
+                .await
+                .contains("epochs 3 to 4")
+        );
         // Moved with its folder.
         let moved = elsewhere.path().join("moved");
         fs::create_dir(&moved).unwrap();
-        for name in names(folder.path()).iter().filter(|name| name.ends_with(".witness") || *name == "renamed.db") {
+        for name in names(folder.path())
+            .iter()
+            .filter(|name| name.ends_with(".witness") || *name == "renamed.db")
+        {
             fs::copy(folder.path().join(name), moved.join(name)).unwrap();
         }
-        assert!(refusal(&moved.join("renamed.db")).await.contains("epochs 3 to 4"));
+        assert!(
+            refusal(&moved.join("renamed.db"))
+                .await
+                .contains("epochs 3 to 4")
+        );
     }
 
     #[tokio::test]
@@ -567,7 +810,11 @@ mod restored {
         for length in 0..whole.len() - 1 {
             fs::write(&witness, &whole[..length]).unwrap();
             restore(&copy, &path);
-            assert!(open(&path).await.peek(&pipeline()).await.is_ok(), "{length} of {} bytes", whole.len());
+            assert!(
+                open(&path).await.peek(&pipeline()).await.is_ok(),
+                "{length} of {} bytes",
+                whole.len()
+            );
         }
         assert_eq!(start(&path).await.run(1).await[0].epoch, Epoch(3));
         restore(&copy, &path);
@@ -582,7 +829,10 @@ mod copies {
     async fn a_copy_made_beside_a_busy_host_is_whole_and_free() {
         let (folder, path) = folder();
         let mut host = start(&path).await;
-        host.ledger.take_lease(&Holder::this_process().unwrap(), None).await.unwrap();
+        host.ledger
+            .take_lease(&Holder::this_process().unwrap(), None)
+            .await
+            .unwrap();
         for number in 0..10 {
             let decided = host.run(3).await;
             let copy = folder.path().join(format!("copy {number}"));
@@ -593,13 +843,24 @@ mod copies {
             assert_eq!(reader.id(), host.ledger.id());
             let facts = reader.peek(&pipeline()).await.unwrap().unwrap();
             assert!(facts.head.epoch >= before.head.epoch && facts.head.epoch >= decided[2].epoch);
-            assert_eq!(reader.holder().await.unwrap(), None, "no host uses the copy");
+            assert_eq!(
+                reader.holder().await.unwrap(),
+                None,
+                "no host uses the copy"
+            );
             let elsewhere = tempfile::tempdir().unwrap();
             let there = elsewhere.path().join("weir.db");
             fs::copy(&copy, &there).unwrap();
-            assert_eq!(start(&there).await.run(1).await[0].epoch, facts.head.epoch.next());
+            assert_eq!(
+                start(&there).await.run(1).await[0].epoch,
+                facts.head.epoch.next()
+            );
         }
-        assert!(names(folder.path()).iter().all(|name| !name.ends_with(".new")));
+        assert!(
+            names(folder.path())
+                .iter()
+                .all(|name| !name.ends_with(".new"))
+        );
     }
 
     #[tokio::test]
@@ -615,13 +876,26 @@ mod copies {
             ("weir.db", "never overwrites"),
             ("none/copy", "none does not exist"),
         ] {
-            let error = SqliteLedger::backup(&path, &folder.path().join(name)).await.unwrap_err();
+            let error = SqliteLedger::backup(&path, &folder.path().join(name))
+                .await
+                .unwrap_err();
             assert!(error.to_string().contains(words), "{error}");
         }
-        let error = SqliteLedger::backup(&folder.path().join("there"), &folder.path().join("copy")).await.unwrap_err();
-        assert!(error.to_string().contains("not a SQLite database"), "{error}");
-        assert_eq!(fs::read_to_string(folder.path().join("there")).unwrap(), "a letter");
-        assert_eq!(names(folder.path()).difference(&before).collect::<Vec<_>>(), Vec::<&String>::new());
+        let error = SqliteLedger::backup(&folder.path().join("there"), &folder.path().join("copy"))
+            .await
+            .unwrap_err();
+        assert!(
+            error.to_string().contains("not a SQLite database"),
+            "{error}"
+        );
+        assert_eq!(
+            fs::read_to_string(folder.path().join("there")).unwrap(),
+            "a letter"
+        );
+        assert_eq!(
+            names(folder.path()).difference(&before).collect::<Vec<_>>(),
+            Vec::<&String>::new()
+        );
     }
 
     /// Simulates `cp weir.db` while the host is idle.
@@ -633,16 +907,46 @@ mod copies {
             host.run(5).await;
             tokio::time::sleep(std::time::Duration::from_millis(1500)).await;
             let copy = folder.path().join("copy.db");
-            assert!(Command::new("cp").arg(&path).arg(&copy).status().unwrap().success());
-            let facts = SqliteLedger::open_read_only(&copy).await.unwrap().peek(&pipeline()).await.unwrap();
+            assert!(
+                Command::new("cp")
+                    .arg(&path)
+                    .arg(&copy)
+                    .status()
+                    .unwrap()
+                    .success()
+            );
+            let facts = SqliteLedger::open_read_only(&copy)
+                .await
+                .unwrap()
+                .peek(&pipeline())
+                .await
+                .unwrap();
             assert_eq!(facts, Some(host.facts().await));
         }
         // The copy is also complete as soon as the host stops.
         host.run(1).await;
-        host.ledger.release_lease(&Holder::this_process().unwrap()).await.unwrap();
+        host.ledger
+            .release_lease(&Holder::this_process().unwrap())
+            .await
+            .unwrap();
         let copy = folder.path().join("copy.db");
-        assert!(Command::new("cp").arg(&path).arg(&copy).status().unwrap().success());
-        assert_eq!(SqliteLedger::open_read_only(&copy).await.unwrap().peek(&pipeline()).await.unwrap(), Some(host.facts().await));
+        assert!(
+            Command::new("cp")
+                .arg(&path)
+                .arg(&copy)
+                .status()
+                .unwrap()
+                .success()
+        );
+        assert_eq!(
+            SqliteLedger::open_read_only(&copy)
+                .await
+                .unwrap()
+                .peek(&pipeline())
+                .await
+                .unwrap(),
+            Some(host.facts().await)
+        );
     }
 }
 
@@ -655,11 +959,24 @@ async fn a_start_waits_for_a_reader_that_keeps_the_log_from_being_moved() {
     host.run(1).await;
     let mut reader = raw(&path).await;
     query("BEGIN").execute(&mut reader).await.unwrap();
-    query("SELECT * FROM decision").fetch_all(&mut reader).await.unwrap();
+    query("SELECT * FROM decision")
+        .fetch_all(&mut reader)
+        .await
+        .unwrap();
     host.run(1).await;
     let other = open_beside(&path).await;
-    let error = other.raise_generation(&pipeline(), Generation(1), &manifest()).await.unwrap_err();
-    assert!(error.code().retry == weir_protocol::Retry::Later && error.to_string().contains("has been reading the ledger"), "{error}");
+    let error = other
+        .raise_generation(&pipeline(), Generation(1), &manifest())
+        .await
+        .unwrap_err();
+    assert!(
+        error.code().retry == weir_protocol::Retry::Later
+            && error.to_string().contains("has been reading the ledger"),
+        "{error}"
+    );
     query("ROLLBACK").execute(&mut reader).await.unwrap();
-    other.raise_generation(&pipeline(), Generation(1), &manifest()).await.unwrap();
+    other
+        .raise_generation(&pipeline(), Generation(1), &manifest())
+        .await
+        .unwrap();
 }

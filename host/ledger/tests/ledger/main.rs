@@ -1,6 +1,11 @@
 //! The ledgers in memory, SQLite and PostgreSQL.
 
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test that cannot go on must say so and end")]
+#![allow(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::panic,
+    reason = "a test that cannot go on must say so and end"
+)]
 
 #[path = "../../../../tests/src/postgres.rs"]
 #[allow(dead_code, unreachable_pub, reason = "other tests use more of it")]

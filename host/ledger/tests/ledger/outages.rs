@@ -7,7 +7,9 @@ use std::time::{Duration, Instant};
 
 use sqlx::postgres::{PgConnectOptions, PgConnection};
 use sqlx::{ConnectOptions, Executor};
-use weir_ledger::{Decided, Holder, Ledger, LedgerError, MemoryLedger, PostgresLedger, PostgresUrl};
+use weir_ledger::{
+    Decided, Holder, Ledger, LedgerError, MemoryLedger, PostgresLedger, PostgresUrl,
+};
 use weir_protocol::{Answer, AttemptRecord, Decision, Epoch, Generation, Replacement, Resolution};
 
 use crate::postgres;
@@ -70,28 +72,64 @@ impl Scene {
         let (name, ours) = (pipeline(), Generation(2));
         let done = |()| "done".to_owned();
         match method {
-            Method::TakeLease => ledger.take_lease(&self.holder, None).await.map(|answer| format!("{answer:?}")),
+            Method::TakeLease => ledger
+                .take_lease(&self.holder, None)
+                .await
+                .map(|answer| format!("{answer:?}")),
             Method::Heartbeat => ledger.heartbeat(&self.holder).await.map(done),
             Method::WriteStatus => ledger.write_status(&self.holder, b"well").await.map(done),
             Method::ReleaseLease => ledger.release_lease(&self.holder).await.map(done),
             Method::Peek => ledger.peek(&name).await.map(|facts| format!("{facts:?}")),
             Method::Times => ledger.times(&name).await.map(|_| "done".to_owned()),
-            Method::Pipelines => ledger.pipelines().await.map(|pipelines| format!("{pipelines:?}")),
-            Method::RaiseGeneration => ledger.raise_generation(&name, ours, &manifest()).await.map(|facts| format!("{:?}", facts.get())),
-            Method::Decide => ledger.decide(&self.next, &confirmations(&self.decided)).await.map(|decided| match decided {
-                Decided::Made(decision) => format!("made {:?}", decision.get()),
-                Decided::Refused { .. } => "refused".to_owned(),
-            }),
-            Method::Confirm => ledger.confirm(&name, ours, &confirmations(&self.decided)).await.map(done),
-            Method::Replace => ledger.replace(&name, ours, &self.replacement).await.map(|durable| format!("{:?}", durable.get())),
-            Method::RecordAttempt => ledger.record_attempt(&name, ours, &self.attempt, &[]).await.map(done),
-            Method::SaveSighting => ledger.save_sighting(&name, ours, b"seen", false).await.map(done),
-            Method::Sighting => ledger.sighting(&name).await.map(|sighting| format!("{sighting:?}")),
+            Method::Pipelines => ledger
+                .pipelines()
+                .await
+                .map(|pipelines| format!("{pipelines:?}")),
+            Method::RaiseGeneration => ledger
+                .raise_generation(&name, ours, &manifest())
+                .await
+                .map(|facts| format!("{:?}", facts.get())),
+            Method::Decide => ledger
+                .decide(&self.next, &confirmations(&self.decided))
+                .await
+                .map(|decided| match decided {
+                    Decided::Made(decision) => format!("made {:?}", decision.get()),
+                    Decided::Refused { .. } => "refused".to_owned(),
+                }),
+            Method::Confirm => ledger
+                .confirm(&name, ours, &confirmations(&self.decided))
+                .await
+                .map(done),
+            Method::Replace => ledger
+                .replace(&name, ours, &self.replacement)
+                .await
+                .map(|durable| format!("{:?}", durable.get())),
+            Method::RecordAttempt => ledger
+                .record_attempt(&name, ours, &self.attempt, &[])
+                .await
+                .map(done),
+            Method::SaveSighting => ledger
+                .save_sighting(&name, ours, b"seen", false)
+                .await
+                .map(done),
+            Method::Sighting => ledger
+                .sighting(&name)
+                .await
+                .map(|sighting| format!("{sighting:?}")),
             Method::Discharge => ledger.discharge(&name, ours, Generation(1)).await.map(done),
             Method::StepDown => ledger.step_down(&name, ours).await.map(done),
             Method::Resolve => {
                 let label = self.decided.handles[0].transaction.label.clone();
-                ledger.resolve(&name, &Resolution { label, answer: Answer::Committed }).await.map(done)
+                ledger
+                    .resolve(
+                        &name,
+                        &Resolution {
+                            label,
+                            answer: Answer::Committed,
+                        },
+                    )
+                    .await
+                    .map(done)
             }
         }
     }
@@ -112,24 +150,45 @@ impl Bench {
         let url = PostgresUrl::parse(&text).unwrap();
         let direct = Arc::new(PostgresLedger::open(&url, true).await.unwrap().0);
         let proxy = Proxy::before(&text).await;
-        let proxied = PostgresLedger::open(&PostgresUrl::parse(proxy.url()).unwrap(), false).await.unwrap().0;
+        let proxied = PostgresLedger::open(&PostgresUrl::parse(proxy.url()).unwrap(), false)
+            .await
+            .unwrap()
+            .0;
         let options: PgConnectOptions = postgres::url().parse().unwrap();
-        let admin = options.options([("search_path", url.schema())]).connect().await.unwrap();
-        Self { direct, proxied, proxy, admin }
+        let admin = options
+            .options([("search_path", url.schema())])
+            .connect()
+            .await
+            .unwrap();
+        Self {
+            direct,
+            proxied,
+            proxy,
+            admin,
+        }
     }
 
     /// Reopens the ledger through the proxy. Leaves it unconnected if the next call should connect.
     async fn reopen(&mut self, from: From) {
-        self.proxied = PostgresLedger::open(&PostgresUrl::parse(self.proxy.url()).unwrap(), false).await.unwrap().0;
+        self.proxied = PostgresLedger::open(&PostgresUrl::parse(self.proxy.url()).unwrap(), false)
+            .await
+            .unwrap()
+            .0;
         if from == From::Connecting {
             self.proxy.fail(At::Saying("COMMIT\0"), Fault::Before);
-            let nobody = Holder { id: "nobody".to_owned(), ..Holder::this_process().unwrap() };
+            let nobody = Holder {
+                id: "nobody".to_owned(),
+                ..Holder::this_process().unwrap()
+            };
             self.proxied.release_lease(&nobody).await.unwrap_err();
         }
     }
 
     async fn empty(&mut self) {
-        self.admin.execute("TRUNCATE pipeline, lease CASCADE").await.unwrap();
+        self.admin
+            .execute("TRUNCATE pipeline, lease CASCADE")
+            .await
+            .unwrap();
     }
 }
 
@@ -151,8 +210,15 @@ async fn cut_everywhere(method: Method, from: From) {
     bench.proxy.fail(At::Number(u64::MAX), Fault::Before);
     scene.call(&bench.proxied, method).await.unwrap();
     let asked = bench.proxy.asked();
-    let first = if from == From::Connecting { 1 } else { asked.begin };
-    assert!(0 < first && first + 2 <= asked.all && asked.all < MOST_QUESTIONS, "{asked:?}");
+    let first = if from == From::Connecting {
+        1
+    } else {
+        asked.begin
+    };
+    assert!(
+        0 < first && first + 2 <= asked.all && asked.all < MOST_QUESTIONS,
+        "{asked:?}"
+    );
     for fault in [Fault::Before, Fault::After] {
         for number in first..=asked.all {
             bench.reopen(from).await;
@@ -174,10 +240,16 @@ async fn cut_everywhere(method: Method, from: From) {
                 Ok(answer) => assert_eq!(answer, right, "{place}, again"),
                 // This host or another one has already raised it. Re-read, and raise the next
                 // generation.
-                Err(LedgerError::Fenced { found: Generation(3), .. }) if method == Method::RaiseGeneration => {}
+                Err(LedgerError::Fenced {
+                    found: Generation(3),
+                    ..
+                }) if method == Method::RaiseGeneration => {}
                 Err(error) => panic!("{place}, again: {error}"),
             }
-            let facts = (bench.direct.peek(&pipeline()).await.unwrap(), memory.peek(&pipeline()).await.unwrap());
+            let facts = (
+                bench.direct.peek(&pipeline()).await.unwrap(),
+                memory.peek(&pipeline()).await.unwrap(),
+            );
             assert_eq!(facts.0, facts.1, "{place}");
         }
     }
@@ -229,7 +301,9 @@ async fn creation_that_is_cut_anywhere_leaves_nothing_or_a_whole_ledger() {
                 Err(LedgerError::Unavailable { .. }) => None,
                 Err(error) => panic!("{fault:?} question {number}: {error}"),
             };
-            let (ledger, _) = PostgresLedger::open(&PostgresUrl::parse(&text).unwrap(), true).await.unwrap();
+            let (ledger, _) = PostgresLedger::open(&PostgresUrl::parse(&text).unwrap(), true)
+                .await
+                .unwrap();
             assert!(made.is_none_or(|id| id == ledger.id()));
             assert_eq!(ledger.pipelines().await.unwrap(), []);
             if !happened {
@@ -246,13 +320,19 @@ async fn a_lost_answer_to_commit_is_told_apart_after_another_generation_came() {
         let scene = Scene::play(bench.direct.clone(), &Holder::this_process().unwrap()).await;
         bench.proxy.fail(At::Saying("COMMIT\0"), fault);
         let answer = bench.proxied.decide(&scene.next, &[]).await;
-        assert!(matches!(answer, Err(LedgerError::Unavailable { .. })), "{answer:?}");
+        assert!(
+            matches!(answer, Err(LedgerError::Unavailable { .. })),
+            "{answer:?}"
+        );
         Host::start(bench.direct.clone()).await;
         match bench.proxied.decide(&scene.next, &[]).await.unwrap() {
             Decided::Made(made) => assert!(is_made && *made.get() == scene.next),
             Decided::Refused { generation, head } => {
                 assert!(!is_made);
-                assert_eq!((generation, head), (Generation(3), scene.decided.head().unwrap()));
+                assert_eq!(
+                    (generation, head),
+                    (Generation(3), scene.decided.head().unwrap())
+                );
             }
         }
     }
@@ -272,14 +352,30 @@ async fn a_host_frozen_within_a_transaction_does_not_keep_the_next_one_out() {
             tokio::task::yield_now().await;
         }
         let since = Instant::now();
-        let facts = bench.direct.raise_generation(&pipeline(), Generation(2), &manifest()).await.unwrap();
+        let facts = bench
+            .direct
+            .raise_generation(&pipeline(), Generation(2), &manifest())
+            .await
+            .unwrap();
         assert_eq!(facts.get().head, scene.decided.head().unwrap());
         since.elapsed()
     };
     let (frozen, waited) = tokio::join!(frozen, takeover);
-    assert!(matches!(frozen, Err(LedgerError::Unavailable { .. })), "{frozen:?}");
-    assert!(waited > Duration::from_secs(1), "it did not have to wait: nothing was locked");
-    assert!(matches!(bench.proxied.decide(&scene.next, &[]).await.unwrap(), Decided::Refused { generation: Generation(3), .. }));
+    assert!(
+        matches!(frozen, Err(LedgerError::Unavailable { .. })),
+        "{frozen:?}"
+    );
+    assert!(
+        waited > Duration::from_secs(1),
+        "it did not have to wait: nothing was locked"
+    );
+    assert!(matches!(
+        bench.proxied.decide(&scene.next, &[]).await.unwrap(),
+        Decided::Refused {
+            generation: Generation(3),
+            ..
+        }
+    ));
 }
 
 /// A silently dropped connection times out at its next answer, and is replaced.
@@ -296,10 +392,18 @@ async fn a_connection_that_says_nothing_is_given_up_and_replaced() {
 
 #[tokio::test]
 async fn a_server_that_cannot_be_reached_is_unavailable() {
-    let closed = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+    let closed = std::net::TcpListener::bind("127.0.0.1:0")
+        .unwrap()
+        .local_addr()
+        .unwrap()
+        .port();
     let url = PostgresUrl::parse(&format!("postgres://weir:none@127.0.0.1:{closed}/weir")).unwrap();
     let error = PostgresLedger::open(&url, true).await.unwrap_err();
-    assert!(matches!(error, LedgerError::Unavailable { .. }) && error.code().retry == weir_protocol::Retry::Later, "{error}");
+    assert!(
+        matches!(error, LedgerError::Unavailable { .. })
+            && error.code().retry == weir_protocol::Retry::Later,
+        "{error}"
+    );
     let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let port = silent.local_addr().unwrap().port();
     let url = PostgresUrl::parse(&format!("postgres://weir:none@127.0.0.1:{port}/weir")).unwrap();

@@ -3,8 +3,14 @@
 use std::sync::Arc;
 
 use tempfile::TempDir;
-use weir_ledger::{Decided, Holder, LeaseAnswer, Ledger, LedgerError, MemoryLedger, PostgresLedger, PostgresUrl, SqliteLedger};
-use weir_protocol::{Answer, Confirmation, Epoch, Generation, Head, LedgerId, PipelineState, ProtocolError, Resolution, Verdict};
+use weir_ledger::{
+    Decided, Holder, LeaseAnswer, Ledger, LedgerError, MemoryLedger, PostgresLedger, PostgresUrl,
+    SqliteLedger,
+};
+use weir_protocol::{
+    Answer, Confirmation, Epoch, Generation, Head, LedgerId, PipelineState, ProtocolError,
+    Resolution, Verdict,
+};
 
 use crate::postgres;
 use crate::support::*;
@@ -34,7 +40,12 @@ impl Case {
         match self {
             Case::Memory(ledger) => Arc::new(ledger.clone()),
             Case::Postgres(url) => Arc::new(PostgresLedger::open(url, true).await.unwrap().0),
-            Case::Sqlite(folder) => Arc::new(SqliteLedger::open(&folder.path().join("weir.db"), true).await.unwrap().0),
+            Case::Sqlite(folder) => Arc::new(
+                SqliteLedger::open(&folder.path().join("weir.db"), true)
+                    .await
+                    .unwrap()
+                    .0,
+            ),
         }
     }
 
@@ -54,7 +65,9 @@ macro_rules! suite {
 
 fn is_fenced<T: std::fmt::Debug>(answer: Result<T, LedgerError>, ours: u64, found: u64) {
     match answer {
-        Err(LedgerError::Fenced { ours: a, found: b }) => assert_eq!((a, b), (Generation(ours), Generation(found))),
+        Err(LedgerError::Fenced { ours: a, found: b }) => {
+            assert_eq!((a, b), (Generation(ours), Generation(found)))
+        }
         other => panic!("expected to be fenced, got {other:?}"),
     }
 }
@@ -67,7 +80,10 @@ fn is_protocol_error<T: std::fmt::Debug>(answer: Result<T, LedgerError>, words: 
 }
 
 fn holder(id: &str) -> Holder {
-    Holder { id: id.to_owned(), ..Holder::this_process().unwrap() }
+    Holder {
+        id: id.to_owned(),
+        ..Holder::this_process().unwrap()
+    }
 }
 
 suite! {
@@ -673,7 +689,10 @@ mod lost_answers {
     use weir_ledger::memory::LostAnswer;
 
     fn is_unknown(answer: Result<Decided, LedgerError>) {
-        assert!(matches!(answer, Err(LedgerError::Unavailable { .. })), "{answer:?}");
+        assert!(
+            matches!(answer, Err(LedgerError::Unavailable { .. })),
+            "{answer:?}"
+        );
     }
 
     #[tokio::test]
@@ -716,8 +735,14 @@ mod lost_answers {
         let backup = ledger.backup();
         host.run(3).await;
         assert_eq!(backup.id(), ledger.id());
-        assert_eq!(backup.peek(&pipeline()).await.unwrap().unwrap().head.epoch, Epoch(2));
+        assert_eq!(
+            backup.peek(&pipeline()).await.unwrap().unwrap().head.epoch,
+            Epoch(2)
+        );
         // A host that keeps running after a restore cannot extend the restored ledger.
-        assert!(matches!(backup.decide(&host.draft(), &[]).await.unwrap(), Decided::Refused { .. }));
+        assert!(matches!(
+            backup.decide(&host.draft(), &[]).await.unwrap(),
+            Decided::Refused { .. }
+        ));
     }
 }

@@ -1,15 +1,20 @@
 //! Small builders for ledger tests: a pipeline with one lane and one sink, and a host that decides
 //! epochs of ten records.
 
-#![allow(dead_code, unreachable_pub, reason = "each test binary uses a part of it")]
+#![allow(
+    dead_code,
+    unreachable_pub,
+    reason = "each test binary uses a part of it"
+)]
 
 use std::sync::Arc;
 
 use weir_ledger::{Decided, Ledger, LedgerError};
 use weir_protocol::decide::{EpochDraft, LaneEpoch};
 use weir_protocol::{
-    Attempt, AttemptRecord, Confirmation, Decision, Delivery, Durable, Epoch, Generation, Hash, Labels, Lane, Manifest, PipelineFacts,
-    PipelineId, PipelineState, Position, PreparedHandle, Replacement, SinkId, SinkManifest, Slice, SplitId, Transaction, Verdict,
+    Attempt, AttemptRecord, Confirmation, Decision, Delivery, Durable, Epoch, Generation, Hash,
+    Labels, Lane, Manifest, PipelineFacts, PipelineId, PipelineState, Position, PreparedHandle,
+    Replacement, SinkId, SinkManifest, Slice, SplitId, Transaction, Verdict,
 };
 
 pub const RECORDS: u64 = 10;
@@ -58,7 +63,11 @@ pub fn manifest() -> Manifest {
 }
 
 pub fn confirmation(handle: &PreparedHandle) -> Confirmation {
-    Confirmation { epoch: handle.transaction.epoch, label: handle.transaction.label.clone(), verdict: Verdict::Committed }
+    Confirmation {
+        epoch: handle.transaction.epoch,
+        label: handle.transaction.label.clone(),
+        verdict: Verdict::Committed,
+    }
 }
 
 pub fn confirmations(decision: &Decision) -> Vec<Confirmation> {
@@ -104,23 +113,45 @@ pub struct Host {
 impl Host {
     /// Raises the next generation, and recovers.
     pub async fn start(ledger: Arc<dyn Ledger>) -> Self {
-        let seen = ledger.peek(&pipeline()).await.unwrap().map_or(Generation(0), |facts| facts.generation);
+        let seen = ledger
+            .peek(&pipeline())
+            .await
+            .unwrap()
+            .map_or(Generation(0), |facts| facts.generation);
         Self::start_after(ledger, seen).await.unwrap()
     }
 
-    pub async fn start_after(ledger: Arc<dyn Ledger>, seen: Generation) -> Result<Self, LedgerError> {
-        let facts = ledger.raise_generation(&pipeline(), seen, &manifest()).await?;
+    pub async fn start_after(
+        ledger: Arc<dyn Ledger>,
+        seen: Generation,
+    ) -> Result<Self, LedgerError> {
+        let facts = ledger
+            .raise_generation(&pipeline(), seen, &manifest())
+            .await?;
         let (state, _) = facts.recover().unwrap();
-        Ok(Self { ledger, generation: facts.get().generation, manifest: manifest(), state, pipeline: pipeline() })
+        Ok(Self {
+            ledger,
+            generation: facts.get().generation,
+            manifest: manifest(),
+            state,
+            pipeline: pipeline(),
+        })
     }
 
     pub fn transaction(&self, epoch: Epoch, attempt: u32) -> Transaction {
         let labels = Labels::new(self.ledger.id(), self.pipeline.clone());
-        labels.transaction(&sink(), self.generation, epoch, Lane(0), Attempt(attempt)).unwrap()
+        labels
+            .transaction(&sink(), self.generation, epoch, Lane(0), Attempt(attempt))
+            .unwrap()
     }
 
     pub fn attempt(&self, epoch: Epoch, attempt: u32) -> AttemptRecord {
-        AttemptRecord { sink: sink(), lane: Lane(0), epoch, attempt: Attempt(attempt) }
+        AttemptRecord {
+            sink: sink(),
+            lane: Lane(0),
+            epoch,
+            attempt: Attempt(attempt),
+        }
     }
 
     /// The next decision, of the next ten records.
@@ -130,7 +161,9 @@ impl Host {
 
     pub fn draft_with(&self, attempt: u32) -> Decision {
         let epoch = self.state.head().epoch.next();
-        let first = self.state.positions().get(&split()).map_or(0, |at| String::from_utf8(at.0.to_vec()).unwrap().parse().unwrap());
+        let first = self.state.positions().get(&split()).map_or(0, |at| {
+            String::from_utf8(at.0.to_vec()).unwrap().parse().unwrap()
+        });
         let handle = handle(self.transaction(epoch, attempt), first);
         let lane = LaneEpoch {
             positions: [(split(), position(first + RECORDS))].into(),
@@ -168,7 +201,10 @@ impl Host {
     }
 
     pub async fn confirm(&mut self, decision: &Decision) {
-        self.ledger.confirm(&self.pipeline, self.generation, &confirmations(decision)).await.unwrap();
+        self.ledger
+            .confirm(&self.pipeline, self.generation, &confirmations(decision))
+            .await
+            .unwrap();
         for confirmation in &confirmations(decision) {
             self.state.apply_confirmation(confirmation).unwrap();
         }
@@ -178,7 +214,10 @@ impl Host {
     pub fn replacement(&self, decision: &Decision, attempt: u32) -> Replacement {
         let lost = &decision.handles[0];
         let first = lost.slices[0].first;
-        Replacement::new(lost.transaction.label.clone(), handle(self.transaction(decision.epoch, attempt), first))
+        Replacement::new(
+            lost.transaction.label.clone(),
+            handle(self.transaction(decision.epoch, attempt), first),
+        )
     }
 
     pub async fn facts(&self) -> PipelineFacts {
@@ -195,5 +234,8 @@ pub fn made(answer: Result<Decided, LedgerError>) -> Durable<Decision> {
 
 pub fn labels(facts: &PipelineFacts) -> Vec<String> {
     let state = PipelineState::from_facts(facts).unwrap();
-    state.unconfirmed().map(|handle| handle.transaction.label.to_string()).collect()
+    state
+        .unconfirmed()
+        .map(|handle| handle.transaction.label.to_string())
+        .collect()
 }

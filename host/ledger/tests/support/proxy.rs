@@ -49,7 +49,11 @@ struct Plan {
 
 impl Plan {
     fn next(&mut self, question: &[u8]) -> Option<Fault> {
-        let says = |text: &str| question.windows(text.len()).any(|part| part == text.as_bytes());
+        let says = |text: &str| {
+            question
+                .windows(text.len())
+                .any(|part| part == text.as_bytes())
+        };
         self.asked.all += 1;
         if says("BEGIN ISOLATION") {
             self.asked.begin = self.asked.all;
@@ -81,7 +85,9 @@ impl Proxy {
         let mut url = Url::parse(url).unwrap();
         let server = format!("{}:{}", url.host_str().unwrap(), url.port().unwrap_or(5432));
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let SocketAddr::V4(address) = listener.local_addr().unwrap() else { panic!("bound to IPv4") };
+        let SocketAddr::V4(address) = listener.local_addr().unwrap() else {
+            panic!("bound to IPv4")
+        };
         url.set_ip_host((*address.ip()).into()).unwrap();
         url.set_port(Some(address.port())).unwrap();
         let plan = Arc::new(Mutex::new(Plan::default()));
@@ -96,12 +102,23 @@ impl Proxy {
                         client.set_nodelay(true).unwrap();
                         server.set_nodelay(true).unwrap();
                         // When one side closes, the other is closed too.
-                        let _ = Relay { client, server, plan, started: false }.run().await;
+                        let _ = Relay {
+                            client,
+                            server,
+                            plan,
+                            started: false,
+                        }
+                        .run()
+                        .await;
                     }
                 });
             }
         });
-        Self { url: url.to_string(), plan, accepting }
+        Self {
+            url: url.to_string(),
+            plan,
+            accepting,
+        }
     }
 
     /// The URL of the same database, through this proxy.
@@ -111,7 +128,10 @@ impl Proxy {
 
     /// Restarts the count at 1, and fails once at that request.
     pub fn fail(&self, at: At, fault: Fault) {
-        *self.plan.lock().unwrap() = Plan { fault: Some((at, fault)), ..Plan::default() };
+        *self.plan.lock().unwrap() = Plan {
+            fault: Some((at, fault)),
+            ..Plan::default()
+        };
     }
 
     /// Removes the settings from the startup message of every new connection, like a pooler that is
@@ -191,7 +211,11 @@ impl Relay {
     async fn question(&mut self) -> std::io::Result<Vec<u8>> {
         let mut question = Vec::new();
         loop {
-            let kind = if self.started { Some(self.client.read_u8().await?) } else { None };
+            let kind = if self.started {
+                Some(self.client.read_u8().await?)
+            } else {
+                None
+            };
             question.extend(kind);
             read_body(&mut self.client, &mut question).await?;
             self.started = true;
@@ -225,8 +249,12 @@ impl Relay {
 fn without_settings(message: &[u8]) -> Vec<u8> {
     let (head, parameters) = message.split_at(8);
     let words: Vec<&[u8]> = parameters.split(|byte| *byte == 0).collect();
-    let kept = words.chunks(2).filter(|pair| pair.len() == 2 && !pair[0].is_empty() && pair[0] != b"options");
-    let mut body: Vec<u8> = kept.flat_map(|pair| [pair[0], b"\0", pair[1], b"\0"].concat()).collect();
+    let kept = words
+        .chunks(2)
+        .filter(|pair| pair.len() == 2 && !pair[0].is_empty() && pair[0] != b"options");
+    let mut body: Vec<u8> = kept
+        .flat_map(|pair| [pair[0], b"\0", pair[1], b"\0"].concat())
+        .collect();
     body.push(0);
     let length = u32::try_from(8 + body.len()).unwrap();
     [&length.to_be_bytes(), &head[4..], &body].concat()

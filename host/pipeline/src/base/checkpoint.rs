@@ -27,7 +27,13 @@ struct Queue {
 
 fn channel() -> (mpsc::Sender<Request>, CheckpointRequests) {
     let (sender, requests) = mpsc::channel(QUEUED_REQUESTS);
-    (sender, CheckpointRequests { requests, waiting: Vec::new() })
+    (
+        sender,
+        CheckpointRequests {
+            requests,
+            waiting: Vec::new(),
+        },
+    )
 }
 
 /// Why there is no checkpoint.
@@ -70,9 +76,17 @@ impl Checkpoints {
     pub fn new<'a>(pipelines: impl IntoIterator<Item = &'a PipelineId>) -> Self {
         let queue = |id: &PipelineId| {
             let (sender, receiver) = channel();
-            (id.clone(), Queue { sender, receiver: Some(receiver) })
+            (
+                id.clone(),
+                Queue {
+                    sender,
+                    receiver: Some(receiver),
+                },
+            )
         };
-        Self { queues: Arc::new(Mutex::new(pipelines.into_iter().map(queue).collect())) }
+        Self {
+            queues: Arc::new(Mutex::new(pipelines.into_iter().map(queue).collect())),
+        }
     }
 
     /// The pipelines that can be asked.
@@ -83,11 +97,20 @@ impl Checkpoints {
     /// The receiving end for a pipeline that starts now.
     pub(crate) fn receiver(&self, pipeline: &PipelineId) -> CheckpointRequests {
         let mut queues = self.lock();
-        queues.get_mut(pipeline).and_then(|queue| queue.receiver.take()).unwrap_or_else(|| {
-            let (sender, receiver) = channel();
-            queues.insert(pipeline.clone(), Queue { sender, receiver: None });
-            receiver
-        })
+        queues
+            .get_mut(pipeline)
+            .and_then(|queue| queue.receiver.take())
+            .unwrap_or_else(|| {
+                let (sender, receiver) = channel();
+                queues.insert(
+                    pipeline.clone(),
+                    Queue {
+                        sender,
+                        receiver: None,
+                    },
+                );
+                receiver
+            })
     }
 
     pub(crate) fn remove(&self, pipeline: &PipelineId) {
@@ -102,10 +125,16 @@ impl Checkpoints {
     /// far. Returns the newest epoch with such records. The epoch still ends if the future is
     /// dropped.
     pub async fn checkpoint(&self, pipeline: &PipelineId) -> Result<Epoch, CheckpointError> {
-        let receiver =
-            self.lock().get(pipeline).map(|queue| queue.sender.clone()).ok_or_else(|| CheckpointError::NoPipeline(pipeline.clone()))?;
+        let receiver = self
+            .lock()
+            .get(pipeline)
+            .map(|queue| queue.sender.clone())
+            .ok_or_else(|| CheckpointError::NoPipeline(pipeline.clone()))?;
         let (reply, answer) = oneshot::channel();
-        receiver.send(Request { reply }).await.map_err(|_| CheckpointError::Ended)?;
+        receiver
+            .send(Request { reply })
+            .await
+            .map_err(|_| CheckpointError::Ended)?;
         answer.await.unwrap_or(Err(CheckpointError::Ended))
     }
 }
@@ -125,7 +154,9 @@ impl CheckpointRequests {
         for waiting in &mut self.waiting {
             waiting.epoch = waiting.epoch.or(newest);
         }
-        for done in self.waiting.extract_if(.., |waiting| waiting.epoch.is_some_and(|epoch| epoch <= visible)) {
+        for done in self.waiting.extract_if(.., |waiting| {
+            waiting.epoch.is_some_and(|epoch| epoch <= visible)
+        }) {
             // The caller may have gone.
             let _ = done.reply.send(Ok(done.epoch.unwrap_or(visible)));
         }
@@ -134,7 +165,9 @@ impl CheckpointRequests {
     /// Fails the requests that the failed generation took. Queued ones go to the next generation.
     pub(crate) fn failed(&mut self, stop: &Stop) {
         for waiting in self.waiting.drain(..) {
-            let _ = waiting.reply.send(Err(CheckpointError::Failed(stop.to_string())));
+            let _ = waiting
+                .reply
+                .send(Err(CheckpointError::Failed(stop.to_string())));
         }
     }
 }
@@ -145,7 +178,10 @@ mod tests {
 
     use super::*;
 
-    async fn receiver() -> (oneshot::Receiver<Result<Epoch, CheckpointError>>, CheckpointRequests) {
+    async fn receiver() -> (
+        oneshot::Receiver<Result<Epoch, CheckpointError>>,
+        CheckpointRequests,
+    ) {
         let id: PipelineId = "orders".parse().unwrap();
         let checkpoints = Checkpoints::new([&id]);
         let mut receiver = checkpoints.receiver(&id);
@@ -159,7 +195,10 @@ mod tests {
     async fn an_answer_waits_for_the_epoch_under_way_and_for_all_that_was_decided() {
         let (mut answer, mut receiver) = receiver().await;
         receiver.answer(None, Epoch(7));
-        assert!(answer.try_recv().is_err(), "the epoch under way may hold records read before the request");
+        assert!(
+            answer.try_recv().is_err(),
+            "the epoch under way may hold records read before the request"
+        );
         receiver.answer(Some(Epoch(8)), Epoch(7));
         assert!(answer.try_recv().is_err(), "epoch 8 is not visible yet");
         receiver.answer(None, Epoch(8));
@@ -170,7 +209,9 @@ mod tests {
     async fn a_failure_is_told_and_the_end_of_the_pipeline_too() {
         let (answer, mut failing) = receiver().await;
         failing.failed(&Stop::internal("test".to_owned()));
-        assert!(matches!(answer.await.unwrap(), Err(CheckpointError::Failed(why)) if why.contains("test")));
+        assert!(
+            matches!(answer.await.unwrap(), Err(CheckpointError::Failed(why)) if why.contains("test"))
+        );
 
         let (answer, ending) = receiver().await;
         drop(ending);
@@ -181,8 +222,14 @@ mod tests {
     async fn only_pipelines_that_run_here_can_be_asked() {
         let checkpoints = Checkpoints::new([&"orders".parse().unwrap()]);
         let other: PipelineId = "others".parse().unwrap();
-        assert_eq!(checkpoints.checkpoint(&other).await, Err(CheckpointError::NoPipeline(other)));
+        assert_eq!(
+            checkpoints.checkpoint(&other).await,
+            Err(CheckpointError::NoPipeline(other))
+        );
         drop(checkpoints.receiver(&"orders".parse().unwrap()));
-        assert_eq!(checkpoints.checkpoint(&"orders".parse().unwrap()).await, Err(CheckpointError::Ended));
+        assert_eq!(
+            checkpoints.checkpoint(&"orders".parse().unwrap()).await,
+            Err(CheckpointError::Ended)
+        );
     }
 }

@@ -41,7 +41,11 @@ pub(crate) struct Backoff {
 impl Backoff {
     /// Pauses from `first` up to `cap`.
     pub(crate) fn new(first: Duration, cap: Duration) -> Self {
-        Self { first, cap, next: first }
+        Self {
+            first,
+            cap,
+            next: first,
+        }
     }
 
     /// The pause to make now; the one after it is longer.
@@ -72,10 +76,14 @@ impl Age {
 
     /// An age that is not known exceeds every limit.
     pub(crate) fn of(known: Option<Duration>) -> Self {
-        Self { seen: now(), then: known.unwrap_or(Duration::MAX) }
+        Self {
+            seen: now(),
+            then: known.unwrap_or(Duration::MAX),
+        }
     }
 
     pub(crate) fn now(self) -> Duration {
-        self.then.saturating_add(now().saturating_duration_since(self.seen))
+        self.then
+            .saturating_add(now().saturating_duration_since(self.seen))
     }
 }

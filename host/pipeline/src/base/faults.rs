@@ -2,7 +2,10 @@
 //! only the crash tests' binary `weir-faults` enables and configures.
 
 /// Passes a point.
-#[cfg_attr(not(feature = "faults"), expect(unused_variables, reason = "the macro is empty then"))]
+#[cfg_attr(
+    not(feature = "faults"),
+    expect(unused_variables, reason = "the macro is empty then")
+)]
 pub(crate) fn point(name: &'static str) {
     fail::fail_point!(name);
 }

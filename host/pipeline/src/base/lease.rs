@@ -74,11 +74,25 @@ pub enum LeaseLost {
 impl Lease {
     /// Renews a lease that was requested at `sent`, until it is lost or the last [`Lease`] is
     /// dropped.
-    fn keep(Claim { ledger, holder, clock, .. }: Claim, sent: Duration) -> Self {
-        let state = Arc::new(Observed::new(State::Until(sent.saturating_add(period(&holder)))));
+    fn keep(
+        Claim {
+            ledger,
+            holder,
+            clock,
+            ..
+        }: Claim,
+        sent: Duration,
+    ) -> Self {
+        let state = Arc::new(Observed::new(State::Until(
+            sent.saturating_add(period(&holder)),
+        )));
         let mut renewing = JoinSet::new();
         renewing.spawn(renew(ledger, holder, clock.clone(), Renewal(state.clone())));
-        Self(Arc::new(Held { state, clock, _renewing: renewing }))
+        Self(Arc::new(Held {
+            state,
+            clock,
+            _renewing: renewing,
+        }))
     }
 
     /// Returns when a call may start, which is at once while heartbeats succeed. Await it
@@ -123,7 +137,12 @@ impl Drop for Renewal {
 }
 
 /// Beats until the lease is lost.
-async fn renew(ledger: Arc<dyn Ledger>, holder: Holder, boot_clock: Arc<dyn BootClock>, renewal: Renewal) {
+async fn renew(
+    ledger: Arc<dyn Ledger>,
+    holder: Holder,
+    boot_clock: Arc<dyn BootClock>,
+    renewal: Renewal,
+) {
     let period = period(&holder);
     let mut trouble = HeartbeatErrors::default();
     loop {
@@ -141,13 +160,22 @@ async fn renew(ledger: Arc<dyn Ledger>, holder: Holder, boot_clock: Arc<dyn Boot
                 renewal.tell(State::Lost(LeaseLost::Taken(holder)));
                 return;
             }
-            Err(error @ LedgerError::Unavailable { .. }) => match trouble.failed(began, clock::now()) {
-                LogAction::Begins => tracing::warn!(%error, "cannot renew the ledger's lease; trying again"),
-                LogAction::Lasts(lasted) => tracing::warn!(%error, ?lasted, "still cannot renew the ledger's lease; trying again"),
-                LogAction::Nothing => {}
-            },
+            Err(error @ LedgerError::Unavailable { .. }) => {
+                match trouble.failed(began, clock::now()) {
+                    LogAction::Begins => {
+                        tracing::warn!(%error, "cannot renew the ledger's lease; trying again")
+                    }
+                    LogAction::Lasts(lasted) => {
+                        tracing::warn!(%error, ?lasted, "still cannot renew the ledger's lease; trying again")
+                    }
+                    LogAction::Nothing => {}
+                }
+            }
             Err(error) => {
-                renewal.tell(State::Lost(LeaseLost::Ledger { code: error.code(), message: error.to_string() }));
+                renewal.tell(State::Lost(LeaseLost::Ledger {
+                    code: error.code(),
+                    message: error.to_string(),
+                }));
                 return;
             }
         }

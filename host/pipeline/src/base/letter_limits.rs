@@ -70,14 +70,25 @@ impl LetterCount {
         }
         let mut counted = lanes.into_values().fold(Self::default(), Self::and);
         // No handle holds the records that a window takes in.
-        if let Some(change) = decision.state.as_ref().and_then(|state| state.change.as_ref()) {
-            counted.records = change.read.iter().map(|slice| slice.records).fold(change.rows, u64::saturating_add);
+        if let Some(change) = decision
+            .state
+            .as_ref()
+            .and_then(|state| state.change.as_ref())
+        {
+            counted.records = change
+                .read
+                .iter()
+                .map(|slice| slice.records)
+                .fold(change.rows, u64::saturating_add);
         }
         counted
     }
 
     fn and(self, other: Self) -> Self {
-        Self { records: self.records.saturating_add(other.records), letters: self.letters.saturating_add(other.letters) }
+        Self {
+            records: self.records.saturating_add(other.records),
+            letters: self.letters.saturating_add(other.letters),
+        }
     }
 }
 
@@ -86,12 +97,16 @@ impl TooMany {
         let window = humantime::format_duration(limits.window);
         match self {
             Self::Count(letters) => {
-                format!("there would be {letters} dead letters within {window}, and `stop_after: {}`", limits.stop_after)
+                format!(
+                    "there would be {letters} dead letters within {window}, and `stop_after: {}`",
+                    limits.stop_after
+                )
             }
             Self::Share(LetterCount { records, letters }) => {
                 let share = limits.stop_at_share.unwrap_or_default();
                 format!(
-                    "there would be {letters} dead letters among {records} records within {window}, and `stop_at_share: {}.{:02}%`",
+                    "there would be {letters} dead letters among {records} records within \
+                     {window}, and `stop_at_share: {}.{:02}%`",
                     share / 100,
                     share % 100
                 )
@@ -111,7 +126,10 @@ impl Limits {
         if all.letters > self.stop_after {
             return Err(TooMany::Count(all.letters));
         }
-        let too_large = |share: u32| u128::from(all.letters) * u128::from(WHOLE) > u128::from(all.records) * u128::from(share);
+        let too_large = |share: u32| {
+            u128::from(all.letters) * u128::from(WHOLE)
+                > u128::from(all.records) * u128::from(share)
+        };
         if all.records >= RECORDS_FOR_A_SHARE && self.stop_at_share.is_some_and(too_large) {
             return Err(TooMany::Share(all));
         }
@@ -127,17 +145,27 @@ impl Limits {
 impl Recent {
     fn within(&self, window: Duration, now: Instant) -> LetterCount {
         let mut parts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        while parts.front().is_some_and(|part| now.saturating_duration_since(part.since) > window) {
+        while parts
+            .front()
+            .is_some_and(|part| now.saturating_duration_since(part.since) > window)
+        {
             parts.pop_front();
         }
-        parts.iter().fold(LetterCount::default(), |sum, part| sum.and(part.counted))
+        parts
+            .iter()
+            .fold(LetterCount::default(), |sum, part| sum.and(part.counted))
     }
 
     fn add(&self, epoch: LetterCount, window: Duration, now: Instant) {
         let mut parts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         match parts.back_mut() {
-            Some(part) if now.saturating_duration_since(part.since) < window / PARTS => part.counted = part.counted.and(epoch),
-            _ => parts.push_back(Part { since: now, counted: epoch }),
+            Some(part) if now.saturating_duration_since(part.since) < window / PARTS => {
+                part.counted = part.counted.and(epoch)
+            }
+            _ => parts.push_back(Part {
+                since: now,
+                counted: epoch,
+            }),
         }
     }
 }
@@ -148,7 +176,13 @@ mod tests {
     use super::*;
 
     fn limits(stop_after: u64, stop_at_share: Option<u32>) -> Limits {
-        Limits { stop_after, stop_at_share, window: Duration::from_secs(100), narrow_at_most: 100, recent: Recent::default() }
+        Limits {
+            stop_after,
+            stop_at_share,
+            window: Duration::from_secs(100),
+            narrow_at_most: 100,
+            recent: Recent::default(),
+        }
     }
 
     fn counted(records: u64, letters: u64) -> LetterCount {
@@ -161,25 +195,49 @@ mod tests {
         let start = Instant::now();
         let at = |seconds| start + Duration::from_secs(seconds);
         assert_eq!(allowed.allows(counted(20, 10), at(0)), Ok(()));
-        assert_eq!(allowed.allows(counted(20, 11), at(0)), Err(TooMany::Count(11)));
+        assert_eq!(
+            allowed.allows(counted(20, 11), at(0)),
+            Err(TooMany::Count(11))
+        );
         allowed.decided(counted(20, 6), at(0));
         let next_generation = allowed.clone();
         assert_eq!(next_generation.allows(counted(20, 4), at(50)), Ok(()));
-        assert_eq!(next_generation.allows(counted(20, 5), at(100)), Err(TooMany::Count(11)));
-        assert_eq!(next_generation.allows(counted(20, 0), at(100)), Ok(()), "nothing is wrong with an epoch without any");
-        assert_eq!(next_generation.allows(counted(20, 5), at(101)), Ok(()), "the first ones are too long ago");
+        assert_eq!(
+            next_generation.allows(counted(20, 5), at(100)),
+            Err(TooMany::Count(11))
+        );
+        assert_eq!(
+            next_generation.allows(counted(20, 0), at(100)),
+            Ok(()),
+            "nothing is wrong with an epoch without any"
+        );
+        assert_eq!(
+            next_generation.allows(counted(20, 5), at(101)),
+            Ok(()),
+            "the first ones are too long ago"
+        );
     }
 
     #[test]
     fn a_share_is_of_what_was_read_within_the_window_once_that_is_enough() {
         let allowed = limits(u64::MAX, Some(500));
         let now = Instant::now();
-        assert_eq!(allowed.allows(counted(999, 999), now), Ok(()), "too few records to tell");
+        assert_eq!(
+            allowed.allows(counted(999, 999), now),
+            Ok(()),
+            "too few records to tell"
+        );
         assert_eq!(allowed.allows(counted(1000, 50), now), Ok(()));
-        assert_eq!(allowed.allows(counted(1000, 51), now), Err(TooMany::Share(counted(1000, 51))));
+        assert_eq!(
+            allowed.allows(counted(1000, 51), now),
+            Err(TooMany::Share(counted(1000, 51)))
+        );
         allowed.decided(counted(9000, 0), now);
         assert_eq!(allowed.allows(counted(1000, 500), now), Ok(()));
-        assert_eq!(allowed.allows(counted(1000, 501), now), Err(TooMany::Share(counted(10_000, 501))));
+        assert_eq!(
+            allowed.allows(counted(1000, 501), now),
+            Err(TooMany::Share(counted(10_000, 501)))
+        );
     }
 
     #[test]
@@ -189,7 +247,12 @@ mod tests {
         for epoch in 0..100_000 {
             allowed.decided(counted(1, 1), start + Duration::from_millis(epoch));
         }
-        assert_eq!(allowed.recent.within(allowed.window, start + Duration::from_secs(100)), counted(100_000, 100_000));
+        assert_eq!(
+            allowed
+                .recent
+                .within(allowed.window, start + Duration::from_secs(100)),
+            counted(100_000, 100_000)
+        );
         assert!(allowed.recent.0.lock().unwrap().len() <= PARTS as usize + 1);
     }
 }

@@ -25,7 +25,8 @@ pub enum Note {
     Reached,
     /// An operator has found the part at its target.
     Found,
-    /// An operator has found that the target lacks the part and the later ones. It is removed before the next `send`.
+    /// An operator has found that the target lacks the part and the later ones. It is removed
+    /// before the next `send`.
     Missing,
     /// An operator wants a transaction rewritten in pieces. The subject is `LABEL/RECORDS`.
     Rewrite,
@@ -33,11 +34,13 @@ pub enum Note {
     Withdrawn,
     /// The commit of this label has answered `unknown`.
     Unknown,
-    /// A sink has delivered records to its table. The subject is `SINK/HASH`, with the hash of the target's name.
+    /// A sink has delivered records to its table. The subject is `SINK/HASH`, with the hash of the
+    /// target's name.
     Filled,
     /// A generation writes to an idempotent sink. The subject is `NUMBERING/GENERATION`.
     IdsOpen,
-    /// Such a sink may hold these undecided records. The subject is `NUMBERING/FIRST/END/SUM/SPLIT`.
+    /// Such a sink may hold these undecided records. The subject is
+    /// `NUMBERING/FIRST/END/SUM/SPLIT`.
     IdsSent,
     /// It may hold undecided records of any split. The subject is `NUMBERING`.
     IdsUnknown,
@@ -97,16 +100,26 @@ pub(crate) struct StoredNote<'a> {
 }
 
 impl<'a> StoredNote<'a> {
-    /// An unreadable note is an error: it may be a split or a withdrawal, and to ignore one can double or lose records.
+    /// An unreadable note is an error: it may be a split or a withdrawal, and to ignore one can
+    /// double or lose records.
     pub(crate) fn read(pipeline: &PipelineId, text: &'a str) -> Result<Self, LedgerError> {
         let parse = |kind: Note| {
             let (subject, epoch) = text.strip_prefix(&kind.name(""))?.rsplit_once(' ')?;
-            Some(Self { kind, subject, epoch: epoch.parse().ok()? })
+            Some(Self {
+                kind,
+                subject,
+                epoch: epoch.parse().ok()?,
+            })
         };
-        Note::ALL.into_iter().find_map(parse).ok_or_else(|| unreadable(pipeline, text))
+        Note::ALL
+            .into_iter()
+            .find_map(parse)
+            .ok_or_else(|| unreadable(pipeline, text))
     }
 }
 
 pub(crate) fn unreadable(pipeline: &PipelineId, text: &str) -> LedgerError {
-    LedgerError::Corrupt { message: format!("pipeline {pipeline} has the unreadable note {text:?}") }
+    LedgerError::Corrupt {
+        message: format!("pipeline {pipeline} has the unreadable note {text:?}"),
+    }
 }

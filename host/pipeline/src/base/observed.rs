@@ -14,7 +14,10 @@ pub(crate) struct Observed<T> {
 
 impl<T> Observed<T> {
     pub(crate) fn new(value: T) -> Self {
-        Self { value: Mutex::new(value), changed: Notify::new() }
+        Self {
+            value: Mutex::new(value),
+            changed: Notify::new(),
+        }
     }
 
     /// Applies `see` to the current value.

@@ -57,12 +57,20 @@ pub enum RecordIds {
 impl Settings {
     /// The lanes that sinks see: the configured ones, and those of a window's output.
     pub fn all_lanes(&self) -> u32 {
-        self.lanes + if self.steps.window.is_some() { OUTPUT_LANES } else { 0 }
+        self.lanes
+            + if self.steps.window.is_some() {
+                OUTPUT_LANES
+            } else {
+                0
+            }
     }
 
     /// False for `weir close`, which only writes what the steps hold.
     pub(crate) fn reads_source(&self) -> bool {
-        self.steps.window.as_ref().is_none_or(|window| !window.close_only)
+        self.steps
+            .window
+            .as_ref()
+            .is_none_or(|window| !window.close_only)
     }
 
     /// Whether sinks get records in the order in which a lane reads them. A window collects them.

@@ -1,5 +1,5 @@
-//! The limit on an epoch's records after a sink has found one too large. It outlives a generation. It also grows
-//! again, because the cause often passes, as at the end of a backfill.
+//! The limit on an epoch's records after a sink has found one too large. It outlives a generation.
+//! It also grows again, because the cause often passes, as at the end of a backfill.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -16,7 +16,8 @@ struct State {
     records: Option<u64>,
     full_epochs: u64,
     has_grown: bool,
-    /// How often the limit has grown too far. Each time costs a restart, so it doubles the patience.
+    /// How often the limit has grown too far. Each time costs a restart, so it doubles the
+    /// patience.
     setbacks: u32,
 }
 
@@ -26,24 +27,40 @@ impl Shortening {
         self.lock().records.into_iter().chain(configured).min()
     }
 
-    /// Returns the new limit, unless epochs are short already. The failed one had at most `read` records.
+    /// Returns the new limit, unless epochs are short already. The failed one had at most `read`
+    /// records.
     pub(crate) fn halve(&self, configured: Option<u64>, read: u64) -> Option<u64> {
         // The batch that failed may not count as read.
-        let most = self.records(configured).unwrap_or(u64::MAX).min(read.max(16 * SHORTEST_EPOCH)) / 2;
+        let most = self
+            .records(configured)
+            .unwrap_or(u64::MAX)
+            .min(read.max(16 * SHORTEST_EPOCH))
+            / 2;
         if most < SHORTEST_EPOCH {
             return None;
         }
         let mut state = self.lock();
-        *state = State { records: Some(most), setbacks: state.setbacks + u32::from(state.has_grown), ..State::default() };
+        *state = State {
+            records: Some(most),
+            setbacks: state.setbacks + u32::from(state.has_grown),
+            ..State::default()
+        };
         Some(most)
     }
 
     pub(crate) fn epoch_ended(&self, records: u64) {
         let mut state = self.lock();
-        let Some(limit) = state.records.filter(|limit| records >= *limit) else { return };
+        let Some(limit) = state.records.filter(|limit| records >= *limit) else {
+            return;
+        };
         state.full_epochs += 1;
         if state.full_epochs >= FIRST_PATIENCE << state.setbacks {
-            *state = State { records: Some(2 * limit), full_epochs: 0, has_grown: true, ..*state };
+            *state = State {
+                records: Some(2 * limit),
+                full_epochs: 0,
+                has_grown: true,
+                ..*state
+            };
         }
     }
 
@@ -73,7 +90,10 @@ mod tests {
                     shortening.epoch_ended(records);
                 }
             }
-            assert_eq!((shortening.records(configured), restarts), (Some(last), most_restarts));
+            assert_eq!(
+                (shortening.records(configured), restarts),
+                (Some(last), most_restarts)
+            );
         }
     }
 }

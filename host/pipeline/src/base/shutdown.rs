@@ -39,8 +39,17 @@ pub struct Shutdown {
 
 /// Creates a stopper and its receiver.
 pub fn channel() -> (Stopper, Shutdown) {
-    let asked = Arc::new(Observed::new(Asked { stage: Stage::Running, since: None, has_successor: false }));
-    (Stopper { asked: asked.clone() }, Shutdown { asked })
+    let asked = Arc::new(Observed::new(Asked {
+        stage: Stage::Running,
+        since: None,
+        has_successor: false,
+    }));
+    (
+        Stopper {
+            asked: asked.clone(),
+        },
+        Shutdown { asked },
+    )
 }
 
 impl Stopper {
@@ -68,7 +77,13 @@ impl Stopper {
     }
 
     fn reach(&self, next: impl Fn(Stage) -> Stage) {
-        self.asked.change(|asked| *asked = Asked { stage: next(asked.stage), since: asked.since.or_else(|| Some(clock::now())), ..*asked });
+        self.asked.change(|asked| {
+            *asked = Asked {
+                stage: next(asked.stage),
+                since: asked.since.or_else(|| Some(clock::now())),
+                ..*asked
+            }
+        });
     }
 }
 
@@ -98,6 +113,8 @@ impl Shutdown {
     }
 
     async fn reached(&self, wanted: Stage) {
-        self.asked.wait_for(|asked| (asked.stage >= wanted).then_some(())).await;
+        self.asked
+            .wait_for(|asked| (asked.stage >= wanted).then_some(()))
+            .await;
     }
 }

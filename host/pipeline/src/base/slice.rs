@@ -19,7 +19,16 @@ pub(crate) struct GrowingSlice {
 impl GrowingSlice {
     /// One without records, at the place of `slice`. It gets a hash of its content if that has one.
     pub(crate) fn new(slice: Slice) -> Self {
-        Self { tail: Vec::new(), content: slice.content.map(|_| Box::default()), slice: Slice { records: 0, gaps: 0, bytes: 0, ..slice } }
+        Self {
+            tail: Vec::new(),
+            content: slice.content.map(|_| Box::default()),
+            slice: Slice {
+                records: 0,
+                gaps: 0,
+                bytes: 0,
+                ..slice
+            },
+        }
     }
 
     /// Adds consecutive records, which may come behind a gap.
@@ -37,8 +46,13 @@ impl GrowingSlice {
         self.slice.gaps += gap;
         self.slice.records += records;
         self.slice.bytes += bytes.len() as u64;
-        self.tail.extend_from_slice(bytes.get(bytes.len().saturating_sub(TAIL_BYTES)..).unwrap_or_default());
-        self.tail.drain(..self.tail.len().saturating_sub(TAIL_BYTES));
+        self.tail.extend_from_slice(
+            bytes
+                .get(bytes.len().saturating_sub(TAIL_BYTES)..)
+                .unwrap_or_default(),
+        );
+        self.tail
+            .drain(..self.tail.len().saturating_sub(TAIL_BYTES));
     }
 
     /// Adds the slice that follows. Only for slices without a hash of their content.
@@ -50,6 +64,10 @@ impl GrowingSlice {
     }
 
     pub(crate) fn done(&self) -> Slice {
-        Slice { tail: Hash::of(&self.tail), content: self.content.as_ref().map(|content| content.finish()), ..self.slice.clone() }
+        Slice {
+            tail: Hash::of(&self.tail),
+            content: self.content.as_ref().map(|content| content.finish()),
+            ..self.slice.clone()
+        }
     }
 }

@@ -5,7 +5,10 @@ use std::fmt;
 
 use weir_ledger::{Holder, LedgerError, codes as ledger_codes};
 use weir_protocol::invariants::Violation;
-use weir_protocol::{Code, Epoch, Generation, Label, PreparedHandle, ProtocolError, Retry, SinkId, Slice, SplitId, Transaction};
+use weir_protocol::{
+    Code, Epoch, Generation, Label, PreparedHandle, ProtocolError, Retry, SinkId, Slice, SplitId,
+    Transaction,
+};
 use weir_records::source::SourceError;
 use weir_records::{Call, Cause, PluginError, codes as plugin_codes};
 
@@ -48,7 +51,12 @@ impl std::error::Error for Stop {}
 impl Stop {
     /// One without a cause.
     pub fn new(code: Code, then: Then, message: String) -> Self {
-        Self { code, message, then, cause: None }
+        Self {
+            code,
+            message,
+            then,
+            cause: None,
+        }
     }
 
     /// Ending the host outranks ending the pipeline, which outranks a restart.
@@ -90,7 +98,13 @@ impl Stop {
 
     /// Whether a repair failed because the source or the sink treats a record differently now.
     pub(crate) fn is_change_of_records(&self) -> bool {
-        [codes::RANGE_GONE, codes::RANGE_CHANGED, codes::RECORD_REJECTED, plugin_codes::PLUGIN_BAD_DATA].contains(&self.code)
+        [
+            codes::RANGE_GONE,
+            codes::RANGE_CHANGED,
+            codes::RECORD_REJECTED,
+            plugin_codes::PLUGIN_BAD_DATA,
+        ]
+        .contains(&self.code)
     }
 
     /// The pipeline waits out a ledger outage, whatever the restart policy says.
@@ -106,7 +120,11 @@ impl Stop {
 
     /// A bug of the host.
     pub fn internal(message: String) -> Self {
-        Self::new(codes::INTERNAL, Then::EndPipeline, format!("{message}; this is a bug in the host, please report it"))
+        Self::new(
+            codes::INTERNAL,
+            Then::EndPipeline,
+            format!("{message}; this is a bug in the host, please report it"),
+        )
     }
 
     /// A plugin call failed before the decision. `conflict` on `begin` means that a host with a
@@ -121,19 +139,33 @@ impl Stop {
                 ledger_codes::LEDGER_IS_OLDER,
                 Then::EndPipeline,
                 format!(
-                    "sink {sink}: the target already knows a label that this ledger never used: {error}. \
-                     The ledger is older than the target: it is a restored copy, or it lost its last writes. Restore the newest ledger, or start over under another pipeline name"
+                    "sink {sink}: the target already knows a label that this ledger never used: \
+                     {error}. The ledger is older than the target: it is a restored copy, or it \
+                     lost its last writes. Restore the newest ledger, or start over under another \
+                     pipeline name"
                 ),
             );
         }
-        let cause = error.known_cause().filter(|_| matches!(error.call(), Call::Begin | Call::Invoke | Call::Precommit));
-        Self { cause, ..Self::new(error.code(), then, format!("sink {sink}: {error}{}", last_lines(&error))) }
+        let cause = error
+            .known_cause()
+            .filter(|_| matches!(error.call(), Call::Begin | Call::Invoke | Call::Precommit));
+        Self {
+            cause,
+            ..Self::new(
+                error.code(),
+                then,
+                format!("sink {sink}: {error}{}", last_lines(&error)),
+            )
+        }
     }
 
     /// Names the affected records in a `bad-data` error.
     pub(crate) fn about(mut self, records: &str) -> Self {
         if self.code == plugin_codes::PLUGIN_BAD_DATA {
-            self.message = format!("{}\n    the transaction held {records}; nothing of it is visible", self.message);
+            self.message = format!(
+                "{}\n    the transaction held {records}; nothing of it is visible",
+                self.message
+            );
             return self.without_dead_letters();
         }
         self
@@ -141,31 +173,58 @@ impl Stop {
 
     /// A record stopped the pipeline that a sink of dead letters could have taken.
     pub(crate) fn without_dead_letters(mut self) -> Self {
-        self.message.push_str("\n    To set such records aside and continue, give the pipeline a `dead_letter` sink");
+        self.message.push_str(
+            "\n    To set such records aside and continue, give the pipeline a `dead_letter` sink",
+        );
         self
     }
 
     /// Reading failed.
     pub(crate) fn from_source(split: &SplitId, error: SourceError) -> Self {
-        let then = if error.retry { Then::Restart } else { Then::EndPipeline };
-        Self::new(error.code, then, format!("{} (split {split})", error.message))
+        let then = if error.retry {
+            Then::Restart
+        } else {
+            Then::EndPipeline
+        };
+        Self::new(
+            error.code,
+            then,
+            format!("{} (split {split})", error.message),
+        )
     }
 
     /// The source as a whole failed.
     pub fn from_discovery(error: SourceError) -> Self {
-        let then = if error.retry { Then::Restart } else { Then::EndPipeline };
+        let then = if error.retry {
+            Then::Restart
+        } else {
+            Then::EndPipeline
+        };
         Self::new(error.code, then, error.message)
     }
 
-    /// A sink rejected a record, and there is nowhere else to put it. `idempotent` is a sink that shows undecided records.
-    pub(crate) fn rejected(sink: &SinkId, place: &str, record: u64, reason: &str, idempotent: Option<&SinkId>) -> Self {
+    /// A sink rejected a record, and there is nowhere else to put it. `idempotent` is a sink that
+    /// shows undecided records.
+    pub(crate) fn rejected(
+        sink: &SinkId,
+        place: &str,
+        record: u64,
+        reason: &str,
+        idempotent: Option<&SinkId>,
+    ) -> Self {
         let advice = match idempotent {
-            None => "Nothing of its epoch was written; fix the record or the sink's config".to_owned(),
+            None => {
+                "Nothing of its epoch was written; fix the record or the sink's config".to_owned()
+            }
             Some(other) => format!(
-                "Sink {other} may hold other records of its epoch by their numbers, so add and remove none. Fix the record in its place, or the sink's config"
+                "Sink {other} may hold other records of its epoch by their numbers, so add and \
+                 remove none. Fix the record in its place, or the sink's config"
             ),
         };
-        let message = format!("sink {sink} can never take record {record} of {place}: {reason}. {advice}, and start again");
+        let message = format!(
+            "sink {sink} can never take record {record} of {place}: {reason}. {advice}, and start \
+             again"
+        );
         Self::new(codes::RECORD_REJECTED, Then::EndPipeline, message)
     }
 
@@ -173,14 +232,19 @@ impl Stop {
     pub(crate) fn lost_again(lost: &PreparedHandle, repairs: u32) -> Self {
         let transaction = &lost.transaction;
         let cause = match is_spooled(lost) {
-            true => "something removes or damages the files in the spool folder before they are sent",
-            false => "something at the target drops prepared transactions before they can be committed",
+            true => {
+                "something removes or damages the files in the spool folder before they are sent"
+            }
+            false => {
+                "something at the target drops prepared transactions before they can be committed"
+            }
         };
         Self::new(
             codes::TRANSACTION_LOST,
             Then::EndPipeline,
             format!(
-                "sink {} lost the records of epoch {} again, last as transaction {}, after they were rewritten {repairs} times: {cause}",
+                "sink {} lost the records of epoch {} again, last as transaction {}, after they \
+                 were rewritten {repairs} times: {cause}",
                 transaction.sink, transaction.epoch, transaction.label
             ),
         )
@@ -192,8 +256,9 @@ impl Stop {
             codes::RANGE_GONE,
             Then::EndPipeline,
             format!(
-                "{} have to be read again, and the source no longer has them: {} [{}]. Restore the original contents of {}, or write those records to the target by hand \
-                 and record the result with `weir resolve`",
+                "{} have to be read again, and the source no longer has them: {} [{}]. Restore \
+                 the original contents of {}, or write those records to the target by hand and \
+                 record the result with `weir resolve`",
                 range(slice, place),
                 error.message,
                 error.code,
@@ -204,10 +269,18 @@ impl Stop {
 
     /// Records that must be replayed have changed.
     pub(crate) fn range_changed(slice: &Slice, found: &Slice, place: &str) -> Self {
-        let differ = if (found.first, found.records, found.gaps) != (slice.first, slice.records, slice.gaps) {
-            format!("{} records from record {} on are there now", found.records, found.first)
+        let differ = if (found.first, found.records, found.gaps)
+            != (slice.first, slice.records, slice.gaps)
+        {
+            format!(
+                "{} records from record {} on are there now",
+                found.records, found.first
+            )
         } else if found.bytes != slice.bytes {
-            format!("they had {} bytes and have {} now", slice.bytes, found.bytes)
+            format!(
+                "they had {} bytes and have {} now",
+                slice.bytes, found.bytes
+            )
         } else {
             "their bytes differ".to_owned()
         };
@@ -215,7 +288,8 @@ impl Stop {
             codes::RANGE_CHANGED,
             Then::EndPipeline,
             format!(
-                "{} have to be read again, but they have changed: {differ} (EO-8). Restore the original contents of {}",
+                "{} have to be read again, but they have changed: {differ} (EO-8). Restore the \
+                 original contents of {}",
                 range(slice, place),
                 slice.split
             ),
@@ -223,13 +297,19 @@ impl Stop {
     }
 
     /// A sink rejects a record that it took before.
-    pub(crate) fn rejected_again(sink: &SinkId, split: &SplitId, record: u64, reason: &str) -> Self {
+    pub(crate) fn rejected_again(
+        sink: &SinkId,
+        split: &SplitId,
+        record: u64,
+        reason: &str,
+    ) -> Self {
         Self::new(
             codes::RECORD_REJECTED,
             Then::EndPipeline,
             format!(
-                "sink {sink} now rejects record {record} of split {split}, which it took before its transaction was lost: {reason}. \
-                 The record was decided for this sink, so it is not left out; make the target take it, and start again"
+                "sink {sink} now rejects record {record} of split {split}, which it took before \
+                 its transaction was lost: {reason}. The record was decided for this sink, so it \
+                 is not left out; make the target take it, and start again"
             ),
         )
     }
@@ -237,8 +317,15 @@ impl Stop {
     /// Adds that the error happened during a repair.
     pub(crate) fn in_repair_of(mut self, lost: &PreparedHandle) -> Self {
         let Transaction { label, epoch, .. } = &lost.transaction;
-        let which = if is_spooled(lost) { "which needs a new spool" } else { "which its target lost" };
-        self.message = format!("{}\n    while repairing transaction {label} of epoch {epoch}, {which}", self.message);
+        let which = if is_spooled(lost) {
+            "which needs a new spool"
+        } else {
+            "which its target lost"
+        };
+        self.message = format!(
+            "{}\n    while repairing transaction {label} of epoch {epoch}, {which}",
+            self.message
+        );
         self
     }
 
@@ -248,7 +335,9 @@ impl Stop {
         Self::new(
             codes::TRANSACTION_NOT_OPEN,
             Then::Restart,
-            format!("an operator resolved transaction {label} as committed while it was being repaired"),
+            format!(
+                "an operator resolved transaction {label} as committed while it was being repaired"
+            ),
         )
     }
 
@@ -258,7 +347,9 @@ impl Stop {
             codes::TRANSACTION_UNKNOWN,
             Then::EndPipeline,
             format!(
-                "sink {} no longer remembers transaction {} of epoch {}, which was decided: check at the target whether its records are visible, and record the result with `weir resolve`",
+                "sink {} no longer remembers transaction {} of epoch {}, which was decided: check \
+                 at the target whether its records are visible, and record the result with `weir \
+                 resolve`",
                 transaction.sink, transaction.label, transaction.epoch
             ),
         )
@@ -270,7 +361,8 @@ impl Stop {
             codes::TRANSACTION_READ_AGAIN,
             Then::Restart,
             format!(
-                "sink {} {has} transaction {} of epoch {}, which is not decided: its records are read again",
+                "sink {} {has} transaction {} of epoch {}, which is not decided: its records are \
+                 read again",
                 transaction.sink, transaction.label, transaction.epoch
             ),
         )
@@ -282,8 +374,9 @@ impl Stop {
             ledger_codes::LEDGER_IS_OLDER,
             Then::EndPipeline,
             format!(
-                "sink {} shows transaction {} of epoch {}, which this ledger never decided. \
-                 The ledger is older than the target: it is a restored copy, or it lost its last writes. Restore the newest ledger, or start over under another pipeline name",
+                "sink {} shows transaction {} of epoch {}, which this ledger never decided. The \
+                 ledger is older than the target: it is a restored copy, or it lost its last \
+                 writes. Restore the newest ledger, or start over under another pipeline name",
                 transaction.sink, transaction.label, transaction.epoch
             ),
         )
@@ -292,13 +385,18 @@ impl Stop {
     /// A sink that opened late writes to a different target than its obligations name. The next
     /// start compares all targets.
     pub(crate) fn writes_elsewhere(sink: &SinkId, owed: &str, found: &str) -> Self {
-        Self::new(codes::UNSETTLED_OBLIGATIONS, Then::Restart, format!("sink {sink} writes to {found}, and owes something at {owed}"))
+        Self::new(
+            codes::UNSETTLED_OBLIGATIONS,
+            Then::Restart,
+            format!("sink {sink} writes to {found}, and owes something at {owed}"),
+        )
     }
 
     /// The generation is already raised. This host holds the lease, so most likely the answer to
     /// its own last attempt was lost.
     pub(crate) fn raised_unheard(generation: Generation) -> Self {
-        let message = format!("generation {generation} is raised already: the ledger's answer was lost");
+        let message =
+            format!("generation {generation} is raised already: the ledger's answer was lost");
         Self::new(ledger_codes::LEDGER_UNAVAILABLE, Then::Restart, message)
     }
 
@@ -307,7 +405,10 @@ impl Stop {
         Self::new(
             ledger_codes::FENCED,
             Then::EndHost,
-            format!("the decision of epoch {epoch} was refused: generation {found} runs this pipeline now"),
+            format!(
+                "the decision of epoch {epoch} was refused: generation {found} runs this pipeline \
+                 now"
+            ),
         )
     }
 
@@ -316,7 +417,10 @@ impl Stop {
         Self::new(
             ledger_codes::LEDGER_UNAVAILABLE,
             Then::EndHost,
-            format!("the ledger has not answered whether epoch {epoch} is decided; the next start finds out"),
+            format!(
+                "the ledger has not answered whether epoch {epoch} is decided; the next start \
+                 finds out"
+            ),
         )
     }
 
@@ -326,7 +430,8 @@ impl Stop {
             codes::LEASE_HELD,
             Then::EndHost,
             format!(
-                "another host holds {ledger}: {other}. One host runs a ledger's pipelines; stop that one first, or let `weir run` stand by, without --no-wait"
+                "another host holds {ledger}: {other}. One host runs a ledger's pipelines; stop \
+                 that one first, or let `weir run` stand by, without --no-wait"
             ),
         )
     }
@@ -368,16 +473,27 @@ impl From<ProtocolError> for Stop {
 
 impl From<Violation> for Stop {
     fn from(violation: Violation) -> Self {
-        Self::new(ledger_codes::INVARIANT_VIOLATED, Then::EndPipeline, violation.to_string())
+        Self::new(
+            ledger_codes::INVARIANT_VIOLATED,
+            Then::EndPipeline,
+            violation.to_string(),
+        )
     }
 }
 
 /// A slice, for people.
 fn range(slice: &Slice, place: &str) -> String {
-    format!("{} records of {place}, from record {} on", slice.records, slice.first)
+    format!(
+        "{} records of {place}, from record {} on",
+        slice.records, slice.first
+    )
 }
 
 /// The plugin's last log lines, indented.
 fn last_lines(error: &PluginError) -> String {
-    error.log().iter().map(|line| format!("\n    {line}")).collect()
+    error
+        .log()
+        .iter()
+        .map(|line| format!("\n    {line}"))
+        .collect()
 }

@@ -9,15 +9,24 @@ use weir_records::secrets::hide_in_name;
 /// The name as it is stored and compared today. The names of the open `sinks` hold no passwords, so
 /// their spelling wins.
 pub(crate) fn clean(name: &str, sinks: &[SinkManifest]) -> String {
-    let (current, hidden) = (|| sinks.iter().flat_map(SinkManifest::names), hide_in_name(name));
-    let same = current().find(|current| *current == name).or_else(|| current().find(|current| hide_in_name(current) == hidden));
+    let (current, hidden) = (
+        || sinks.iter().flat_map(SinkManifest::names),
+        hide_in_name(name),
+    );
+    let same = current()
+        .find(|current| *current == name)
+        .or_else(|| current().find(|current| hide_in_name(current) == hidden));
     same.map_or(hidden, str::to_owned)
 }
 
 /// Cleans every name in the facts. Returns the old names that have changed, each with its new one.
 pub fn clean_facts(facts: &mut PipelineFacts, sinks: &[SinkManifest]) -> BTreeMap<String, String> {
     let mut changed = BTreeMap::new();
-    let manifests = facts.debts.iter_mut().map(|debt| &mut debt.manifest).chain([&mut facts.manifest]);
+    let manifests = facts
+        .debts
+        .iter_mut()
+        .map(|debt| &mut debt.manifest)
+        .chain([&mut facts.manifest]);
     for name in manifests.flat_map(|manifest| manifest.target_names()) {
         let new = clean(name, sinks);
         if new != *name {

@@ -21,7 +21,10 @@ impl Attempts {
     /// Notes an aborted attempt of this generation. It was prepared or refused with `bad-data`, so
     /// it has no request in flight.
     pub(crate) fn aborted(&self, label: &Label) {
-        self.aborted.lock().unwrap_or_else(PoisonError::into_inner).push(label.clone());
+        self.aborted
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .push(label.clone());
     }
 
     /// The aborted attempts that the ledger still has.
@@ -31,7 +34,9 @@ impl Attempts {
 
     pub(crate) fn count(&self, sink: &SinkId, lane: Lane, epoch: Epoch) -> Attempt {
         let mut newest = self.newest.lock().unwrap_or_else(PoisonError::into_inner);
-        let attempt = newest.entry((sink.clone(), lane, epoch)).or_insert(Attempt::FIRST);
+        let attempt = newest
+            .entry((sink.clone(), lane, epoch))
+            .or_insert(Attempt::FIRST);
         *attempt = Attempt(attempt.0.saturating_add(1));
         *attempt
     }

@@ -14,7 +14,9 @@ use std::time::Duration;
 
 use tokio::sync::Mutex;
 use weir_protocol::decide::{AbortAnswer, AfterAbort, after_abort};
-use weir_protocol::{AbortPermit, Confirmation, PipelineFacts, PipelineState, SinkId, SinkManifest, Transaction};
+use weir_protocol::{
+    AbortPermit, Confirmation, PipelineFacts, PipelineState, SinkId, SinkManifest, Transaction,
+};
 use weir_records::{AbortAnswer as Answer, Committer, PluginError, Profile};
 
 use crate::base::clock::{self, Backoff};
@@ -56,9 +58,17 @@ pub(crate) struct Opened {
 impl Opened {
     /// Whether any unconfirmed transaction is at a sink that may still open.
     fn owes_commits(&self, known: Option<&PipelineFacts>) -> Result<bool, Stop> {
-        let Some(state) = known.map(PipelineState::from_facts).transpose()? else { return Ok(false) };
-        let can_commit = |sink: &SinkId| self.committers.get(sink).is_some_and(|committers| committers.refused.is_none());
-        Ok(state.unconfirmed().any(|handle| can_commit(&handle.transaction.sink)))
+        let Some(state) = known.map(PipelineState::from_facts).transpose()? else {
+            return Ok(false);
+        };
+        let can_commit = |sink: &SinkId| {
+            self.committers
+                .get(sink)
+                .is_some_and(|committers| committers.refused.is_none())
+        };
+        Ok(state
+            .unconfirmed()
+            .any(|handle| can_commit(&handle.transaction.sink)))
     }
 }
 
@@ -97,7 +107,10 @@ impl Committers {
     /// Opens one committer for each sink. If one fails and the last manifest names its target, the
     /// other sinks still commit, and its own commits are retried until it opens. A permanent
     /// failure ends the start at once, unless another sink owes commits.
-    pub(crate) async fn open(sinks: &BTreeMap<SinkId, Arc<dyn Sink>>, known: Option<&PipelineFacts>) -> Result<Opened, Stop> {
+    pub(crate) async fn open(
+        sinks: &BTreeMap<SinkId, Arc<dyn Sink>>,
+        known: Option<&PipelineFacts>,
+    ) -> Result<Opened, Stop> {
         let mut opened = Opened::default();
         for (id, sink) in sinks {
             let mut refused = None;
@@ -110,7 +123,9 @@ impl Committers {
                 Err(error) => {
                     let before = known.and_then(|facts| facts.manifest.sink(id)).cloned();
                     let stop = Stop::from_plugin(id, error);
-                    let Some(manifest) = before else { return Err(stop) };
+                    let Some(manifest) = before else {
+                        return Err(stop);
+                    };
                     refused = Some(stop.clone()).filter(|stop| stop.then != Then::Restart);
                     opened.failed = Some(match opened.failed.take() {
                         Some(first) => first.more_severe(Some(stop)),
@@ -119,14 +134,26 @@ impl Committers {
                     (None, manifest)
                 }
             };
-            let (target, has_timer) = (manifest.clone(), first.as_ref().is_some_and(Committer::has_timer));
+            let (target, has_timer) = (
+                manifest.clone(),
+                first.as_ref().is_some_and(Committer::has_timer),
+            );
             opened.manifests.push(manifest);
             opened.committers.insert(
                 id.clone(),
-                SinkCommitters { sink: sink.clone(), target, refused, has_timer, idle: Mutex::new(first.into_iter().collect()) },
+                SinkCommitters {
+                    sink: sink.clone(),
+                    target,
+                    refused,
+                    has_timer,
+                    idle: Mutex::new(first.into_iter().collect()),
+                },
             );
         }
-        if let Some(refused) = opened.failed.as_ref().filter(|stop| stop.then != Then::Restart)
+        if let Some(refused) = opened
+            .failed
+            .as_ref()
+            .filter(|stop| stop.then != Then::Restart)
             && !opened.owes_commits(known)?
         {
             return Err(refused.clone());
@@ -136,11 +163,18 @@ impl Committers {
 
     /// The generation is raised, and these act for it.
     pub(crate) fn acting(opened: Opened, effects: Effects) -> Self {
-        Self { sinks: Arc::new(opened.committers), profiles: Arc::new(opened.profiles), effects, trouble: CommitErrors::default() }
+        Self {
+            sinks: Arc::new(opened.committers),
+            profiles: Arc::new(opened.profiles),
+            effects,
+            trouble: CommitErrors::default(),
+        }
     }
 
     fn sink(&self, id: &SinkId) -> Result<&SinkCommitters, Stop> {
-        self.sinks.get(id).ok_or_else(|| Stop::internal(format!("sink {id} has obligations and no committer")))
+        self.sinks
+            .get(id)
+            .ok_or_else(|| Stop::internal(format!("sink {id} has obligations and no committer")))
     }
 
     /// Opening a committer is a call, too, although it changes nothing at the target.
@@ -156,7 +190,9 @@ impl Committers {
     /// One try of an abort.
     pub(crate) async fn abort_once(&self, permit: &AbortPermit) -> Result<AbortAnswer, Stop> {
         self.may_call().await?;
-        self.sink(&permit.transaction().sink)?.abort_once(&self.effects, permit).await
+        self.sink(&permit.transaction().sink)?
+            .abort_once(&self.effects, permit)
+            .await
     }
 
     /// Aborts one transaction, retrying without limit.
@@ -167,7 +203,11 @@ impl Committers {
         loop {
             match after_abort(self.abort_once(permit).await?) {
                 AfterAbort::Clean => return Ok(Aborted::Gone),
-                AfterAbort::LedgerIsOlder if permit.may_be_committed(committers.sink.shows_at_once()) => return Ok(Aborted::WasCommitted),
+                AfterAbort::LedgerIsOlder
+                    if permit.may_be_committed(committers.sink.shows_at_once()) =>
+                {
+                    return Ok(Aborted::WasCommitted);
+                }
                 AfterAbort::LedgerIsOlder => return Err(Stop::ledger_is_older(transaction)),
                 AfterAbort::AskAgain => clock::sleep(backoff.pause()).await,
             }
@@ -177,7 +217,11 @@ impl Committers {
 
 impl SinkCommitters {
     /// One try.
-    async fn abort_once(&self, effects: &Effects, permit: &AbortPermit) -> Result<AbortAnswer, Stop> {
+    async fn abort_once(
+        &self,
+        effects: &Effects,
+        permit: &AbortPermit,
+    ) -> Result<AbortAnswer, Stop> {
         let mut committer = match self.take().await? {
             Ok(committer) => committer,
             Err(error) => return abort_failed(permit, error),
@@ -188,7 +232,8 @@ impl SinkCommitters {
             Err(EffectError::Plugin(error)) => abort_failed(permit, error)?,
             Err(EffectError::Forbidden(stop)) => return Err(stop),
         };
-        self.put_back(committer, answer != AbortAnswer::Failed).await;
+        self.put_back(committer, answer != AbortAnswer::Failed)
+            .await;
         Ok(answer)
     }
 
@@ -198,8 +243,16 @@ impl SinkCommitters {
         }
         let opened = self.sink.open_committer().await;
         match &opened {
-            Ok(committer) if !self.target.writes_where(&self.sink.manifest(committer.profile())) => {
-                Err(Stop::writes_elsewhere(self.sink.id(), &self.target.target, &committer.profile().target))
+            Ok(committer)
+                if !self
+                    .target
+                    .writes_where(&self.sink.manifest(committer.profile())) =>
+            {
+                Err(Stop::writes_elsewhere(
+                    self.sink.id(),
+                    &self.target.target,
+                    &committer.profile().target,
+                ))
             }
             _ => Ok(opened),
         }
@@ -224,10 +277,17 @@ fn abort_failed(permit: &AbortPermit, error: PluginError) -> Result<AbortAnswer,
 
 /// Gives the error back, unless it stops the pipeline.
 fn to_retry(sink: &SinkId, error: PluginError) -> Result<PluginError, Stop> {
-    if error.ends_retries() { Err(Stop::from_plugin(sink, error)) } else { Ok(error) }
+    if error.ends_retries() {
+        Err(Stop::from_plugin(sink, error))
+    } else {
+        Ok(error)
+    }
 }
 
 /// The pause that the plugin asks for.
 fn retry_after(error: &PluginError) -> Duration {
-    error.retry_after().unwrap_or_default().min(LONGEST_RETRY_AFTER)
+    error
+        .retry_after()
+        .unwrap_or_default()
+        .min(LONGEST_RETRY_AFTER)
 }

@@ -1,5 +1,5 @@
-//! A pipeline's share of its servers' connections. It takes those of a whole epoch at once, because a lane that waited
-//! for one would keep the others from giving theirs back.
+//! A pipeline's share of its servers' connections. It takes those of a whole epoch at once, because
+//! a lane that waited for one would keep the others from giving theirs back.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -25,7 +25,11 @@ pub(crate) struct Share {
 
 impl Share {
     pub(crate) fn new(servers: BTreeMap<SinkId, Arc<Server>>, lanes: u32) -> Self {
-        Self { servers, lanes, held: Mutex::default() }
+        Self {
+            servers,
+            lanes,
+            held: Mutex::default(),
+        }
     }
 
     /// If so, an epoch begins only when the one before has ended.
@@ -44,7 +48,9 @@ impl Share {
             servers.sort_by_key(|server| &server.address);
             let mut all = Vec::new();
             while let Some(server) = servers.first().copied() {
-                let sinks = servers.extract_if(.., |other| other.address == server.address).count();
+                let sinks = servers
+                    .extract_if(.., |other| other.address == server.address)
+                    .count();
                 all.push(server.admit_writers(self.lanes * sinks as u32).await);
             }
             *held = Some((all, clock::now()));
@@ -64,7 +70,10 @@ impl Share {
 
     /// Whether the epoch should end for the sake of other pipelines.
     pub(crate) fn must_give_way(&self) -> bool {
-        self.servers.values().any(|server| server.is_awaited()) && self.held_since().is_some_and(|since| clock::now() >= since + TURN)
+        self.servers.values().any(|server| server.is_awaited())
+            && self
+                .held_since()
+                .is_some_and(|since| clock::now() >= since + TURN)
     }
 
     pub(crate) async fn admit_repair(&self, sink: &SinkId) -> Connections {

@@ -5,7 +5,10 @@ use std::sync::Arc;
 
 use weir_ledger::Ledger;
 use weir_protocol::invariants::Event;
-use weir_protocol::{AbortPermit, Attempt, AttemptRecord, Epoch, Labels, Lane, Manifest, PipelineId, SinkId, Transaction};
+use weir_protocol::{
+    AbortPermit, Attempt, AttemptRecord, Epoch, Labels, Lane, Manifest, PipelineId, SinkId,
+    Transaction,
+};
 use weir_records::Writer;
 use weir_records::source::SplitOrder;
 use weir_steps::Inputs;
@@ -56,30 +59,57 @@ impl Context {
     }
 
     pub(crate) fn sink(&self, id: &SinkId) -> Result<&dyn Sink, Stop> {
-        self.sinks.get(id).map(Arc::as_ref).ok_or_else(|| Stop::internal(format!("sink {id} is unknown")))
+        self.sinks
+            .get(id)
+            .map(Arc::as_ref)
+            .ok_or_else(|| Stop::internal(format!("sink {id} is unknown")))
     }
 
     /// Records the next attempt. Waits for an unreachable ledger until the lease is lost.
-    pub(crate) async fn next_attempt(&self, sink: &SinkId, lane: Lane, epoch: Epoch) -> Result<(Transaction, Attempt), Stop> {
+    pub(crate) async fn next_attempt(
+        &self,
+        sink: &SinkId,
+        lane: Lane,
+        epoch: Epoch,
+    ) -> Result<(Transaction, Attempt), Stop> {
         let attempt = self.attempts.count(sink, lane, epoch);
-        let transaction = self.labels.transaction(sink, self.effects.generation, epoch, lane, attempt)?;
-        let record = AttemptRecord { sink: sink.clone(), lane, epoch, attempt };
+        let transaction =
+            self.labels
+                .transaction(sink, self.effects.generation, epoch, lane, attempt)?;
+        let record = AttemptRecord {
+            sink: sink.clone(),
+            lane,
+            epoch,
+            attempt,
+        };
         let aborted = self.attempts.take_aborted();
         let what = format!("the attempt {} is recorded", transaction.label);
-        let send = || self.ledger.record_attempt(&self.pipeline, self.effects.generation, &record, &aborted);
-        ask::until_answered(&self.effects.lease, &what, send).await?.map_err(Stop::from_ledger)?;
-        self.effects.monitor.observe(&Event::AttemptRecorded(&transaction))?;
+        let send = || {
+            self.ledger
+                .record_attempt(&self.pipeline, self.effects.generation, &record, &aborted)
+        };
+        ask::until_answered(&self.effects.lease, &what, send)
+            .await?
+            .map_err(Stop::from_ledger)?;
+        self.effects
+            .monitor
+            .observe(&Event::AttemptRecorded(&transaction))?;
         Ok((transaction, attempt))
     }
 
     /// Aborts a transaction, and tells the monitor.
     pub(crate) async fn abort(&self, permit: &AbortPermit) -> Result<Aborted, Stop> {
         let found = self.committers.abort(permit).await?;
-        self.effects.monitor.observe(&Event::Aborted(&permit.transaction().label))?;
+        self.effects
+            .monitor
+            .observe(&Event::Aborted(&permit.transaction().label))?;
         Ok(found)
     }
 
     pub(crate) async fn open_writer(&self, id: &SinkId, lane: Lane) -> Result<Writer, Stop> {
-        self.sink(id)?.open_writer(lane).await.map_err(|error| Stop::from_plugin(id, error))
+        self.sink(id)?
+            .open_writer(lane)
+            .await
+            .map_err(|error| Stop::from_plugin(id, error))
     }
 }

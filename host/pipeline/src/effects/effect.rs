@@ -7,8 +7,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use weir_protocol::invariants::Event;
-use weir_protocol::{AbortPermit, Attempt, CommitPermit, Generation, RightToCommit, SinkId, Transaction, Verdict};
-use weir_records::{AbortAnswer, Batch, CommitFailure, Committer, OpenWriter, PluginError, Prepared, Rejection, SendCall, Sender, Writer};
+use weir_protocol::{
+    AbortPermit, Attempt, CommitPermit, Generation, RightToCommit, SinkId, Transaction, Verdict,
+};
+use weir_records::{
+    AbortAnswer, Batch, CommitFailure, Committer, OpenWriter, PluginError, Prepared, Rejection,
+    SendCall, Sender, Writer,
+};
 
 use crate::base::faults;
 use crate::base::lease::Lease;
@@ -84,7 +89,10 @@ impl Effect {
             Effect::Precommit => ["sink.precommit.before", "sink.precommit.after"],
             Effect::RefillBegin => ["sink.refill-begin.before", "sink.refill-begin.after"],
             Effect::RefillInvoke => ["sink.refill-invoke.before", "sink.refill-invoke.after"],
-            Effect::RefillPrecommit => ["sink.refill-precommit.before", "sink.refill-precommit.after"],
+            Effect::RefillPrecommit => [
+                "sink.refill-precommit.before",
+                "sink.refill-precommit.after",
+            ],
             Effect::Commit => ["sink.commit.before", "sink.commit.after"],
             Effect::Abort => ["sink.abort.before", "sink.abort.after"],
             Effect::Tick => ["sink.tick.before", "sink.tick.after"],
@@ -160,7 +168,10 @@ pub(crate) struct Effects {
     pub(crate) connections: std::sync::Arc<crate::effects::connections::Share>,
 }
 
-#[expect(clippy::disallowed_methods, reason = "this is the place where the calls are made")]
+#[expect(
+    clippy::disallowed_methods,
+    reason = "this is the place where the calls are made"
+)]
 impl Effects {
     pub(crate) async fn begin(
         &self,
@@ -169,7 +180,11 @@ impl Effects {
         transaction: &Transaction,
         attempt: Attempt,
     ) -> Result<OpenWriter, EffectError> {
-        let event = Event::Begin { transaction, generation: self.generation, attempt };
+        let event = Event::Begin {
+            transaction,
+            generation: self.generation,
+            attempt,
+        };
         let after = self.before(fill.begin(), Some(event)).await?;
         writer.announce(self.schemas.awaited_by(&transaction.sink));
         let answer = writer.begin(transaction).await;
@@ -177,19 +192,34 @@ impl Effects {
         answer.map_err(EffectError::Plugin)
     }
 
-    pub(crate) async fn invoke(&self, fill: Fill, writer: &mut OpenWriter, batch: &Batch) -> Result<Vec<Rejection>, EffectError> {
+    pub(crate) async fn invoke(
+        &self,
+        fill: Fill,
+        writer: &mut OpenWriter,
+        batch: &Batch,
+    ) -> Result<Vec<Rejection>, EffectError> {
         let after = self.before(fill.invoke(), None).await?;
         let declared = self.schemas.declare(&writer.transaction().sink, batch);
         let batch = declared.as_deref().unwrap_or(batch);
-        let renamed = self.ids.rename(&writer.transaction().sink, batch).map_err(|error| EffectError::Forbidden(error.into()))?;
+        let renamed = self
+            .ids
+            .rename(&writer.transaction().sink, batch)
+            .map_err(|error| EffectError::Forbidden(error.into()))?;
         let answer = writer.invoke(renamed.as_deref().unwrap_or(batch)).await;
         faults::point(after);
         answer
-            .inspect_err(|error| self.schemas.failed(&writer.transaction().sink, batch.schema.clone(), error))
+            .inspect_err(|error| {
+                self.schemas
+                    .failed(&writer.transaction().sink, batch.schema.clone(), error)
+            })
             .map_err(EffectError::Plugin)
     }
 
-    pub(crate) async fn precommit(&self, fill: Fill, writer: OpenWriter) -> Result<(Writer, Prepared), EffectError> {
+    pub(crate) async fn precommit(
+        &self,
+        fill: Fill,
+        writer: OpenWriter,
+    ) -> Result<(Writer, Prepared), EffectError> {
         let after = self.before(fill.precommit(), None).await?;
         self.schemas.prepared(&writer.transaction().sink);
         let answer = writer.precommit().await;
@@ -206,7 +236,9 @@ impl Effects {
     ) -> Result<Result<Verdict, Box<CommitFailure<P>>>, Stop> {
         let Transaction { sink, label, .. } = permit.transaction().clone();
         let _connection = self.connections.admit_call(&sink).await;
-        let after = self.allow(Effect::Commit, Some(Event::Commit(&label))).await?;
+        let after = self
+            .allow(Effect::Commit, Some(Event::Commit(&label)))
+            .await?;
         let answer = committer.commit(permit).await;
         faults::point(after);
         Ok(answer)
@@ -224,46 +256,101 @@ impl Effects {
         };
         let after = self.allow(Effect::Commit, None).await?;
         for permit in permits {
-            self.monitor.observe(&Event::Commit(&permit.transaction().label))?;
+            self.monitor
+                .observe(&Event::Commit(&permit.transaction().label))?;
         }
         let answer = committer.commit_all(permits).await;
         faults::point(after);
         Ok(answer)
     }
 
-    pub(crate) async fn abort(&self, committer: &mut Committer, permit: &AbortPermit) -> Result<AbortAnswer, EffectError> {
-        let _connection = self.connections.admit_call(&permit.transaction().sink).await;
-        let after = self.before(Effect::Abort, Some(Event::Abort(&permit.transaction().label))).await?;
+    pub(crate) async fn abort(
+        &self,
+        committer: &mut Committer,
+        permit: &AbortPermit,
+    ) -> Result<AbortAnswer, EffectError> {
+        let _connection = self
+            .connections
+            .admit_call(&permit.transaction().sink)
+            .await;
+        let after = self
+            .before(
+                Effect::Abort,
+                Some(Event::Abort(&permit.transaction().label)),
+            )
+            .await?;
         let answer = committer.abort(permit).await;
         faults::point(after);
         answer.map_err(EffectError::Plugin)
     }
 
-    pub(crate) async fn tick(&self, committer: &mut Committer, last: bool) -> Result<Option<Duration>, EffectError> {
+    pub(crate) async fn tick(
+        &self,
+        committer: &mut Committer,
+        last: bool,
+    ) -> Result<Option<Duration>, EffectError> {
         let after = self.before(Effect::Tick, None).await?;
         let answer = committer.tick(last).await;
         faults::point(after);
         answer.map_err(EffectError::Plugin)
     }
 
-    pub(crate) async fn write_file(&self, store: &dyn StateStore, file: &FileName, contents: Bytes) -> Result<(), Stop> {
-        let after = self.allow(if file.kind == FileKind::State { Effect::WriteState } else { Effect::WriteOutput }, None).await?;
+    pub(crate) async fn write_file(
+        &self,
+        store: &dyn StateStore,
+        file: &FileName,
+        contents: Bytes,
+    ) -> Result<(), Stop> {
+        let after = self
+            .allow(
+                if file.kind == FileKind::State {
+                    Effect::WriteState
+                } else {
+                    Effect::WriteOutput
+                },
+                None,
+            )
+            .await?;
         let name = file.to_string();
-        let answer = patiently(&self.lease, store, &format!("write {name}"), || store.create(&name, contents.clone())).await;
+        let answer = patiently(&self.lease, store, &format!("write {name}"), || {
+            store.create(&name, contents.clone())
+        })
+        .await;
         faults::point(after);
         answer
     }
 
-    pub(crate) async fn remove_file(&self, store: &dyn StateStore, file: &FileName) -> Result<(), Stop> {
+    pub(crate) async fn remove_file(
+        &self,
+        store: &dyn StateStore,
+        file: &FileName,
+    ) -> Result<(), Stop> {
         let name = file.to_string();
-        let after = self.allow(Effect::RemoveFile, Some(Event::RemoveFile { name: &name, epoch: file.epoch })).await?;
-        let answer = patiently(&self.lease, store, &format!("remove {name}"), || store.remove(&name)).await;
+        let after = self
+            .allow(
+                Effect::RemoveFile,
+                Some(Event::RemoveFile {
+                    name: &name,
+                    epoch: file.epoch,
+                }),
+            )
+            .await?;
+        let answer = patiently(&self.lease, store, &format!("remove {name}"), || {
+            store.remove(&name)
+        })
+        .await;
         faults::point(after);
         answer
     }
 
-    async fn before(&self, effect: Effect, event: Option<Event<'_>>) -> Result<&'static str, EffectError> {
-        self.allow(effect, event).await.map_err(EffectError::Forbidden)
+    async fn before(
+        &self,
+        effect: Effect,
+        event: Option<Event<'_>>,
+    ) -> Result<&'static str, EffectError> {
+        self.allow(effect, event)
+            .await
+            .map_err(EffectError::Forbidden)
     }
 
     /// Waits for the lease, checks with the monitor, passes the first fault point, and returns the
@@ -281,28 +368,57 @@ impl Effects {
 }
 
 /// Sends one part. The monitor has seen the commit that it belongs to.
-#[expect(clippy::disallowed_methods, reason = "this is the place where the calls are made")]
-pub(crate) async fn send(lease: &Lease, sender: &mut Sender, call: SendCall<'_>) -> Result<(), EffectError> {
-    lease.ready().await.map_err(|lost| EffectError::Forbidden(Stop::from_lease(lost)))?;
-    between_points(Effect::Send, sender.send(call)).await.map_err(EffectError::Plugin)
+#[expect(
+    clippy::disallowed_methods,
+    reason = "this is the place where the calls are made"
+)]
+pub(crate) async fn send(
+    lease: &Lease,
+    sender: &mut Sender,
+    call: SendCall<'_>,
+) -> Result<(), EffectError> {
+    lease
+        .ready()
+        .await
+        .map_err(|lost| EffectError::Forbidden(Stop::from_lease(lost)))?;
+    between_points(Effect::Send, sender.send(call))
+        .await
+        .map_err(EffectError::Plugin)
 }
 
 /// The outer error means that the call was not made.
-#[expect(clippy::disallowed_methods, reason = "this is the place where the calls are made")]
-pub(crate) async fn set_aside(lease: &Lease, folder: &dyn Folder, name: &str, lines: Bytes) -> Result<io::Result<()>, Stop> {
+#[expect(
+    clippy::disallowed_methods,
+    reason = "this is the place where the calls are made"
+)]
+pub(crate) async fn set_aside(
+    lease: &Lease,
+    folder: &dyn Folder,
+    name: &str,
+    lines: Bytes,
+) -> Result<io::Result<()>, Stop> {
     lease.ready().await.map_err(Stop::from_lease)?;
     Ok(between_points(Effect::SetAside, folder.publish(name, lines)).await)
 }
 
 /// A mark is true whichever host writes it.
-#[expect(clippy::disallowed_methods, reason = "this is the place where the calls are made")]
+#[expect(
+    clippy::disallowed_methods,
+    reason = "this is the place where the calls are made"
+)]
 pub(crate) async fn write_mark(folder: &dyn Folder, name: &str, mark: Bytes) -> io::Result<()> {
     between_points(Effect::WriteMark, folder.overwrite(name, mark)).await
 }
 
 /// No later generation needs these files, so a replaced host may remove them, too.
-#[expect(clippy::disallowed_methods, reason = "this is the place where the calls are made")]
-pub(crate) async fn remove_spool(folder: &dyn Folder, [spool, mark]: [String; 2]) -> io::Result<()> {
+#[expect(
+    clippy::disallowed_methods,
+    reason = "this is the place where the calls are made"
+)]
+pub(crate) async fn remove_spool(
+    folder: &dyn Folder,
+    [spool, mark]: [String; 2],
+) -> io::Result<()> {
     let both = async {
         folder.remove(&spool).await?;
         folder.remove(&mark).await

@@ -34,38 +34,63 @@ pub(crate) struct Ids {
 }
 
 impl Ids {
-    pub(crate) fn new(sinks: BTreeSet<SinkId>, prefix: Option<PipelineId>, of_records: Option<SinkId>) -> Self {
-        Self { sinks, prefix, of_records, undecided: Mutex::default() }
+    pub(crate) fn new(
+        sinks: BTreeSet<SinkId>,
+        prefix: Option<PipelineId>,
+        of_records: Option<SinkId>,
+    ) -> Self {
+        Self {
+            sinks,
+            prefix,
+            of_records,
+            undecided: Mutex::default(),
+        }
     }
 
-    /// An idempotent sink of records, if the pipeline has one. Only then are the sent records noted.
+    /// An idempotent sink of records, if the pipeline has one. Only then are the sent records
+    /// noted.
     pub(crate) fn keeper(&self) -> Option<&SinkId> {
         self.of_records.as_ref()
     }
 
     /// The name under which idempotent sinks see a split.
     pub(crate) fn name(&self, split: &SplitId) -> String {
-        self.prefix.as_ref().map_or_else(|| split.to_string(), |pipeline| format!("{pipeline}:{split}"))
+        self.prefix.as_ref().map_or_else(
+            || split.to_string(),
+            |pipeline| format!("{pipeline}:{split}"),
+        )
     }
 
     /// The batch as this sink sees it, if that differs.
     #[inline]
-    pub(crate) fn rename(&self, sink: &SinkId, batch: &Batch) -> Result<Option<Box<Batch>>, ProtocolError> {
+    pub(crate) fn rename(
+        &self,
+        sink: &SinkId,
+        batch: &Batch,
+    ) -> Result<Option<Box<Batch>>, ProtocolError> {
         if self.prefix.is_none() || !self.sinks.contains(sink) {
             return Ok(None);
         }
-        Ok(Some(Box::new(Batch { split: self.name(&batch.split).try_into()?, ..batch.clone() })))
+        Ok(Some(Box::new(Batch {
+            split: self.name(&batch.split).try_into()?,
+            ..batch.clone()
+        })))
     }
 
     /// Call it before the sinks get the batch, which must have `ends`.
     pub(crate) fn sending(&self, batch: &Batch) {
-        self.lock().entry(batch.split.clone()).or_default().extend(sent(batch, 0..batch.count));
+        self.lock()
+            .entry(batch.split.clone())
+            .or_default()
+            .extend(sent(batch, 0..batch.count));
     }
 
     /// A user may correct the refused records of the last batch.
     pub(crate) fn refused(&self, batch: &Batch, indexes: BTreeSet<u32>) {
         let mut undecided = self.lock();
-        let Some(all) = undecided.get_mut(&batch.split) else { return };
+        let Some(all) = undecided.get_mut(&batch.split) else {
+            return;
+        };
         all.pop_back();
         let mut start = 0;
         for end in indexes.into_iter().chain([batch.count]) {
@@ -91,7 +116,10 @@ impl Ids {
             for next in all {
                 match joined.last_mut() {
                     Some((of, last)) if *of == split && last.numbers.end == next.numbers.start => {
-                        *last = Sent { numbers: last.numbers.start..next.numbers.end, sum: last.sum.wrapping_add(next.sum) };
+                        *last = Sent {
+                            numbers: last.numbers.start..next.numbers.end,
+                            sum: last.sum.wrapping_add(next.sum),
+                        };
                     }
                     _ => joined.push((split.clone(), next)),
                 }
@@ -101,11 +129,16 @@ impl Ids {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<SplitId, VecDeque<Sent>>> {
-        self.undecided.lock().unwrap_or_else(PoisonError::into_inner)
+        self.undecided
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 fn sent(batch: &Batch, indexes: Range<u32>) -> Option<Sent> {
     let numbers = batch.number(indexes.clone().next()?)..batch.number(indexes.end - 1) + 1;
-    Some(Sent { numbers, sum: indexes.fold(0, |sum, index| sum.wrapping_add(hash(batch, index))) })
+    Some(Sent {
+        numbers,
+        sum: indexes.fold(0, |sum, index| sum.wrapping_add(hash(batch, index))),
+    })
 }

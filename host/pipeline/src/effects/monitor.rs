@@ -17,16 +17,25 @@ impl SharedMonitor {
 
     /// See [`Monitor::observe`].
     pub(crate) fn observe(&self, event: &Event<'_>) -> Result<(), Violation> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).observe(event)
+        self.0
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .observe(event)
     }
 
     /// See [`Monitor::give_up`].
     pub(crate) fn give_up(&self, transaction: &Transaction) -> Result<AbortPermit, Violation> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).give_up(transaction)
+        self.0
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .give_up(transaction)
     }
 
     /// See [`Monitor::finish`].
     pub(crate) fn finish(&self) -> Result<(), Violation> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).finish()
+        self.0
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .finish()
     }
 }

@@ -1,4 +1,5 @@
-//! The splits that wait before a schema for which a table must change. Design note 42 has the protocol.
+//! The splits that wait before a schema for which a table must change. Design note 42 has the
+//! protocol.
 
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -61,10 +62,15 @@ impl Parked {
         self.is_due.store(true, Relaxed);
     }
 
-    /// Call it only when all transactions are confirmed. A shape that stops the pipeline comes last. All splits try again.
+    /// Call it only when all transactions are confirmed. A shape that stops the pipeline comes
+    /// last. All splits try again.
     pub(crate) fn admit(&self) -> Vec<Split> {
         let state = &mut *self.lock();
-        state.admitted = state.splits.iter().min_by_key(|split| split.fit).map(|split| split.shape.clone());
+        state.admitted = state
+            .splits
+            .iter()
+            .min_by_key(|split| split.fit)
+            .map(|split| split.shape.clone());
         state.is_unused = state.admitted.is_some();
         self.is_due.store(false, Relaxed);
         std::mem::take(&mut state.splits)

@@ -77,7 +77,11 @@ impl ReplayCursor<'_> {
 impl Replay {
     /// Everything that the slices hold.
     pub(crate) fn again<'a>(&'a self, slices: &'a [Slice]) -> ReplayCursor<'a> {
-        ReplayCursor { replay: self, left: slices.iter(), under_way: None }
+        ReplayCursor {
+            replay: self,
+            left: slices.iter(),
+            under_way: None,
+        }
     }
 
     async fn open<'a>(&self, slice: &'a Slice) -> Result<SliceReplay<'a>, Stop> {
@@ -86,15 +90,39 @@ impl Replay {
             Ok(reader) => reader,
             Err(error) => return Err(self.gone(slice, error).await),
         };
-        let found = GrowingSlice::new(Slice { first: reader.next_record(), ..slice.clone() });
-        Ok(SliceReplay { slice, reader, found })
+        let found = GrowingSlice::new(Slice {
+            first: reader.next_record(),
+            ..slice.clone()
+        });
+        Ok(SliceReplay {
+            slice,
+            reader,
+            found,
+        })
     }
 
-    async fn read(&self, SliceReplay { slice, reader, found }: &mut SliceReplay<'_>) -> Result<Option<Reread>, Stop> {
+    async fn read(
+        &self,
+        SliceReplay {
+            slice,
+            reader,
+            found,
+        }: &mut SliceReplay<'_>,
+    ) -> Result<Option<Reread>, Stop> {
         while let left @ 1.. = slice.records.saturating_sub(found.slice.records) {
             // Records may have to be taken out, so a batch has to say where each ends.
-            let records = self.limits.records.min(u32::try_from(left).unwrap_or(u32::MAX));
-            match reader.read(&BatchLimits { records, ends: true, ..self.limits }).await {
+            let records = self
+                .limits
+                .records
+                .min(u32::try_from(left).unwrap_or(u32::MAX));
+            match reader
+                .read(&BatchLimits {
+                    records,
+                    ends: true,
+                    ..self.limits
+                })
+                .await
+            {
                 Ok(Read::Batch(batch)) => {
                     found.add(batch.first, batch.count.into(), &batch.bytes);
                     return Ok(Some(Reread::Batch(batch)));
@@ -116,17 +144,28 @@ impl Replay {
     async fn compare(&self, current: SliceReplay<'_>) -> Result<(), Stop> {
         let (slice, found) = (current.slice, current.found.done());
         if found != *slice {
-            let place = self.source.read().await.describe(&slice.split, slice.from.as_ref());
+            let place = self
+                .source
+                .read()
+                .await
+                .describe(&slice.split, slice.from.as_ref());
             return Err(Stop::range_changed(slice, &found, &place));
         }
-        Ok(self.effects.monitor.observe(&Event::Replay { decided: slice, found: &found })?)
+        Ok(self.effects.monitor.observe(&Event::Replay {
+            decided: slice,
+            found: &found,
+        })?)
     }
 
     async fn gone(&self, slice: &Slice, error: SourceError) -> Stop {
         if error.retry {
             return Stop::from_source(&slice.split, error);
         }
-        let place = self.source.read().await.describe(&slice.split, slice.from.as_ref());
+        let place = self
+            .source
+            .read()
+            .await
+            .describe(&slice.split, slice.from.as_ref());
         Stop::range_gone(slice, &place, &error)
     }
 }

@@ -17,13 +17,17 @@ pub(crate) struct Shape {
 
 impl Shape {
     pub(crate) fn of(batch: &Batch) -> Self {
-        Self { schema: batch.schema.clone(), header: batch.header.clone() }
+        Self {
+            schema: batch.schema.clone(),
+            header: batch.header.clone(),
+        }
     }
 }
 
 impl PartialEq for Shape {
     fn eq(&self, other: &Self) -> bool {
-        self.schema.as_deref().map(Schema::id) == other.schema.as_deref().map(Schema::id) && self.header == other.header
+        self.schema.as_deref().map(Schema::id) == other.schema.as_deref().map(Schema::id)
+            && self.header == other.header
     }
 }
 
@@ -38,16 +42,34 @@ pub struct Declared {
 impl Declared {
     /// `None` if the sink has none.
     pub fn new(steps: &Steps, inputs: &Inputs, sink: &SinkId) -> Option<Self> {
-        let is_late = steps.window.as_ref().is_some_and(|window| window.late.as_ref() == Some(sink));
-        let (types, input) = (steps.declared_for(sink), if is_late { &inputs.window } else { &inputs.sinks });
-        (types.id() != 0).then(|| Self { types, input: input.clone(), memo: Mutex::default() })
+        let is_late = steps
+            .window
+            .as_ref()
+            .is_some_and(|window| window.late.as_ref() == Some(sink));
+        let (types, input) = (
+            steps.declared_for(sink),
+            if is_late {
+                &inputs.window
+            } else {
+                &inputs.sinks
+            },
+        );
+        (types.id() != 0).then(|| Self {
+            types,
+            input: input.clone(),
+            memo: Mutex::default(),
+        })
     }
 
     /// Adds them to the records' own schema.
     pub fn over(&self, own: Option<&Schema>) -> Option<Arc<Schema>> {
         lock(&self.memo).get(own.unwrap_or(&Schema::default()), |own| {
             let all = own.with_declared(&self.types);
-            Some(if self.input.format == Format::Csv { schema::of_header(&all, &self.input.columns) } else { all })
+            Some(if self.input.format == Format::Csv {
+                schema::of_header(&all, &self.input.columns)
+            } else {
+                all
+            })
         })
     }
 
@@ -71,7 +93,11 @@ struct Entry {
 impl Awaited {
     /// Whether one was added since the last call.
     pub(crate) fn take_news(&self) -> bool {
-        lock(&self.0).values_mut().map(|entry| std::mem::take(&mut entry.is_new)).max() == Some(true)
+        lock(&self.0)
+            .values_mut()
+            .map(|entry| std::mem::take(&mut entry.is_new))
+            .max()
+            == Some(true)
     }
 }
 
@@ -99,13 +125,20 @@ impl Schemas {
     /// The batch with the declared types, if the sink has some.
     #[inline]
     pub(crate) fn declare(&self, sink: &SinkId, batch: &Batch) -> Option<Box<Batch>> {
-        (self.declared.contains_key(sink) || self.fixed.contains_key(sink))
-            .then(|| Box::new(Batch { schema: self.of(sink, Shape::of(batch)), ..batch.clone() }))
+        (self.declared.contains_key(sink) || self.fixed.contains_key(sink)).then(|| {
+            Box::new(Batch {
+                schema: self.of(sink, Shape::of(batch)),
+                ..batch.clone()
+            })
+        })
     }
 
     pub(crate) fn awaited_by(&self, sink: &SinkId) -> Vec<Arc<Schema>> {
         let awaited = lock(&self.awaited.0);
-        let of_sink = awaited.iter().filter(|((id, _), _)| id == sink).map(|(_, entry)| &entry.schema);
+        let of_sink = awaited
+            .iter()
+            .filter(|((id, _), _)| id == sink)
+            .map(|(_, entry)| &entry.schema);
         of_sink.chain(self.fixed.get(sink)).cloned().collect()
     }
 
@@ -113,7 +146,13 @@ impl Schemas {
     pub(crate) fn failed(&self, sink: &SinkId, schema: Option<Arc<Schema>>, error: &PluginError) {
         if let Some(schema) = schema.filter(|_| needs_columns(error)) {
             let (since, mut all) = (self.generation, lock(&self.awaited.0));
-            all.entry((sink.clone(), schema.id())).or_insert(Entry { schema, since, is_new: true }).since = since;
+            all.entry((sink.clone(), schema.id()))
+                .or_insert(Entry {
+                    schema,
+                    since,
+                    is_new: true,
+                })
+                .since = since;
         }
     }
 

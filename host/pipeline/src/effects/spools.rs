@@ -25,19 +25,33 @@ pub(crate) struct Spools {
 
 impl Spools {
     pub(crate) fn new(folder: Arc<dyn Folder>, progress: Publisher) -> Self {
-        Self { folder, progress, labels: Mutex::default() }
+        Self {
+            folder,
+            progress,
+            labels: Mutex::default(),
+        }
     }
 
     /// Removes the files of earlier generations, except those of unconfirmed transactions. Call it
     /// once `raised` is durable. Files of a later generation belong to a host that has taken over.
     pub(crate) async fn clean(&self, state: &PipelineState, raised: Generation) {
-        let owed: BTreeSet<Label> =
-            state.unconfirmed().filter(|handle| is_spooled(handle)).map(|handle| handle.transaction.label.clone()).collect();
+        let owed: BTreeSet<Label> = state
+            .unconfirmed()
+            .filter(|handle| is_spooled(handle))
+            .map(|handle| handle.transaction.label.clone())
+            .collect();
         self.lock().extend(owed.iter().cloned());
-        let names = self.folder.list().await.inspect_err(|error| self.warn("list", error)).unwrap_or_default();
+        let names = self
+            .folder
+            .list()
+            .await
+            .inspect_err(|error| self.warn("list", error))
+            .unwrap_or_default();
         let found: BTreeSet<Label> = names.iter().filter_map(|name| label_of(name)).collect();
         for label in &found {
-            if !owed.contains(label) && generation_of(label).is_some_and(|generation| generation < raised) {
+            if !owed.contains(label)
+                && generation_of(label).is_some_and(|generation| generation < raised)
+            {
                 self.remove(label).await;
             }
         }
@@ -62,14 +76,19 @@ impl Spools {
     /// A file that cannot be removed costs only space, and the next start tries again.
     pub(crate) async fn remove(&self, label: &Label) {
         self.lock().remove(label);
-        if let Err(error) = effect::remove_spool(self.folder.as_ref(), [spool_name(label), mark_name(label)]).await {
+        if let Err(error) =
+            effect::remove_spool(self.folder.as_ref(), [spool_name(label), mark_name(label)]).await
+        {
             self.warn("remove a file from", &error);
         }
     }
 
     /// Reports a failure that stops nothing, once. `what` continues "cannot ".
     pub(crate) fn warn(&self, what: &str, error: &io::Error) {
-        let text = format!("cannot {what} the spool folder {}: {error}", self.folder.describe());
+        let text = format!(
+            "cannot {what} the spool folder {}: {error}",
+            self.folder.describe()
+        );
         if self.progress.is_news(&text) {
             tracing::warn!(pipeline = %self.progress.pipeline(), code = codes::SPOOL_FOLDER.text, "{text}");
         }
@@ -89,11 +108,20 @@ pub(crate) fn mark_name(label: &Label) -> String {
 }
 
 fn label_of(file: &str) -> Option<Label> {
-    let label = file.strip_suffix(SPOOL_SUFFIX).or_else(|| file.strip_suffix(MARK_SUFFIX))?;
+    let label = file
+        .strip_suffix(SPOOL_SUFFIX)
+        .or_else(|| file.strip_suffix(MARK_SUFFIX))?;
     Label::try_from(label.to_owned()).ok()
 }
 
 /// A label ends in `-g<generation>-e<epoch>-l<lane>-a<attempt>`.
 pub(crate) fn generation_of(label: &Label) -> Option<Generation> {
-    label.as_str().rsplit('-').nth(3)?.strip_prefix('g')?.parse().ok().map(Generation)
+    label
+        .as_str()
+        .rsplit('-')
+        .nth(3)?
+        .strip_prefix('g')?
+        .parse()
+        .ok()
+        .map(Generation)
 }

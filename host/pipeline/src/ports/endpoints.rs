@@ -30,7 +30,9 @@ pub struct Pipeline {
 
 impl fmt::Debug for Pipeline {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Pipeline").field("settings", &self.settings).finish_non_exhaustive()
+        f.debug_struct("Pipeline")
+            .field("settings", &self.settings)
+            .finish_non_exhaustive()
     }
 }
 
@@ -48,7 +50,8 @@ pub trait Endpoints: Send + Sync {
     /// The place of a window's files. No other pipeline or ledger uses it.
     fn state_store(&self, ledger: LedgerId) -> Arc<dyn StateStore>;
 
-    /// Whether a host on another machine may use the same ledger, and find other files in that place.
+    /// Whether a host on another machine may use the same ledger, and find other files in that
+    /// place.
     fn state_may_be_elsewhere(&self) -> bool {
         false
     }
@@ -58,8 +61,8 @@ pub trait Endpoints: Send + Sync {
         None
     }
 
-    /// The endpoints of the pipeline that delivers a queue: only the queue's sink, and that of dead letters.
-    /// `None` if it lacks that sink.
+    /// The endpoints of the pipeline that delivers a queue: only the queue's sink, and that of dead
+    /// letters. `None` if it lacks that sink.
     fn for_queue(&self, _source: QueueSource) -> Option<Arc<dyn Endpoints>> {
         None
     }
@@ -98,7 +101,8 @@ pub trait Sink: Send + Sync {
         false
     }
 
-    /// The columns of all its records, whatever the source says. A sink that creates a table for dead letters has some.
+    /// The columns of all its records, whatever the source says. A sink that creates a table for
+    /// dead letters has some.
     fn fixed_schema(&self) -> Option<Arc<Schema>> {
         None
     }

@@ -23,21 +23,34 @@ pub struct PartLimits {
 }
 
 impl PartLimits {
-    /// The plugin's wishes, within the host's limits. Those are the limits of a batch, unless it asks for large parts.
+    /// The plugin's wishes, within the host's limits. Those are the limits of a batch, unless it
+    /// asks for large parts.
     pub fn of(profile: &Profile) -> Self {
         let (most_records, bytes) = match profile.max_part_bytes {
             Some(wish) => (MAX_PART_RECORDS, wish.min(MAX_PART_BYTES) as usize),
             None => (MAX_BATCH_RECORDS, profile.batch_bytes()),
         };
-        Self { records: profile.max_batch_records.map_or(most_records, |wish| wish.min(most_records)), bytes }
+        Self {
+            records: profile
+                .max_batch_records
+                .map_or(most_records, |wish| wish.min(most_records)),
+            bytes,
+        }
     }
 
     /// Adds the limits that such parts put on an epoch.
     pub(crate) fn shorten(self, checkpoint: CheckpointConfig) -> CheckpointConfig {
-        let at_most = |limit: Option<u64>, most: u64| Some(limit.map_or(most, |limit| limit.min(most)));
+        let at_most =
+            |limit: Option<u64>, most: u64| Some(limit.map_or(most, |limit| limit.min(most)));
         CheckpointConfig {
-            records: at_most(checkpoint.records, PARTS_PER_EPOCH * u64::from(self.records)),
-            bytes: at_most(checkpoint.bytes, BYTES_PER_EPOCH.min(PARTS_PER_EPOCH * self.bytes as u64)),
+            records: at_most(
+                checkpoint.records,
+                PARTS_PER_EPOCH * u64::from(self.records),
+            ),
+            bytes: at_most(
+                checkpoint.bytes,
+                BYTES_PER_EPOCH.min(PARTS_PER_EPOCH * self.bytes as u64),
+            ),
             ..checkpoint
         }
     }
@@ -49,10 +62,29 @@ mod tests {
 
     #[test]
     fn only_a_sink_that_asks_gets_large_parts() {
-        let released =
-            Profile { long_records: true, max_batch_bytes: Some(u32::MAX), max_batch_records: Some(u32::MAX), ..Profile::default() };
-        assert_eq!(PartLimits::of(&released), PartLimits { records: 65_536, bytes: 4 << 20 });
-        let large = Profile { max_part_bytes: Some(u32::MAX), ..released };
-        assert_eq!(PartLimits::of(&large), PartLimits { records: 1_000_000, bytes: 64 << 20 });
+        let released = Profile {
+            long_records: true,
+            max_batch_bytes: Some(u32::MAX),
+            max_batch_records: Some(u32::MAX),
+            ..Profile::default()
+        };
+        assert_eq!(
+            PartLimits::of(&released),
+            PartLimits {
+                records: 65_536,
+                bytes: 4 << 20
+            }
+        );
+        let large = Profile {
+            max_part_bytes: Some(u32::MAX),
+            ..released
+        };
+        assert_eq!(
+            PartLimits::of(&large),
+            PartLimits {
+                records: 1_000_000,
+                bytes: 64 << 20
+            }
+        );
     }
 }

@@ -31,11 +31,27 @@ impl Records {
 }
 
 /// An empty queue. Its name is durable.
-pub fn new(pipeline: &PipelineId, sink: &SinkId, records: &Records) -> Result<Queue, ProtocolError> {
+pub fn new(
+    pipeline: &PipelineId,
+    sink: &SinkId,
+    records: &Records,
+) -> Result<Queue, ProtocolError> {
     let format = serde_json::json!(records).to_string();
     let hash = Hash::of(format!("{pipeline} {sink} {format}").as_bytes()).to_string();
-    let id = format!("{}{:.14}-{hash:.HASH_DIGITS$}", prefix(pipeline.as_str()), sink.as_str()).try_into()?;
-    Ok(Queue { id, pipeline: pipeline.clone(), sink: sink.clone(), format, waiting: 0..0, calls: 0 })
+    let id = format!(
+        "{}{:.14}-{hash:.HASH_DIGITS$}",
+        prefix(pipeline.as_str()),
+        sink.as_str()
+    )
+    .try_into()?;
+    Ok(Queue {
+        id,
+        pipeline: pipeline.clone(),
+        sink: sink.clone(),
+        format,
+        waiting: 0..0,
+        calls: 0,
+    })
 }
 
 /// The name of the source of each of a pipeline's queues.
@@ -45,8 +61,12 @@ pub fn identity(pipeline: &PipelineId) -> String {
 
 /// Whether a name has the form of this pipeline's queues.
 pub fn is_of(name: &str, pipeline: &str) -> bool {
-    let hash = name.strip_prefix(&prefix(pipeline)).and_then(|rest| rest.rsplit_once('-'));
-    hash.is_some_and(|(_, hash)| hash.len() == HASH_DIGITS && hash.bytes().all(|digit| digit.is_ascii_hexdigit()))
+    let hash = name
+        .strip_prefix(&prefix(pipeline))
+        .and_then(|rest| rest.rsplit_once('-'));
+    hash.is_some_and(|(_, hash)| {
+        hash.len() == HASH_DIGITS && hash.bytes().all(|digit| digit.is_ascii_hexdigit())
+    })
 }
 
 fn prefix(pipeline: &str) -> String {

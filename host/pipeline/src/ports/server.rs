@@ -54,8 +54,10 @@ impl Server {
     /// Takes a sink's answer. The first counts.
     pub fn spares(&self, connections: u32) {
         if self.spare.set(connections).is_ok() {
-            self.for_calls.add_permits((reserve(connections) - FIRST_CALLS) as usize);
-            self.for_epochs.add_permits(for_epochs(connections) as usize);
+            self.for_calls
+                .add_permits((reserve(connections) - FIRST_CALLS) as usize);
+            self.for_epochs
+                .add_permits(for_epochs(connections) as usize);
         }
     }
 
@@ -69,7 +71,11 @@ impl Server {
 
     /// Waits for one connection of the reserve.
     pub async fn admit_call(&self) -> Connections {
-        if self.is_rationed() { self.for_calls.clone().acquire_owned().await.ok() } else { None }
+        if self.is_rationed() {
+            self.for_calls.clone().acquire_owned().await.ok()
+        } else {
+            None
+        }
     }
 
     /// Waits for the connections of so many writers. If there are not so many, they run alone.
@@ -77,7 +83,11 @@ impl Server {
         let spare = self.spare.get().filter(|_| self.is_rationed())?;
         self.waiting.fetch_add(1, Relaxed);
         let _waits = Waiting(&self.waiting);
-        self.for_epochs.clone().acquire_many_owned(writers.min(for_epochs(*spare))).await.ok()
+        self.for_epochs
+            .clone()
+            .acquire_many_owned(writers.min(for_epochs(*spare)))
+            .await
+            .ok()
     }
 }
 

@@ -28,7 +28,8 @@ impl FileKind {
     }
 }
 
-/// A name such as `e12-g3-5f0c9a1be2d47788.state`, or for a change `e12-g3-5f0c9a1be2d47788-on7.state`.
+/// A name such as `e12-g3-5f0c9a1be2d47788.state`, or for a change
+/// `e12-g3-5f0c9a1be2d47788-on7.state`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FileName {
     /// The epoch that wrote the file.
@@ -56,7 +57,9 @@ impl FileName {
         Some(Self {
             epoch: Epoch(epoch.parse().ok()?),
             generation: Generation(generation.parse().ok()?),
-            kind: [FileKind::State, FileKind::Rows, FileKind::Late].into_iter().find(|kind| kind.extension() == extension)?,
+            kind: [FileKind::State, FileKind::Rows, FileKind::Late]
+                .into_iter()
+                .find(|kind| kind.extension() == extension)?,
             builds_on,
             random: u64::from_str_radix(random, 16).ok()?,
         })
@@ -70,8 +73,14 @@ impl FileName {
 
 impl fmt::Display for FileName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "e{}-g{}-{:016x}", self.epoch, self.generation, self.random)?;
-        self.builds_on.iter().try_for_each(|epoch| write!(f, "-on{epoch}"))?;
+        write!(
+            f,
+            "e{}-g{}-{:016x}",
+            self.epoch, self.generation, self.random
+        )?;
+        self.builds_on
+            .iter()
+            .try_for_each(|epoch| write!(f, "-on{epoch}"))?;
         write!(f, ".{}", self.kind.extension())
     }
 }

@@ -19,8 +19,8 @@ pub trait StateStore: Send + Sync {
     /// The place, for messages: `the state folder /var/lib/weir/…`.
     fn describe(&self) -> String;
 
-    /// Creates a new file. On success, its contents and its name survive a power cut. A crash can leave
-    /// a part of it.
+    /// Creates a new file. On success, its contents and its name survive a power cut. A crash can
+    /// leave a part of it.
     async fn create(&self, name: &str, contents: Bytes) -> io::Result<()>;
 
     /// A file's contents; `None` only if it does not exist.
@@ -33,7 +33,8 @@ pub trait StateStore: Send + Sync {
     async fn remove(&self, name: &str) -> io::Result<()>;
 }
 
-/// Makes a call of a store, and repeats it while the ledger is unavailable. `what` continues "cannot ".
+/// Makes a call of a store, and repeats it while the ledger is unavailable. `what` continues
+/// "cannot ".
 pub(crate) async fn patiently<'a, T: Send + 'a>(
     lease: &Lease,
     store: &dyn StateStore,
@@ -46,15 +47,24 @@ pub(crate) async fn patiently<'a, T: Send + 'a>(
         Box::pin(async move {
             match call.await {
                 Ok(done) => Ok(Ok(done)),
-                Err(error) => error.downcast::<LedgerError>().map_or_else(|other| Ok(Err(other)), Err),
+                Err(error) => error
+                    .downcast::<LedgerError>()
+                    .map_or_else(|other| Ok(Err(other)), Err),
             }
         })
     });
-    answer.await?.map_err(Stop::from_ledger)?.map_err(|error| Stop::state_folder(store, what, &error))
+    answer
+        .await?
+        .map_err(Stop::from_ledger)?
+        .map_err(|error| Stop::state_folder(store, what, &error))
 }
 
 impl Stop {
     pub(crate) fn state_folder(store: &dyn StateStore, what: &str, error: &io::Error) -> Self {
-        Self::new(codes::STATE_FOLDER, Then::Restart, format!("cannot {what} in {}: {error}", store.describe()))
+        Self::new(
+            codes::STATE_FOLDER,
+            Then::Restart,
+            format!("cannot {what} in {}: {error}", store.describe()),
+        )
     }
 }

@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 
 use weir_ledger::{Ledger, LedgerError};
-use weir_protocol::{Epoch, Hash, PipelineFacts, PipelineState, PreparedHandle, SinkId, SinkManifest};
+use weir_protocol::{
+    Epoch, Hash, PipelineFacts, PipelineState, PreparedHandle, SinkId, SinkManifest,
+};
 
 use crate::base::ask;
 use crate::base::note::{FOR_EVER, Note};
@@ -13,23 +15,47 @@ use crate::effects::context::Context;
 
 /// The sinks whose targets have records by the decisions that the ledger still lists.
 pub fn by_decisions(facts: &PipelineFacts) -> BTreeSet<SinkId> {
-    let Ok(state) = PipelineState::from_facts(facts) else { return BTreeSet::new() };
+    let Ok(state) = PipelineState::from_facts(facts) else {
+        return BTreeSet::new();
+    };
     let has_filled = |handle: &&PreparedHandle| {
         let transaction = &handle.transaction;
         // A deferred sink creates its table only in the commit.
-        let is_unsent = is_spooled(handle) && state.unconfirmed().any(|owed| owed.transaction.epoch == transaction.epoch);
-        let is_elsewhere = facts.manifest.past.joined.get(&transaction.sink).is_some_and(|first| transaction.epoch < *first);
+        let is_unsent = is_spooled(handle)
+            && state
+                .unconfirmed()
+                .any(|owed| owed.transaction.epoch == transaction.epoch);
+        let is_elsewhere = facts
+            .manifest
+            .past
+            .joined
+            .get(&transaction.sink)
+            .is_some_and(|first| transaction.epoch < *first);
         handle.records() > 0 && !is_unsent && !is_elsewhere
     };
-    let decisions = facts.decisions.iter().rev().take_while(|decision| decision.rewound_to != Some(Epoch::GENESIS));
-    decisions.flat_map(|decision| decision.prepared()).filter(has_filled).map(|handle| handle.transaction.sink.clone()).collect()
+    let decisions = facts
+        .decisions
+        .iter()
+        .rev()
+        .take_while(|decision| decision.rewound_to != Some(Epoch::GENESIS));
+    decisions
+        .flat_map(|decision| decision.prepared())
+        .filter(has_filled)
+        .map(|handle| handle.transaction.sink.clone())
+        .collect()
 }
 
 /// For a rewind to the beginning.
 pub(crate) async fn forget(ledger: &dyn Ledger, facts: &PipelineFacts) -> Result<(), LedgerError> {
     let mut notes = ledger.notes(&facts.pipeline).await?;
     notes.retain(|text| text.starts_with(&Note::Filled.name("")));
-    if notes.is_empty() { Ok(()) } else { ledger.write_notes(&facts.pipeline, facts.generation, &[], &notes).await }
+    if notes.is_empty() {
+        Ok(())
+    } else {
+        ledger
+            .write_notes(&facts.pipeline, facts.generation, &[], &notes)
+            .await
+    }
 }
 
 /// The sinks that follow their tables, and have no note yet.
@@ -40,16 +66,39 @@ impl Unfilled {
     pub(crate) async fn find(context: &Context, facts: &PipelineFacts) -> Result<Self, Stop> {
         // Users drop a table of dead letters when they have seen them.
         let follows = |sink: &&SinkManifest| {
-            !sink.dead_letters && context.committers.profile(&sink.sink).is_some_and(|profile| profile.table.follows)
+            !sink.dead_letters
+                && context
+                    .committers
+                    .profile(&sink.sink)
+                    .is_some_and(|profile| profile.table.follows)
         };
-        let mut unfilled = Self(context.manifest.sinks.iter().filter(follows).cloned().collect());
+        let mut unfilled = Self(
+            context
+                .manifest
+                .sinks
+                .iter()
+                .filter(follows)
+                .cloned()
+                .collect(),
+        );
         if unfilled.0.is_empty() {
             return Ok(unfilled);
         }
-        let pipeline = context.endpoints.replayed_pipeline().unwrap_or(&context.pipeline);
-        let notes = context.ledger.notes(pipeline).await.map_err(Stop::from_ledger)?;
-        let is_noted =
-            |sink: &mut SinkManifest| sink.also_known_as.iter().chain([&sink.target]).any(|name| notes.contains(&note(&sink.sink, name)));
+        let pipeline = context
+            .endpoints
+            .replayed_pipeline()
+            .unwrap_or(&context.pipeline);
+        let notes = context
+            .ledger
+            .notes(pipeline)
+            .await
+            .map_err(Stop::from_ledger)?;
+        let is_noted = |sink: &mut SinkManifest| {
+            sink.also_known_as
+                .iter()
+                .chain([&sink.target])
+                .any(|name| notes.contains(&note(&sink.sink, name)))
+        };
         for sink in unfilled.0.extract_if(.., is_noted) {
             context.sink(&sink.sink)?.note_filled();
         }
@@ -60,8 +109,17 @@ impl Unfilled {
     }
 
     /// These sinks have delivered records.
-    pub(crate) async fn note(&mut self, context: &Context, sinks: &BTreeSet<SinkId>) -> Result<(), Stop> {
-        let Context { pipeline, ledger, effects, .. } = context;
+    pub(crate) async fn note(
+        &mut self,
+        context: &Context,
+        sinks: &BTreeSet<SinkId>,
+    ) -> Result<(), Stop> {
+        let Context {
+            pipeline,
+            ledger,
+            effects,
+            ..
+        } = context;
         let mut notes = Vec::new();
         for sink in self.0.extract_if(.., |sink| sinks.contains(&sink.sink)) {
             context.sink(&sink.sink)?.note_filled();
@@ -72,7 +130,13 @@ impl Unfilled {
         }
         let write = || ledger.write_notes(pipeline, effects.generation, &notes, &[]);
         // The next start writes a note that a stop has cut off.
-        let written = ask::until_answered_or(&effects.lease, "a table is noted as filled", context.shutdown.wait(), write).await?;
+        let written = ask::until_answered_or(
+            &effects.lease,
+            "a table is noted as filled",
+            context.shutdown.wait(),
+            write,
+        )
+        .await?;
         written.unwrap_or(Ok(())).map_err(Stop::from_ledger)
     }
 }

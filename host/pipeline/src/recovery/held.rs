@@ -21,14 +21,32 @@ pub(super) struct Held<'a> {
 
 impl<'a> Held<'a> {
     /// `profile` limits the batches of dead letters.
-    pub(super) async fn open(context: &Context, replay: &'a Replay, handle: &'a PreparedHandle, profile: &Profile) -> Result<Self, Stop> {
+    pub(super) async fn open(
+        context: &Context,
+        replay: &'a Replay,
+        handle: &'a PreparedHandle,
+        profile: &Profile,
+    ) -> Result<Self, Stop> {
         let (cursor, waiting) = if handle.dead_letters.is_empty() {
             (replay.again(&handle.slices), VecDeque::new())
         } else {
-            (replay.again(&[]), replay.letters_again(context, profile, handle).await?.into())
+            (
+                replay.again(&[]),
+                replay.letters_again(context, profile, handle).await?.into(),
+            )
         };
-        let rejected = handle.rejected.iter().map(|one| (&one.split, one.record)).collect();
-        let mut held = Self { handle, cursor, rejected, waiting, passed: 0 };
+        let rejected = handle
+            .rejected
+            .iter()
+            .map(|one| (&one.split, one.record))
+            .collect();
+        let mut held = Self {
+            handle,
+            cursor,
+            rejected,
+            waiting,
+            passed: 0,
+        };
         let mut skipped = handle.piece.map_or(0, |piece| piece.skipped);
         while held.next(&mut skipped).await?.is_some() {}
         Ok(held)
@@ -36,7 +54,8 @@ impl<'a> Held<'a> {
 
     /// The next batch of at most `left` records, which it subtracts.
     pub(super) async fn next(&mut self, left: &mut u64) -> Result<Option<Batch>, Stop> {
-        let uncuttable = |batch: &Batch| Stop::internal(format!("a batch of {} cannot be cut", batch.split));
+        let uncuttable =
+            |batch: &Batch| Stop::internal(format!("a batch of {} cannot be cut", batch.split));
         while *left > 0 {
             if let Some(batch) = self.waiting.pop_front() {
                 let count = u64::from(batch.count).min(*left);
@@ -45,11 +64,18 @@ impl<'a> Held<'a> {
                 }
                 *left -= count;
                 self.passed += count;
-                return batch.part(0..count as u32).map(Some).ok_or_else(|| uncuttable(&batch));
+                return batch
+                    .part(0..count as u32)
+                    .map(Some)
+                    .ok_or_else(|| uncuttable(&batch));
             }
-            let Some(batch) = self.cursor.next().await? else { break };
-            self.waiting =
-                batch.without(|record| self.rejected.contains(&(&batch.split, record))).ok_or_else(|| uncuttable(&batch))?.into();
+            let Some(batch) = self.cursor.next().await? else {
+                break;
+            };
+            self.waiting = batch
+                .without(|record| self.rejected.contains(&(&batch.split, record)))
+                .ok_or_else(|| uncuttable(&batch))?
+                .into();
         }
         Ok(None)
     }
@@ -61,29 +87,60 @@ impl<'a> Held<'a> {
         if self.passed == self.handle.records_of_slices() {
             return Ok(());
         }
-        let Transaction { sink, lane, epoch, .. } = self.handle.transaction.clone();
-        let problem = format!("{} records were decided, but only {} can be decoded now", self.handle.records_of_slices(), self.passed);
-        Err(ProtocolError::WrongContents { epoch, sink, lane, problem }.into())
+        let Transaction {
+            sink, lane, epoch, ..
+        } = self.handle.transaction.clone();
+        let problem = format!(
+            "{} records were decided, but only {} can be decoded now",
+            self.handle.records_of_slices(),
+            self.passed
+        );
+        Err(ProtocolError::WrongContents {
+            epoch,
+            sink,
+            lane,
+            problem,
+        }
+        .into())
     }
 }
 
 /// Whether a handle is surely within the bounds. The size of dead letters is not stored.
 pub(super) fn fits(handle: &PreparedHandle, bounds: Bounds) -> bool {
-    let bytes = if handle.dead_letters.is_empty() { handle.slices.iter().map(|slice| slice.bytes).sum() } else { u64::MAX };
-    bounds.allow(Size { records: handle.records(), bytes })
+    let bytes = if handle.dead_letters.is_empty() {
+        handle.slices.iter().map(|slice| slice.bytes).sum()
+    } else {
+        u64::MAX
+    };
+    bounds.allow(Size {
+        records: handle.records(),
+        bytes,
+    })
 }
 
-/// The number of records in each of the fewest pieces that keep to the bounds. Fails unless the source still has them all.
-pub(super) async fn measure(context: &Context, handle: &PreparedHandle, bounds: Bounds) -> Result<Vec<u64>, Stop> {
+/// The number of records in each of the fewest pieces that keep to the bounds. Fails unless the
+/// source still has them all.
+pub(super) async fn measure(
+    context: &Context,
+    handle: &PreparedHandle,
+    bounds: Bounds,
+) -> Result<Vec<u64>, Stop> {
     let replay = window::replay_of(context, handle)?;
-    let profile = context.committers.profile(&handle.transaction.sink).cloned().unwrap_or_default();
+    let profile = context
+        .committers
+        .profile(&handle.transaction.sink)
+        .cloned()
+        .unwrap_or_default();
     let mut held = Held::open(context, &replay, handle, &profile).await?;
     let mut sizes = Vec::new();
     let mut piece = Size::default();
     let mut left = handle.records();
     while let Some(batch) = held.next(&mut left).await? {
         for index in 0..batch.count {
-            let record = Size { records: 1, bytes: batch.record(index).map_or(0, |record| record.len() as u64) };
+            let record = Size {
+                records: 1,
+                bytes: batch.record(index).map_or(0, |record| record.len() as u64),
+            };
             if !bounds.allow(piece + record) {
                 sizes.push(std::mem::take(&mut piece).records);
             }

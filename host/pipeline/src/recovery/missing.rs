@@ -31,10 +31,19 @@ pub struct Missing {
 }
 
 /// The pipelines of the ledger that the configuration does not have.
-pub fn names<'a>(configured: &'a BTreeMap<PipelineId, Pipeline>, known: &'a [PipelineSummary]) -> impl Iterator<Item = &'a PipelineId> {
-    known.iter().map(|summary| &summary.pipeline).filter(|pipeline| {
-        !configured.contains_key(pipeline) && !configured.keys().any(|id| crate::ports::queue::is_of(pipeline.as_str(), id.as_str()))
-    })
+pub fn names<'a>(
+    configured: &'a BTreeMap<PipelineId, Pipeline>,
+    known: &'a [PipelineSummary],
+) -> impl Iterator<Item = &'a PipelineId> {
+    known
+        .iter()
+        .map(|summary| &summary.pipeline)
+        .filter(|pipeline| {
+            !configured.contains_key(pipeline)
+                && !configured
+                    .keys()
+                    .any(|id| crate::ports::queue::is_of(pipeline.as_str(), id.as_str()))
+        })
 }
 
 /// Assesses a missing pipeline. Returns a message if its facts cannot be read, and `None` if the
@@ -50,27 +59,37 @@ pub fn judge(
         Ok(known) => known?,
         Err(error) => {
             return Some(Err(format!(
-                "cannot read the obligations of pipeline {pipeline}, which this configuration does not have: {error}"
+                "cannot read the obligations of pipeline {pipeline}, which this configuration \
+                 does not have: {error}"
             )));
         }
     };
     let is_new = |id: &PipelineId| !known.iter().any(|summary| summary.pipeline == *id);
     let new = configured.iter().filter(|(id, _)| is_new(id));
-    let same = new.filter(|(_, new)| reads(new).is_some_and(|source| source == facts.manifest.source));
+    let same =
+        new.filter(|(_, new)| reads(new).is_some_and(|source| source == facts.manifest.source));
     let ran_with = facts.manifest.past.config.clone();
     Some(Ok(Missing {
         pipeline: pipeline.clone(),
         owed,
         decided: facts.head.epoch.0,
         begun_anew: same.map(|(id, _)| id.clone()).collect(),
-        taken_out: ran_with.as_ref().is_some_and(|file| configured.values().any(|pipeline| pipeline.settings.file == *file)),
+        taken_out: ran_with.as_ref().is_some_and(|file| {
+            configured
+                .values()
+                .any(|pipeline| pipeline.settings.file == *file)
+        }),
         ran_with,
     }))
 }
 
 /// The identity of a pipeline's source. Opens nothing.
 fn reads(pipeline: &Pipeline) -> Option<String> {
-    pipeline.endpoints.source().ok().map(|source| source.identity())
+    pipeline
+        .endpoints
+        .source()
+        .ok()
+        .map(|source| source.identity())
 }
 
 impl Missing {
@@ -87,8 +106,10 @@ impl Missing {
         let (old, decided) = (&self.pipeline, self.decided);
         let again = self.begun_anew.iter().filter(|_| decided > 0).map(|new| {
             format!(
-                "pipeline {new} is new and reads its source from the beginning. Pipeline {old}, which this configuration does not have any more, has read the same source \
-                 up to epoch {decided}. If {new} is {old} under another name, every record is written again: give it its old name back"
+                "pipeline {new} is new and reads its source from the beginning. Pipeline {old}, \
+                 which this configuration does not have any more, has read the same source up to \
+                 epoch {decided}. If {new} is {old} under another name, every record is written \
+                 again: give it its old name back"
             )
         });
         owing.into_iter().chain(again).collect()
@@ -106,6 +127,10 @@ impl Missing {
     }
 
     fn shown(&self) -> unsettled::Missing<'_> {
-        unsettled::Missing { pipeline: &self.pipeline, ran_with: self.ran_with.as_deref(), owed: &self.owed }
+        unsettled::Missing {
+            pipeline: &self.pipeline,
+            ran_with: self.ran_with.as_deref(),
+            owed: &self.owed,
+        }
     }
 }

@@ -6,7 +6,9 @@ use weir_ledger::Times;
 use weir_protocol::decide::{Obligation, unsettled};
 use weir_protocol::past::{Gap, GivenUp, Missed};
 use weir_protocol::window::WindowManifest;
-use weir_protocol::{Abandoned, Hash, Manifest, Past, PipelineFacts, ProtocolError, SinkManifest, Slice};
+use weir_protocol::{
+    Abandoned, Hash, Manifest, Past, PipelineFacts, ProtocolError, SinkManifest, Slice,
+};
 use weir_records::source::{Source, describe_slices};
 
 use crate::base::settings::{DEAD_LETTER_SINK, Settings};
@@ -52,12 +54,33 @@ pub struct Warning {
 
 /// The manifest of a generation that would run a configuration.
 pub fn manifest(settings: &Settings, source: String, sinks: Vec<SinkManifest>) -> Manifest {
-    let past = Past { config: Some(settings.file.clone()), ..Past::default() };
-    let steps = settings.steps.before.iter().map(|step| Hash::of(step.definition().as_bytes()));
-    let window = settings.steps.window.as_ref().map(|window| WindowManifest { late: window.late.clone(), steps: steps.collect() });
-    let same: Vec<_> = settings.same_target.iter().map(|(was, now)| (clean(was, &sinks), clean(now, &sinks))).collect();
-    let mut manifest =
-        Manifest { lanes: settings.all_lanes(), source, delivery: settings.delivery, sinks, after_silence: false, window, past };
+    let past = Past {
+        config: Some(settings.file.clone()),
+        ..Past::default()
+    };
+    let steps = settings
+        .steps
+        .before
+        .iter()
+        .map(|step| Hash::of(step.definition().as_bytes()));
+    let window = settings.steps.window.as_ref().map(|window| WindowManifest {
+        late: window.late.clone(),
+        steps: steps.collect(),
+    });
+    let same: Vec<_> = settings
+        .same_target
+        .iter()
+        .map(|(was, now)| (clean(was, &sinks), clean(now, &sinks)))
+        .collect();
+    let mut manifest = Manifest {
+        lanes: settings.all_lanes(),
+        source,
+        delivery: settings.delivery,
+        sinks,
+        after_silence: false,
+        window,
+        past,
+    };
     manifest.rename_targets(&same);
     manifest
 }
@@ -65,37 +88,70 @@ pub fn manifest(settings: &Settings, source: String, sinks: Vec<SinkManifest>) -
 impl Changes {
     /// Compares the new manifest with the ledger, and adds the history that it inherits. `facts` is
     /// `None` for a new pipeline.
-    pub fn find(facts: Option<&PipelineFacts>, manifest: &mut Manifest, settings: &Settings) -> Result<Self, ProtocolError> {
-        let abandon: Vec<_> =
-            settings.abandon.iter().map(|line| Abandoned { target: clean(&line.target, &manifest.sinks), ..line.clone() }).collect();
+    pub fn find(
+        facts: Option<&PipelineFacts>,
+        manifest: &mut Manifest,
+        settings: &Settings,
+    ) -> Result<Self, ProtocolError> {
+        let abandon: Vec<_> = settings
+            .abandon
+            .iter()
+            .map(|line| Abandoned {
+                target: clean(&line.target, &manifest.sinks),
+                ..line.clone()
+            })
+            .collect();
         manifest.past.own_ids = has_own_ids(settings, facts);
         let Some(facts) = facts else {
             manifest.begin(&abandon);
-            return Ok(Self { abandoned: abandon.iter().map(|line| (line.clone(), false)).collect(), ..Self::default() });
+            return Ok(Self {
+                abandoned: abandon.iter().map(|line| (line.clone(), false)).collect(),
+                ..Self::default()
+            });
         };
         if facts.manifest.past.moved {
-            return Ok(Self { moved: Some(Stop::moved(&facts.pipeline)), ..Self::default() });
+            return Ok(Self {
+                moved: Some(Stop::moved(&facts.pipeline)),
+                ..Self::default()
+            });
         }
         let gaps = manifest.succeed(facts, &abandon)?.into_iter().map(|gap| {
             let missing = Missing::of(&gap, facts);
             (gap, missing)
         });
         let gaps = gaps.collect();
-        let (given_up, open): (Vec<_>, Vec<_>) =
-            unsettled(facts, manifest)?.into_iter().partition(|obligation| manifest.past.gives_up(obligation));
+        let (given_up, open): (Vec<_>, Vec<_>) = unsettled(facts, manifest)?
+            .into_iter()
+            .partition(|obligation| manifest.past.gives_up(obligation));
         let effect = |line: &GivenUp| given_up.iter().any(|obligation| line.gives_up(obligation));
-        let abandoned = manifest.past.given_up.iter().map(|line| (line.what.clone(), effect(line))).collect();
-        Ok(Self { open, given_up, abandoned, gaps, mixed_windows: mixed_windows(facts, manifest), moved: None })
+        let abandoned = manifest
+            .past
+            .given_up
+            .iter()
+            .map(|line| (line.what.clone(), effect(line)))
+            .collect();
+        Ok(Self {
+            open,
+            given_up,
+            abandoned,
+            gaps,
+            mixed_windows: mixed_windows(facts, manifest),
+            moved: None,
+        })
     }
 
     /// The reason to refuse the start, if any.
     pub fn refusal(&self, manifest: &Manifest) -> Option<Stop> {
-        self.moved.clone().or_else(|| (!self.open.is_empty()).then(|| Stop::unsettled(&self.open, &manifest.past)))
+        self.moved.clone().or_else(|| {
+            (!self.open.is_empty()).then(|| Stop::unsettled(&self.open, &manifest.past))
+        })
     }
 
     /// One sentence for each abandoned obligation.
     pub fn sacrifices(&self) -> impl Iterator<Item = String> {
-        self.given_up.iter().map(|obligation| format!("as `abandon` says: {}", Owing(obligation)))
+        self.given_up
+            .iter()
+            .map(|obligation| format!("as `abandon` says: {}", Owing(obligation)))
     }
 
     /// Warnings for the operator; empty if the start is refused. `source` locates the records of a
@@ -113,69 +169,123 @@ impl Changes {
             text: (!has_effect).then(|| {
                 let Abandoned { sink, target, .. } = line;
                 format!(
-                    "the line under `abandon` for sink {sink} and target {target} has no effect: it covers no open obligation. Remove it from the configuration"
+                    "the line under `abandon` for sink {sink} and target {target} has no effect: \
+                     it covers no open obligation. Remove it from the configuration"
                 )
             }),
         });
-        gaps.chain(lines).chain(self.mixed_windows.clone()).collect()
+        gaps.chain(lines)
+            .chain(self.mixed_windows.clone())
+            .collect()
     }
 }
 
 fn mixed_windows(facts: &PipelineFacts, manifest: &Manifest) -> Option<Warning> {
     let open = facts.decisions.last()?.state.as_ref()?.windows;
-    (open > 0 && facts.manifest.window.as_ref()?.steps != manifest.window.as_ref()?.steps).then(|| Warning {
-        about: format!("steps after generation {}", facts.generation),
-        text: Some(format!(
-            "a step before the window, or its plugin, has changed. The rows of the open windows ({open}) will mix old and new values. \
-             To avoid that, run `weir close {}` before such a change",
-            facts.pipeline
-        )),
-    })
+    (open > 0 && facts.manifest.window.as_ref()?.steps != manifest.window.as_ref()?.steps).then(
+        || Warning {
+            about: format!("steps after generation {}", facts.generation),
+            text: Some(format!(
+                "a step before the window, or its plugin, has changed. The rows of the open \
+                 windows ({open}) will mix old and new values. To avoid that, run `weir close {}` \
+                 before such a change",
+                facts.pipeline
+            )),
+        },
+    )
 }
 
 impl Missing {
     fn of(gap: &Gap, facts: &PipelineFacts) -> Self {
         let mut slices: Vec<Slice> = Vec::new();
         let epochs = gap.first..=gap.last;
-        for decision in facts.decisions.iter().filter(|decision| epochs.contains(&decision.epoch)) {
+        for decision in facts
+            .decisions
+            .iter()
+            .filter(|decision| epochs.contains(&decision.epoch))
+        {
             // Every sink gets the same records, so one sink is enough.
-            let sink = decision.prepared().map(|handle| &handle.transaction.sink).find(|sink| sink.as_str() != DEAD_LETTER_SINK);
-            let read = decision.prepared().filter(|handle| Some(&handle.transaction.sink) == sink).flat_map(|handle| &handle.slices);
+            let sink = decision
+                .prepared()
+                .map(|handle| &handle.transaction.sink)
+                .find(|sink| sink.as_str() != DEAD_LETTER_SINK);
+            let read = decision
+                .prepared()
+                .filter(|handle| Some(&handle.transaction.sink) == sink)
+                .flat_map(|handle| &handle.slices);
             for slice in read {
                 match slices.iter_mut().find(|known| known.split == slice.split) {
                     Some(known) => known.records = known.records.saturating_add(slice.records),
-                    None => slices.push(Slice { from: slice.from.as_ref().map(weir_steps::position::of_source), ..slice.clone() }),
+                    None => slices.push(Slice {
+                        from: slice.from.as_ref().map(weir_steps::position::of_source),
+                        ..slice.clone()
+                    }),
                 }
             }
         }
-        Self { slices, all: facts.decisions.first().is_some_and(|oldest| oldest.epoch <= gap.first) }
+        Self {
+            slices,
+            all: facts
+                .decisions
+                .first()
+                .is_some_and(|oldest| oldest.epoch <= gap.first),
+        }
     }
 }
 
 /// Which records a sink does not get, and what to do.
 fn misses(gap: &Gap, missing: &Missing, times: &Times, source: &dyn Source) -> String {
-    let Gap { sink, first, last, from, why } = gap;
+    let Gap {
+        sink,
+        first,
+        last,
+        from,
+        why,
+    } = gap;
     let until = times.decided.get(last).map(|decided| {
         let age = std::time::Duration::from_secs(decided.age.as_secs());
         format!(", read until {} ago", humantime::format_duration(age))
     });
-    let epochs = if first == last { format!("epoch {last}") } else { format!("epochs {first} to {last}") };
+    let epochs = if first == last {
+        format!("epoch {last}")
+    } else {
+        format!("epochs {first} to {last}")
+    };
     let records = match (missing.slices.is_empty(), missing.all) {
         (true, _) => String::new(),
-        (false, all) => format!("{} {}", if all { ":" } else { ", at the end of them" }, describe_slices(source, &missing.slices)),
+        (false, all) => format!(
+            "{} {}",
+            if all { ":" } else { ", at the end of them" },
+            describe_slices(source, &missing.slices)
+        ),
     };
     let missed = format!("{epochs}{}{records}", until.unwrap_or_default());
     let what = match why {
         Missed::New { instead_of: None } => {
-            format!("is new in this pipeline and gets records from epoch {from} on. It does not get {missed}")
+            format!(
+                "is new in this pipeline and gets records from epoch {from} on. It does not get \
+                 {missed}"
+            )
         }
-        Missed::New { instead_of: Some(other) } => format!(
-            "is new in this pipeline and gets records from epoch {from} on. Unless it is sink {other} under another name, it does not get {missed}"
+        Missed::New {
+            instead_of: Some(other),
+        } => format!(
+            "is new in this pipeline and gets records from epoch {from} on. Unless it is sink \
+             {other} under another name, it does not get {missed}"
         ),
-        Missed::Away => format!("was out of this pipeline for a while and gets records from epoch {from} on. It never gets {missed}"),
+        Missed::Away => format!(
+            "was out of this pipeline for a while and gets records from epoch {from} on. It never \
+             gets {missed}"
+        ),
         Missed::Moved { from: target } => {
-            format!("writes to another target from epoch {from} on. Its records up to epoch {last} are at {target}")
+            format!(
+                "writes to another target from epoch {from} on. Its records up to epoch {last} \
+                 are at {target}"
+            )
         }
     };
-    format!("sink {sink} {what}. How to fill the gap: docs/operating.md, \"Add a sink, or bring one back\"")
+    format!(
+        "sink {sink} {what}. How to fill the gap: docs/operating.md, \"Add a sink, or bring one \
+         back\""
+    )
 }

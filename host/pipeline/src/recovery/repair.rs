@@ -7,7 +7,9 @@ use std::collections::BTreeMap;
 use weir_ledger::LedgerError;
 use weir_protocol::invariants::Event;
 use weir_protocol::pieces::MAX_PIECES;
-use weir_protocol::{Durable, Epoch, Lane, PreparedHandle, ProtocolError, Replacement, SinkId, Transaction};
+use weir_protocol::{
+    Durable, Epoch, Lane, PreparedHandle, ProtocolError, Replacement, SinkId, Transaction,
+};
 use weir_records::{Bounds, OpenWriter, Writer};
 
 use crate::base::ask;
@@ -37,61 +39,108 @@ pub(crate) enum Cause {
 pub(crate) struct RepairCounts(BTreeMap<(SinkId, Lane, Epoch), u32>);
 
 impl RepairCounts {
-    /// Counts one more repair of a transaction's records, and returns whether it is within the limit.
+    /// Counts one more repair of a transaction's records, and returns whether it is within the
+    /// limit.
     pub(crate) fn admit(&mut self, lost: &Transaction) -> bool {
-        let made = self.0.entry((lost.sink.clone(), lost.lane, lost.epoch)).or_default();
+        let made = self
+            .0
+            .entry((lost.sink.clone(), lost.lane, lost.epoch))
+            .or_default();
         *made += 1;
         *made <= MAX_REPAIRS
     }
 
     /// A piece is visible, so the count of its lane begins again.
     pub(crate) fn reset(&mut self, piece: &Transaction) {
-        self.0.remove(&(piece.sink.clone(), piece.lane, piece.epoch));
+        self.0
+            .remove(&(piece.sink.clone(), piece.lane, piece.epoch));
     }
 
     /// Forgets the epochs before the oldest one that is not visible.
     pub(crate) fn keep_from(&mut self, oldest: Option<Epoch>) {
-        self.0.retain(|(_, _, epoch), _| oldest.is_some_and(|oldest| *epoch >= oldest));
+        self.0
+            .retain(|(_, _, epoch), _| oldest.is_some_and(|oldest| *epoch >= oldest));
     }
 }
 
 /// Prepares the replacement of a lost handle, and sends it until it is known to be durable. A
 /// failure leaves an undecided transaction for the sweep, and the next attempt first asks for the
 /// lost one's verdict again.
-pub(crate) async fn replace(context: &Context, lost: &PreparedHandle, cause: Cause) -> Result<Durable<Replacement>, Stop> {
-    let Context { pipeline, ledger, effects, .. } = context;
+pub(crate) async fn replace(
+    context: &Context,
+    lost: &PreparedHandle,
+    cause: Cause,
+) -> Result<Durable<Replacement>, Stop> {
+    let Context {
+        pipeline,
+        ledger,
+        effects,
+        ..
+    } = context;
     let replacement = prepare(context, lost, cause, &sizes(context, lost).await?).await?;
     let label = &replacement.handle.transaction.label;
     let what = format!("{label} stands in for {}", replacement.lost);
     let send = || ledger.replace(pipeline, effects.generation, &replacement);
-    let durable = ask::until_answered(&effects.lease, &what, send).await?.map_err(|error| match error {
-        LedgerError::Protocol(ProtocolError::Unnamed { label }) => Stop::answered_meanwhile(&label),
-        error => Stop::from_ledger(error),
-    })?;
+    let durable = ask::until_answered(&effects.lease, &what, send)
+        .await?
+        .map_err(|error| match error {
+            LedgerError::Protocol(ProtocolError::Unnamed { label }) => {
+                Stop::answered_meanwhile(&label)
+            }
+            error => Stop::from_ledger(error),
+        })?;
     effects.monitor.observe(&Event::from(&replacement))?;
     Ok(durable)
 }
 
 /// The number of records in each new transaction.
 async fn sizes(context: &Context, lost: &PreparedHandle) -> Result<Vec<u64>, Stop> {
-    let Context { pipeline, ledger, effects, committers, .. } = context;
+    let Context {
+        pipeline,
+        ledger,
+        effects,
+        committers,
+        ..
+    } = context;
     let whole = vec![lost.records()];
     if is_spooled(lost) {
         return Ok(whole);
     }
-    let notes = ask::until_answered(&effects.lease, "a rewrite is wanted", || ledger.notes(pipeline)).await?;
-    let noted = notes.and_then(|notes| Noted::read(pipeline, &notes, &lost.transaction.label)).map_err(Stop::from_ledger)?;
-    let bounds = committers.profile(&lost.transaction.sink).map_or(Bounds::default(), |profile| profile.bounds).and(noted.bounds);
+    let notes = ask::until_answered(&effects.lease, "a rewrite is wanted", || {
+        ledger.notes(pipeline)
+    })
+    .await?;
+    let noted = notes
+        .and_then(|notes| Noted::read(pipeline, &notes, &lost.transaction.label))
+        .map_err(Stop::from_ledger)?;
+    let bounds = committers
+        .profile(&lost.transaction.sink)
+        .map_or(Bounds::default(), |profile| profile.bounds)
+        .and(noted.bounds);
     if held::fits(lost, bounds) {
         return Ok(whole);
     }
     let sizes = held::measure(context, lost, bounds).await?;
-    Ok(if sizes.len() as u64 > MAX_PIECES { whole } else { sizes })
+    Ok(if sizes.len() as u64 > MAX_PIECES {
+        whole
+    } else {
+        sizes
+    })
 }
 
 /// Prepares new transactions with so many records of a lost one.
-pub(crate) async fn prepare(context: &Context, lost: &PreparedHandle, cause: Cause, sizes: &[u64]) -> Result<Replacement, Stop> {
-    let Transaction { sink, lane, epoch, label } = &lost.transaction;
+pub(crate) async fn prepare(
+    context: &Context,
+    lost: &PreparedHandle,
+    cause: Cause,
+    sizes: &[u64],
+) -> Result<Replacement, Stop> {
+    let Transaction {
+        sink,
+        lane,
+        epoch,
+        label,
+    } = &lost.transaction;
     let failed = |error| match error {
         EffectError::Forbidden(stop) => stop,
         EffectError::Plugin(error) => Stop::from_plugin(sink, error).in_repair_of(lost),
@@ -109,7 +158,11 @@ pub(crate) async fn prepare(context: &Context, lost: &PreparedHandle, cause: Cau
         if !handles.is_empty() {
             (transaction, attempt) = context.next_attempt(sink, *lane, *epoch).await?;
         }
-        let mut open = context.effects.begin(Fill::Again, writer, &transaction, attempt).await.map_err(failed)?;
+        let mut open = context
+            .effects
+            .begin(Fill::Again, writer, &transaction, attempt)
+            .await
+            .map_err(failed)?;
         let is_last = handles.len() + 1 == sizes.len();
         if let Err(error) = fill(context, &mut open, &mut held, due.records(), is_last).await {
             // Close the writer, so that none of its requests takes effect after the abort.
@@ -117,34 +170,82 @@ pub(crate) async fn prepare(context: &Context, lost: &PreparedHandle, cause: Cau
             return Err(failed(error));
         }
         let prepared;
-        (writer, prepared) = context.effects.precommit(Fill::Again, open).await.map_err(failed)?;
+        (writer, prepared) = context
+            .effects
+            .precommit(Fill::Again, open)
+            .await
+            .map_err(failed)?;
         let transaction = transaction.clone();
-        handles.push(PreparedHandle { transaction, format: format.to_owned(), handle: prepared.handle, held: prepared.records, ..due });
+        handles.push(PreparedHandle {
+            transaction,
+            format: format.to_owned(),
+            handle: prepared.handle,
+            held: prepared.records,
+            ..due
+        });
     }
     close(sink, writer.close().await);
     let mut handles = handles.into_iter();
-    let handle = handles.next().ok_or_else(|| Stop::internal(format!("nothing replaces {label}")))?;
-    let replacement = Replacement { lost: label.clone(), handle, rest: handles.collect() };
+    let handle = handles
+        .next()
+        .ok_or_else(|| Stop::internal(format!("nothing replaces {label}")))?;
+    let replacement = Replacement {
+        lost: label.clone(),
+        handle,
+        rest: handles.collect(),
+    };
     replacement.check(lost)?;
     Ok(replacement)
 }
 
-async fn open_writer(context: &Context, lost: &PreparedHandle, cause: Cause) -> Result<Writer, Stop> {
+async fn open_writer(
+    context: &Context,
+    lost: &PreparedHandle,
+    cause: Cause,
+) -> Result<Writer, Stop> {
     let Transaction { sink, lane, .. } = &lost.transaction;
     let mut writer = match cause {
-        Cause::Lost => context.sink(sink)?.open_writer_like(lost).await.map_err(|error| Stop::from_plugin(sink, error))?,
+        Cause::Lost => context
+            .sink(sink)?
+            .open_writer_like(lost)
+            .await
+            .map_err(|error| Stop::from_plugin(sink, error))?,
         Cause::Resolved => context.open_writer(sink, *lane).await?,
     };
     writer.announce_repairs();
     Ok(writer)
 }
 
-async fn fill(context: &Context, open: &mut OpenWriter, held: &mut Held<'_>, mut records: u64, is_last: bool) -> Result<(), EffectError> {
-    while let Some(batch) = held.next(&mut records).await.map_err(EffectError::Forbidden)? {
-        if let Some(rejection) = context.effects.invoke(Fill::Again, open, &batch).await?.first() {
-            let stop = Stop::rejected_again(&open.transaction().sink, &batch.split, batch.number(rejection.index), &rejection.reason);
+async fn fill(
+    context: &Context,
+    open: &mut OpenWriter,
+    held: &mut Held<'_>,
+    mut records: u64,
+    is_last: bool,
+) -> Result<(), EffectError> {
+    while let Some(batch) = held
+        .next(&mut records)
+        .await
+        .map_err(EffectError::Forbidden)?
+    {
+        if let Some(rejection) = context
+            .effects
+            .invoke(Fill::Again, open, &batch)
+            .await?
+            .first()
+        {
+            let stop = Stop::rejected_again(
+                &open.transaction().sink,
+                &batch.split,
+                batch.number(rejection.index),
+                &rejection.reason,
+            );
             return Err(EffectError::Forbidden(stop));
         }
     }
-    if is_last { held.finish().await.map_err(EffectError::Forbidden) } else { Ok(()) }
+    if is_last {
+        held.finish().await.map_err(EffectError::Forbidden)
+    } else {
+        Ok(())
+    }
 }

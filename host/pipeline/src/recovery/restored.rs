@@ -14,8 +14,15 @@ use crate::base::spooled::is_deferred;
 pub(crate) async fn unused_for(ledger: &Arc<dyn Ledger>) -> Result<Option<Duration>, LedgerError> {
     let mut ages = Vec::new();
     for summary in ledger.pipelines().await? {
-        let Times { decided, replaced, raised } = ledger.times(&summary.pipeline).await?;
-        let written = decided.values().chain(replaced.values()).chain(raised.values());
+        let Times {
+            decided,
+            replaced,
+            raised,
+        } = ledger.times(&summary.pipeline).await?;
+        let written = decided
+            .values()
+            .chain(replaced.values())
+            .chain(raised.values());
         ages.extend(written.map(|Written { age, .. }| *age));
     }
     Ok(unusual(ages))
@@ -26,27 +33,43 @@ pub(crate) async fn unused_for(ledger: &Arc<dyn Ledger>) -> Result<Option<Durati
 /// is two days old.
 fn unusual(mut ages: Vec<Duration>) -> Option<Duration> {
     ages.sort_unstable();
-    let pauses = ages.iter().zip(ages.iter().skip(1)).map(|(newer, older)| older.saturating_sub(*newer));
+    let pauses = ages
+        .iter()
+        .zip(ages.iter().skip(1))
+        .map(|(newer, older)| older.saturating_sub(*newer));
     let longest = pauses.max().unwrap_or_default();
-    ages.first().copied().filter(|newest| *newest > longest.saturating_mul(3) / 2)
+    ages.first()
+        .copied()
+        .filter(|newest| *newest > longest.saturating_mul(3) / 2)
 }
 
 /// A warning for each sink whose target could not detect an older copy of the ledger. `decided` is
 /// the newest epoch, `before` the previous manifest, and `unused` the time since the last write.
-pub(crate) fn unnoticed(decided: Epoch, before: &Manifest, sinks: &[SinkManifest], unused: Duration) -> Vec<String> {
-    let known = sinks.iter().filter(|sink| decided > Epoch::GENESIS && before.sink(&sink.sink).is_some());
+pub(crate) fn unnoticed(
+    decided: Epoch,
+    before: &Manifest,
+    sinks: &[SinkManifest],
+    unused: Duration,
+) -> Vec<String> {
+    let known = sinks
+        .iter()
+        .filter(|sink| decided > Epoch::GENESIS && before.sink(&sink.sink).is_some());
     let text = |time: Duration| humantime::format_duration(Duration::from_secs(time.as_secs()));
     let blindness = |sink: &SinkManifest| match sink.labels_kept_s.map(Duration::from_secs) {
         _ if is_deferred(sink) => Some("cannot be asked what it holds".to_owned()),
-        kept => kept.filter(|kept| unused >= *kept).map(|kept| format!("forgets after {} what was loaded", text(kept))),
+        kept => kept
+            .filter(|kept| unused >= *kept)
+            .map(|kept| format!("forgets after {} what was loaded", text(kept))),
     };
     known
         .filter_map(|sink| Some((sink, blindness(sink)?)))
         .map(|(sink, blindness)| {
             format!(
-                "nothing was written to this ledger for {}, and the target of sink {} {blindness}. If this ledger was restored from a backup, Weir cannot \
-                 notice it, and everything that was read after epoch {} is written there a second time. In that case, stop this host now and restore the newest ledger. If it was \
-                 not restored, ignore this warning",
+                "nothing was written to this ledger for {}, and the target of sink {} \
+                 {blindness}. If this ledger was restored from a backup, Weir cannot notice it, \
+                 and everything that was read after epoch {} is written there a second time. In \
+                 that case, stop this host now and restore the newest ledger. If it was not \
+                 restored, ignore this warning",
                 text(unused),
                 sink.sink,
                 decided
@@ -68,14 +91,25 @@ mod tests {
         let sink = json!({
             "sink": sink, "plugin": "p", "version": "1", "digest": "0".repeat(64), "target": "t", "handle_formats": [], "settle_ms": 0, "labels_kept_s": kept,
         });
-        serde_json::from_value(json!({ "lanes": 1, "source": "s", "delivery": "exactly-once", "sinks": [sink] })).unwrap()
+        serde_json::from_value(
+            json!({ "lanes": 1, "source": "s", "delivery": "exactly-once", "sinks": [sink] }),
+        )
+        .unwrap()
     }
 
     #[test]
     fn a_nightly_job_is_not_warned_every_morning_and_a_copy_that_lacks_a_night_is() {
-        let ages = |hours: &[u64]| hours.iter().map(|hours| Duration::from_secs(hours * 3600)).collect::<Vec<_>>();
+        let ages = |hours: &[u64]| {
+            hours
+                .iter()
+                .map(|hours| Duration::from_secs(hours * 3600))
+                .collect::<Vec<_>>()
+        };
         assert_eq!(unusual(ages(&[24, 25, 49, 48, 72])), None);
-        assert_eq!(unusual(ages(&[48, 49, 72, 73])), Some(Duration::from_secs(48 * 3600)));
+        assert_eq!(
+            unusual(ages(&[48, 49, 72, 73])),
+            Some(Duration::from_secs(48 * 3600))
+        );
         assert_eq!(unusual(ages(&[14])), Some(Duration::from_secs(14 * 3600)));
         assert_eq!(unusual(Vec::new()), None);
     }
@@ -83,18 +117,42 @@ mod tests {
     #[test]
     fn only_a_target_that_has_forgotten_by_now_is_named() {
         let hours = |hours: u64| Duration::from_secs(hours * 3600);
-        let said = |decided, before: &Manifest, now: &Manifest, unused| unnoticed(Epoch(decided), before, &now.sinks, unused);
+        let said = |decided, before: &Manifest, now: &Manifest, unused| {
+            unnoticed(Epoch(decided), before, &now.sinks, unused)
+        };
         let (twelve, for_ever) = (manifest("doris", Some(12 * 3600)), manifest("doris", None));
         let warning = said(7, &twelve, &twelve, hours(14)).concat();
-        for words in ["written to this ledger for 14h", "sink doris forgets after 12h", "read after epoch 7"] {
+        for words in [
+            "written to this ledger for 14h",
+            "sink doris forgets after 12h",
+            "read after epoch 7",
+        ] {
             assert!(warning.contains(words), "{words:?} is not in {warning}");
         }
-        assert_eq!(said(7, &twelve, &twelve, hours(11)), [""; 0], "the labels of everything since the copy are known there");
+        assert_eq!(
+            said(7, &twelve, &twelve, hours(11)),
+            [""; 0],
+            "the labels of everything since the copy are known there"
+        );
         assert_eq!(said(7, &for_ever, &for_ever, hours(1000)), [""; 0]);
-        assert_eq!(said(0, &twelve, &twelve, hours(14)), [""; 0], "nothing was decided that could be read again");
-        assert_eq!(said(7, &manifest("other", None), &twelve, hours(14)), [""; 0], "a new sink has got nothing");
+        assert_eq!(
+            said(0, &twelve, &twelve, hours(14)),
+            [""; 0],
+            "nothing was decided that could be read again"
+        );
+        assert_eq!(
+            said(7, &manifest("other", None), &twelve, hours(14)),
+            [""; 0],
+            "a new sink has got nothing"
+        );
         let mut deferred = manifest("hook", Some(12 * 3600));
-        deferred.sinks[0].handle_formats.push(weir_records::sink::PARTS_FORMAT.to_owned());
-        assert!(said(7, &deferred, &deferred, hours(1)).concat().contains("sink hook cannot be asked"));
+        deferred.sinks[0]
+            .handle_formats
+            .push(weir_records::sink::PARTS_FORMAT.to_owned());
+        assert!(
+            said(7, &deferred, &deferred, hours(1))
+                .concat()
+                .contains("sink hook cannot be asked")
+        );
     }
 }

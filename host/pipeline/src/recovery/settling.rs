@@ -8,7 +8,9 @@ use tokio::time::Instant;
 use weir_protocol::decide::AbortAnswer;
 use weir_protocol::invariants::Event;
 use weir_protocol::pieces::Withdrawal;
-use weir_protocol::{Code, CommitPermit, Confirmation, PreparedHandle, SinkManifest, Transaction, Verdict};
+use weir_protocol::{
+    Code, CommitPermit, Confirmation, PreparedHandle, SinkManifest, Transaction, Verdict,
+};
 use weir_records::{Bounds, Cause, PluginError, codes as plugin_codes};
 
 use crate::base::clock::{self, Age, Backoff};
@@ -29,7 +31,8 @@ pub(crate) struct Settling {
     /// Whether an operator has resolved it as lost.
     pub(crate) found_lost: bool,
     pub(crate) age: Age,
-    /// When no request of an earlier generation can arrive any more. `None` if this one has no source to rewrite from.
+    /// When no request of an earlier generation can arrive any more. `None` if this one has no
+    /// source to rewrite from.
     pub(crate) quiet_at: Option<Instant>,
 }
 
@@ -57,12 +60,18 @@ impl Settling {
             return Ok(Settled::Answered(outcome));
         }
         let settled = Box::pin(self.withdraw(&mut tries)).await;
-        context.committers.trouble.answered(&self.handle.transaction);
+        context
+            .committers
+            .trouble
+            .answered(&self.handle.transaction);
         settled
     }
 
     /// `None`: it is to be withdrawn, and no commit is on its way any more.
-    async fn commit(&mut self, tries: &mut Tries<'_, CommitPermit>) -> Result<Option<Outcome>, Stop> {
+    async fn commit(
+        &mut self,
+        tries: &mut Tries<'_, CommitPermit>,
+    ) -> Result<Option<Outcome>, Stop> {
         let mut plan = Plan::Retry;
         loop {
             let tried = tries.next().await?;
@@ -96,11 +105,23 @@ impl Settling {
             return Ok(Plan::Retry);
         }
         self.exchange_notes().await;
-        let Self { context, handle, noted, .. } = &*self;
-        let Some(profile) = context.committers.profile(&handle.transaction.sink) else { return Ok(Plan::Retry) };
+        let Self {
+            context,
+            handle,
+            noted,
+            ..
+        } = &*self;
+        let Some(profile) = context.committers.profile(&handle.transaction.sink) else {
+            return Ok(Plan::Retry);
+        };
         let is_commanded = !noted.bounds.is_unbounded();
-        let bounds =
-            noted.bounds.and(rewrite::bounds_after(error, profile.bounds, context.shortening.records(context.settings.checkpoint.records)));
+        let bounds = noted.bounds.and(rewrite::bounds_after(
+            error,
+            profile.bounds,
+            context
+                .shortening
+                .records(context.settings.checkpoint.records),
+        ));
         if !is_commanded && held::fits(handle, bounds) {
             return Ok(Plan::Retry);
         }
@@ -112,27 +133,50 @@ impl Settling {
             Ok(sizes) => sizes.len() as u64,
             Err(stop) => return Ok(Plan::Refused(stop.to_string())),
         };
-        Ok(match (Candidate { pieces, ..self.candidate() }).check(self.sink()?) {
-            Err(refusal) => Plan::Refused(refusal.to_string()),
-            Ok(()) if is_commanded || pieces > 1 => Plan::Rewrite(bounds),
-            Ok(()) => Plan::Retry,
-        })
+        Ok(
+            match (Candidate {
+                pieces,
+                ..self.candidate()
+            })
+            .check(self.sink()?)
+            {
+                Err(refusal) => Plan::Refused(refusal.to_string()),
+                Ok(()) if is_commanded || pieces > 1 => Plan::Rewrite(bounds),
+                Ok(()) => Plan::Retry,
+            },
+        )
     }
 
-    /// Reads the operator's commands, and tells later hosts of an `unknown`. If the ledger fails, the next try does that.
+    /// Reads the operator's commands, and tells later hosts of an `unknown`. If the ledger fails,
+    /// the next try does that.
     async fn exchange_notes(&mut self) {
-        let Context { pipeline, ledger, effects, .. } = &*self.context;
+        let Context {
+            pipeline,
+            ledger,
+            effects,
+            ..
+        } = &*self.context;
         let Transaction { label, epoch, .. } = &self.handle.transaction;
-        let Ok(mut notes) = ledger.notes(pipeline).await else { return };
-        let Ok(noted) = Noted::read(pipeline, &notes, label) else { return };
+        let Ok(mut notes) = ledger.notes(pipeline).await else {
+            return;
+        };
+        let Ok(noted) = Noted::read(pipeline, &notes, label) else {
+            return;
+        };
         self.noted.bounds = noted.bounds;
-        let added = (self.noted.was_unknown && !noted.was_unknown).then(|| Note::Unknown.text(label.as_str(), *epoch));
+        let added = (self.noted.was_unknown && !noted.was_unknown)
+            .then(|| Note::Unknown.text(label.as_str(), *epoch));
         notes.retain(|text| {
-            let is_own = |note: &StoredNote<'_>| matches!(note.kind, Note::Rewrite | Note::Withdrawn | Note::Unknown);
-            StoredNote::read(pipeline, text).is_ok_and(|note| is_own(&note) && note.epoch.saturating_add(EPOCHS_KEPT) < epoch.0)
+            let is_own = |note: &StoredNote<'_>| {
+                matches!(note.kind, Note::Rewrite | Note::Withdrawn | Note::Unknown)
+            };
+            StoredNote::read(pipeline, text)
+                .is_ok_and(|note| is_own(&note) && note.epoch.saturating_add(EPOCHS_KEPT) < epoch.0)
         });
         if (added.is_some() || !notes.is_empty())
-            && let Err(error) = ledger.write_notes(pipeline, effects.generation, added.as_slice(), &notes).await
+            && let Err(error) = ledger
+                .write_notes(pipeline, effects.generation, added.as_slice(), &notes)
+                .await
         {
             tracing::debug!(%label, %error, "cannot write a note yet");
         }
@@ -140,19 +184,42 @@ impl Settling {
 
     /// Notes the withdrawal, and aborts the transaction.
     async fn withdraw(&self, tries: &mut Tries<'_, CommitPermit>) -> Result<Settled, Stop> {
-        let Context { pipeline, ledger, effects, committers, .. } = &*self.context;
+        let Context {
+            pipeline,
+            ledger,
+            effects,
+            committers,
+            ..
+        } = &*self.context;
         let transaction @ Transaction { sink, label, .. } = &self.handle.transaction;
-        let note = rewrite::note(Note::Withdrawn, transaction, self.noted.bounds.records.unwrap_or(self.handle.records()));
-        let write = || ledger.withdraw(pipeline, effects.generation, Withdrawal(transaction.clone()), note.clone());
-        let permit =
-            ask::until_answered(&effects.lease, &format!("{label} is withdrawn"), write).await?.map_err(Stop::from_ledger)?.permit();
+        let note = rewrite::note(
+            Note::Withdrawn,
+            transaction,
+            self.noted.bounds.records.unwrap_or(self.handle.records()),
+        );
+        let write = || {
+            ledger.withdraw(
+                pipeline,
+                effects.generation,
+                Withdrawal(transaction.clone()),
+                note.clone(),
+            )
+        };
+        let permit = ask::until_answered(&effects.lease, &format!("{label} is withdrawn"), write)
+            .await?
+            .map_err(Stop::from_ledger)?
+            .permit();
         effects.monitor.observe(&Event::Withdrawn(label))?;
         tracing::warn!(%pipeline, %sink, %label, "aborting a transaction that does not commit, to write its records again in smaller ones");
         let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_COMMIT_PAUSE);
         while self.candidate().check(self.sink()?).is_ok() {
             match committers.abort_once(&permit).await? {
-                AbortAnswer::FoundCommitted => return self.finish_commit(tries).await.map(Settled::Answered),
-                AbortAnswer::Gone if self.is_remembered()? => return Ok(Settled::Aborted(transaction.clone())),
+                AbortAnswer::FoundCommitted => {
+                    return self.finish_commit(tries).await.map(Settled::Answered);
+                }
+                AbortAnswer::Gone if self.is_remembered()? => {
+                    return Ok(Settled::Aborted(transaction.clone()));
+                }
                 AbortAnswer::Gone => break,
                 AbortAnswer::Failed => {
                     committers.trouble.failed(
@@ -169,20 +236,35 @@ impl Settling {
 
     /// A host can stand still between its check and the abort, so it checks again afterwards.
     fn is_remembered(&self) -> Result<bool, Stop> {
-        Ok(self.found_lost || self.sink()?.labels_kept_s.is_none_or(|kept| self.age.now() < Duration::from_secs(kept)))
+        Ok(self.found_lost
+            || self
+                .sink()?
+                .labels_kept_s
+                .is_none_or(|kept| self.age.now() < Duration::from_secs(kept)))
     }
 
-    /// The abort has found it committed. A commit of several steps may have stopped after its first, so it is repeated.
+    /// The abort has found it committed. A commit of several steps may have stopped after its
+    /// first, so it is repeated.
     async fn finish_commit(&self, tries: &mut Tries<'_, CommitPermit>) -> Result<Outcome, Stop> {
-        let Transaction { sink, epoch, label, .. } = self.handle.transaction.clone();
+        let Transaction {
+            sink, epoch, label, ..
+        } = self.handle.transaction.clone();
         tracing::info!(%sink, %label, "the transaction is committed after all, so it is not written again");
         tries.skip_pause();
         loop {
             match tries.next().await? {
-                Tried::Failed(error) if error.known_cause() != Some(Cause::EpochTooLarge) => self.report(&error, &Plan::Retry),
-                Tried::Ended(Outcome::Lost(transaction)) => return Ok(Outcome::Unknown(transaction)),
+                Tried::Failed(error) if error.known_cause() != Some(Cause::EpochTooLarge) => {
+                    self.report(&error, &Plan::Retry)
+                }
+                Tried::Ended(Outcome::Lost(transaction)) => {
+                    return Ok(Outcome::Unknown(transaction));
+                }
                 Tried::Ended(_) | Tried::Unknown | Tried::Failed(_) => {
-                    return Ok(Outcome::Visible(Confirmation { epoch, label, verdict: Verdict::AlreadyCommitted }));
+                    return Ok(Outcome::Visible(Confirmation {
+                        epoch,
+                        label,
+                        verdict: Verdict::AlreadyCommitted,
+                    }));
                 }
             }
         }
@@ -191,24 +273,51 @@ impl Settling {
     fn report(&self, error: &PluginError, plan: &Plan) {
         let transaction @ Transaction { sink, label, .. } = &self.handle.transaction;
         let (code, error) = self.explain(error, plan);
-        self.context.committers.trouble.failed(transaction, code, &error);
+        self.context
+            .committers
+            .trouble
+            .failed(transaction, code, &error);
         tracing::warn!(%sink, %label, %error, "commit failed; the decision is final, so the commit is retried");
     }
 
-    /// Most sinks cannot tell a slow commit from an outage. So any commit gets the advice once it has had the time of a call.
+    /// Most sinks cannot tell a slow commit from an outage. So any commit gets the advice once it
+    /// has had the time of a call.
     fn explain(&self, error: &PluginError, plan: &Plan) -> (Code, String) {
-        let Self { context, handle, .. } = self;
+        let Self {
+            context, handle, ..
+        } = self;
         let label = &handle.transaction.label;
         match plan {
-            Plan::Refused(why) => {
-                (codes::REWRITE_REFUSED, format!("{error}. Weir cannot rewrite {label}: {why} [{}]", codes::REWRITE_REFUSED))
+            Plan::Refused(why) => (
+                codes::REWRITE_REFUSED,
+                format!(
+                    "{error}. Weir cannot rewrite {label}: {why} [{}]",
+                    codes::REWRITE_REFUSED
+                ),
+            ),
+            Plan::Retry
+                if error.known_cause() == Some(Cause::EpochTooLarge) && !is_spooled(handle) =>
+            {
+                let advice = format!(
+                    "set `checkpoint.records` to a number that fits, or run `weir rewrite {} \
+                     {label}`",
+                    context.pipeline
+                );
+                (
+                    error.code(),
+                    format!("{error}. It has {} records; {advice}", handle.records()),
+                )
             }
-            Plan::Retry if error.known_cause() == Some(Cause::EpochTooLarge) && !is_spooled(handle) => {
-                let advice = format!("set `checkpoint.records` to a number that fits, or run `weir rewrite {} {label}`", context.pipeline);
-                (error.code(), format!("{error}. It has {} records; {advice}", handle.records()))
-            }
-            Plan::Retry if !is_spooled(handle) && self.age.now() >= Duration::from_millis(self.sink().map_or(0, |sink| sink.call_ms)) => {
-                let advice = format!("If its {} records are too many, run `weir rewrite {} {label}`", handle.records(), context.pipeline);
+            Plan::Retry
+                if !is_spooled(handle)
+                    && self.age.now()
+                        >= Duration::from_millis(self.sink().map_or(0, |sink| sink.call_ms)) =>
+            {
+                let advice = format!(
+                    "If its {} records are too many, run `weir rewrite {} {label}`",
+                    handle.records(),
+                    context.pipeline
+                );
                 (error.code(), format!("{error}. {advice}"))
             }
             Plan::Retry | Plan::Rewrite(_) => (error.code(), error.to_string()),
@@ -216,11 +325,19 @@ impl Settling {
     }
 
     fn candidate(&self) -> Candidate {
-        Candidate { age: self.age.now(), was_unknown: self.noted.was_unknown, found_lost: self.found_lost, pieces: 1 }
+        Candidate {
+            age: self.age.now(),
+            was_unknown: self.noted.was_unknown,
+            found_lost: self.found_lost,
+            pieces: 1,
+        }
     }
 
     fn sink(&self) -> Result<&SinkManifest, Stop> {
         let sink = &self.handle.transaction.sink;
-        self.context.manifest.sink(sink).ok_or_else(|| Stop::internal(format!("sink {sink} is unknown")))
+        self.context
+            .manifest
+            .sink(sink)
+            .ok_or_else(|| Stop::internal(format!("sink {sink} is unknown")))
     }
 }

@@ -27,15 +27,20 @@ pub(crate) enum Report {
     FirstPass,
     /// An at-most-once transaction that was prepared when its host ended is lost, or its outcome
     /// can no longer be determined.
-    Lost { once: Box<PreparedHandle>, reason: &'static str },
+    Lost {
+        once: Box<PreparedHandle>,
+        reason: &'static str,
+    },
     /// A debt is paid and removed from the ledger.
     Paid(Generation),
 }
 
 /// The reason reported for a lost transaction that a sweep aborts.
-const LEFT_BY_A_HOST: &str = "its host ended before it was known to be committed, and its target does not show it";
+const LEFT_BY_A_HOST: &str =
+    "its host ended before it was known to be committed, and its target does not show it";
 /// The same where `abandon` names the target.
-const GIVEN_UP: &str = "its host ended before it was known to be committed, and its target is given up";
+const GIVEN_UP: &str =
+    "its host ended before it was known to be committed, and its target is given up";
 
 /// How long after a lane was cut off a blocking call of its instances may still take effect on this
 /// machine.
@@ -59,7 +64,11 @@ pub(crate) struct QuietTimes {
 impl QuietTimes {
     /// This process has run none yet.
     pub(crate) fn since(lease_taken: Instant, predecessor: Predecessor) -> Self {
-        Self { earlier_processes: lease_taken, predecessor, ours: BTreeMap::new() }
+        Self {
+            earlier_processes: lease_taken,
+            predecessor,
+            ours: BTreeMap::new(),
+        }
     }
 
     /// A generation of this process has been closed now.
@@ -72,13 +81,19 @@ impl QuietTimes {
     pub(crate) fn may_be_alive(&self, facts: &PipelineFacts) -> bool {
         let newest = facts.undecided_may_exist.then_some(facts.generation);
         let owing = facts.debts.iter().map(|debt| debt.generation).chain(newest);
-        let others_owe = owing.into_iter().any(|generation| !self.ours.contains_key(&generation));
+        let others_owe = owing
+            .into_iter()
+            .any(|generation| !self.ours.contains_key(&generation));
         others_owe && (self.predecessor == Predecessor::Silent || facts.manifest.after_silence)
     }
 
     /// The time after which no request of any earlier generation can take effect.
     pub(crate) fn all_quiet_at(&self, facts: &PipelineFacts) -> Instant {
-        facts.debts.iter().map(|debt| self.quiet_at(debt, facts.manifest.after_silence)).fold(self.earlier_processes, Instant::max)
+        facts
+            .debts
+            .iter()
+            .map(|debt| self.quiet_at(debt, facts.manifest.after_silence))
+            .fold(self.earlier_processes, Instant::max)
     }
 
     /// The time after which no request of a generation can take effect. A silent host starts no
@@ -88,7 +103,11 @@ impl QuietTimes {
         match self.ours.get(&debt.generation) {
             Some((closed, true)) => *closed + settle.max(CUT_OFF_SETTLE),
             Some((closed, false)) => *closed + settle,
-            None if after_silence => self.earlier_processes + Duration::from_millis(debt.call_ms()) + settle.max(CUT_OFF_SETTLE),
+            None if after_silence => {
+                self.earlier_processes
+                    + Duration::from_millis(debt.call_ms())
+                    + settle.max(CUT_OFF_SETTLE)
+            }
             None => self.earlier_processes + settle,
         }
     }
@@ -104,12 +123,36 @@ pub(crate) struct Sweeper {
 }
 
 impl Sweeper {
-    pub(crate) fn start(context: Arc<Context>, facts: Durable<PipelineFacts>, gone: QuietTimes) -> Self {
-        let debts = facts.get().debts.iter().map(|debt| debt.generation).collect();
+    pub(crate) fn start(
+        context: Arc<Context>,
+        facts: Durable<PipelineFacts>,
+        gone: QuietTimes,
+    ) -> Self {
+        let debts = facts
+            .get()
+            .debts
+            .iter()
+            .map(|debt| debt.generation)
+            .collect();
         let (sender, reports) = mpsc::unbounded_channel();
-        let sweep = Sweep { context, facts, gone, reports: sender };
-        let task = tokio::spawn(async move { sweep.run().await.unwrap_or_else(|stop| sweep.report(Err(stop))) });
-        Self { debts, has_passed_once: false, task, reports }
+        let sweep = Sweep {
+            context,
+            facts,
+            gone,
+            reports: sender,
+        };
+        let task = tokio::spawn(async move {
+            sweep
+                .run()
+                .await
+                .unwrap_or_else(|stop| sweep.report(Err(stop)))
+        });
+        Self {
+            debts,
+            has_passed_once: false,
+            task,
+            reports,
+        }
     }
 
     pub(crate) fn debts(&self) -> usize {
@@ -126,7 +169,11 @@ impl Sweeper {
         if self.has_passed_once && self.debts.is_empty() {
             return std::future::pending().await;
         }
-        let report = self.reports.recv().await.ok_or_else(|| Stop::internal("the sweep has ended".to_owned()))??;
+        let report = self
+            .reports
+            .recv()
+            .await
+            .ok_or_else(|| Stop::internal("the sweep has ended".to_owned()))??;
         match &report {
             Report::FirstPass => self.has_passed_once = true,
             Report::Paid(generation) => drop(self.debts.remove(generation)),
@@ -138,7 +185,9 @@ impl Sweeper {
     /// Ends the sweep, and returns the reports that are left.
     pub(crate) fn close(&mut self) -> Vec<Report> {
         self.task.abort();
-        std::iter::from_fn(|| self.reports.try_recv().ok()).flatten().collect()
+        std::iter::from_fn(|| self.reports.try_recv().ok())
+            .flatten()
+            .collect()
     }
 }
 
@@ -185,7 +234,8 @@ impl Sweep {
     }
 
     fn quiet_at(&self, debt: &SweepDebt) -> Instant {
-        self.gone.quiet_at(debt, self.facts.get().manifest.after_silence)
+        self.gone
+            .quiet_at(debt, self.facts.get().manifest.after_silence)
     }
 
     /// Aborts every transaction that the generation may have left.
@@ -197,17 +247,27 @@ impl Sweep {
     async fn abort(&self, debt: &SweepDebt, permit: AbortPermit) -> Result<(), Stop> {
         let label = &permit.transaction().label;
         let facts = self.facts.get();
-        let (found, reason) = match still_writes_there(&debt.manifest, &facts.manifest, &permit.transaction().sink) {
-            true => (self.context.committers.abort(&permit).await?, LEFT_BY_A_HOST),
-            // The start would have been refused if this was not given up.
-            false => (Aborted::Gone, GIVEN_UP),
-        };
-        self.context.effects.monitor.observe(&Event::Aborted(label))?;
+        let (found, reason) =
+            match still_writes_there(&debt.manifest, &facts.manifest, &permit.transaction().sink) {
+                true => (
+                    self.context.committers.abort(&permit).await?,
+                    LEFT_BY_A_HOST,
+                ),
+                // The start would have been refused if this was not given up.
+                false => (Aborted::Gone, GIVEN_UP),
+            };
+        self.context
+            .effects
+            .monitor
+            .observe(&Event::Aborted(label))?;
         let mut perhaps_lost = facts.perhaps_lost(debt);
         if found == Aborted::Gone
             && let Some(once) = perhaps_lost.find(|once| once.transaction.label == *label)
         {
-            self.report(Ok(Report::Lost { once: Box::new(once.clone()), reason }));
+            self.report(Ok(Report::Lost {
+                once: Box::new(once.clone()),
+                reason,
+            }));
         }
         Ok(())
     }
@@ -215,9 +275,18 @@ impl Sweep {
     async fn pay(&self, debt: &SweepDebt) -> Result<(), Stop> {
         let facts = self.facts.get();
         let what = format!("the debt of generation {} is cleared", debt.generation);
-        let send = || self.context.ledger.discharge(&facts.pipeline, facts.generation, debt.generation);
-        ask::until_answered(&self.context.effects.lease, &what, send).await?.map_err(Stop::from_ledger)?;
-        self.context.effects.monitor.observe(&Event::DebtPaid(debt.generation))?;
+        let send = || {
+            self.context
+                .ledger
+                .discharge(&facts.pipeline, facts.generation, debt.generation)
+        };
+        ask::until_answered(&self.context.effects.lease, &what, send)
+            .await?
+            .map_err(Stop::from_ledger)?;
+        self.context
+            .effects
+            .monitor
+            .observe(&Event::DebtPaid(debt.generation))?;
         self.report(Ok(Report::Paid(debt.generation)));
         Ok(())
     }

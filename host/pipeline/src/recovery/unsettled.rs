@@ -13,46 +13,82 @@ use crate::status::owed::{self, OwedTransaction};
 impl Stop {
     /// `past` lists the obligations that the configuration abandons.
     pub(crate) fn unsettled(obligations: &[Obligation], past: &Past) -> Self {
-        let owed = obligations.iter().map(|obligation| format!("\n  - {}", Owing(obligation))).collect::<String>();
+        let owed = obligations
+            .iter()
+            .map(|obligation| format!("\n  - {}", Owing(obligation)))
+            .collect::<String>();
         let mut ways = vec!["Start once with the config they ran under".to_owned()];
-        let renamed = obligations.iter().find_map(|obligation| match &obligation.problem {
-            Unsettled::TargetMoved { from, to } => Some((from, to)),
-            Unsettled::SinkGone { .. } | Unsettled::FormatUnknown { .. } | Unsettled::SourceMoved { .. } => None,
-        });
+        let renamed = obligations
+            .iter()
+            .find_map(|obligation| match &obligation.problem {
+                Unsettled::TargetMoved { from, to } => Some((from, to)),
+                Unsettled::SinkGone { .. }
+                | Unsettled::FormatUnknown { .. }
+                | Unsettled::SourceMoved { .. } => None,
+            });
         if let Some((was, now)) = renamed {
             ways.push(format!(
-                "If a target is the same place under another name, say so in the pipeline: `same_target: [{{ was: \"{was}\", now: \"{now}\" }}]`"
+                "If a target is the same place under another name, say so in the pipeline: \
+                 `same_target: [{{ was: \"{was}\", now: \"{now}\" }}]`"
             ));
         }
         // The newest of them all, so that one start with the line gives up everything that is named
         // here. No configuration has an epoch 0.
-        let newest = obligations.iter().map(|obligation| obligation.epoch).fold(Epoch::GENESIS.next(), Epoch::max);
+        let newest = obligations
+            .iter()
+            .map(|obligation| obligation.epoch)
+            .fold(Epoch::GENESIS.next(), Epoch::max);
         let mut lines: Vec<String> = Vec::new();
         let mut is_old = false;
-        for (obligation, target) in obligations.iter().filter_map(|obligation| Some((obligation, left_target(obligation)?))) {
+        for (obligation, target) in obligations
+            .iter()
+            .filter_map(|obligation| Some((obligation, left_target(obligation)?)))
+        {
             let newer = past.gives_up_older_only(obligation);
-            let up_to = if newer { format!(", up_to: {newest}") } else { String::new() };
-            let line = format!("{{ sink: {}, target: \"{target}\"{up_to} }}", obligation.owed.sink());
+            let up_to = if newer {
+                format!(", up_to: {newest}")
+            } else {
+                String::new()
+            };
+            let line = format!(
+                "{{ sink: {}, target: \"{target}\"{up_to} }}",
+                obligation.owed.sink()
+            );
             is_old |= newer;
             if !lines.contains(&line) {
                 lines.push(line);
             }
         }
         if !lines.is_empty() {
-            let old = if is_old { ". The existing line is older than these obligations and does not cover them" } else { "" };
+            let old = if is_old {
+                ". The existing line is older than these obligations and does not cover them"
+            } else {
+                ""
+            };
             ways.push(format!(
-                "Only if a target is gone for good, name it under the pipeline's `abandon`; its records stay missing there: `abandon: [{}]`{old}",
+                "Only if a target is gone for good, name it under the pipeline's `abandon`; its \
+                 records stay missing there: `abandon: [{}]`{old}",
                 lines.join(", ")
             ));
         }
-        let ways = ways.iter().map(|way| format!("\n  * {way}")).collect::<String>();
-        let message = format!("earlier runs left obligations that this config cannot settle:{owed}\n  What to do:{ways}");
+        let ways = ways
+            .iter()
+            .map(|way| format!("\n  * {way}"))
+            .collect::<String>();
+        let message = format!(
+            "earlier runs left obligations that this config cannot settle:{owed}\n  What to \
+             do:{ways}"
+        );
         Self::new(codes::UNSETTLED_OBLIGATIONS, Then::EndPipeline, message)
     }
 
     /// The config does not have a pipeline that owes commits.
     pub(crate) fn missing(missing: &Missing<'_>) -> Self {
-        Self::new(codes::UNSETTLED_OBLIGATIONS, Then::EndPipeline, missing.to_string())
+        Self::new(
+            codes::UNSETTLED_OBLIGATIONS,
+            Then::EndPipeline,
+            missing.to_string(),
+        )
     }
 }
 
@@ -70,16 +106,31 @@ pub(crate) struct Owing<'a>(pub(crate) &'a Obligation);
 impl fmt::Display for Owing<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.0.owed {
-            Owed::Commit { sink, label } => write!(f, "sink {sink}: transaction {label} is decided and not yet known to be visible")?,
-            Owed::Sweep { sink, generation } => {
-                write!(f, "sink {sink}: generation {generation} may have left transactions that must be aborted")?
-            }
+            Owed::Commit { sink, label } => write!(
+                f,
+                "sink {sink}: transaction {label} is decided and not yet known to be visible"
+            )?,
+            Owed::Sweep { sink, generation } => write!(
+                f,
+                "sink {sink}: generation {generation} may have left transactions that must be \
+                 aborted"
+            )?,
         }
         match &self.0.problem {
-            Unsettled::SinkGone { from } => write!(f, ", it wrote to {from}, and the config has no such sink"),
-            Unsettled::TargetMoved { from, to } => write!(f, ", it wrote to {from}, and the config writes to {to}"),
-            Unsettled::FormatUnknown { format } => write!(f, ", and its plugin does not commit handles of format {format}"),
-            Unsettled::SourceMoved { from, to } => write!(f, ", its records came from {from}, and the config reads {to}"),
+            Unsettled::SinkGone { from } => {
+                write!(f, ", it wrote to {from}, and the config has no such sink")
+            }
+            Unsettled::TargetMoved { from, to } => {
+                write!(f, ", it wrote to {from}, and the config writes to {to}")
+            }
+            Unsettled::FormatUnknown { format } => write!(
+                f,
+                ", and its plugin does not commit handles of format {format}"
+            ),
+            Unsettled::SourceMoved { from, to } => write!(
+                f,
+                ", its records came from {from}, and the config reads {to}"
+            ),
         }
     }
 }
@@ -94,21 +145,39 @@ pub(crate) struct Missing<'a> {
 
 impl fmt::Display for Missing<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { pipeline, ran_with, owed } = self;
-        let file = ran_with.map(|file| format!(" (it ran with {file} last)")).unwrap_or_default();
-        write!(f, "the ledger has pipeline {pipeline}, which this configuration does not have{file}. ")?;
+        let Self {
+            pipeline,
+            ran_with,
+            owed,
+        } = self;
+        let file = ran_with
+            .map(|file| format!(" (it ran with {file} last)"))
+            .unwrap_or_default();
+        write!(
+            f,
+            "the ledger has pipeline {pipeline}, which this configuration does not have{file}. "
+        )?;
         if owed.transactions.is_empty() {
             return write!(
                 f,
-                "Nothing that it decided is missing, but it may have left prepared transactions at its targets, which are aborted only when it runs again"
+                "Nothing that it decided is missing, but it may have left prepared transactions \
+                 at its targets, which are aborted only when it runs again"
             );
         }
-        write!(f, "Records that it decided are not known to be visible, and only this pipeline will show them:")?;
-        owed.transactions.iter().try_for_each(|transaction| write!(f, "\n  - {}", Waiting(transaction)))?;
         write!(
             f,
-            "\n  What to do:\n  * Put it back under its old name, with its source and its sinks, and run it until `weir transactions {pipeline}` says that nothing is owed.\n  \
-             * If the records are not wanted, or are there already, say so for each transaction: `weir resolve {pipeline} LABEL --as committed`"
+            "Records that it decided are not known to be visible, and only this pipeline will \
+             show them:"
+        )?;
+        owed.transactions
+            .iter()
+            .try_for_each(|transaction| write!(f, "\n  - {}", Waiting(transaction)))?;
+        write!(
+            f,
+            "\n  What to do:\n  * Put it back under its old name, with its source and its sinks, \
+             and run it until `weir transactions {pipeline}` says that nothing is owed.\n  * If \
+             the records are not wanted, or are there already, say so for each transaction: `weir \
+             resolve {pipeline} LABEL --as committed`"
         )
     }
 }
@@ -118,16 +187,36 @@ struct Waiting<'a>(&'a OwedTransaction);
 
 impl fmt::Display for Waiting<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let OwedTransaction { sink, records, epoch, label, since, lifetime_ms, left_ms, .. } = self.0;
-        write!(f, "sink {sink}: {records} records of epoch {epoch}, transaction {label}")?;
+        let OwedTransaction {
+            sink,
+            records,
+            epoch,
+            label,
+            since,
+            lifetime_ms,
+            left_ms,
+            ..
+        } = self.0;
+        write!(
+            f,
+            "sink {sink}: {records} records of epoch {epoch}, transaction {label}"
+        )?;
         if let Some(since) = since {
             write!(f, ", decided {} ago", seconds(since.age))?;
         }
         match (lifetime_ms, left_ms) {
             (None, _) => write!(f, "; its target keeps them for ever"),
             (Some(_), Some(0)) => write!(f, "; its target may have forgotten them"),
-            (Some(_), Some(left)) => write!(f, "; its target keeps them for {} more", seconds(Duration::from_millis(*left))),
-            (Some(lifetime), None) => write!(f, "; its target keeps them for {}", seconds(Duration::from_millis(*lifetime))),
+            (Some(_), Some(left)) => write!(
+                f,
+                "; its target keeps them for {} more",
+                seconds(Duration::from_millis(*left))
+            ),
+            (Some(lifetime), None) => write!(
+                f,
+                "; its target keeps them for {}",
+                seconds(Duration::from_millis(*lifetime))
+            ),
         }
     }
 }

@@ -115,7 +115,10 @@ pub(crate) struct GenerationResult {
 }
 
 /// Runs one generation to its end.
-pub(crate) async fn run(setup: GenerationSetup<'_>, requests: &mut CheckpointRequests) -> GenerationResult {
+pub(crate) async fn run(
+    setup: GenerationSetup<'_>,
+    requests: &mut CheckpointRequests,
+) -> GenerationResult {
     let shutdown = setup.shutdown.clone();
     // A generation that was raised must be closed, even if the time is up.
     let started = tokio::select! {
@@ -126,7 +129,14 @@ pub(crate) async fn run(setup: GenerationSetup<'_>, requests: &mut CheckpointReq
     };
     let mut driver = match started {
         Ok(driver) => driver,
-        Err(stop) => return GenerationResult { result: Err(stop), generation: None, cut_off: false, timers_done: false },
+        Err(stop) => {
+            return GenerationResult {
+                result: Err(stop),
+                generation: None,
+                cut_off: false,
+                timers_done: false,
+            };
+        }
     };
     let result = driver.drive().await;
     driver.publish();
@@ -139,12 +149,19 @@ pub(crate) async fn run(setup: GenerationSetup<'_>, requests: &mut CheckpointReq
         Ok(ending) => driver.step_down().await.map(|()| ending),
         // A pipeline that cannot read is started again and again, and each of its generations would
         // owe a sweep.
-        Err(stop) if !driver.lanes.have_filled() && stop.then != Then::EndHost => driver.step_down().await.and(Err(stop)),
+        Err(stop) if !driver.lanes.have_filled() && stop.then != Then::EndHost => {
+            driver.step_down().await.and(Err(stop))
+        }
         Err(stop) => Err(stop),
     };
     let result = driver.finish_timers(result).await;
     let timers_done = driver.timers.as_ref().is_some_and(Timers::are_done);
-    GenerationResult { result, generation: Some(driver.context.effects.generation), cut_off, timers_done }
+    GenerationResult {
+        result,
+        generation: Some(driver.context.effects.generation),
+        cut_off,
+        timers_done,
+    }
 }
 
 /// A generation at work.
@@ -177,12 +194,18 @@ impl Driver<'_> {
         loop {
             self.commits.start_due(self.decisions.state(), &self.ages)?;
             self.decisions.remove_spools().await;
-            self.unfilled.note(&self.context, &self.decisions.filled).await?;
+            self.unfilled
+                .note(&self.context, &self.decisions.filled)
+                .await?;
             if self.context.effects.connections.must_give_way() {
                 self.barrier().await;
             }
-            if self.sweeper.has_passed_once() && self.decisions.state().oldest_unconfirmed().is_none() {
-                self.timers.get_or_insert_with(|| Timers::start(&self.context.committers, &self.context.progress));
+            if self.sweeper.has_passed_once()
+                && self.decisions.state().oldest_unconfirmed().is_none()
+            {
+                self.timers.get_or_insert_with(|| {
+                    Timers::start(&self.context.committers, &self.context.progress)
+                });
                 if matches!(self.phase, Phase::Recovering) && self.lanes.are_open() {
                     self.phase = Phase::Waiting;
                 }
@@ -212,10 +235,16 @@ impl Driver<'_> {
         let is_filling = matches!(self.phase, Phase::Filling { .. });
         // Lanes take splits only while they fill an epoch.
         let follow = !self.bounded && is_filling && self.lanes.listen();
-        let scans = !follow && !self.bounded && self.phase.closing().is_none() && self.lanes.are_open();
-        let barrier_due = self.phase.filling().map(|(_, since)| since + context.settings.checkpoint.interval);
-        let shows =
-            self.commits.are_running() || is_filling && (!self.lanes.are_drained() || context.effects.connections.held_since().is_some());
+        let scans =
+            !follow && !self.bounded && self.phase.closing().is_none() && self.lanes.are_open();
+        let barrier_due = self
+            .phase
+            .filling()
+            .map(|(_, since)| since + context.settings.checkpoint.interval);
+        let shows = self.commits.are_running()
+            || is_filling
+                && (!self.lanes.are_drained()
+                    || context.effects.connections.held_since().is_some());
         // The order is: ends of the generation, operator requests, finished work, timers. The
         // earlier branches fire rarely, so they cannot starve the later ones.
         tokio::select! {
@@ -232,7 +261,8 @@ impl Driver<'_> {
                 Event::Opened(window, splits) => {
                     self.window = window;
                     self.sighting.save_first().await?;
-                    // Without it, the next start would take logs that were rotated meanwhile for old ones.
+                    // Without it, the next start would take logs that were rotated meanwhile for
+                    // old ones.
                     if !self.bounded {
                         self.sighting.scanned().await;
                     }
@@ -279,10 +309,16 @@ impl Driver<'_> {
     /// Whether the next epoch may begin. Repairs must be finished, and any preparing epoch must be
     /// known to be non-empty.
     fn may_fill(&self) -> bool {
-        let is_free = matches!(self.phase, Phase::Waiting) && self.lanes.are_numbered() && !self.commits.owe_repairs();
-        let has_connections = self.undecided() == 0 || !self.context.effects.connections.is_rationed();
+        let is_free = matches!(self.phase, Phase::Waiting)
+            && self.lanes.are_numbered()
+            && !self.commits.owe_repairs();
+        let has_connections =
+            self.undecided() == 0 || !self.context.effects.connections.is_rationed();
         let may_change_tables = self.is_all_visible() || !self.context.parked.is_due();
-        is_free && has_connections && may_change_tables && self.decisions.state().may_begin(self.undecided())
+        is_free
+            && has_connections
+            && may_change_tables
+            && self.decisions.state().may_begin(self.undecided())
     }
 
     fn is_all_visible(&self) -> bool {
@@ -291,12 +327,18 @@ impl Driver<'_> {
 
     /// How many epochs have begun and are not decided.
     fn undecided(&self) -> usize {
-        usize::from(self.phase.has_open_epoch()) + self.lanes.preparing() + usize::from(self.deliveries.busy())
+        usize::from(self.phase.has_open_epoch())
+            + self.lanes.preparing()
+            + usize::from(self.deliveries.busy())
     }
 
     /// The epoch to fill next.
     fn next_epoch(&self) -> Epoch {
-        self.lanes.newest_preparing().or(self.deliveries.undecided_epoch()).unwrap_or(self.decisions.state().head().epoch).next()
+        self.lanes
+            .newest_preparing()
+            .or(self.deliveries.undecided_epoch())
+            .unwrap_or(self.decisions.state().head().epoch)
+            .next()
     }
 
     async fn fill(&mut self) {
@@ -305,7 +347,10 @@ impl Driver<'_> {
         }
         let epoch = self.next_epoch();
         self.ages.begun(epoch);
-        self.phase = Phase::Filling { epoch, since: clock::now() };
+        self.phase = Phase::Filling {
+            epoch,
+            since: clock::now(),
+        };
         self.lanes.fill(epoch).await;
         // A drained lane reports that only once.
         self.end_if_drained().await;
@@ -314,7 +359,9 @@ impl Driver<'_> {
     /// Ends the epoch that is being filled, if one is. The lanes go on with the next one as soon as
     /// it may begin, while their sinks prepare this one.
     async fn barrier(&mut self) {
-        let Some((epoch, since)) = self.phase.filling() else { return };
+        let Some((epoch, since)) = self.phase.filling() else {
+            return;
+        };
         self.phase = Phase::Waiting;
         self.ages.prepared(epoch);
         if let Some(window) = &self.window {
@@ -331,7 +378,10 @@ impl Driver<'_> {
                 self.context.parked.make_due();
                 self.barrier().await;
             }
-        } else if self.bounded && self.lanes.are_drained() && (self.window.is_none() || self.phase.filling().is_some()) {
+        } else if self.bounded
+            && self.lanes.are_drained()
+            && (self.window.is_none() || self.phase.filling().is_some())
+        {
             self.barrier().await;
             self.phase.close(Ending::EndOfInput, None);
         }
@@ -343,7 +393,12 @@ impl Driver<'_> {
         let decided = self.decisions.state().positions();
         let (listed, beginnings) = open::discover(&self.context, decided).await?;
         let is_ready = |split: &&SplitId| !beginnings.contains_key(split);
-        let ready = listed.iter().take_while(|split| is_ready(split) || !self.context.keeps_order()).filter(is_ready).cloned().collect();
+        let ready = listed
+            .iter()
+            .take_while(|split| is_ready(split) || !self.context.keeps_order())
+            .filter(is_ready)
+            .cloned()
+            .collect();
         self.assign(&listed, ready).await;
         if !beginnings.is_empty() {
             self.lanes.set_beginnings(beginnings);
@@ -361,23 +416,49 @@ impl Driver<'_> {
 
     /// Returns the ending once all work is done or the grace period is over.
     async fn finished(&mut self) -> Result<Option<Ending>, Stop> {
-        let Some(Closing { outcome, deadline, .. }) = self.phase.closing() else { return Ok(None) };
+        let Some(Closing {
+            outcome, deadline, ..
+        }) = self.phase.closing()
+        else {
+            return Ok(None);
+        };
         // A refused commit may need the new configuration, such as its token.
-        let is_refused =
-            || self.context.committers.trouble.first().is_some_and(|(code, _)| code != weir_records::codes::PLUGIN_UNAVAILABLE);
-        let gives_way = self.context.shutdown.has_successor() && self.undecided() == 0 && is_refused();
-        let (is_overdue, settles_only) = (self.phase.is_overdue() || gives_way, self.purpose == Purpose::SettleOnly);
+        let is_refused = || {
+            self.context
+                .committers
+                .trouble
+                .first()
+                .is_some_and(|(code, _)| code != weir_records::codes::PLUGIN_UNAVAILABLE)
+        };
+        let gives_way =
+            self.context.shutdown.has_successor() && self.undecided() == 0 && is_refused();
+        let (is_overdue, settles_only) = (
+            self.phase.is_overdue() || gives_way,
+            self.purpose == Purpose::SettleOnly,
+        );
         let is_done = self.is_all_visible();
         // A generation that only settles has no source to repair from.
-        let is_stuck = settles_only && !self.commits.are_running() && self.commits.owe_repairs() && self.sweeper.debts() == 0;
+        let is_stuck = settles_only
+            && !self.commits.are_running()
+            && self.commits.owe_repairs()
+            && self.sweeper.debts() == 0;
         // Pay the debts before reporting success. A requested stop skips that wait, unless this
         // generation only settles.
         let owes_sweeps = self.sweeper.debts() > 0 && (deadline.is_none() || settles_only);
         // A repair begins after the first sweep, and needs no lane.
-        let awaits_repair = !settles_only && !self.lanes.are_open() && self.commits.owe_repairs() && !self.sweeper.has_passed_once();
+        let awaits_repair = !settles_only
+            && !self.lanes.are_open()
+            && self.commits.owe_repairs()
+            && !self.sweeper.has_passed_once();
         let result = match outcome {
-            Err(_) if (self.commits.are_running() || awaits_repair) && !is_overdue => return Ok(None),
-            Ok(_) if is_overdue || is_stuck => Ok(if is_done { Ending::ShutDown } else { Ending::Outstanding }),
+            Err(_) if (self.commits.are_running() || awaits_repair) && !is_overdue => {
+                return Ok(None);
+            }
+            Ok(_) if is_overdue || is_stuck => Ok(if is_done {
+                Ending::ShutDown
+            } else {
+                Ending::Outstanding
+            }),
             Ok(_) if !is_done || owes_sweeps => return Ok(None),
             outcome => outcome.clone(),
         };
@@ -401,13 +482,19 @@ impl Driver<'_> {
         lane_cut_off || commit_cut_off || repair_cut_off
     }
 
-    /// Notes which undecided records the idempotent sinks may hold. Without the note, the next start assumes any.
+    /// Notes which undecided records the idempotent sinks may hold. Without the note, the next
+    /// start assumes any.
     async fn note_sent_ids(&self, result: &Result<Ending, Stop>) {
         if self.context.effects.ids.keeper().is_none() || self.purpose == Purpose::SettleOnly {
             return;
         }
-        let is_done = *result == Ok(Ending::EndOfInput) || *result == Ok(Ending::ShutDown) && self.has_caught_up;
-        let noted = tokio::time::timeout(NOTE_WAIT, ids::close(&self.context, self.decisions.state().head().epoch, is_done)).await;
+        let is_done = *result == Ok(Ending::EndOfInput)
+            || *result == Ok(Ending::ShutDown) && self.has_caught_up;
+        let noted = tokio::time::timeout(
+            NOTE_WAIT,
+            ids::close(&self.context, self.decisions.state().head().epoch, is_done),
+        )
+        .await;
         if !matches!(noted, Ok(Ok(()))) {
             tracing::warn!(pipeline = %self.context.pipeline, "cannot note which undecided records the idempotent sinks hold");
         }
@@ -416,10 +503,15 @@ impl Driver<'_> {
     /// Lets the sinks publish the committed records that they hold back, if the pipeline ends with
     /// this generation.
     async fn finish_timers(&mut self, result: Result<Ending, Stop>) -> Result<Ending, Stop> {
-        if result.as_ref().is_err_and(|stop| stop.then != Then::EndPipeline || stop.leaves_targets_alone()) {
+        if result
+            .as_ref()
+            .is_err_and(|stop| stop.then != Then::EndPipeline || stop.leaves_targets_alone())
+        {
             return result;
         }
-        let timers = self.timers.get_or_insert_with(|| Timers::start(&self.context.committers, &self.context.progress));
+        let timers = self
+            .timers
+            .get_or_insert_with(|| Timers::start(&self.context.committers, &self.context.progress));
         // Finished work counts, also when the time is up.
         tokio::select! {
             biased;
@@ -440,7 +532,12 @@ impl Driver<'_> {
         if self.undecided() > 0 || self.commits.owe_repairs() && self.purpose == Purpose::Run {
             return Ok(());
         }
-        let Context { pipeline, ledger, effects, .. } = &*self.context;
+        let Context {
+            pipeline,
+            ledger,
+            effects,
+            ..
+        } = &*self.context;
         effects.monitor.finish()?;
         match ledger.step_down(pipeline, effects.generation).await {
             // It only spares the next start a sweep.
@@ -474,7 +571,9 @@ async fn until(time: Option<Instant>) {
 /// The result of the next task that ends. Pending for ever while there is none.
 async fn next_ended<T: 'static>(tasks: &mut JoinSet<T>) -> Result<T, Stop> {
     match tasks.join_next().await {
-        Some(ended) => ended.map_err(|error| Stop::internal(format!("a committer failed: {error}"))),
+        Some(ended) => {
+            ended.map_err(|error| Stop::internal(format!("a committer failed: {error}")))
+        }
         None => std::future::pending().await,
     }
 }

@@ -79,7 +79,12 @@ impl Host {
     /// Runs the pipelines until they end or a stop is requested. After an error, this host must
     /// make no more decisions.
     pub async fn run(self, shutdown: Shutdown) -> Result<Outcome, Stop> {
-        let claim = Claim { ledger: self.ledger.clone(), holder: self.holder.clone(), clock: self.boot_clock.clone(), wait: self.wait };
+        let claim = Claim {
+            ledger: self.ledger.clone(),
+            holder: self.holder.clone(),
+            clock: self.boot_clock.clone(),
+            wait: self.wait,
+        };
         let mut has_stood_by = false;
         let taken = tokio::select! {
             biased;
@@ -93,16 +98,24 @@ impl Host {
         };
         let gone = QuietTimes::since(clock::now(), predecessor);
         let forgotten = self.tell_missing(|_| true).await;
-        let unused_for = restored::unused_for(&self.ledger).await.unwrap_or_else(|error| {
-            tracing::warn!(%error, "cannot determine the age of this ledger");
-            None
-        });
+        let unused_for = restored::unused_for(&self.ledger)
+            .await
+            .unwrap_or_else(|error| {
+                tracing::warn!(%error, "cannot determine the age of this ledger");
+                None
+            });
         let mut telling = JoinSet::new();
-        telling.spawn(standing::keep_writing(self.ledger.clone(), self.holder.clone(), self.progress.subscribe()));
+        telling.spawn(standing::keep_writing(
+            self.ledger.clone(),
+            self.holder.clone(),
+            self.progress.subscribe(),
+        ));
         if let Some(store) = self.ledger.clone().queues() {
             telling.spawn(letters::keep_counting(store, self.progress.clone()));
         }
-        let outcome = Running::new(&self, lease.clone(), gone, unused_for, forgotten).run(&shutdown, has_stood_by).await;
+        let outcome = Running::new(&self, lease.clone(), gone, unused_for, forgotten)
+            .run(&shutdown, has_stood_by)
+            .await;
         drop(telling);
         if outcome.is_ok()
             && let Err(error) = self.ledger.release_lease(&self.holder).await
@@ -141,10 +154,15 @@ impl Host {
             for warning in missing.warnings() {
                 tracing::warn!(pipeline = %missing.pipeline, "{warning}");
             }
-            let Some(stop) = missing.refusal() else { continue };
+            let Some(stop) = missing.refusal() else {
+                continue;
+            };
             if self.only.is_empty() {
                 tracing::error!(pipeline = %missing.pipeline, code = stop.code.text, "{}", stop.message);
-                missing.publish(&Publisher::new(self.progress.clone(), missing.pipeline.clone()), &stop);
+                missing.publish(
+                    &Publisher::new(self.progress.clone(), missing.pipeline.clone()),
+                    &stop,
+                );
                 forgotten.push((missing.pipeline, stop));
             } else {
                 tracing::warn!(pipeline = %missing.pipeline, code = stop.code.text, "{}", stop.message);

@@ -1,13 +1,15 @@
 //! Records that a pipeline has moved to a Flink cluster, or is back. Hosts refuse a moved pipeline.
 //!
-//! Each change is a generation that begins no transaction. docs/design/0021-worker-protocol.md lists
-//! what a crash leaves.
+//! Each change is a generation that begins no transaction. docs/design/0021-worker-protocol.md
+//! lists what a crash leaves.
 
 use std::sync::Arc;
 
 use weir_ledger::Ledger;
 use weir_protocol::decide::{EpochDraft, LaneEpoch};
-use weir_protocol::{Generation, Lane, Manifest, PipelineFacts, PipelineId, PipelineState, Positions};
+use weir_protocol::{
+    Generation, Lane, Manifest, PipelineFacts, PipelineId, PipelineState, Positions,
+};
 
 use crate::base::codes;
 use crate::base::lease::Lease;
@@ -18,18 +20,33 @@ use crate::running::rewind::decide;
 pub fn require_settled(facts: &PipelineFacts) -> Result<(), Stop> {
     let (state, pipeline) = (PipelineState::from_facts(facts)?, &facts.pipeline);
     let run = format!(
-        "Run `weir run --pipeline {pipeline}` until `weir status` shows nothing unconfirmed and no sweeps, and stop it with SIGTERM"
+        "Run `weir run --pipeline {pipeline}` until `weir status` shows nothing unconfirmed and \
+         no sweeps, and stop it with SIGTERM"
     );
     let message = if state.window().is_some_and(|window| window.windows > 0) {
-        format!("pipeline {pipeline} has open windows. Put the window back, and run `weir close {pipeline}`")
+        format!(
+            "pipeline {pipeline} has open windows. Put the window back, and run `weir close \
+             {pipeline}`"
+        )
     } else if let Some(handle) = state.unconfirmed().next() {
-        format!("pipeline {pipeline} has decided transactions that are not confirmed, such as {}. {run}", handle.transaction.label)
+        format!(
+            "pipeline {pipeline} has decided transactions that are not confirmed, such as {}. \
+             {run}",
+            handle.transaction.label
+        )
     } else if !facts.debts.is_empty() || facts.undecided_may_exist && !facts.manifest.past.moved {
-        format!("a host of pipeline {pipeline} has crashed or failed, and may have left transactions at the targets. {run}")
+        format!(
+            "a host of pipeline {pipeline} has crashed or failed, and may have left transactions \
+             at the targets. {run}"
+        )
     } else {
         return Ok(());
     };
-    Err(Stop::new(codes::MOVE_NOT_POSSIBLE, Then::EndPipeline, message))
+    Err(Stop::new(
+        codes::MOVE_NOT_POSSIBLE,
+        Then::EndPipeline,
+        message,
+    ))
 }
 
 /// The pipeline, as the holder of the lease has read it.
@@ -46,26 +63,58 @@ pub struct Moving<'a> {
 }
 
 impl Moving<'_> {
-    /// Raises a generation with `manifest`, decides where these splits begin, and steps down. So every
-    /// later job or host starts at the same records.
+    /// Raises a generation with `manifest`, decides where these splits begin, and steps down. So
+    /// every later job or host starts at the same records.
     pub async fn record(self, manifest: &Manifest, beginnings: Positions) -> Result<(), Stop> {
-        let Self { ledger, lease, pipeline, known } = self;
+        let Self {
+            ledger,
+            lease,
+            pipeline,
+            known,
+        } = self;
         lease.ready().await.map_err(Stop::from_lease)?;
         if let Some(facts) = known {
             require_settled(facts)?;
             if facts.undecided_may_exist {
                 // An earlier move was cut off. It must not become a debt.
-                ledger.step_down(pipeline, facts.generation).await.map_err(Stop::from_ledger)?;
+                ledger
+                    .step_down(pipeline, facts.generation)
+                    .await
+                    .map_err(Stop::from_ledger)?;
             }
         }
         let seen = known.map_or(Generation(0), |facts| facts.generation);
-        let raised = ledger.raise_generation(pipeline, seen, manifest).await.map_err(Stop::from_ledger)?;
-        let (generation, state) = (raised.get().generation, PipelineState::from_facts(raised.get())?);
-        let lanes = [(Lane(0), LaneEpoch { positions: beginnings, ..LaneEpoch::default() })].into();
-        if let Some(decision) = (EpochDraft { pipeline, generation, manifest, state: &state, lanes }).seal()? {
+        let raised = ledger
+            .raise_generation(pipeline, seen, manifest)
+            .await
+            .map_err(Stop::from_ledger)?;
+        let (generation, state) = (
+            raised.get().generation,
+            PipelineState::from_facts(raised.get())?,
+        );
+        let lanes = [(
+            Lane(0),
+            LaneEpoch {
+                positions: beginnings,
+                ..LaneEpoch::default()
+            },
+        )]
+        .into();
+        if let Some(decision) = (EpochDraft {
+            pipeline,
+            generation,
+            manifest,
+            state: &state,
+            lanes,
+        })
+        .seal()?
+        {
             decide(ledger, lease, "the pipeline is moved", &decision).await?;
         }
-        ledger.step_down(pipeline, generation).await.map_err(Stop::from_ledger)
+        ledger
+            .step_down(pipeline, generation)
+            .await
+            .map_err(Stop::from_ledger)
     }
 }
 
@@ -73,8 +122,9 @@ impl Stop {
     /// The ledger says that the pipeline runs on a cluster.
     pub fn moved(pipeline: &PipelineId) -> Self {
         let message = format!(
-            "pipeline {pipeline} has moved to Flink, so a host would write its records a second time. Remove it from this host's \
-             configuration. After `flink stop`, `weir flink revert {pipeline} --savepoint PATH` gives the pipeline back"
+            "pipeline {pipeline} has moved to Flink, so a host would write its records a second \
+             time. Remove it from this host's configuration. After `flink stop`, `weir flink \
+             revert {pipeline} --savepoint PATH` gives the pipeline back"
         );
         Self::new(codes::PIPELINE_MOVED, Then::EndPipeline, message)
     }

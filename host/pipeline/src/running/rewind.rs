@@ -33,63 +33,129 @@ impl From<Stop> for RewindError {
 
 /// Raises the generation, decides the older epoch's positions, and steps down. `history`: every
 /// decision that is kept, as read before; if the pipeline has gone on since, the ledger refuses.
-pub async fn set_back(ledger: &Arc<dyn Ledger>, lease: &Lease, history: &PipelineFacts, to: Epoch) -> Result<Rewind, RewindError> {
+pub async fn set_back(
+    ledger: &Arc<dyn Ledger>,
+    lease: &Lease,
+    history: &PipelineFacts,
+    to: Epoch,
+) -> Result<Rewind, RewindError> {
     // Asked first, so that a refusal leaves the generation as it is.
     rewind(history, to).map_err(RewindError::Cannot)?;
-    let raised = ledger.raise_generation(&history.pipeline, history.generation, &history.manifest).await.map_err(Stop::from_ledger)?;
+    let raised = ledger
+        .raise_generation(&history.pipeline, history.generation, &history.manifest)
+        .await
+        .map_err(Stop::from_ledger)?;
     let now = raised.get();
     if now.head != history.head {
         return Err(Stop::fenced(history.head.epoch.next(), now.generation).into());
     }
-    let history = PipelineFacts { generation: now.generation, debts: now.debts.clone(), undecided_may_exist: true, ..history.clone() };
+    let history = PipelineFacts {
+        generation: now.generation,
+        debts: now.debts.clone(),
+        undecided_may_exist: true,
+        ..history.clone()
+    };
     let found = rewind(&history, to).map_err(RewindError::Cannot)?;
     if to == Epoch::GENESIS {
-        filled::forget(ledger.as_ref(), &history).await.map_err(Stop::from_ledger)?;
+        filled::forget(ledger.as_ref(), &history)
+            .await
+            .map_err(Stop::from_ledger)?;
     }
-    ids::forget(ledger.as_ref(), &history).await.map_err(Stop::from_ledger)?;
+    ids::forget(ledger.as_ref(), &history)
+        .await
+        .map_err(Stop::from_ledger)?;
     let mut monitor = Monitor::from_facts(&history);
-    monitor.observe(&Event::DecisionSent(&found.decision)).map_err(Stop::from)?;
+    monitor
+        .observe(&Event::DecisionSent(&found.decision))
+        .map_err(Stop::from)?;
     decide(ledger, lease, "the pipeline is set back", &found.decision).await?;
-    monitor.observe(&Event::DecisionMade(&found.decision)).map_err(Stop::from)?;
-    if let Err(error) = ledger.step_down(&history.pipeline, history.generation).await {
+    monitor
+        .observe(&Event::DecisionMade(&found.decision))
+        .map_err(Stop::from)?;
+    if let Err(error) = ledger
+        .step_down(&history.pipeline, history.generation)
+        .await
+    {
         // The rewind succeeded. An error would invite a second one, which would duplicate the
         // records read in between.
         tracing::warn!(%error, "cannot record that nothing is left to sweep; the next start finds out");
     }
     if to == Epoch::GENESIS {
-        skip_replays(ledger, &history.pipeline).await.map_err(Stop::from_ledger)?;
+        skip_replays(ledger, &history.pipeline)
+            .await
+            .map_err(Stop::from_ledger)?;
     }
     Ok(found)
 }
 
-/// Lets a pipeline begin like a new one. Unlike a rewind to the beginning, it forgets the files that the source has seen.
-pub async fn start_over(ledger: &Arc<dyn Ledger>, lease: &Lease, history: &PipelineFacts) -> Result<(), RewindError> {
+/// Lets a pipeline begin like a new one. Unlike a rewind to the beginning, it forgets the files
+/// that the source has seen.
+pub async fn start_over(
+    ledger: &Arc<dyn Ledger>,
+    lease: &Lease,
+    history: &PipelineFacts,
+) -> Result<(), RewindError> {
     if history.head.epoch != Epoch::GENESIS {
         set_back(ledger, lease, history, Epoch::GENESIS).await?;
     }
-    let Some(facts) = ledger.peek(&history.pipeline).await.map_err(Stop::from_ledger)? else { return Ok(()) };
-    ids::forget(ledger.as_ref(), &facts).await.map_err(Stop::from_ledger)?;
-    Ok(ledger.save_sighting(&facts.pipeline, facts.generation, &[], true).await.map_err(Stop::from_ledger)?)
+    let Some(facts) = ledger
+        .peek(&history.pipeline)
+        .await
+        .map_err(Stop::from_ledger)?
+    else {
+        return Ok(());
+    };
+    ids::forget(ledger.as_ref(), &facts)
+        .await
+        .map_err(Stop::from_ledger)?;
+    Ok(ledger
+        .save_sighting(&facts.pipeline, facts.generation, &[], true)
+        .await
+        .map_err(Stop::from_ledger)?)
 }
 
-/// Drops the replayed records that still wait, because the source gives them again. A queue keeps them while
-/// one of its transactions may need a repair.
+/// Drops the replayed records that still wait, because the source gives them again. A queue keeps
+/// them while one of its transactions may need a repair.
 async fn skip_replays(ledger: &Arc<dyn Ledger>, pipeline: &PipelineId) -> Result<(), LedgerError> {
-    let Some(queues) = ledger.clone().queues() else { return Ok(()) };
-    for queue in queues.list().await?.iter().filter(|queue| queue.pipeline == *pipeline && !queue.waiting.is_empty()) {
-        let state = ledger.peek(&queue.id).await?.map(|facts| PipelineState::from_facts(&facts)).transpose()?;
+    let Some(queues) = ledger.clone().queues() else {
+        return Ok(());
+    };
+    for queue in queues
+        .list()
+        .await?
+        .iter()
+        .filter(|queue| queue.pipeline == *pipeline && !queue.waiting.is_empty())
+    {
+        let state = ledger
+            .peek(&queue.id)
+            .await?
+            .map(|facts| PipelineState::from_facts(&facts))
+            .transpose()?;
         if state.is_none_or(|state| state.oldest_unconfirmed().is_none()) {
-            queues.remove_delivered(&queue.id, queue.waiting.end).await?;
+            queues
+                .remove_delivered(&queue.id, queue.waiting.end)
+                .await?;
         }
     }
     Ok(())
 }
 
 /// Sends the decision until its outcome is known.
-pub(crate) async fn decide(ledger: &Arc<dyn Ledger>, lease: &Lease, what: &'static str, decision: &Decision) -> Result<(), Stop> {
-    match ask::until_answered_or(lease, what, clock::sleep(LONGEST), || ledger.decide(decision, &[])).await? {
+pub(crate) async fn decide(
+    ledger: &Arc<dyn Ledger>,
+    lease: &Lease,
+    what: &'static str,
+    decision: &Decision,
+) -> Result<(), Stop> {
+    match ask::until_answered_or(lease, what, clock::sleep(LONGEST), || {
+        ledger.decide(decision, &[])
+    })
+    .await?
+    {
         Some(Ok(Decided::Made(_))) => Ok(()),
-        Some(Ok(Decided::Refused { generation, .. })) => Err(Stop::fenced(decision.epoch, generation)),
+        Some(Ok(Decided::Refused { generation, .. })) => {
+            Err(Stop::fenced(decision.epoch, generation))
+        }
         Some(Err(error)) => Err(Stop::from_ledger(error)),
         None => Err(Stop::outcome_unknown(decision.epoch)),
     }

@@ -53,14 +53,19 @@ impl Supervisor {
             true => Box::pin(self.generation(Purpose::SettleOnly)).await,
             false => self.restart_until_it_ends().await,
         };
-        self.publisher.warn(self.pipeline.settings.steps.take_warnings(1));
+        self.publisher
+            .warn(self.pipeline.settings.steps.take_warnings(1));
         match &result {
             Ok(ending) => {
                 if *ending == Ending::EndOfInput {
                     self.publisher.warn_of_unread();
                 }
                 tracing::info!(pipeline = %self.id, ?ending, "pipeline ended");
-                let shown = if *ending == Ending::Outstanding { PipelineState::Stopping } else { PipelineState::Done };
+                let shown = if *ending == Ending::Outstanding {
+                    PipelineState::Stopping
+                } else {
+                    PipelineState::Done
+                };
                 self.publisher.update(|progress| progress.state = shown);
             }
             Err(stop) => {
@@ -86,7 +91,8 @@ impl Supervisor {
             };
             if self.publisher.decided() > decided {
                 failures = 0;
-                self.publisher.update(|progress| progress.restarting_since = None);
+                self.publisher
+                    .update(|progress| progress.restarting_since = None);
                 backoff.reset();
                 if stop.is_used_up_instance() {
                     stop.then = Then::Restart;
@@ -99,7 +105,10 @@ impl Supervisor {
             if stop.cause == Some(Cause::EpochTooLarge)
                 && !self.shutdown.asked()
                 && self.pipeline.settings.passes_records_on()
-                && let Some(most) = self.shortening.halve(self.pipeline.settings.checkpoint.records, self.publisher.records() - records)
+                && let Some(most) = self.shortening.halve(
+                    self.pipeline.settings.checkpoint.records,
+                    self.publisher.records() - records,
+                )
             {
                 tracing::warn!(pipeline = %self.id, "{}. For a while, an epoch ends at {most} records", stop.message);
                 continue;
@@ -110,7 +119,9 @@ impl Supervisor {
             match stop.then {
                 Then::EndHost => return Err(stop),
                 Then::EndPipeline => return Err(self.settle_after(stop).await),
-                Then::Restart if given_up => return Err(self.settle_after(stop.gave_up(failures)).await),
+                Then::Restart if given_up => {
+                    return Err(self.settle_after(stop.gave_up(failures)).await);
+                }
                 Then::Restart if self.shutdown.asked() => return self.settle_and_stop().await,
                 Then::Restart => {}
             }
@@ -134,7 +145,8 @@ impl Supervisor {
         }
     }
 
-    /// Lanes that wait for each other's locks would do so in each attempt. A window has its own lanes for sinks.
+    /// Lanes that wait for each other's locks would do so in each attempt. A window has its own
+    /// lanes for sinks.
     fn keep_to_one_lane(&mut self) {
         let settings = &mut self.pipeline.settings;
         if settings.lanes > 1 && settings.steps.window.is_none() {
@@ -162,7 +174,8 @@ impl Supervisor {
         let mut asking = source.prepare();
         let mut patience = Backoff::new(SOURCE_PATIENCE, LONGEST_SOURCE_PATIENCE);
         loop {
-            // A lost lease ends the host. The source's answer comes next, so that no error is hidden.
+            // A lost lease ends the host. The source's answer comes next, so that no error is
+            // hidden.
             let answer = tokio::select! {
                 biased;
                 lost = lease.lost() => return Err(Stop::from_lease(lost)),
@@ -176,7 +189,8 @@ impl Supervisor {
             // A ledger that does not answer is asked again with the next round.
             if self.owes_commits_or_tick().await.unwrap_or(false) {
                 self.settle().await?;
-                self.publisher.update(|progress| progress.state = PipelineState::Starting);
+                self.publisher
+                    .update(|progress| progress.state = PipelineState::Starting);
             }
             if let Some(answer) = answer {
                 return answer;
@@ -203,19 +217,32 @@ impl Supervisor {
     }
 
     async fn owes_commits_or_tick(&self) -> Result<bool, Stop> {
-        Ok(self.owed().await?.is_some_and(|owed| !owed.transactions.is_empty() || self.owes_tick()))
+        Ok(self
+            .owed()
+            .await?
+            .is_some_and(|owed| !owed.transactions.is_empty() || self.owes_tick()))
     }
 
     /// Whether a sink may hold back committed records until the last call of its timer.
     fn owes_tick(&self) -> bool {
         let endpoints = &self.pipeline.endpoints;
-        !self.timers_done && endpoints.sinks(&without_steps(endpoints.input())).values().any(|sink| sink.exports_timer())
+        !self.timers_done
+            && endpoints
+                .sinks(&without_steps(endpoints.input()))
+                .values()
+                .any(|sink| sink.exports_timer())
     }
 
     /// `None`: the ledger does not know the pipeline.
     async fn owed(&self) -> Result<Option<Owed>, Stop> {
-        let facts = self.ledger.peek(&self.id).await.map_err(Stop::from_ledger)?;
-        Ok(facts.map(|facts| Owed::of(&facts, &Times::default())).transpose()?)
+        let facts = self
+            .ledger
+            .peek(&self.id)
+            .await
+            .map_err(Stop::from_ledger)?;
+        Ok(facts
+            .map(|facts| Owed::of(&facts, &Times::default()))
+            .transpose()?)
     }
 
     /// Settles a failed pipeline, so that its transactions do not stay prepared until an operator
@@ -223,7 +250,12 @@ impl Supervisor {
     async fn settle_after(&mut self, stop: Stop) -> Stop {
         // A generation that expects a restart makes no last call.
         let owes_tick = stop.then == Then::Restart && self.owes_tick();
-        if stop.leaves_targets_alone() || self.owed().await.is_ok_and(|owed| owed.is_none_or(|owed| owed.is_nothing() && !owes_tick)) {
+        if stop.leaves_targets_alone()
+            || self
+                .owed()
+                .await
+                .is_ok_and(|owed| owed.is_none_or(|owed| owed.is_nothing() && !owes_tick))
+        {
             return stop;
         }
         // Report the error first, because settling can take long.
@@ -273,7 +305,12 @@ impl Supervisor {
             awaited: self.awaited.clone(),
             shortening: self.shortening.clone(),
         };
-        let GenerationResult { result, generation, cut_off, timers_done } = driver::run(setup, &mut self.requests).await;
+        let GenerationResult {
+            result,
+            generation,
+            cut_off,
+            timers_done,
+        } = driver::run(setup, &mut self.requests).await;
         if let Some(generation) = generation {
             self.gone.add(generation, cut_off);
             self.timers_done = timers_done;
@@ -287,5 +324,9 @@ impl Supervisor {
 
 /// The formats for sinks that get no records.
 fn without_steps(input: Input) -> Inputs {
-    Inputs { source: input.clone(), window: input.clone(), sinks: input }
+    Inputs {
+        source: input.clone(),
+        window: input.clone(),
+        sinks: input,
+    }
 }

@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 use weir_ledger::{Times, Written};
-use weir_protocol::{Epoch, Label, Manifest, PipelineState, PreparedHandle, SinkId, SinkManifest, Transaction};
+use weir_protocol::{
+    Epoch, Label, Manifest, PipelineState, PreparedHandle, SinkId, SinkManifest, Transaction,
+};
 
 use crate::base::clock;
 use crate::base::settings::{CheckpointConfig, LONGEST_COMMIT_PAUSE, RestartConfig, Settings};
@@ -22,20 +24,31 @@ const NEAR_EXPIRY: u32 = 4;
 /// interval, the restart backoff, the `open` and `commit` calls, and one retry pause. Any lifetime
 /// beyond that is the outage that the pipeline survives without a repair.
 fn needed(checkpoint: &CheckpointConfig, restart: &RestartConfig, call: Duration) -> Duration {
-    [restart.max_backoff, LONGEST_COMMIT_PAUSE, call.saturating_mul(CALLS_TO_A_COMMIT)]
-        .into_iter()
-        .fold(checkpoint.interval, Duration::saturating_add)
+    [
+        restart.max_backoff,
+        LONGEST_COMMIT_PAUSE,
+        call.saturating_mul(CALLS_TO_A_COMMIT),
+    ]
+    .into_iter()
+    .fold(checkpoint.interval, Duration::saturating_add)
 }
 
 /// Returns a message if the sink's target forgets prepared transactions too soon. `call` is the
 /// time limit of one plugin call.
-pub fn too_short(settings: &Settings, sink: &SinkId, lifetime: Duration, call: Duration) -> Option<String> {
+pub fn too_short(
+    settings: &Settings,
+    sink: &SinkId,
+    lifetime: Duration,
+    call: Duration,
+) -> Option<String> {
     let needed = needed(&settings.checkpoint, &settings.restart, call);
     let text = humantime::format_duration;
     (needed > lifetime).then(|| {
         format!(
-            "sink {sink}: its target forgets a prepared transaction after {}, and one failure can keep it waiting for {} (checkpoint.interval {}, \
-             restart.max_backoff {}, twice limits.call {}, and {} between two tries of a commit). Let the target keep it for longer, or shorten those times",
+            "sink {sink}: its target forgets a prepared transaction after {}, and one failure can \
+             keep it waiting for {} (checkpoint.interval {}, restart.max_backoff {}, twice \
+             limits.call {}, and {} between two tries of a commit). Let the target keep it for \
+             longer, or shorten those times",
             text(lifetime),
             text(needed),
             text(settings.checkpoint.interval),
@@ -48,12 +61,18 @@ pub fn too_short(settings: &Settings, sink: &SinkId, lifetime: Duration, call: D
 
 /// The same for the keys of a deferred sink. Weir still sends after that time, so this is only a
 /// warning.
-pub fn keys_too_short(settings: &Settings, sink: &SinkId, kept: Duration, call: Duration) -> Option<String> {
+pub fn keys_too_short(
+    settings: &Settings,
+    sink: &SinkId,
+    kept: Duration,
+    call: Duration,
+) -> Option<String> {
     let needed = needed(&settings.checkpoint, &settings.restart, call);
     let text = humantime::format_duration;
     (needed > kept).then(|| {
         format!(
-            "sink {sink}: its target forgets a key after {}, and one failure can delay a repeat for {}. Such a repeat duplicates its records",
+            "sink {sink}: its target forgets a key after {}, and one failure can delay a repeat \
+             for {}. Such a repeat duplicates its records",
             text(kept),
             text(needed)
         )
@@ -86,44 +105,69 @@ impl Prepared {
         manifest: &Manifest,
         age: impl Fn(&PreparedHandle) -> Option<Duration>,
     ) -> Option<Self> {
-        let aged: Vec<_> = handles.into_iter().filter_map(|handle| Some((handle, age(handle)?))).collect();
+        let aged: Vec<_> = handles
+            .into_iter()
+            .filter_map(|handle| Some((handle, age(handle)?)))
+            .collect();
         let oldest = aged.iter().map(|(_, age)| *age).max()?;
         let left = aged.iter().filter_map(|(handle, age)| {
             let lifetime = lifetime(manifest.sink(&handle.transaction.sink)?)?;
-            Some(Left { time: lifetime.saturating_sub(*age), lifetime })
+            Some(Left {
+                time: lifetime.saturating_sub(*age),
+                lifetime,
+            })
         });
-        Some(Self { seen: clock::now(), age: oldest, left: left.min() })
+        Some(Self {
+            seen: clock::now(),
+            age: oldest,
+            left: left.min(),
+        })
     }
 
     /// How old the oldest is.
     pub fn age(&self, now: Instant) -> Duration {
-        self.age.saturating_add(now.saturating_duration_since(self.seen))
+        self.age
+            .saturating_add(now.saturating_duration_since(self.seen))
     }
 
     /// How long until a target may forget one of them; `None` where none of the targets ever does.
     pub fn left(&self, now: Instant) -> Option<Duration> {
-        self.left.map(|left| left.time.saturating_sub(now.saturating_duration_since(self.seen)))
+        self.left.map(|left| {
+            left.time
+                .saturating_sub(now.saturating_duration_since(self.seen))
+        })
     }
 
     /// Whether a transaction is close enough to expiry to alert an operator.
     pub fn near_expiry(&self, now: Instant) -> bool {
-        self.left.zip(self.left(now)).is_some_and(|(left, time)| time <= left.lifetime / NEAR_EXPIRY)
+        self.left
+            .zip(self.left(now))
+            .is_some_and(|(left, time)| time <= left.lifetime / NEAR_EXPIRY)
     }
 }
 
-/// How long a sink's target keeps a prepared transaction, or the keys of a deferred sink; `None`: for
-/// ever, as far as is known.
+/// How long a sink's target keeps a prepared transaction, or the keys of a deferred sink; `None`:
+/// for ever, as far as is known.
 pub fn lifetime(sink: &SinkManifest) -> Option<Duration> {
-    let seconds = if is_deferred(sink) { sink.labels_kept_s } else { sink.prepared_lifetime_s };
+    let seconds = if is_deferred(sink) {
+        sink.labels_kept_s
+    } else {
+        sink.prepared_lifetime_s
+    };
     seconds.map(Duration::from_secs)
 }
 
-/// The ledger write from which a handle's age counts. A repair repeats the keys of a spool, so their
-/// age goes on.
+/// The ledger write from which a handle's age counts. A repair repeats the keys of a spool, so
+/// their age goes on.
 pub(crate) fn since(times: &Times, handle: &PreparedHandle) -> Option<Written> {
     let transaction = &handle.transaction;
-    let replaced = times.replaced.get(&transaction.label).filter(|_| !is_spooled(handle));
-    replaced.or_else(|| times.decided.get(&transaction.epoch)).copied()
+    let replaced = times
+        .replaced
+        .get(&transaction.label)
+        .filter(|_| !is_spooled(handle));
+    replaced
+        .or_else(|| times.decided.get(&transaction.epoch))
+        .copied()
 }
 
 /// The age of a handle according to the ledger.
@@ -145,7 +189,13 @@ pub(crate) struct Ages {
 
 impl Ages {
     pub(crate) fn new(told: Times) -> Self {
-        Self { started: clock::now(), told, own: BTreeMap::new(), begun: BTreeMap::new(), replaced: BTreeMap::new() }
+        Self {
+            started: clock::now(),
+            told,
+            own: BTreeMap::new(),
+            begun: BTreeMap::new(),
+            replaced: BTreeMap::new(),
+        }
     }
 
     /// An epoch is being filled from now on.
@@ -156,7 +206,9 @@ impl Ages {
     /// The oldest epoch of this generation that was not visible at the last look, and when it
     /// began.
     pub(crate) fn oldest_open(&self) -> Option<(Epoch, Instant)> {
-        self.begun.first_key_value().map(|(epoch, since)| (*epoch, *since))
+        self.begun
+            .first_key_value()
+            .map(|(epoch, since)| (*epoch, *since))
     }
 
     /// An epoch is being prepared from now on.
@@ -188,22 +240,31 @@ impl Ages {
             let kept = lifetime(manifest.sink(sink)?)?;
             (self.of(handle)? >= kept).then(|| {
                 format!(
-                    "sink {sink} still sends epoch {epoch}, and the keys have expired: its target forgets them after {}. \
-                     If it has taken a part that Weir now repeats, it gets those records twice",
+                    "sink {sink} still sends epoch {epoch}, and the keys have expired: its target \
+                     forgets them after {}. If it has taken a part that Weir now repeats, it gets \
+                     those records twice",
                     humantime::format_duration(kept)
                 )
             })
         };
-        state.unconfirmed().filter(|handle| is_spooled(handle)).filter_map(warning).collect()
+        state
+            .unconfirmed()
+            .filter(|handle| is_spooled(handle))
+            .filter_map(warning)
+            .collect()
     }
 
     /// The age of a handle of this or an earlier generation.
     pub(crate) fn of(&self, handle: &PreparedHandle) -> Option<Duration> {
         let now = clock::now();
-        let replaced = self.replaced.get(&handle.transaction.label).filter(|_| !is_spooled(handle));
+        let replaced = self
+            .replaced
+            .get(&handle.transaction.label)
+            .filter(|_| !is_spooled(handle));
         match replaced.or_else(|| self.own.get(&handle.transaction.epoch)) {
             Some(since) => Some(now.saturating_duration_since(*since)),
-            None => age(&self.told, handle).map(|age| age.saturating_add(now.saturating_duration_since(self.started))),
+            None => age(&self.told, handle)
+                .map(|age| age.saturating_add(now.saturating_duration_since(self.started))),
         }
     }
 }
@@ -213,19 +274,35 @@ mod tests {
     use super::*;
 
     fn prepared(age: u64, left: Option<(u64, u64)>) -> Prepared {
-        let left = left.map(|(time, lifetime)| Left { time: Duration::from_secs(time), lifetime: Duration::from_secs(lifetime) });
-        Prepared { seen: clock::now(), age: Duration::from_secs(age), left }
+        let left = left.map(|(time, lifetime)| Left {
+            time: Duration::from_secs(time),
+            lifetime: Duration::from_secs(lifetime),
+        });
+        Prepared {
+            seen: clock::now(),
+            age: Duration::from_secs(age),
+            left,
+        }
     }
 
     #[test]
     fn an_age_grows_and_what_is_left_shrinks_to_nothing() {
         let prepared = prepared(10, Some((50, 60)));
         let later = prepared.seen + Duration::from_secs(20);
-        assert_eq!((prepared.age(later), prepared.left(later)), (Duration::from_secs(30), Some(Duration::from_secs(30))));
+        assert_eq!(
+            (prepared.age(later), prepared.left(later)),
+            (Duration::from_secs(30), Some(Duration::from_secs(30)))
+        );
         assert!(!prepared.near_expiry(later));
         let much_later = prepared.seen + Duration::from_secs(35);
-        assert!(prepared.near_expiry(much_later), "a quarter of a minute is left");
-        assert_eq!(prepared.left(much_later + Duration::from_secs(3600)), Some(Duration::ZERO));
+        assert!(
+            prepared.near_expiry(much_later),
+            "a quarter of a minute is left"
+        );
+        assert_eq!(
+            prepared.left(much_later + Duration::from_secs(3600)),
+            Some(Duration::ZERO)
+        );
     }
 
     #[test]
@@ -238,10 +315,24 @@ mod tests {
     #[test]
     fn the_times_of_a_pipeline_add_up_to_what_a_target_must_keep() {
         let seconds = Duration::from_secs;
-        let checkpoint = CheckpointConfig { interval: seconds(5), records: None, bytes: None };
-        let restart = RestartConfig { backoff: seconds(1), max_backoff: seconds(60), attempts: None };
-        assert_eq!(needed(&checkpoint, &restart, seconds(60)), seconds(5 + 60 + 30 + 2 * 60));
-        let endless = CheckpointConfig { interval: Duration::MAX, ..checkpoint };
+        let checkpoint = CheckpointConfig {
+            interval: seconds(5),
+            records: None,
+            bytes: None,
+        };
+        let restart = RestartConfig {
+            backoff: seconds(1),
+            max_backoff: seconds(60),
+            attempts: None,
+        };
+        assert_eq!(
+            needed(&checkpoint, &restart, seconds(60)),
+            seconds(5 + 60 + 30 + 2 * 60)
+        );
+        let endless = CheckpointConfig {
+            interval: Duration::MAX,
+            ..checkpoint
+        };
         assert_eq!(needed(&endless, &restart, seconds(60)), Duration::MAX);
     }
 }

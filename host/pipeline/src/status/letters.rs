@@ -1,4 +1,5 @@
-//! Counts the open letters of a host's pipelines. Other processes replay and discard them, so it asks the ledger.
+//! Counts the open letters of a host's pipelines. Other processes replay and discard them, so it
+//! asks the ledger.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,10 +21,19 @@ pub(crate) async fn keep_counting(ledger: Arc<dyn Queues>, progress: watch::Send
         match ledger.open_letters().await {
             Ok(counts) => {
                 progress.send_if_modified(|progress| {
-                    let all = progress.pipelines.iter_mut().map(|(id, pipeline)| (counts.get(id).copied(), &mut pipeline.open_letters));
-                    all.fold(false, |has_changed, (now, shown)| std::mem::replace(shown, now) != now || has_changed)
+                    let all = progress.pipelines.iter_mut().map(|(id, pipeline)| {
+                        (counts.get(id).copied(), &mut pipeline.open_letters)
+                    });
+                    all.fold(false, |has_changed, (now, shown)| {
+                        std::mem::replace(shown, now) != now || has_changed
+                    })
                 });
-                clock::sleep(COUNT_EVERY.max((clock::now() - began) * PAUSE_PER_COUNT).min(LONGEST_PAUSE)).await;
+                clock::sleep(
+                    COUNT_EVERY
+                        .max((clock::now() - began) * PAUSE_PER_COUNT)
+                        .min(LONGEST_PAUSE),
+                )
+                .await;
             }
             Err(error) => {
                 tracing::debug!(%error, "cannot count the open letters");

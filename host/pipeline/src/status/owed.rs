@@ -7,8 +7,8 @@ use std::time::Duration;
 use serde::Serialize;
 use weir_ledger::{Times, Written};
 use weir_protocol::{
-    AttemptRecord, Epoch, Generation, Label, Labels, Lane, MAX_UNDECIDED_EPOCHS, PipelineFacts, PipelineState, PreparedHandle,
-    ProtocolError, SinkId, SweepDebt,
+    AttemptRecord, Epoch, Generation, Label, Labels, Lane, MAX_UNDECIDED_EPOCHS, PipelineFacts,
+    PipelineState, PreparedHandle, ProtocolError, SinkId, SweepDebt,
 };
 
 use crate::status::budget;
@@ -43,7 +43,8 @@ pub struct OwedTransaction {
     pub replaces: Option<Label>,
     /// How many records it makes visible.
     pub records: u64,
-    /// When it was decided, or put in the place of the lost one. For a deferred sink, always the first.
+    /// When it was decided, or put in the place of the lost one. For a deferred sink, always the
+    /// first.
     pub since: Option<Written>,
     /// How long its target keeps it once it is prepared, in milliseconds; absent: for ever, as far
     /// as is known.
@@ -116,12 +117,29 @@ impl Owed {
     /// Derives the obligations from the ledger's facts and timestamps.
     pub fn of(facts: &PipelineFacts, times: &Times) -> Result<Self, ProtocolError> {
         let state = PipelineState::from_facts(facts)?;
-        let lost: BTreeSet<&Label> = state.known_lost().map(|handle| &handle.transaction.label).collect();
-        let transactions = state.unconfirmed().map(|handle| OwedTransaction::of(facts, times, handle, &lost)).collect();
+        let lost: BTreeSet<&Label> = state
+            .known_lost()
+            .map(|handle| &handle.transaction.label)
+            .collect();
+        let transactions = state
+            .unconfirmed()
+            .map(|handle| OwedTransaction::of(facts, times, handle, &lost))
+            .collect();
         let labels = Labels::new(facts.ledger, facts.pipeline.clone());
-        let sweeps = facts.debts.iter().map(|debt| OwedSweep::of(debt, times, &labels)).collect::<Result<_, _>>()?;
-        let under_way = facts.under_way().map(|debt| OwedSweep::of(&debt, times, &labels)).transpose()?;
-        Ok(Self { transactions, sweeps, under_way })
+        let sweeps = facts
+            .debts
+            .iter()
+            .map(|debt| OwedSweep::of(debt, times, &labels))
+            .collect::<Result<_, _>>()?;
+        let under_way = facts
+            .under_way()
+            .map(|debt| OwedSweep::of(&debt, times, &labels))
+            .transpose()?;
+        Ok(Self {
+            transactions,
+            sweeps,
+            under_way,
+        })
     }
 
     pub(crate) fn is_nothing(&self) -> bool {
@@ -130,27 +148,51 @@ impl Owed {
 
     /// The age of the oldest transaction, in milliseconds.
     pub fn oldest_ms(&self) -> Option<u64> {
-        self.transactions.iter().filter_map(|owed| owed.since.map(|since| milliseconds(since.age))).max()
+        self.transactions
+            .iter()
+            .filter_map(|owed| owed.since.map(|since| milliseconds(since.age)))
+            .max()
     }
 
     /// The least time that any of them has left, in milliseconds.
     pub fn left_ms(&self) -> Option<u64> {
-        self.transactions.iter().filter_map(|owed| owed.left_ms).min()
+        self.transactions
+            .iter()
+            .filter_map(|owed| owed.left_ms)
+            .min()
     }
 }
 
 impl OwedTransaction {
-    fn of(facts: &PipelineFacts, times: &Times, handle: &PreparedHandle, lost: &BTreeSet<&Label>) -> Self {
+    fn of(
+        facts: &PipelineFacts,
+        times: &Times,
+        handle: &PreparedHandle,
+        lost: &BTreeSet<&Label>,
+    ) -> Self {
         let transaction = &handle.transaction;
         let since = budget::since(times, handle);
-        let lifetime = facts.manifest.sink(&transaction.sink).and_then(budget::lifetime);
-        let left = lifetime.zip(since).map(|(lifetime, since)| lifetime.saturating_sub(since.age));
-        let replaces = facts.replacements.iter().find(|replacement| replacement.handles().any(|new| new.transaction == *transaction));
+        let lifetime = facts
+            .manifest
+            .sink(&transaction.sink)
+            .and_then(budget::lifetime);
+        let left = lifetime
+            .zip(since)
+            .map(|(lifetime, since)| lifetime.saturating_sub(since.age));
+        let replaces = facts.replacements.iter().find(|replacement| {
+            replacement
+                .handles()
+                .any(|new| new.transaction == *transaction)
+        });
         Self {
             epoch: transaction.epoch,
             sink: transaction.sink.clone(),
             lane: transaction.lane,
-            state: if lost.contains(&transaction.label) { OwedState::Replay } else { OwedState::Commit },
+            state: if lost.contains(&transaction.label) {
+                OwedState::Replay
+            } else {
+                OwedState::Commit
+            },
             label: transaction.label.clone(),
             replaces: replaces.map(|replacement| replacement.lost.clone()),
             records: handle.records(),
@@ -167,11 +209,26 @@ impl OwedSweep {
         let undecided = |tried: AttemptRecord| {
             let label = tried.transaction(debt.generation, labels)?.label;
             // An epoch begins only when the limit on undecided epochs allows it.
-            let room = times.decided.get(&Epoch(tried.epoch.0.saturating_sub(MAX_UNDECIDED_EPOCHS))).copied();
-            let after = raised.into_iter().chain(room).min_by_key(|written| written.age);
-            Ok(UndecidedTransaction { epoch: tried.epoch, sink: tried.sink, lane: tried.lane, label, after })
+            let room = times
+                .decided
+                .get(&Epoch(tried.epoch.0.saturating_sub(MAX_UNDECIDED_EPOCHS)))
+                .copied();
+            let after = raised
+                .into_iter()
+                .chain(room)
+                .min_by_key(|written| written.age);
+            Ok(UndecidedTransaction {
+                epoch: tried.epoch,
+                sink: tried.sink,
+                lane: tried.lane,
+                label,
+                after,
+            })
         };
-        let mut transactions = debt.tries().map(undecided).collect::<Result<Vec<_>, ProtocolError>>()?;
+        let mut transactions = debt
+            .tries()
+            .map(undecided)
+            .collect::<Result<Vec<_>, ProtocolError>>()?;
         transactions.sort_by_key(|undecided| undecided.epoch);
         let sinks = debt.manifest.sinks.iter();
         Ok(Self {

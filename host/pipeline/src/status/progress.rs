@@ -121,8 +121,12 @@ impl PipelineProgress {
     }
 
     pub(crate) fn timer_failed(&mut self, sink: &SinkId, stop: &Stop) {
-        let since = self.failing_timers.get(sink).map_or_else(clock::now, |(since, _)| *since);
-        self.failing_timers.insert(sink.clone(), (since, stop.to_string()));
+        let since = self
+            .failing_timers
+            .get(sink)
+            .map_or_else(clock::now, |(since, _)| *since);
+        self.failing_timers
+            .insert(sink.clone(), (since, stop.to_string()));
     }
 
     pub(crate) fn note_error(&mut self, code: Code, note: String) {
@@ -131,14 +135,21 @@ impl PipelineProgress {
 
     /// A message if most of the newest records were refused, and their letters are still open.
     pub fn mostly_refused(&self, id: &PipelineId) -> Option<String> {
-        let percent = self.refused_share.most().filter(|_| self.open_letters.is_some())?;
-        Some(format!("{percent} % of the newest records were refused; `weir letters {id}` lists the reasons"))
+        let percent = self
+            .refused_share
+            .most()
+            .filter(|_| self.open_letters.is_some())?;
+        Some(format!(
+            "{percent} % of the newest records were refused; `weir letters {id}` lists the reasons"
+        ))
     }
 
     /// The age of the oldest transaction that is open at a target, decided or not. In Kafka it
     /// holds back every reader of committed records.
     pub fn oldest_open(&self, now: Instant) -> Option<Duration> {
-        self.open_since.map(|since| now.saturating_duration_since(since)).max(self.prepared.map(|prepared| prepared.age(now)))
+        self.open_since
+            .map(|since| now.saturating_duration_since(since))
+            .max(self.prepared.map(|prepared| prepared.age(now)))
     }
 }
 
@@ -241,7 +252,13 @@ const LOST_REMEMBERED: usize = 4096;
 impl Publisher {
     /// For the pipeline of that name.
     pub fn new(all: watch::Sender<Progress>, id: PipelineId) -> Self {
-        Self { all, id, lost: Arc::default(), said: Arc::default(), letters: Arc::default() }
+        Self {
+            all,
+            id,
+            lost: Arc::default(),
+            said: Arc::default(),
+            letters: Arc::default(),
+        }
     }
 
     pub(crate) fn pipeline(&self) -> &PipelineId {
@@ -269,7 +286,10 @@ impl Publisher {
 
     /// Whether the warning is new. Successive generations often find the same ones.
     pub(crate) fn is_news(&self, text: &str) -> bool {
-        self.said.lock().unwrap_or_else(PoisonError::into_inner).insert(text.to_owned())
+        self.said
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .insert(text.to_owned())
     }
 
     /// Counts new dead letters. If a log line is due, returns their number since the last one.
@@ -277,7 +297,11 @@ impl Publisher {
         let mut untold = self.letters.lock().unwrap_or_else(PoisonError::into_inner);
         untold.letters += more;
         let now = clock::now();
-        if untold.letters == 0 || untold.told.is_some_and(|told| now.duration_since(told) < TELL_LETTERS_EVERY) {
+        if untold.letters == 0
+            || untold
+                .told
+                .is_some_and(|told| now.duration_since(told) < TELL_LETTERS_EVERY)
+        {
             return None;
         }
         untold.told = Some(now);
@@ -286,16 +310,25 @@ impl Publisher {
 
     /// Changes the progress and notifies its receivers.
     pub fn update(&self, change: impl FnOnce(&mut PipelineProgress)) {
-        self.all.send_modify(|progress| change(progress.pipelines.entry(self.id.clone()).or_default()));
+        self.all
+            .send_modify(|progress| change(progress.pipelines.entry(self.id.clone()).or_default()));
     }
 
     /// The newest epoch that is decided; 0: none.
     pub fn decided(&self) -> u64 {
-        self.all.borrow().pipelines.get(&self.id).map_or(0, |progress| progress.decided)
+        self.all
+            .borrow()
+            .pipelines
+            .get(&self.id)
+            .map_or(0, |progress| progress.decided)
     }
 
     /// The records that this process has read.
     pub(crate) fn records(&self) -> u64 {
-        self.all.borrow().pipelines.get(&self.id).map_or(0, |progress| progress.records)
+        self.all
+            .borrow()
+            .pipelines
+            .get(&self.id)
+            .map_or(0, |progress| progress.records)
     }
 }

@@ -47,11 +47,18 @@ pub struct PipelineStatus {
 
 impl HostStatus {
     fn of(progress: &Progress) -> Self {
-        Self(progress.pipelines.iter().map(|(id, progress)| (id.clone(), PipelineStatus::of(id, progress))).collect())
+        Self(
+            progress
+                .pipelines
+                .iter()
+                .map(|(id, progress)| (id.clone(), PipelineStatus::of(id, progress)))
+                .collect(),
+        )
     }
 
     fn states(&self) -> impl Iterator<Item = (&PipelineId, PipelineState, &Option<String>, usize)> {
-        self.iter().map(|(id, told)| (id, told.state, &told.note, told.blocked.len()))
+        self.iter()
+            .map(|(id, told)| (id, told.state, &told.note, told.blocked.len()))
     }
 
     /// Parses a stored status. An unreadable one, such as another version's, counts as empty.
@@ -73,13 +80,27 @@ impl HostStatus {
 impl PipelineStatus {
     /// Merges short-lived states, because a busy pipeline is idle many times a second.
     fn of(id: &PipelineId, progress: &PipelineProgress) -> Self {
-        use PipelineState::{BackingOff, Done, Idle, Recovering, Running, Stalled, Starting, Stopped, Stopping};
+        use PipelineState::{
+            BackingOff, Done, Idle, Recovering, Running, Stalled, Starting, Stopped, Stopping,
+        };
         let of_part = progress.failing_sends.values().next().cloned();
-        let of_timer = || progress.failing_timers.values().next().map(|(_, error)| error.clone());
+        let of_timer = || {
+            progress
+                .failing_timers
+                .values()
+                .next()
+                .map(|(_, error)| error.clone())
+        };
         // Without the share, which would make each epoch a change of state.
-        let refuses_most = || progress.mostly_refused(id).map(|_| "most of the newest records were refused".to_owned());
+        let refuses_most = || {
+            progress
+                .mostly_refused(id)
+                .map(|_| "most of the newest records were refused".to_owned())
+        };
         let (state, note) = match progress.state {
-            Starting | Recovering | Running | Idle => (Running, of_part.or_else(of_timer).or_else(refuses_most)),
+            Starting | Recovering | Running | Idle => {
+                (Running, of_part.or_else(of_timer).or_else(refuses_most))
+            }
             Stopping => (Stopping, of_part),
             Done => (Done, None),
             state @ (Stalled | BackingOff | Stopped) => (state, progress.note.clone()),
@@ -96,7 +117,11 @@ impl PipelineStatus {
 }
 
 /// Writes status changes for as long as the host runs.
-pub async fn keep_writing(ledger: Arc<dyn Ledger>, holder: Holder, mut progress: watch::Receiver<Progress>) {
+pub async fn keep_writing(
+    ledger: Arc<dyn Ledger>,
+    holder: Holder,
+    mut progress: watch::Receiver<Progress>,
+) {
     let mut told = HostStatus::default();
     let mut figures_due = clock::now();
     loop {

@@ -41,7 +41,10 @@ const MAX_ENVELOPE_BYTES: usize = 64 * 1024;
 
 /// The input format of the dead-letter sink, whatever the source's format is.
 pub fn input() -> Input {
-    Input { format: Format::Json, columns: Vec::new() }
+    Input {
+        format: Format::Json,
+        columns: Vec::new(),
+    }
 }
 
 /// The keys of a line, for a sink that creates its table.
@@ -61,7 +64,9 @@ pub fn schema() -> Schema {
         ("stage", Type::String),
         ("columns", Type::Json),
     ];
-    keys.into_iter().map(|(name, kind)| Column::new(name, kind)).collect()
+    keys.into_iter()
+        .map(|(name, kind)| Column::new(name, kind))
+        .collect()
 }
 
 /// A record's bytes, as far as they are known.
@@ -83,27 +88,51 @@ impl Value {
             bytes,
             is_cut,
             header: None,
-            envelope: if size_of_envelope(&envelope) > MAX_ENVELOPE_BYTES { Envelope::default() } else { envelope },
+            envelope: if size_of_envelope(&envelope) > MAX_ENVELOPE_BYTES {
+                Envelope::default()
+            } else {
+                envelope
+            },
         }
     }
 
     pub(crate) fn of_undecodable(bad: &Undecodable) -> Self {
-        Self { header: bad.header.clone(), ..Self::new(Some(bad.bytes.clone()), bad.is_cut, bad.envelope.clone()) }
+        Self {
+            header: bad.header.clone(),
+            ..Self::new(Some(bad.bytes.clone()), bad.is_cut, bad.envelope.clone())
+        }
     }
 
     /// One record of a batch that has `ends`. It is copied, so that it does not keep the large
     /// batch in memory.
     pub(crate) fn of(batch: &Batch, index: u32) -> Option<Self> {
-        let envelope = batch.metadata(index).as_ref().map(Envelope::from).unwrap_or_default();
-        if batch.absent.as_deref().is_some_and(|absent| absent.contains(&index)) {
+        let envelope = batch
+            .metadata(index)
+            .as_ref()
+            .map(Envelope::from)
+            .unwrap_or_default();
+        if batch
+            .absent
+            .as_deref()
+            .is_some_and(|absent| absent.contains(&index))
+        {
             return Some(Self::new(None, false, envelope));
         }
         let ends = batch.ends.as_ref()?;
-        let start = index.checked_sub(1).map_or(Some(0), |before| ends.get(before as usize).copied())?;
+        let start = index
+            .checked_sub(1)
+            .map_or(Some(0), |before| ends.get(before as usize).copied())?;
         let end = *ends.get(index as usize)?;
         let record = batch.bytes.get(start as usize..end as usize)?;
-        let record = if batch.framing == Framing::LineFeed { record.strip_suffix(b"\n").unwrap_or(record) } else { record };
-        Some(Self { header: batch.header.clone(), ..Self::new(Some(Bytes::copy_from_slice(record)), false, envelope) })
+        let record = if batch.framing == Framing::LineFeed {
+            record.strip_suffix(b"\n").unwrap_or(record)
+        } else {
+            record
+        };
+        Some(Self {
+            header: batch.header.clone(),
+            ..Self::new(Some(Bytes::copy_from_slice(record)), false, envelope)
+        })
     }
 
     fn len(&self) -> usize {
@@ -116,14 +145,22 @@ impl Value {
 }
 
 fn size_of_envelope(Envelope { key, headers }: &Envelope) -> usize {
-    key.iter().chain(headers.iter().flat_map(|(name, value)| value.iter().chain([name]))).map(Bytes::len).sum()
+    key.iter()
+        .chain(
+            headers
+                .iter()
+                .flat_map(|(name, value)| value.iter().chain([name])),
+        )
+        .map(Bytes::len)
+        .sum()
 }
 
 /// The batch, saying where each of its records ends.
 pub(crate) fn with_ends(batch: &Batch) -> Batch {
     let mut batch = batch.clone();
     if batch.ends.is_none() && batch.framing == Framing::LineFeed {
-        let ends = memchr::memchr_iter(b'\n', &batch.bytes).map(|feed| u32::try_from(feed + 1).unwrap_or(u32::MAX));
+        let ends = memchr::memchr_iter(b'\n', &batch.bytes)
+            .map(|feed| u32::try_from(feed + 1).unwrap_or(u32::MAX));
         batch.ends = Some(ends.collect());
     }
     batch
@@ -139,7 +176,14 @@ pub(crate) struct Letters {
 
 impl Letters {
     /// Records a refusal. `by` is the sink, or `None` if the source cannot decode the record.
-    pub(crate) fn refuse(&mut self, by: Option<&SinkId>, split: &SplitId, record: u64, value: Value, reason: &str) -> Result<(), Stop> {
+    pub(crate) fn refuse(
+        &mut self,
+        by: Option<&SinkId>,
+        split: &SplitId,
+        record: u64,
+        value: Value,
+        reason: &str,
+    ) -> Result<(), Stop> {
         let reason = cut(reason);
         self.bytes += reason.len();
         let (_, refusals) = self.all.entry((split.clone(), record)).or_insert_with(|| {
@@ -147,9 +191,14 @@ impl Letters {
             (value, Vec::new())
         });
         if refusals.iter().any(|refusal| refusal.sink.as_ref() == by) {
-            return Err(Stop::internal(format!("record {record} of split {split} was refused twice")));
+            return Err(Stop::internal(format!(
+                "record {record} of split {split} was refused twice"
+            )));
         }
-        refusals.push(Refusal { sink: by.cloned(), reason: reason.to_owned() });
+        refusals.push(Refusal {
+            sink: by.cloned(),
+            reason: reason.to_owned(),
+        });
         if self.all.len() > MAX_LETTERS || self.bytes > MAX_LETTER_BYTES {
             return Err(Stop::letters_limit(self.all.len(), self.bytes));
         }
@@ -171,7 +220,9 @@ impl Letters {
 
     /// Whether any letter has a stage or columns to show.
     pub(crate) fn need_details(&self, context: &Context) -> bool {
-        self.all.values().any(|(_, refusals)| Details::of(context, refusals) != Details::default())
+        self.all
+            .values()
+            .any(|(_, refusals)| Details::of(context, refusals) != Details::default())
     }
 
     /// Whether any shows a key that an older table of letters may lack.
@@ -180,12 +231,21 @@ impl Letters {
     }
 
     pub(crate) fn drop_envelopes(&mut self) {
-        self.all.values_mut().for_each(|(value, _)| value.envelope = Envelope::default());
+        self.all
+            .values_mut()
+            .for_each(|(value, _)| value.envelope = Envelope::default());
     }
 
     /// The first of them, for a message: all, or those that one sink refuses.
     pub(crate) fn shown(&self, by: Option<&SinkId>) -> String {
-        let of = |letter: &DeadLetter| by.is_none_or(|by| letter.refusals.iter().any(|refusal| refusal.sink.as_ref() == Some(by)));
+        let of = |letter: &DeadLetter| {
+            by.is_none_or(|by| {
+                letter
+                    .refusals
+                    .iter()
+                    .any(|refusal| refusal.sink.as_ref() == Some(by))
+            })
+        };
         shown(self.iter().map(|(letter, _)| letter).filter(of))
     }
 
@@ -214,8 +274,14 @@ impl Letters {
     pub(crate) fn rejected_by(&self, sink: &SinkId) -> Vec<RejectedRecord> {
         let mut rejected = Vec::new();
         for ((split, record), (_, refusals)) in &self.all {
-            let by_it = refusals.iter().find(|refusal| refusal.sink.as_ref().is_none_or(|by| by == sink));
-            rejected.extend(by_it.map(|refusal| RejectedRecord { split: split.clone(), record: *record, reason: refusal.reason.clone() }));
+            let by_it = refusals
+                .iter()
+                .find(|refusal| refusal.sink.as_ref().is_none_or(|by| by == sink));
+            rejected.extend(by_it.map(|refusal| RejectedRecord {
+                split: split.clone(),
+                record: *record,
+                reason: refusal.reason.clone(),
+            }));
         }
         rejected
     }
@@ -232,7 +298,12 @@ pub(crate) fn shown(letters: impl Iterator<Item = DeadLetter>) -> String {
             None => refusal.reason.clone(),
         };
         let reasons: Vec<String> = letter.refusals.iter().map(by).collect();
-        format!("\n    record {} of split {}: {}", letter.record, letter.split, reasons.join("; "))
+        format!(
+            "\n    record {} of split {}: {}",
+            letter.record,
+            letter.split,
+            reasons.join("; ")
+        )
     };
     letters.take(LETTERS_SHOWN).map(line).collect()
 }
@@ -272,94 +343,257 @@ mod tests {
     }
 
     fn value(bytes: &[u8]) -> Value {
-        Value::new(Some(Bytes::copy_from_slice(bytes)), false, Envelope::default())
+        Value::new(
+            Some(Bytes::copy_from_slice(bytes)),
+            false,
+            Envelope::default(),
+        )
     }
 
     fn profile(max_batch_bytes: Option<u32>, max_batch_records: Option<u32>) -> Profile {
-        Profile { target: "t".to_owned(), max_batch_bytes, max_batch_records, also_known_as: vec![], ..Profile::default() }
+        Profile {
+            target: "t".to_owned(),
+            max_batch_bytes,
+            max_batch_records,
+            also_known_as: vec![],
+            ..Profile::default()
+        }
     }
 
     #[test]
     fn a_line_names_the_record_its_bytes_and_everybody_who_refuses_it() {
         let mut letters = Letters::default();
-        letters.refuse(Some(&sink("doris")), &split(), 17, value(b"{\"id\":\"x\"}"), "not a number").unwrap();
-        letters.refuse(Some(&sink("pg")), &split(), 17, value(b"{\"id\":\"x\"}"), "no").unwrap();
-        letters.refuse(None, &split(), 3, Value { is_cut: true, ..value(b"\xff") }, "no UTF-8").unwrap();
-        letters.refuse(None, &split(), 4, Value { bytes: None, ..value(b"") }, "nothing").unwrap();
+        letters
+            .refuse(
+                Some(&sink("doris")),
+                &split(),
+                17,
+                value(b"{\"id\":\"x\"}"),
+                "not a number",
+            )
+            .unwrap();
+        letters
+            .refuse(
+                Some(&sink("pg")),
+                &split(),
+                17,
+                value(b"{\"id\":\"x\"}"),
+                "no",
+            )
+            .unwrap();
+        letters
+            .refuse(
+                None,
+                &split(),
+                3,
+                Value {
+                    is_cut: true,
+                    ..value(b"\xff")
+                },
+                "no UTF-8",
+            )
+            .unwrap();
+        letters
+            .refuse(
+                None,
+                &split(),
+                4,
+                Value {
+                    bytes: None,
+                    ..value(b"")
+                },
+                "nothing",
+            )
+            .unwrap();
         let lines: Vec<String> = letters
             .iter()
-            .map(|(letter, value)| String::from_utf8(line(&pipeline(), "in/a.jsonl", &letter, value, Details::default())).unwrap())
+            .map(|(letter, value)| {
+                String::from_utf8(line(
+                    &pipeline(),
+                    "in/a.jsonl",
+                    &letter,
+                    value,
+                    Details::default(),
+                ))
+                .unwrap()
+            })
             .collect();
         assert_eq!(
             lines,
             [
-                "{\"pipeline\":\"orders\",\"split\":\"file:1\",\"place\":\"in/a.jsonl\",\"record\":3,\"value_base64\":\"/w==\",\"value_is_cut\":true,\"refusals\":[{\"reason\":\"no UTF-8\"}]}\n",
-                "{\"pipeline\":\"orders\",\"split\":\"file:1\",\"place\":\"in/a.jsonl\",\"record\":4,\"value\":null,\"refusals\":[{\"reason\":\"nothing\"}]}\n",
-                "{\"pipeline\":\"orders\",\"split\":\"file:1\",\"place\":\"in/a.jsonl\",\"record\":17,\"value\":\"{\\\"id\\\":\\\"x\\\"}\",\"refusals\":[{\"sink\":\"doris\",\"reason\":\"not a number\"},{\"sink\":\"pg\",\"reason\":\"no\"}]}\n",
+                "{\"pipeline\":\"orders\",\"split\":\"file:1\",\"place\":\"in/a.jsonl\",\"record\"\
+                 :3,\"value_base64\":\"/w==\",\"value_is_cut\":true,\"refusals\":[{\"reason\":\"\
+                 no UTF-8\"}]}\n",
+                "{\"pipeline\":\"orders\",\"split\":\"file:1\",\"place\":\"in/a.jsonl\",\"record\"\
+                 :4,\"value\":null,\"refusals\":[{\"reason\":\"nothing\"}]}\n",
+                "{\"pipeline\":\"orders\",\"split\":\"file:1\",\"place\":\"in/a.jsonl\",\"record\"\
+                 :17,\"value\":\"{\\\"id\\\":\\\"x\\\"}\",\"refusals\":[{\"sink\":\"doris\",\"\
+                 reason\":\"not a number\"},{\"sink\":\"pg\",\"reason\":\"no\"}]}\n",
             ]
         );
-        let rejected = |name: &str| letters.rejected_by(&sink(name)).iter().map(|record| record.record).collect::<Vec<_>>();
-        assert_eq!((rejected("doris"), rejected("other")), (vec![3, 4, 17], vec![3, 4]));
+        let rejected = |name: &str| {
+            letters
+                .rejected_by(&sink(name))
+                .iter()
+                .map(|record| record.record)
+                .collect::<Vec<_>>()
+        };
+        assert_eq!(
+            (rejected("doris"), rejected("other")),
+            (vec![3, 4, 17], vec![3, 4])
+        );
     }
 
     #[test]
     fn a_line_shows_key_and_headers_only_if_its_fact_says_so() {
         let shown = |key: &[u8], headers: &[[Option<&[u8]>; 2]], has_envelope| {
             let mut batch = BatchBuilder::default();
-            batch.push(None, Some(&Metadata { key: Some(key), timestamp: 0, headers: headers.to_vec() }));
+            batch.push(
+                None,
+                Some(&Metadata {
+                    key: Some(key),
+                    timestamp: 0,
+                    headers: headers.to_vec(),
+                }),
+            );
             let value = Value::of(&batch.finish(split(), 7), 0).unwrap();
-            let letter = DeadLetter { has_details: false, split: split(), record: 7, refusals: vec![], has_envelope };
-            let line = String::from_utf8(line(&pipeline(), "p", &letter, &value, Details::default())).unwrap();
-            line.split_once(r#""record":7,"#).unwrap().1.trim_end().to_owned()
+            let letter = DeadLetter {
+                has_details: false,
+                split: split(),
+                record: 7,
+                refusals: vec![],
+                has_envelope,
+            };
+            let line =
+                String::from_utf8(line(&pipeline(), "p", &letter, &value, Details::default()))
+                    .unwrap();
+            line.split_once(r#""record":7,"#)
+                .unwrap()
+                .1
+                .trim_end()
+                .to_owned()
         };
-        let headers: [[Option<&[u8]>; 2]; 3] = [[Some(b"a"), Some(b"1")], [Some(b"a"), None], [Some(b"b"), Some(b"\xff")]];
+        let headers: [[Option<&[u8]>; 2]; 3] = [
+            [Some(b"a"), Some(b"1")],
+            [Some(b"a"), None],
+            [Some(b"b"), Some(b"\xff")],
+        ];
         assert_eq!(
             shown(br#"{"id":4}"#, &headers, true),
             r#""key":"{\"id\":4}","headers":[{"name":"a","value":"1"},{"name":"a","value":null},{"name":"b","value_base64":"/w=="}],"value":null,"refusals":[]}"#
         );
-        assert_eq!(shown(b"\0\0\0\0\x07", &[], true), r#""key_base64":"AAAAAAc=","value":null,"refusals":[]}"#);
-        assert_eq!(shown(b"", &[], true), r#""key":"","value":null,"refusals":[]}"#);
+        assert_eq!(
+            shown(b"\0\0\0\0\x07", &[], true),
+            r#""key_base64":"AAAAAAc=","value":null,"refusals":[]}"#
+        );
+        assert_eq!(
+            shown(b"", &[], true),
+            r#""key":"","value":null,"refusals":[]}"#
+        );
         let as_in_version_0_2 = r#""value":null,"refusals":[]}"#;
         assert_eq!(shown(b"k", &headers, false), as_in_version_0_2);
-        assert_eq!(shown(&[b'k'; MAX_ENVELOPE_BYTES + 1], &[], true), as_in_version_0_2);
-        let stored: DeadLetter = serde_json::from_str(r#"{"split":"s","record":7,"refusals":[]}"#).unwrap();
+        assert_eq!(
+            shown(&[b'k'; MAX_ENVELOPE_BYTES + 1], &[], true),
+            as_in_version_0_2
+        );
+        let stored: DeadLetter =
+            serde_json::from_str(r#"{"split":"s","record":7,"refusals":[]}"#).unwrap();
         assert!(!stored.has_envelope);
     }
 
     #[test]
     fn a_record_is_refused_once_by_each_and_reasons_and_records_are_bounded() {
         let mut letters = Letters::default();
-        letters.refuse(Some(&sink("a")), &split(), 1, value(b""), &"ä".repeat(MAX_REASON_BYTES)).unwrap();
+        letters
+            .refuse(
+                Some(&sink("a")),
+                &split(),
+                1,
+                value(b""),
+                &"ä".repeat(MAX_REASON_BYTES),
+            )
+            .unwrap();
         assert!(letters.facts()[0].refusals[0].reason.len() <= MAX_REASON_BYTES);
-        assert_eq!(letters.refuse(Some(&sink("a")), &split(), 1, value(b""), "again").unwrap_err().code, codes::INTERNAL);
+        assert_eq!(
+            letters
+                .refuse(Some(&sink("a")), &split(), 1, value(b""), "again")
+                .unwrap_err()
+                .code,
+            codes::INTERNAL
+        );
         for record in 2..LETTERS_PER_EPOCH as u64 {
-            letters.refuse(None, &split(), record, value(b"x"), "bad").unwrap();
+            letters
+                .refuse(None, &split(), record, value(b"x"), "bad")
+                .unwrap();
         }
         assert!(!letters.fill_an_epoch());
         for record in LETTERS_PER_EPOCH as u64..=MAX_LETTERS as u64 {
-            letters.refuse(None, &split(), record, value(b"x"), "bad").unwrap();
+            letters
+                .refuse(None, &split(), record, value(b"x"), "bad")
+                .unwrap();
             assert!(letters.fill_an_epoch());
         }
-        assert_eq!(letters.refuse(None, &split(), 0, value(b"x"), "bad").unwrap_err().code, codes::DEAD_LETTER_LIMIT);
+        assert_eq!(
+            letters
+                .refuse(None, &split(), 0, value(b"x"), "bad")
+                .unwrap_err()
+                .code,
+            codes::DEAD_LETTER_LIMIT
+        );
         let mut large = Letters::default();
-        large.refuse(None, &split(), 0, value(&vec![0; LETTER_BYTES_PER_EPOCH]), "bad").unwrap();
+        large
+            .refuse(
+                None,
+                &split(),
+                0,
+                value(&vec![0; LETTER_BYTES_PER_EPOCH]),
+                "bad",
+            )
+            .unwrap();
         assert!(large.fill_an_epoch());
-        assert_eq!(large.refuse(None, &split(), 1, value(&vec![0; MAX_LETTER_BYTES]), "bad").unwrap_err().code, codes::DEAD_LETTER_LIMIT);
+        assert_eq!(
+            large
+                .refuse(None, &split(), 1, value(&vec![0; MAX_LETTER_BYTES]), "bad")
+                .unwrap_err()
+                .code,
+            codes::DEAD_LETTER_LIMIT
+        );
     }
 
     #[test]
     fn a_value_is_the_record_without_its_line_feed() {
-        let lines = Batch::new(split(), 5, 3, Framing::LineFeed, Bytes::from_static(b"a\n\nccc\n"), None);
-        let with_ends = Batch { ends: Some(Arc::from([2, 3, 7])), ..lines.clone() };
-        let bare = Batch { framing: Framing::Bare, ..with_ends.clone() };
-        let texts = |batch: &Batch| {
-            (0..4).map(|index| Value::of(&super::with_ends(batch), index).map(|value| value.bytes.unwrap())).collect::<Vec<_>>()
+        let lines = Batch::new(
+            split(),
+            5,
+            3,
+            Framing::LineFeed,
+            Bytes::from_static(b"a\n\nccc\n"),
+            None,
+        );
+        let with_ends = Batch {
+            ends: Some(Arc::from([2, 3, 7])),
+            ..lines.clone()
         };
-        let expected = [Some("a"), Some(""), Some("ccc"), None].map(|text| text.map(Bytes::from_static_str));
+        let bare = Batch {
+            framing: Framing::Bare,
+            ..with_ends.clone()
+        };
+        let texts = |batch: &Batch| {
+            (0..4)
+                .map(|index| {
+                    Value::of(&super::with_ends(batch), index).map(|value| value.bytes.unwrap())
+                })
+                .collect::<Vec<_>>()
+        };
+        let expected =
+            [Some("a"), Some(""), Some("ccc"), None].map(|text| text.map(Bytes::from_static_str));
         assert_eq!(texts(&lines), expected);
         assert_eq!(texts(&with_ends), expected);
         assert_eq!(texts(&bare)[2].as_deref(), Some(&b"ccc\n"[..]));
-        let null = Batch { absent: Some(Arc::from([1])), ..lines };
+        let null = Batch {
+            absent: Some(Arc::from([1])),
+            ..lines
+        };
         assert_eq!(Value::of(&null, 1).unwrap().bytes, None);
     }
 
@@ -380,18 +614,47 @@ mod tests {
             let mut making = LetterBatches::new(&pipeline, &sink, profile);
             let mut made = Vec::new();
             for record in [1, 2, 3, 7, 8] {
-                let letter = DeadLetter { has_details: false, split: split(), record, refusals: vec![], has_envelope: false };
+                let letter = DeadLetter {
+                    has_details: false,
+                    split: split(),
+                    record,
+                    refusals: vec![],
+                    has_envelope: false,
+                };
                 made.extend(making.add("p", &letter, &value(b"x"))?);
             }
             made.extend(making.finish());
-            assert!(made.iter().all(|batch| batch.ends.as_deref().unwrap().last() == Some(&(batch.bytes.len() as u32))));
-            Ok::<_, Stop>(made.iter().map(|batch| (batch.first, batch.count)).collect::<Vec<_>>())
+            assert!(
+                made.iter()
+                    .all(|batch| batch.ends.as_deref().unwrap().last()
+                        == Some(&(batch.bytes.len() as u32)))
+            );
+            Ok::<_, Stop>(
+                made.iter()
+                    .map(|batch| (batch.first, batch.count))
+                    .collect::<Vec<_>>(),
+            )
         };
         assert_eq!(batches(&profile(None, None)).unwrap(), [(1, 3), (7, 2)]);
-        assert_eq!(batches(&profile(None, Some(2))).unwrap(), [(1, 2), (3, 1), (7, 2)]);
-        assert_eq!(batches(&profile(Some(100), None)).unwrap(), [(1, 1), (2, 1), (3, 1), (7, 1), (8, 1)]);
-        assert_eq!(batches(&profile(Some(10), None)).unwrap_err().code, codes::DEAD_LETTER_LIMIT);
-        let takes_long_ones = Profile { long_records: true, ..profile(Some(10), None) };
-        assert_eq!(batches(&takes_long_ones).unwrap(), [(1, 1), (2, 1), (3, 1), (7, 1), (8, 1)]);
+        assert_eq!(
+            batches(&profile(None, Some(2))).unwrap(),
+            [(1, 2), (3, 1), (7, 2)]
+        );
+        assert_eq!(
+            batches(&profile(Some(100), None)).unwrap(),
+            [(1, 1), (2, 1), (3, 1), (7, 1), (8, 1)]
+        );
+        assert_eq!(
+            batches(&profile(Some(10), None)).unwrap_err().code,
+            codes::DEAD_LETTER_LIMIT
+        );
+        let takes_long_ones = Profile {
+            long_records: true,
+            ..profile(Some(10), None)
+        };
+        assert_eq!(
+            batches(&takes_long_ones).unwrap(),
+            [(1, 1), (2, 1), (3, 1), (7, 1), (8, 1)]
+        );
     }
 }

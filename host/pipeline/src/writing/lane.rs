@@ -2,10 +2,11 @@
 //! writer of every sink. It does what the driver tells it, and ends an epoch only at a batch
 //! boundary.
 //!
-//! In reading order: `queue` chooses the next split, and `counts` and `bounded` show when an epoch is full.
-//! `gate` asks about a new schema, `output` takes each batch, `part` holds the lane's share of an epoch, `write` calls the sinks,
-//! `ending` and `letters` prepare at the barrier, and `read_log` tracks the records read. `narrow` and `search`
-//! find records that a target refuses without naming them.
+//! In reading order: `queue` chooses the next split, and `counts` and `bounded` show when an epoch
+//! is full. `gate` asks about a new schema, `output` takes each batch, `part` holds the lane's
+//! share of an epoch, `write` calls the sinks, `ending` and `letters` prepare at the barrier, and
+//! `read_log` tracks the records read. `narrow` and `search` find records that a target refuses
+//! without naming them.
 
 mod bounded;
 mod counts;
@@ -135,8 +136,12 @@ impl Worker {
     /// A lane that writes to the sinks, and the sender of its commands.
     pub(crate) fn new(setup: LaneSetup) -> (Self, mpsc::Sender<Command>) {
         let (sender, commands) = mpsc::channel(QUEUED_MESSAGES);
-        let (queue, output) = (SplitQueue::new(setup.context.keeps_order()), Output::Sinks(BTreeMap::new()));
-        let (setup, (preparer, part, positions, told_drained), now) = (Arc::new(setup), Default::default(), clock::now());
+        let (queue, output) = (
+            SplitQueue::new(setup.context.keeps_order()),
+            Output::Sinks(BTreeMap::new()),
+        );
+        let (setup, (preparer, part, positions, told_drained), now) =
+            (Arc::new(setup), Default::default(), clock::now());
         (
             Self {
                 setup,
@@ -163,7 +168,12 @@ impl Worker {
         let mut bounds = Bounds::default();
         let mut looks = false;
         self.spans_gaps = self.output.writers().is_some();
-        for sink in context.manifest.sinks.iter().filter(|sink| sink.dead_letters || context.manifest.feeds(*lane, sink)) {
+        for sink in context
+            .manifest
+            .sinks
+            .iter()
+            .filter(|sink| sink.dead_letters || context.manifest.feeds(*lane, sink))
+        {
             let writer = context.open_writer(&sink.sink, *lane).await?;
             match self.output.writers().filter(|_| !sink.dead_letters) {
                 Some(writers) => {
@@ -175,8 +185,8 @@ impl Worker {
                 None => self.preparer.letter_writer = Some((sink.sink.clone(), writer)),
             }
         }
-        self.room =
-            (self.setup.fills_epoch && (looks || !bounds.is_unbounded())).then(|| Arc::new(Room::new(bounds, looks.then(Gate::default))));
+        self.room = (self.setup.fills_epoch && (looks || !bounds.is_unbounded()))
+            .then(|| Arc::new(Room::new(bounds, looks.then(Gate::default))));
         Ok(())
     }
 
@@ -185,8 +195,14 @@ impl Worker {
         self.positions = positions;
         // The driver waits for every lane, so one that panics has to say so, too.
         let end = AssertUnwindSafe(self.work()).catch_unwind().await;
-        let end = end.unwrap_or_else(|_| Err(Stop::internal(format!("lane {} panicked", self.setup.lane))));
-        for (sink, writing) in self.output.writers().map(std::mem::take).unwrap_or_default() {
+        let end = end
+            .unwrap_or_else(|_| Err(Stop::internal(format!("lane {} panicked", self.setup.lane))));
+        for (sink, writing) in self
+            .output
+            .writers()
+            .map(std::mem::take)
+            .unwrap_or_default()
+        {
             writing.close(&sink).await;
         }
         self.preparer.close(&self.setup).await;
@@ -209,8 +225,15 @@ impl Worker {
                     Err(mpsc::error::TryRecvError::Disconnected) => return Ok(()),
                 }
             } else {
-                if self.part.is_some() && is_drained && !std::mem::replace(&mut self.told_drained, true) {
-                    let _ = self.setup.reports.send(Report::Drained(self.setup.lane)).await;
+                if self.part.is_some()
+                    && is_drained
+                    && !std::mem::replace(&mut self.told_drained, true)
+                {
+                    let _ = self
+                        .setup
+                        .reports
+                        .send(Report::Drained(self.setup.lane))
+                        .await;
                 }
                 // Finish the previous epoch before taking the next command.
                 tokio::select! {
@@ -237,7 +260,9 @@ impl Worker {
                         room.clear();
                     }
                 }
-                Some(Command::Write(epoch, split)) => Box::pin(self.write_split(epoch, split)).await?,
+                Some(Command::Write(epoch, split)) => {
+                    Box::pin(self.write_split(epoch, split)).await?
+                }
                 Some(Command::Barrier) => self.end_epoch().await?,
                 None => self.turn().await?,
             }
@@ -264,7 +289,9 @@ impl Worker {
     /// Reads some batches of the split whose turn it is. Ends early when the driver has something
     /// to say.
     async fn turn(&mut self) -> Result<(), Stop> {
-        let Some((split, reader)) = self.queue.pop() else { return Ok(()) };
+        let Some((split, reader)) = self.queue.pop() else {
+            return Ok(());
+        };
         let mut reader = match reader {
             Some(reader) => reader,
             None => self.open(&split).await?,
@@ -277,7 +304,8 @@ impl Worker {
         if to != start.position {
             let part = self.part.as_mut().ok_or_else(outside_an_epoch)?;
             part.moved(&split, &to);
-            // Without records, a position can return within the epoch, as when a file is briefly gone.
+            // Without records, a position can return within the epoch, as when a file is briefly
+            // gone.
             if reader.next_record() > start.record {
                 self.setup.counts.touch(part.epoch);
             }
@@ -287,7 +315,11 @@ impl Worker {
             && !Box::pin(gate.ask(&self.setup, writers, &split, shape)).await?
         {
             self.is_parked = self.setup.context.keeps_order();
-            end = if self.is_parked { TurnEnd::More } else { TurnEnd::Idle };
+            end = if self.is_parked {
+                TurnEnd::More
+            } else {
+                TurnEnd::Idle
+            };
         }
         self.output.turn_ended(&split, &end);
         match end {
@@ -300,9 +332,22 @@ impl Worker {
 
     async fn open(&mut self, split: &SplitId) -> Result<Box<dyn SplitReader>, Stop> {
         let from = self.position(split);
-        let mut reader = self.setup.replay.source.read().await.open(split, from).await.map_err(|error| Stop::from_source(split, error))?;
+        let mut reader = self
+            .setup
+            .replay
+            .source
+            .read()
+            .await
+            .open(split, from)
+            .await
+            .map_err(|error| Stop::from_source(split, error))?;
         if let Some(room) = &self.room {
-            reader = Box::new(BoundedReader::new(self.setup.clone(), room.clone(), split.clone(), reader));
+            reader = Box::new(BoundedReader::new(
+                self.setup.clone(),
+                room.clone(),
+                split.clone(),
+                reader,
+            ));
         }
         if self.spans_gaps {
             reader.span_gaps();
@@ -310,17 +355,33 @@ impl Worker {
         Ok(reader)
     }
 
-    async fn read_batches(&mut self, split: &SplitId, reader: &mut dyn SplitReader, start: &TurnStart) -> Result<TurnEnd, Stop> {
+    async fn read_batches(
+        &mut self,
+        split: &SplitId,
+        reader: &mut dyn SplitReader,
+        start: &TurnStart,
+    ) -> Result<TurnEnd, Stop> {
         let mut shares = 0;
         loop {
             let due = reader.next_record();
-            let read = reader.read(&self.setup.replay.limits).await.map_err(|error| Stop::from_source(split, error))?;
-            let (part, times) = (self.part.as_mut().ok_or_else(outside_an_epoch)?, reader.event_times());
-            self.output.saw(split, times.filter(|_| !matches!(read, Read::Batch(_))));
+            let read = reader
+                .read(&self.setup.replay.limits)
+                .await
+                .map_err(|error| Stop::from_source(split, error))?;
+            let (part, times) = (
+                self.part.as_mut().ok_or_else(outside_an_epoch)?,
+                reader.event_times(),
+            );
+            self.output
+                .saw(split, times.filter(|_| !matches!(read, Read::Batch(_))));
             let is_fragment = matches!(&read, Read::Batch(batch) if batch.first > due && batch.bytes.len() < FRAGMENT_BYTES);
             shares += if is_fragment { 1 } else { FRAGMENTS_PER_BATCH };
             match read {
-                Read::Batch(batch) => self.output.take(&self.setup, part, &batch, start, times).await?,
+                Read::Batch(batch) => {
+                    self.output
+                        .take(&self.setup, part, &batch, start, times)
+                        .await?
+                }
                 Read::Undecodable(bad) => part.take_undecodable(&self.setup, bad, start)?,
                 // The next record may begin a slice, which needs the position.
                 Read::Skipped => {
@@ -331,7 +392,12 @@ impl Worker {
                 Read::End => return Ok(TurnEnd::SplitEnded),
             }
             let is_used_up = shares >= BATCHES_PER_TURN * FRAGMENTS_PER_BATCH;
-            if (is_used_up || !self.commands.is_empty() || self.is_full() || self.preparer.is_finished()) && !reader.has_pending() {
+            if (is_used_up
+                || !self.commands.is_empty()
+                || self.is_full()
+                || self.preparer.is_finished())
+                && !reader.has_pending()
+            {
                 return Ok(TurnEnd::More);
             }
             self.give_way().await;
@@ -353,15 +419,22 @@ impl Worker {
         }
     }
 
-    /// Is the epoch full, or does it have as many records or dead letters from this lane as one can hold?
+    /// Is the epoch full, or does it have as many records or dead letters from this lane as one can
+    /// hold?
     fn is_full(&self) -> bool {
         self.setup.counts.is_full()
             || self.room.as_ref().is_some_and(|room| room.is_full())
-            || self.part.as_ref().is_some_and(|part| part.letters.fill_an_epoch())
+            || self
+                .part
+                .as_ref()
+                .is_some_and(|part| part.letters.fill_an_epoch())
     }
 
     fn position(&self, split: &SplitId) -> Option<&Position> {
-        let now = self.part.as_ref().and_then(|part| part.positions.get(split));
+        let now = self
+            .part
+            .as_ref()
+            .and_then(|part| part.positions.get(split));
         now.or_else(|| self.positions.get(split))
     }
 
@@ -373,7 +446,14 @@ impl Worker {
         self.finish_ending().await?;
         self.positions.extend(part.positions.clone());
         let writers = self.output.writers().into_iter().flatten();
-        let written = writers.map(|(id, writing)| (id.clone(), std::mem::replace(writing, WriterState::Unopened))).collect();
+        let written = writers
+            .map(|(id, writing)| {
+                (
+                    id.clone(),
+                    std::mem::replace(writing, WriterState::Unopened),
+                )
+            })
+            .collect();
         let spare = self.preparer.take_spare();
         self.use_spare(spare);
         self.preparer.begin(self.setup.clone(), part, written);
@@ -401,7 +481,11 @@ impl Worker {
     /// for the next one.
     fn use_spare(&mut self, writers: BTreeMap<SinkId, Writer>) {
         for (id, writer) in writers {
-            match self.output.writers().and_then(|writers| writers.get_mut(&id)) {
+            match self
+                .output
+                .writers()
+                .and_then(|writers| writers.get_mut(&id))
+            {
                 Some(writing @ WriterState::Unopened) => *writing = WriterState::Idle(writer),
                 Some(_) | None => self.preparer.keep(id, writer),
             }

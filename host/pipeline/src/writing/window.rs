@@ -1,10 +1,11 @@
 //! Runs a pipeline's window. docs/design/0016-windows.md has the reasons.
 //!
 //! In an epoch, each reading lane adds up its own records (`adding`). At the barrier, `running`
-//! fixes the time reached (`watermark`). One task then merges the lanes' sums into the state (`merge`).
-//! It writes what changed (`chain`) and the rows of closed windows to `files` in a `store`. Two more
-//! lanes read the rows and the late records like any source (`output`). `load` checks the state at a
-//! start, and `clean` removes old files. `stops` has the errors, and `warnings` the warnings.
+//! fixes the time reached (`watermark`). One task then merges the lanes' sums into the state
+//! (`merge`). It writes what changed (`chain`) and the rows of closed windows to `files` in a
+//! `store`. Two more lanes read the rows and the late records like any source (`output`). `load`
+//! checks the state at a start, and `clean` removes old files. `stops` has the errors, and
+//! `warnings` the warnings.
 
 mod adding;
 mod chain;

@@ -81,29 +81,64 @@ pub enum Unsettled {
 /// The obligations that a start with `wanted` would leave unsettled. Call this before raising the
 /// generation, so that a wrong config changes nothing. `wanted` must already have the targets'
 /// earlier names from [`Manifest::succeed`].
-pub fn unsettled(facts: &PipelineFacts, wanted: &Manifest) -> Result<Vec<Obligation>, ProtocolError> {
+pub fn unsettled(
+    facts: &PipelineFacts,
+    wanted: &Manifest,
+) -> Result<Vec<Obligation>, ProtocolError> {
     let state = PipelineState::from_facts(facts)?;
     let mut found = Vec::new();
     for handle in state.unconfirmed() {
         let (sink, epoch) = (&handle.transaction.sink, handle.transaction.epoch);
         let mut problem = moved(&facts.manifest, wanted, sink);
-        if problem.is_none() && wanted.sink(sink).is_some_and(|now| !now.handle_formats.contains(&handle.format)) {
-            problem = Some(Unsettled::FormatUnknown { format: handle.format.clone() });
+        if problem.is_none()
+            && wanted
+                .sink(sink)
+                .is_some_and(|now| !now.handle_formats.contains(&handle.format))
+        {
+            problem = Some(Unsettled::FormatUnknown {
+                format: handle.format.clone(),
+            });
         }
         if problem.is_none() && facts.manifest.source != wanted.source {
-            problem = Some(Unsettled::SourceMoved { from: facts.manifest.source.clone(), to: wanted.source.clone() });
+            problem = Some(Unsettled::SourceMoved {
+                from: facts.manifest.source.clone(),
+                to: wanted.source.clone(),
+            });
         }
         let Some(problem) = problem else { continue };
-        let owed = Owed::Commit { sink: sink.clone(), label: handle.transaction.label.clone() };
-        let decision = facts.decisions.iter().find(|decision| decision.epoch == epoch);
+        let owed = Owed::Commit {
+            sink: sink.clone(),
+            label: handle.transaction.label.clone(),
+        };
+        let decision = facts
+            .decisions
+            .iter()
+            .find(|decision| decision.epoch == epoch);
         let by = decision.map_or(facts.generation, |decision| decision.generation);
-        found.push(Obligation { owed, problem, by, epoch, at: names(&facts.manifest, sink) });
+        found.push(Obligation {
+            owed,
+            problem,
+            by,
+            epoch,
+            at: names(&facts.manifest, sink),
+        });
     }
     for debt in facts.debts.iter().cloned().chain(facts.under_way()) {
         for SinkManifest { sink, .. } in &debt.manifest.sinks {
-            let Some(problem) = moved(&debt.manifest, wanted, sink) else { continue };
-            let owed = Owed::Sweep { sink: sink.clone(), generation: debt.generation };
-            found.push(Obligation { owed, problem, by: debt.generation, epoch: debt.base, at: names(&debt.manifest, sink) });
+            let Some(problem) = moved(&debt.manifest, wanted, sink) else {
+                continue;
+            };
+            let owed = Owed::Sweep {
+                sink: sink.clone(),
+                generation: debt.generation,
+            };
+            found.push(Obligation {
+                owed,
+                problem,
+                by: debt.generation,
+                epoch: debt.base,
+                at: names(&debt.manifest, sink),
+            });
         }
     }
     Ok(found)
@@ -117,11 +152,22 @@ pub fn still_writes_there(before: &Manifest, now: &Manifest, sink: &SinkId) -> b
 fn moved(before: &Manifest, wanted: &Manifest, sink: &SinkId) -> Option<Unsettled> {
     let then = before.sink(sink);
     let Some(now) = wanted.sink(sink) else {
-        return Some(Unsettled::SinkGone { from: then.map(|then| then.target.clone()).unwrap_or_default() });
+        return Some(Unsettled::SinkGone {
+            from: then.map(|then| then.target.clone()).unwrap_or_default(),
+        });
     };
-    then.filter(|then| !then.writes_where(now)).map(|then| Unsettled::TargetMoved { from: then.target.clone(), to: now.target.clone() })
+    then.filter(|then| !then.writes_where(now))
+        .map(|then| Unsettled::TargetMoved {
+            from: then.target.clone(),
+            to: now.target.clone(),
+        })
 }
 
 fn names(manifest: &Manifest, sink: &SinkId) -> Vec<String> {
-    manifest.sink(sink).into_iter().flat_map(SinkManifest::names).map(str::to_owned).collect()
+    manifest
+        .sink(sink)
+        .into_iter()
+        .flat_map(SinkManifest::names)
+        .map(str::to_owned)
+        .collect()
 }

@@ -12,8 +12,8 @@ use crate::state::PipelineState;
 /// A decision that rewinds a pipeline, and its consequences.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rewind {
-    /// A snapshot of the older epoch's positions and state, without handles. It takes the next epoch number,
-    /// because epoch numbers never go back.
+    /// A snapshot of the older epoch's positions and state, without handles. It takes the next
+    /// epoch number, because epoch numbers never go back.
     pub decision: Decision,
     /// How many records each sink was given since that epoch. It shows them already, and will get
     /// them again.
@@ -59,7 +59,10 @@ pub fn rewindable(history: &PipelineFacts) -> BTreeSet<Epoch> {
 /// and re-read records get new labels.
 pub fn rewind(history: &PipelineFacts, to: Epoch) -> Result<Rewind, CannotRewind> {
     let state = PipelineState::from_facts(history)?;
-    let unconfirmed: Vec<Label> = state.unconfirmed().map(|handle| handle.transaction.label.clone()).collect();
+    let unconfirmed: Vec<Label> = state
+        .unconfirmed()
+        .map(|handle| handle.transaction.label.clone())
+        .collect();
     if !unconfirmed.is_empty() {
         return Err(CannotRewind::Unconfirmed(unconfirmed));
     }
@@ -84,10 +87,18 @@ pub fn rewind(history: &PipelineFacts, to: Epoch) -> Result<Rewind, CannotRewind
         handles: Vec::new(),
         rewound_to: Some(to),
         finished: Vec::new(),
-        state: history.decisions.iter().find(|decision| decision.epoch == to).and_then(|then| Some(then.state.as_ref()?.repeated())),
+        state: history
+            .decisions
+            .iter()
+            .find(|decision| decision.epoch == to)
+            .and_then(|then| Some(then.state.as_ref()?.repeated())),
         once: Vec::new(),
     };
-    Ok(Rewind { decision, doubled, counted })
+    Ok(Rewind {
+        decision,
+        doubled,
+        counted,
+    })
 }
 
 /// The positions after each kept decision that has a snapshot before it, without a gap between
@@ -96,8 +107,17 @@ fn known_positions(history: &PipelineFacts) -> BTreeMap<Epoch, Positions> {
     let mut known = BTreeMap::new();
     let mut standing: Option<(Epoch, Positions)> = None;
     for decision in &history.decisions {
-        let before = standing.take().filter(|(epoch, _)| *epoch == decision.base).map(|(_, positions)| positions);
-        let Some(mut positions) = (if decision.snapshot { Some(Positions::new()) } else { before }) else { continue };
+        let before = standing
+            .take()
+            .filter(|(epoch, _)| *epoch == decision.base)
+            .map(|(_, positions)| positions);
+        let Some(mut positions) = (if decision.snapshot {
+            Some(Positions::new())
+        } else {
+            before
+        }) else {
+            continue;
+        };
         positions.extend(decision.positions.clone());
         known.insert(decision.epoch, positions.clone());
         standing = Some((decision.epoch, positions));
@@ -110,7 +130,11 @@ fn given_since(history: &PipelineFacts, to: Epoch) -> (BTreeMap<SinkId, u64>, bo
     let mut given: BTreeMap<SinkId, u64> = BTreeMap::new();
     let mut counted = true;
     let mut expected = to;
-    for decision in history.decisions.iter().filter(|decision| decision.epoch > to) {
+    for decision in history
+        .decisions
+        .iter()
+        .filter(|decision| decision.epoch > to)
+    {
         counted &= decision.base == expected && decision.rewound_to.is_none();
         expected = decision.epoch;
         for handle in decision.prepared() {
@@ -123,8 +147,14 @@ fn given_since(history: &PipelineFacts, to: Epoch) -> (BTreeMap<SinkId, u64>, bo
 
 /// How many records a handle makes visible.
 fn held(history: &PipelineFacts, handle: &PreparedHandle) -> u64 {
-    if history.manifest.sink(&handle.transaction.sink).is_some_and(|sink| sink.dead_letters) {
+    if history
+        .manifest
+        .sink(&handle.transaction.sink)
+        .is_some_and(|sink| sink.dead_letters)
+    {
         return handle.dead_letters.len() as u64;
     }
-    handle.records_read().saturating_sub(handle.rejected.len() as u64)
+    handle
+        .records_read()
+        .saturating_sub(handle.rejected.len() as u64)
 }

@@ -36,19 +36,35 @@ impl Contents {
             return Ok(());
         }
         let lanes = by_lane(decision)?;
-        lanes.values().try_for_each(|holdings| check_ends(decision, holdings.read))?;
+        lanes
+            .values()
+            .try_for_each(|holdings| check_ends(decision, holdings.read))?;
         let mut sinks = given(lanes.values());
         sinks.extend(&self.sinks);
         for (lane, holdings) in &lanes {
             if let Err((sink, problem)) = holdings.check(&sinks) {
-                return broken("EO-6", format!("epoch {}: sink {sink}, lane {lane}: {problem}", decision.epoch));
+                return broken(
+                    "EO-6",
+                    format!(
+                        "epoch {}: sink {sink}, lane {lane}: {problem}",
+                        decision.epoch
+                    ),
+                );
             }
         }
         for (split, (first, _)) in ranges(lanes.values().flat_map(|holdings| holdings.read))? {
-            let Some(next_record) = self.next_record.get(split) else { continue };
+            let Some(next_record) = self.next_record.get(split) else {
+                continue;
+            };
             for sink in &sinks {
                 if let Some(due) = next_record.get(*sink).filter(|due| **due != first) {
-                    return broken("EO-6", format!("sink {sink} resumes at record {first} of split {split}, but record {due} is due"));
+                    return broken(
+                        "EO-6",
+                        format!(
+                            "sink {sink} resumes at record {first} of split {split}, but record \
+                             {due} is due"
+                        ),
+                    );
                 }
             }
         }
@@ -73,7 +89,10 @@ impl Contents {
             if sinks.is_empty() {
                 // If every record is undecodable, the decision names no sink. Advance each sink
                 // that had reached this slice.
-                next_record.values_mut().filter(|due| **due == slice.follows()).for_each(|due| *due = next);
+                next_record
+                    .values_mut()
+                    .filter(|due| **due == slice.follows())
+                    .for_each(|due| *due = next);
             } else {
                 // Forget sinks that were removed, so that they may come back at a later record.
                 *next_record = sinks.iter().map(|sink| ((*sink).clone(), next)).collect();
@@ -95,25 +114,43 @@ pub(super) fn by_lane(decision: &Decision) -> Result<BTreeMap<Lane, Holdings<'_>
             holdings.read = &handle.slices;
         }
         let before = if of_letters {
-            holdings.letters.replace((&transaction.sink, handle)).map(|(_, before)| before)
+            holdings
+                .letters
+                .replace((&transaction.sink, handle))
+                .map(|(_, before)| before)
         } else {
             holdings.handles.insert(&transaction.sink, handle)
         };
         if let Some(before) = before {
             let (one, other) = (&before.transaction.label, &transaction.label);
-            broken("EO-6", format!("lane {} has records of epoch {} in {one} and in {other}", transaction.lane, decision.epoch))?;
+            broken(
+                "EO-6",
+                format!(
+                    "lane {} has records of epoch {} in {one} and in {other}",
+                    transaction.lane, decision.epoch
+                ),
+            )?;
         }
     }
     Ok(lanes)
 }
 
 /// The sinks that get every record, as far as the decision's handles and refusals show.
-pub(super) fn given<'a: 'b, 'b>(lanes: impl IntoIterator<Item = &'b Holdings<'a>>) -> BTreeSet<&'a SinkId> {
+pub(super) fn given<'a: 'b, 'b>(
+    lanes: impl IntoIterator<Item = &'b Holdings<'a>>,
+) -> BTreeSet<&'a SinkId> {
     let mut sinks = BTreeSet::new();
     for holdings in lanes {
         sinks.extend(holdings.handles.keys());
-        let letters = holdings.letters.into_iter().flat_map(|(_, handle)| &handle.dead_letters);
-        sinks.extend(letters.flat_map(|letter| &letter.refusals).filter_map(|refusal| refusal.sink.as_ref()));
+        let letters = holdings
+            .letters
+            .into_iter()
+            .flat_map(|(_, handle)| &handle.dead_letters);
+        sinks.extend(
+            letters
+                .flat_map(|letter| &letter.refusals)
+                .filter_map(|refusal| refusal.sink.as_ref()),
+        );
     }
     sinks
 }
@@ -123,20 +160,36 @@ pub(super) fn check_ends(decision: &Decision, read: &[Slice]) -> Result<(), Viol
     let ends: BTreeMap<_, _> = read.iter().map(|slice| (&slice.split, &slice.to)).collect();
     for (split, to) in ends {
         if decision.positions.get(split) != Some(to) {
-            return broken("EO-3", format!("epoch {} has records of split {split} without their position", decision.epoch));
+            return broken(
+                "EO-3",
+                format!(
+                    "epoch {} has records of split {split} without their position",
+                    decision.epoch
+                ),
+            );
         }
     }
     Ok(())
 }
 
 /// The record range of each split. Fails on a repeat or an undeclared gap (EO-6).
-pub(super) fn ranges<'a>(read: impl IntoIterator<Item = &'a Slice>) -> Result<BTreeMap<&'a SplitId, Range>, Violation> {
+pub(super) fn ranges<'a>(
+    read: impl IntoIterator<Item = &'a Slice>,
+) -> Result<BTreeMap<&'a SplitId, Range>, Violation> {
     let mut ranges: BTreeMap<_, Range> = BTreeMap::new();
     for slice in read {
         let split = &slice.split;
-        let range = ranges.entry(split).or_insert((slice.follows(), slice.follows()));
+        let range = ranges
+            .entry(split)
+            .or_insert((slice.follows(), slice.follows()));
         if slice.follows() != range.1 {
-            broken("EO-6", format!("records of split {split} are skipped or repeated at {}", range.1))?;
+            broken(
+                "EO-6",
+                format!(
+                    "records of split {split} are skipped or repeated at {}",
+                    range.1
+                ),
+            )?;
         }
         range.1 = slice.end();
     }

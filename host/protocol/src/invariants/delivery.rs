@@ -34,21 +34,40 @@ pub(super) struct Once {
 
 impl Monitor {
     pub(super) fn delivery_of(&self, generation: Generation) -> Delivery {
-        self.deliveries.get(&generation).copied().unwrap_or(Delivery::ExactlyOnce)
+        self.deliveries
+            .get(&generation)
+            .copied()
+            .unwrap_or(Delivery::ExactlyOnce)
     }
 
     /// Loads the at-most-once transactions from the facts. The outcome is unknown for unconfirmed
     /// ones in the newest epoch of a generation that owes a sweep.
     pub(super) fn read_once(&mut self, facts: &PipelineFacts) {
-        self.deliveries = facts.debts.iter().map(|debt| (debt.generation, debt.manifest.delivery)).collect();
-        self.deliveries.insert(facts.generation, facts.manifest.delivery);
+        self.deliveries = facts
+            .debts
+            .iter()
+            .map(|debt| (debt.generation, debt.manifest.delivery))
+            .collect();
+        self.deliveries
+            .insert(facts.generation, facts.manifest.delivery);
         let perhaps_lost = facts.debts.iter().flat_map(|debt| facts.perhaps_lost(debt));
         let open: BTreeSet<_> = perhaps_lost.map(|once| &once.transaction.label).collect();
         for decision in &facts.decisions {
             for once in &decision.once {
                 let label = &once.transaction.label;
-                let stage = if open.contains(label) { OnceStage::Called } else { OnceStage::Over };
-                self.once.insert(label.clone(), Once { epoch: decision.epoch, generation: decision.generation, stage });
+                let stage = if open.contains(label) {
+                    OnceStage::Called
+                } else {
+                    OnceStage::Over
+                };
+                self.once.insert(
+                    label.clone(),
+                    Once {
+                        epoch: decision.epoch,
+                        generation: decision.generation,
+                        stage,
+                    },
+                );
             }
         }
     }
@@ -65,10 +84,16 @@ impl Monitor {
                     once.stage = OnceStage::Called;
                     Ok(())
                 }
-                OnceStage::Called | OnceStage::Over => broken("EO-1", format!("a second commit of {label}, which is to be committed once")),
+                OnceStage::Called | OnceStage::Over => broken(
+                    "EO-1",
+                    format!("a second commit of {label}, which is to be committed once"),
+                ),
             };
         }
-        let delivery = self.undecided.get(label).map(|begun| self.delivery_of(begun.generation));
+        let delivery = self
+            .undecided
+            .get(label)
+            .map(|begun| self.delivery_of(begun.generation));
         let running = self.generation;
         match self.undecided.get_mut(label) {
             Some(begun) if delivery == Some(Delivery::AtLeastOnce) => {
@@ -80,7 +105,10 @@ impl Monitor {
                 begun.committing = true;
                 Ok(())
             }
-            Some(_) | None => broken("EO-1", format!("commit of {label}, which no durable decision names")),
+            Some(_) | None => broken(
+                "EO-1",
+                format!("commit of {label}, which no durable decision names"),
+            ),
         }
     }
 
@@ -91,21 +119,34 @@ impl Monitor {
                 self.forget_settled();
                 return Ok(());
             }
-            Some(Stage::Replaced) => return broken("EO-1", format!("confirmation of {label}, which was lost and is replaced")),
+            Some(Stage::Replaced) => {
+                return broken(
+                    "EO-1",
+                    format!("confirmation of {label}, which was lost and is replaced"),
+                );
+            }
             None => {}
         }
-        if let Some(once) = self.once.get_mut(label).filter(|once| once.stage != OnceStage::Due) {
+        if let Some(once) = self
+            .once
+            .get_mut(label)
+            .filter(|once| once.stage != OnceStage::Due)
+        {
             once.stage = OnceStage::Over;
             return Ok(());
         }
         let generation = self.undecided.get(label).map(|begun| begun.generation);
-        let undecided = generation.is_some_and(|generation| self.delivery_of(generation) == Delivery::AtLeastOnce);
+        let undecided = generation
+            .is_some_and(|generation| self.delivery_of(generation) == Delivery::AtLeastOnce);
         match self.undecided.get_mut(label).filter(|_| undecided) {
             Some(begun) => {
                 begun.visible = true;
                 Ok(())
             }
-            None => broken("EO-1", format!("confirmation of {label}, which no durable decision names")),
+            None => broken(
+                "EO-1",
+                format!("confirmation of {label}, which no durable decision names"),
+            ),
         }
     }
 
@@ -115,26 +156,53 @@ impl Monitor {
         match self.delivery_of(decision.generation) {
             Delivery::ExactlyOnce | Delivery::AtLeastOnce if decision.once.is_empty() => {}
             Delivery::ExactlyOnce | Delivery::AtLeastOnce => {
-                broken("EO-1", format!("epoch {epoch} is to be committed once, but its generation's delivery is not at-most-once"))?;
+                broken(
+                    "EO-1",
+                    format!(
+                        "epoch {epoch} is to be committed once, but its generation's delivery is \
+                         not at-most-once"
+                    ),
+                )?;
             }
             Delivery::AtMostOnce if decision.handles.is_empty() => {}
-            Delivery::AtMostOnce => broken("EO-1", format!("epoch {epoch} keeps handles, so their transactions could be committed twice"))?,
+            Delivery::AtMostOnce => broken(
+                "EO-1",
+                format!(
+                    "epoch {epoch} keeps handles, so their transactions could be committed twice"
+                ),
+            )?,
         }
-        let mut open = self.once.iter().filter(|(_, once)| once.generation == decision.generation && once.epoch < epoch);
+        let mut open = self
+            .once
+            .iter()
+            .filter(|(_, once)| once.generation == decision.generation && once.epoch < epoch);
         match open.find(|(_, once)| once.stage != OnceStage::Over) {
             Some((label, once)) => {
                 let before = once.epoch;
-                broken("EO-7", format!("{label} is open, but a sweep after epoch {epoch} would not look back as far as epoch {before}"))
+                broken(
+                    "EO-7",
+                    format!(
+                        "{label} is open, but a sweep after epoch {epoch} would not look back as \
+                         far as epoch {before}"
+                    ),
+                )
             }
             None => Ok(()),
         }
     }
 
     /// Under at-least-once a decision may name only visible transactions.
-    pub(super) fn check_is_visible(&self, label: &Label, generation: Generation) -> Result<(), Violation> {
+    pub(super) fn check_is_visible(
+        &self,
+        label: &Label,
+        generation: Generation,
+    ) -> Result<(), Violation> {
         let visible = self.undecided.get(label).is_some_and(|begun| begun.visible);
         if self.delivery_of(generation) == Delivery::AtLeastOnce && !visible {
-            return broken("EO-1", format!("{label} is to be decided, but is not known to be visible"));
+            return broken(
+                "EO-1",
+                format!("{label} is to be decided, but is not known to be visible"),
+            );
         }
         Ok(())
     }
@@ -146,17 +214,33 @@ impl Monitor {
             self.undecided.remove(label);
             self.uncertain.remove(label);
             let stage = OnceStage::Due;
-            self.once.insert(label.clone(), Once { epoch: decision.epoch, generation: decision.generation, stage });
+            self.once.insert(
+                label.clone(),
+                Once {
+                    epoch: decision.epoch,
+                    generation: decision.generation,
+                    stage,
+                },
+            );
         }
     }
 
     /// Under at-most-once the running generation may abort a decided transaction only after its
     /// commit failed.
     pub(super) fn check_once_may_be_aborted(&self, label: &Label) -> Result<(), Violation> {
-        let running = self.once.get(label).filter(|once| once.generation == self.generation);
+        let running = self
+            .once
+            .get(label)
+            .filter(|once| once.generation == self.generation);
         match running.map(|once| once.stage) {
-            Some(OnceStage::Due) => broken("EO-2", format!("abort of {label}, whose commit is still to be called")),
-            Some(OnceStage::Over) => broken("EO-2", format!("abort of {label}, whose commit was answered")),
+            Some(OnceStage::Due) => broken(
+                "EO-2",
+                format!("abort of {label}, whose commit is still to be called"),
+            ),
+            Some(OnceStage::Over) => broken(
+                "EO-2",
+                format!("abort of {label}, whose commit was answered"),
+            ),
             Some(OnceStage::Called) | None => Ok(()),
         }
     }
@@ -170,12 +254,19 @@ impl Monitor {
 
     /// Finds an at-most-once transaction that is neither committed nor aborted, in a generation
     /// that `of` accepts.
-    pub(super) fn open_once(&self, of: impl Fn(Generation) -> bool) -> Option<(&Label, Generation)> {
-        let mut open = self.once.iter().filter(|(_, once)| once.stage != OnceStage::Over && of(once.generation));
+    pub(super) fn open_once(
+        &self,
+        of: impl Fn(Generation) -> bool,
+    ) -> Option<(&Label, Generation)> {
+        let mut open = self
+            .once
+            .iter()
+            .filter(|(_, once)| once.stage != OnceStage::Over && of(once.generation));
         open.next().map(|(label, once)| (label, once.generation))
     }
 
     pub(super) fn forget_once(&mut self, remembered: impl Fn(Epoch) -> bool) {
-        self.once.retain(|_, once| once.stage != OnceStage::Over || remembered(once.epoch));
+        self.once
+            .retain(|_, once| once.stage != OnceStage::Over || remembered(once.epoch));
     }
 }

@@ -24,7 +24,10 @@ impl Account {
         match &decision.state {
             _ if decision.rewound_to.is_some() => Ok(()),
             None if self.state.as_ref().is_none_or(|base| base.held == 0) => Ok(()),
-            None => broken("EO-3", format!("epoch {epoch} names no state, but windows are open")),
+            None => broken(
+                "EO-3",
+                format!("epoch {epoch} names no state, but windows are open"),
+            ),
             Some(state) => match &state.change {
                 Some(change) => {
                     self.check_read(decision, change)?;
@@ -32,7 +35,10 @@ impl Account {
                     check_output(decision, change)
                 }
                 None if decision.handles.is_empty() && self.state == decision.state => Ok(()),
-                None => broken("EO-10", format!("epoch {epoch} has records or another state, but no account of them")),
+                None => broken(
+                    "EO-10",
+                    format!("epoch {epoch} has records or another state, but no account of them"),
+                ),
             },
         }
     }
@@ -42,7 +48,12 @@ impl Account {
         if decision.rewound_to.is_some() || decision.state.is_none() {
             self.next_record.clear();
         }
-        for slice in decision.state.iter().flat_map(|state| &state.change).flat_map(|change| &change.read) {
+        for slice in decision
+            .state
+            .iter()
+            .flat_map(|state| &state.change)
+            .flat_map(|change| &change.read)
+        {
             self.next_record.insert(slice.split.clone(), slice.end());
         }
         self.state = decision.state.as_deref().map(WindowState::repeated);
@@ -50,39 +61,84 @@ impl Account {
 
     /// Whether the newest decision names a file.
     pub(super) fn names(&self, file: &str) -> bool {
-        self.state.iter().flat_map(|state| &state.files).any(|named| named.name == file)
+        self.state
+            .iter()
+            .flat_map(|state| &state.files)
+            .any(|named| named.name == file)
     }
 
     fn check_read(&self, decision: &Decision, change: &StateChange) -> Result<(), Violation> {
         check_ends(decision, &change.read)?;
         for (split, (first, _)) in ranges(&change.read)? {
             if let Some(due) = self.next_record.get(split).filter(|due| **due != first) {
-                return broken("EO-10", format!("the window resumes at record {first} of split {split}, but record {due} is due"));
+                return broken(
+                    "EO-10",
+                    format!(
+                        "the window resumes at record {first} of split {split}, but record {due} \
+                         is due"
+                    ),
+                );
             }
         }
         Ok(())
     }
 
-    fn check_sum(&self, decision: &Decision, state: &WindowState, change: &StateChange) -> Result<(), Violation> {
+    fn check_sum(
+        &self,
+        decision: &Decision,
+        state: &WindowState,
+        change: &StateChange,
+    ) -> Result<(), Violation> {
         let (epoch, base) = (decision.epoch, self.state.clone().unwrap_or_default());
         if change.base != base.files {
-            return broken("EO-10", format!("epoch {epoch} builds on a state that epoch {} does not name", decision.base));
+            return broken(
+                "EO-10",
+                format!(
+                    "epoch {epoch} builds on a state that epoch {} does not name",
+                    decision.base
+                ),
+            );
         }
         // The new file is the last. It stands for the files of the base that it replaces.
         let kept = state.files.split_last().map_or(&[][..], |(_, kept)| kept);
         if !(base.files.starts_with(kept) && (kept.is_empty() || !change.abandoned)) {
-            return broken("EO-10", format!("epoch {epoch} adds its change to files that are not the start of the chain before it"));
+            return broken(
+                "EO-10",
+                format!(
+                    "epoch {epoch} adds its change to files that are not the start of the chain \
+                     before it"
+                ),
+            );
         }
         if state.closed_ms < base.closed_ms {
-            return broken("EO-10", format!("epoch {epoch} opens windows again that were closed"));
+            return broken(
+                "EO-10",
+                format!("epoch {epoch} opens windows again that were closed"),
+            );
         }
-        let of_readers = decision.handles.iter().filter(|handle| handle.transaction.lane.0 >= OUTPUT_LANES);
+        let of_readers = decision
+            .handles
+            .iter()
+            .filter(|handle| handle.transaction.lane.0 >= OUTPUT_LANES);
         let letters = of_readers.flat_map(|handle| &handle.dead_letters).count() as u64;
-        let (before, read) = (if change.abandoned { 0 } else { base.held }, count(&change.read));
+        let (before, read) = (
+            if change.abandoned { 0 } else { base.held },
+            count(&change.read),
+        );
         let (held, closed, late) = (state.held, change.closed, change.late);
-        if before.saturating_add(read) != [held, closed, late, letters].into_iter().fold(0, u64::saturating_add) {
-            let found = format!("{held} are in open windows, {closed} in rows, {late} late and {letters} dead letters");
-            return broken("EO-10", format!("epoch {epoch} read {read} records on top of {before}, but {found}"));
+        if before.saturating_add(read)
+            != [held, closed, late, letters]
+                .into_iter()
+                .fold(0, u64::saturating_add)
+        {
+            let found = format!(
+                "{held} are in open windows, {closed} in rows, {late} late and {letters} dead \
+                 letters"
+            );
+            return broken(
+                "EO-10",
+                format!("epoch {epoch} read {read} records on top of {before}, but {found}"),
+            );
         }
         Ok(())
     }
@@ -93,15 +149,26 @@ fn check_output(decision: &Decision, change: &StateChange) -> Result<(), Violati
     let (epoch, lanes) = (decision.epoch, by_lane(decision)?);
     for (lane, holdings) in &lanes {
         if let Err((sink, problem)) = holdings.check(&given([holdings])) {
-            return broken("EO-6", format!("epoch {epoch}: sink {sink}, lane {lane}: {problem}"));
+            return broken(
+                "EO-6",
+                format!("epoch {epoch}: sink {sink}, lane {lane}: {problem}"),
+            );
         }
     }
-    for (lane, what, due) in
-        [(ROWS_LANE, "rows", change.rows), (LATE_LANE, "late records", if change.keeps_late { change.late } else { 0 })]
-    {
+    for (lane, what, due) in [
+        (ROWS_LANE, "rows", change.rows),
+        (
+            LATE_LANE,
+            "late records",
+            if change.keeps_late { change.late } else { 0 },
+        ),
+    ] {
         let found = lanes.get(&lane).map_or(0, |holdings| count(holdings.read));
         if found != due {
-            return broken("EO-6", format!("epoch {epoch} has {due} {what}, but its handles hold {found}"));
+            return broken(
+                "EO-6",
+                format!("epoch {epoch} has {due} {what}, but its handles hold {found}"),
+            );
         }
     }
     Ok(())

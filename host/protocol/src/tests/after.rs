@@ -1,18 +1,34 @@
 //! The next step after each answer, as a table.
 
 use super::*;
-use crate::decide::{AbortAnswer, AfterAbort, AfterCommit, UNKNOWN_ANSWERS_ALLOWED, after_abort, after_commit};
+use crate::decide::{
+    AbortAnswer, AfterAbort, AfterCommit, UNKNOWN_ANSWERS_ALLOWED, after_abort, after_commit,
+};
 
 #[test]
 fn what_follows_from_a_verdict() {
     let transaction = transaction("a", 1, 3, 1);
-    let confirm = |verdict| AfterCommit::Confirm(Confirmation { epoch: Epoch(3), label: transaction.label.clone(), verdict });
+    let confirm = |verdict| {
+        AfterCommit::Confirm(Confirmation {
+            epoch: Epoch(3),
+            label: transaction.label.clone(),
+            verdict,
+        })
+    };
     let last = UNKNOWN_ANSWERS_ALLOWED;
     for (verdict, unknown_before, expected) in [
         (Verdict::Committed, 0, confirm(Verdict::Committed)),
         (Verdict::Committed, last + 9, confirm(Verdict::Committed)),
-        (Verdict::AlreadyCommitted, 0, confirm(Verdict::AlreadyCommitted)),
-        (Verdict::AlreadyCommitted, last, confirm(Verdict::AlreadyCommitted)),
+        (
+            Verdict::AlreadyCommitted,
+            0,
+            confirm(Verdict::AlreadyCommitted),
+        ),
+        (
+            Verdict::AlreadyCommitted,
+            last,
+            confirm(Verdict::AlreadyCommitted),
+        ),
         (Verdict::Lost, 0, AfterCommit::Repair),
         (Verdict::Lost, last + 1, AfterCommit::Repair),
         (Verdict::Unknown, 0, AfterCommit::AskAgain),
@@ -20,7 +36,11 @@ fn what_follows_from_a_verdict() {
         (Verdict::Unknown, last, AfterCommit::AskOperator),
         (Verdict::Unknown, u32::MAX, AfterCommit::AskOperator),
     ] {
-        assert_eq!(after_commit(&transaction, verdict, unknown_before), expected, "{verdict:?} after {unknown_before}");
+        assert_eq!(
+            after_commit(&transaction, verdict, unknown_before),
+            expected,
+            "{verdict:?} after {unknown_before}"
+        );
     }
 }
 

@@ -83,8 +83,19 @@ type Step = Result<(), Violation>;
 
 impl World {
     fn new(mistake: Option<Mistake>) -> Self {
-        let ledger = PipelineFacts { generation: Generation(0), undecided_may_exist: false, ..no_facts(&SINKS) };
-        Self { monitor: Monitor::default(), ledger, attempts: BTreeMap::new(), hosts: [None, None], mistake, decided: 0 }
+        let ledger = PipelineFacts {
+            generation: Generation(0),
+            undecided_may_exist: false,
+            ..no_facts(&SINKS)
+        };
+        Self {
+            monitor: Monitor::default(),
+            ledger,
+            attempts: BTreeMap::new(),
+            hosts: [None, None],
+            mistake,
+            decided: 0,
+        }
     }
 
     fn makes(&self, mistake: Mistake) -> bool {
@@ -100,7 +111,9 @@ impl World {
             }
             _ => {}
         }
-        let Some(mut host) = self.hosts[at].take() else { return Ok(()) };
+        let Some(mut host) = self.hosts[at].take() else {
+            return Ok(());
+        };
         let lives = match act {
             Act::Begin(which) => self.begin(&mut host, &sink(SINKS[which])),
             Act::Retry(which) => self.retry(&mut host, &sink(SINKS[which])),
@@ -136,11 +149,25 @@ impl World {
                 .chain(self.ledger.decisions.iter().flat_map(|one| &one.handles))
                 .collect();
             let is_named = |tried: &AttemptRecord| {
-                let label = labels().transaction(&tried.sink, old, tried.epoch, tried.lane, tried.attempt).unwrap().label;
+                let label = labels()
+                    .transaction(&tried.sink, old, tried.epoch, tried.lane, tried.attempt)
+                    .unwrap()
+                    .label;
                 named.iter().any(|handle| handle.transaction.label == label)
             };
-            let attempts = self.attempts.remove(&old).unwrap_or_default().into_iter().filter(|tried| !is_named(tried)).collect();
-            let debt = SweepDebt { generation: old, base: self.ledger.head.epoch, manifest: self.ledger.manifest.clone(), attempts };
+            let attempts = self
+                .attempts
+                .remove(&old)
+                .unwrap_or_default()
+                .into_iter()
+                .filter(|tried| !is_named(tried))
+                .collect();
+            let debt = SweepDebt {
+                generation: old,
+                base: self.ledger.head.epoch,
+                manifest: self.ledger.manifest.clone(),
+                attempts,
+            };
             if !self.makes(Mistake::SkipsTheDebt) {
                 self.ledger.debts.push(debt);
                 self.monitor.observe(&Event::DebtOwed(old))?;
@@ -151,7 +178,14 @@ impl World {
         self.monitor.observe(&Event::GenerationRaised(old.next()))?;
         let (state, _) = durable(self.ledger.clone()).recover().unwrap();
         let (generation, debts) = (self.ledger.generation, self.ledger.debts.clone());
-        self.hosts[at] = Some(Host { generation, state, open: BTreeMap::new(), tries: BTreeMap::new(), unknown: None, debts });
+        self.hosts[at] = Some(Host {
+            generation,
+            state,
+            open: BTreeMap::new(),
+            tries: BTreeMap::new(),
+            unknown: None,
+            debts,
+        });
         Ok(())
     }
 
@@ -165,8 +199,14 @@ impl World {
             *tries = 1;
         }
         let attempt = Attempt(*tries);
-        let transaction = labels().transaction(sink, host.generation, epoch, Lane(0), attempt).unwrap();
-        self.monitor.observe(&Event::Begin { transaction: &transaction, generation: host.generation, attempt })?;
+        let transaction = labels()
+            .transaction(sink, host.generation, epoch, Lane(0), attempt)
+            .unwrap();
+        self.monitor.observe(&Event::Begin {
+            transaction: &transaction,
+            generation: host.generation,
+            attempt,
+        })?;
         host.open.insert(sink.clone(), transaction);
         Ok(true)
     }
@@ -175,10 +215,15 @@ impl World {
         if host.unknown.is_some() || !self.is_current(host) {
             return Ok(true);
         }
-        let Some(failed) = host.open.remove(sink) else { return Ok(true) };
+        let Some(failed) = host.open.remove(sink) else {
+            return Ok(true);
+        };
         self.abort(&failed)?;
         if !self.makes(Mistake::RetriesUnderTheSameLabel) {
-            let next = host.tries.get(&(sink.clone(), failed.epoch)).map_or(1, |tries| tries + 1);
+            let next = host
+                .tries
+                .get(&(sink.clone(), failed.epoch))
+                .map_or(1, |tries| tries + 1);
             self.record(host, sink, failed.epoch, next)?;
         }
         self.begin(host, sink)
@@ -190,9 +235,19 @@ impl World {
         if self.makes(Mistake::DoesNotRecordTries) {
             return Ok(());
         }
-        let tried = AttemptRecord { sink: sink.clone(), lane: Lane(0), epoch, attempt: Attempt(attempt) };
-        let transaction = labels().transaction(sink, host.generation, epoch, Lane(0), tried.attempt).unwrap();
-        self.attempts.entry(host.generation).or_default().push(tried);
+        let tried = AttemptRecord {
+            sink: sink.clone(),
+            lane: Lane(0),
+            epoch,
+            attempt: Attempt(attempt),
+        };
+        let transaction = labels()
+            .transaction(sink, host.generation, epoch, Lane(0), tried.attempt)
+            .unwrap();
+        self.attempts
+            .entry(host.generation)
+            .or_default()
+            .push(tried);
         self.monitor.observe(&Event::AttemptRecorded(&transaction))
     }
 
@@ -203,17 +258,38 @@ impl World {
 
     fn draft(&self, host: &Host) -> Decision {
         let epoch = host.state.head().epoch.next();
-        let first =
-            host.state.positions().get(&split("s")).map_or(0, |at| String::from_utf8(at.0.to_vec()).unwrap().parse::<u64>().unwrap());
-        let first = if self.makes(Mistake::RewindsTooFar) { first.saturating_sub(1) } else { first };
+        let first = host.state.positions().get(&split("s")).map_or(0, |at| {
+            String::from_utf8(at.0.to_vec())
+                .unwrap()
+                .parse::<u64>()
+                .unwrap()
+        });
+        let first = if self.makes(Mistake::RewindsTooFar) {
+            first.saturating_sub(1)
+        } else {
+            first
+        };
         let read = vec![slice(first, first + 10)];
-        let hold = |(sink, transaction): (&SinkId, &Transaction)| (sink.clone(), prepared(transaction.clone(), read.clone()));
-        let part =
-            LaneEpoch { positions: [(split("s"), position(first + 10))].into(), prepared: host.open.iter().map(hold).collect(), read };
+        let hold = |(sink, transaction): (&SinkId, &Transaction)| {
+            (sink.clone(), prepared(transaction.clone(), read.clone()))
+        };
+        let part = LaneEpoch {
+            positions: [(split("s"), position(first + 10))].into(),
+            prepared: host.open.iter().map(hold).collect(),
+            read,
+        };
         let lanes = [(Lane(0), part)].into();
         let (pipeline, manifest) = (&self.ledger.pipeline, &self.ledger.manifest);
-        let mut decision =
-            EpochDraft { pipeline, generation: host.generation, manifest, state: &host.state, lanes }.seal().unwrap().unwrap();
+        let mut decision = EpochDraft {
+            pipeline,
+            generation: host.generation,
+            manifest,
+            state: &host.state,
+            lanes,
+        }
+        .seal()
+        .unwrap()
+        .unwrap();
         assert_eq!(decision.epoch, epoch);
         if self.makes(Mistake::ForgetsASink) && decision.epoch > Epoch(1) {
             decision.handles.pop();
@@ -232,14 +308,19 @@ impl World {
         };
         self.monitor.observe(&Event::DecisionSent(&decision))?;
         if self.makes(Mistake::CommitsBeforeTheDecisionIsMade) {
-            self.monitor.observe(&Event::Commit(&decision.handles[0].transaction.label))?;
+            self.monitor
+                .observe(&Event::Commit(&decision.handles[0].transaction.label))?;
         }
         if answer == Answer::LostBefore {
             host.unknown = Some(decision);
             return self.unknown(host);
         }
         let made_before = self.ledger.decisions.contains(&decision);
-        let extends = self.ledger.head == Head { epoch: decision.base, hash: decision.base_hash };
+        let extends = self.ledger.head
+            == Head {
+                epoch: decision.base,
+                hash: decision.base_hash,
+            };
         let fenced = !self.is_current(host) && !self.makes(Mistake::DecidesUnderAnOldGeneration);
         if !made_before && (fenced || !extends) {
             self.monitor.observe(&Event::DecisionRefused(&decision))?;
@@ -273,19 +354,39 @@ impl World {
     /// Commits a sink's oldest epoch. A host that was replaced commits too, and can confirm
     /// nothing.
     fn commit(&mut self, host: &mut Host, sink: &SinkId) -> Result<bool, Violation> {
-        let Some(mut epoch) = host.state.epochs_to_commit().remove(sink) else { return Ok(true) };
-        let of_sink: Vec<_> = host.state.unconfirmed().filter(|handle| handle.transaction.sink == *sink).cloned().collect();
+        let Some(mut epoch) = host.state.epochs_to_commit().remove(sink) else {
+            return Ok(true);
+        };
+        let of_sink: Vec<_> = host
+            .state
+            .unconfirmed()
+            .filter(|handle| handle.transaction.sink == *sink)
+            .cloned()
+            .collect();
         if self.makes(Mistake::CommitsTheNewestFirst) {
-            epoch = of_sink.iter().map(|handle| handle.transaction.epoch).max().unwrap_or(epoch);
+            epoch = of_sink
+                .iter()
+                .map(|handle| handle.transaction.epoch)
+                .max()
+                .unwrap_or(epoch);
         }
-        let due: Vec<_> = of_sink.into_iter().filter(|handle| handle.transaction.epoch == epoch).collect();
+        let due: Vec<_> = of_sink
+            .into_iter()
+            .filter(|handle| handle.transaction.epoch == epoch)
+            .collect();
         for handle in due {
-            self.monitor.observe(&Event::Commit(&handle.transaction.label))?;
-            let AfterCommit::Confirm(confirmation) = after_commit(&handle.transaction, Verdict::Committed, 0) else { unreachable!() };
+            self.monitor
+                .observe(&Event::Commit(&handle.transaction.label))?;
+            let AfterCommit::Confirm(confirmation) =
+                after_commit(&handle.transaction, Verdict::Committed, 0)
+            else {
+                unreachable!()
+            };
             if !self.is_current(host) {
                 return Ok(false);
             }
-            self.monitor.observe(&Event::Confirmed(&confirmation.label))?;
+            self.monitor
+                .observe(&Event::Confirmed(&confirmation.label))?;
             host.state.apply_confirmation(&confirmation).unwrap();
             self.ledger.confirmations.push(confirmation);
         }
@@ -293,21 +394,43 @@ impl World {
     }
 
     fn repair(&mut self, host: &mut Host) -> Result<bool, Violation> {
-        let Some(lost) = host.state.unconfirmed().next().cloned() else { return Ok(true) };
+        let Some(lost) = host.state.unconfirmed().next().cloned() else {
+            return Ok(true);
+        };
         if !self.is_current(host) {
             return Ok(true);
         }
         let Transaction { sink, epoch, .. } = &lost.transaction;
-        let next = host.tries.get(&(sink.clone(), *epoch)).map_or(2, |tries| tries + 1);
+        let next = host
+            .tries
+            .get(&(sink.clone(), *epoch))
+            .map_or(2, |tries| tries + 1);
         self.record(host, sink, *epoch, next)?;
-        let transaction = labels().transaction(sink, host.generation, *epoch, Lane(0), Attempt(next)).unwrap();
-        self.monitor.observe(&Event::Begin { transaction: &transaction, generation: host.generation, attempt: Attempt(next) })?;
+        let transaction = labels()
+            .transaction(sink, host.generation, *epoch, Lane(0), Attempt(next))
+            .unwrap();
+        self.monitor.observe(&Event::Begin {
+            transaction: &transaction,
+            generation: host.generation,
+            attempt: Attempt(next),
+        })?;
         for decided in &lost.slices {
-            let found = if self.makes(Mistake::ReplaysOtherRecords) { slice(decided.first, decided.first + 9) } else { decided.clone() };
-            self.monitor.observe(&Event::Replay { decided, found: &found })?;
+            let found = if self.makes(Mistake::ReplaysOtherRecords) {
+                slice(decided.first, decided.first + 9)
+            } else {
+                decided.clone()
+            };
+            self.monitor.observe(&Event::Replay {
+                decided,
+                found: &found,
+            })?;
         }
-        let replacement = Replacement::new(lost.transaction.label, prepared(transaction, lost.slices));
-        self.monitor.observe(&Event::Replaced { lost: &replacement.lost, replacement: &replacement.handle.transaction.label })?;
+        let replacement =
+            Replacement::new(lost.transaction.label, prepared(transaction, lost.slices));
+        self.monitor.observe(&Event::Replaced {
+            lost: &replacement.lost,
+            replacement: &replacement.handle.transaction.label,
+        })?;
         let replacement = durable(replacement);
         host.state.apply_replacement(&replacement).unwrap();
         self.ledger.replacements.push(replacement.into_inner());
@@ -316,13 +439,23 @@ impl World {
 
     fn sweep(&mut self, host: &mut Host) -> Result<bool, Violation> {
         for debt in std::mem::take(&mut host.debts) {
-            let then = durable(PipelineFacts { debts: vec![debt.clone()], generation: host.generation, ..self.ledger.clone() });
+            let then = durable(PipelineFacts {
+                debts: vec![debt.clone()],
+                generation: host.generation,
+                ..self.ledger.clone()
+            });
             for permit in then.sweep(&debt).unwrap() {
                 self.abort(permit.transaction())?;
             }
-            let lives = self.hosts.iter().flatten().any(|other| other.generation == debt.generation);
+            let lives = self
+                .hosts
+                .iter()
+                .flatten()
+                .any(|other| other.generation == debt.generation);
             if self.is_current(host) && (!lives || self.makes(Mistake::PaysWhileTheOldHostLives)) {
-                self.ledger.debts.retain(|owed| owed.generation != debt.generation);
+                self.ledger
+                    .debts
+                    .retain(|owed| owed.generation != debt.generation);
                 self.monitor.observe(&Event::DebtPaid(debt.generation))?;
             } else {
                 host.debts.push(debt);
@@ -355,7 +488,10 @@ impl World {
         self.hosts = [None, None];
         self.start(0)?;
         self.act(0, Act::Sweep)?;
-        while self.hosts[0].as_ref().is_some_and(|host| host.state.oldest_unconfirmed().is_some()) {
+        while self.hosts[0]
+            .as_ref()
+            .is_some_and(|host| host.state.oldest_unconfirmed().is_some())
+        {
             for which in 0..SINKS.len() {
                 self.act(0, Act::Commit(which))?;
             }
@@ -363,9 +499,15 @@ impl World {
         self.act(0, Act::StepDown)?;
         self.monitor.finish()?;
         let state = PipelineState::from_facts(&self.ledger).unwrap();
-        assert_eq!((state.unconfirmed().count(), self.ledger.debts.len()), (0, 0));
+        assert_eq!(
+            (state.unconfirmed().count(), self.ledger.debts.len()),
+            (0, 0)
+        );
         let to = self.ledger.head.epoch.0 * 10;
-        assert!(to == 0 || state.positions() == &[(split("s"), position(to))].into(), "every epoch has ten records");
+        assert!(
+            to == 0 || state.positions() == &[(split("s"), position(to))].into(),
+            "every epoch has ten records"
+        );
         Ok(())
     }
 }
@@ -427,13 +569,21 @@ fn every_mistake_is_found_as_the_invariant_that_it_breaks() {
         (Mistake::CommitsTheNewestFirst, &["EO-9"]),
     ];
     let mut runner = TestRunner::deterministic();
-    let histories: Vec<_> = (0..600).map(|_| acts().new_tree(&mut runner).unwrap().current()).collect();
+    let histories: Vec<_> = (0..600)
+        .map(|_| acts().new_tree(&mut runner).unwrap().current())
+        .collect();
     let decided: u32 = histories.iter().map(|acts| play(acts, None).unwrap()).sum();
     assert!(decided > 1000, "{decided} decisions in all histories");
     for (mistake, invariants) in table {
-        let found: Vec<_> =
-            histories.iter().filter_map(|acts| play(acts, Some(*mistake)).err()).map(|violation| violation.invariant).collect();
+        let found: Vec<_> = histories
+            .iter()
+            .filter_map(|acts| play(acts, Some(*mistake)).err())
+            .map(|violation| violation.invariant)
+            .collect();
         assert!(found.contains(&invariants[0]), "{mistake:?} is not found");
-        assert!(found.iter().all(|found| invariants.contains(found)), "{mistake:?}: {found:?}");
+        assert!(
+            found.iter().all(|found| invariants.contains(found)),
+            "{mistake:?}: {found:?}"
+        );
     }
 }

@@ -11,19 +11,46 @@ type Key = (String, String, u64, u64, u32, u32, [u8; 8]);
 
 fn key() -> impl Strategy<Value = Key> {
     // Few, similar names and small numbers make collisions likely to show.
-    let name = prop_oneof!["[a-b]{1,3}", "[a-z0-9][a-z0-9_-]{0,62}", Just("x".repeat(MAX_NAME_BYTES)), Just("g1-e1-l0-a1".to_owned())];
+    let name = prop_oneof![
+        "[a-b]{1,3}",
+        "[a-z0-9][a-z0-9_-]{0,62}",
+        Just("x".repeat(MAX_NAME_BYTES)),
+        Just("g1-e1-l0-a1".to_owned())
+    ];
     let ledger = prop_oneof![Just([0; 8]), Just([255; 8]), any::<[u8; 8]>()];
-    (name.clone(), name, 0..=MAX_GENERATION, 0..=MAX_EPOCH, 0..=MAX_LANE, 0..=MAX_ATTEMPT, ledger)
+    (
+        name.clone(),
+        name,
+        0..=MAX_GENERATION,
+        0..=MAX_EPOCH,
+        0..=MAX_LANE,
+        0..=MAX_ATTEMPT,
+        ledger,
+    )
 }
 
 fn small_key() -> impl Strategy<Value = Key> {
-    ("[ab]", "[ab]", 1..12_u64, 1..12_u64, 0..12_u32, 1..12_u32, Just([0; 8]))
+    (
+        "[ab]",
+        "[ab]",
+        1..12_u64,
+        1..12_u64,
+        0..12_u32,
+        1..12_u32,
+        Just([0; 8]),
+    )
 }
 
 fn label(key: &Key) -> Label {
     let (pipeline, sink, generation, epoch, lane, attempt, ledger) = key;
     let labels = Labels::new(LedgerId::from_random(*ledger), pipeline.parse().unwrap());
-    let made = labels.transaction(&sink.parse().unwrap(), Generation(*generation), Epoch(*epoch), Lane(*lane), Attempt(*attempt));
+    let made = labels.transaction(
+        &sink.parse().unwrap(),
+        Generation(*generation),
+        Epoch(*epoch),
+        Lane(*lane),
+        Attempt(*attempt),
+    );
     made.unwrap().label
 }
 
@@ -63,10 +90,21 @@ proptest! {
 #[test]
 fn the_largest_numbers_and_names_fit() {
     let name = "x".repeat(MAX_NAME_BYTES);
-    let largest = (name.clone(), name, MAX_GENERATION, MAX_EPOCH, MAX_LANE, MAX_ATTEMPT, [255; 8]);
+    let largest = (
+        name.clone(),
+        name,
+        MAX_GENERATION,
+        MAX_EPOCH,
+        MAX_LANE,
+        MAX_ATTEMPT,
+        [255; 8],
+    );
     let text = label(&largest).to_string();
     assert!(text.len() <= MAX_LABEL_BYTES, "{text}");
-    assert!(text.ends_with("-g999999999-e999999999999-l9999-a99999"), "{text}");
+    assert!(
+        text.ends_with("-g999999999-e999999999999-l9999-a99999"),
+        "{text}"
+    );
 }
 
 #[test]
@@ -78,29 +116,62 @@ fn a_number_too_large_for_a_label_is_an_error_and_not_a_cut() {
         (generation, epoch, Lane(MAX_LANE + 1), attempt),
         (generation, epoch, lane, Attempt(MAX_ATTEMPT + 1)),
     ] {
-        assert!(words(labels().transaction(&sink("a"), generation, epoch, lane, attempt)).contains("too large for a label"));
+        assert!(
+            words(labels().transaction(&sink("a"), generation, epoch, lane, attempt))
+                .contains("too large for a label")
+        );
     }
 }
 
 #[test]
 fn pipeline_and_sink_are_told_apart_where_they_meet() {
-    let one = |pipeline: &str, sink: &str| label(&(pipeline.to_owned(), sink.to_owned(), 1, 1, 0, 1, [0; 8]));
-    let all = [one("ab", "c"), one("a", "bc"), one("a-b", "c"), one("a_b", "c"), one("ab", "c-"), one("c", "ab")];
+    let one = |pipeline: &str, sink: &str| {
+        label(&(pipeline.to_owned(), sink.to_owned(), 1, 1, 0, 1, [0; 8]))
+    };
+    let all = [
+        one("ab", "c"),
+        one("a", "bc"),
+        one("a-b", "c"),
+        one("a_b", "c"),
+        one("ab", "c-"),
+        one("c", "ab"),
+    ];
     let distinct: std::collections::BTreeSet<_> = all.iter().collect();
     assert_eq!(distinct.len(), all.len(), "{all:?}");
 }
 
 #[test]
 fn names_outside_their_pattern_are_refused() {
-    for text in ["", "A", "a b", "-a", "_a", "ä", "a\n", &"x".repeat(MAX_NAME_BYTES + 1)] {
-        assert!(words(text.parse::<PipelineId>()).contains("pipeline name"), "{text:?}");
-        assert!(words(text.parse::<SinkId>()).contains("sink name"), "{text:?}");
+    for text in [
+        "",
+        "A",
+        "a b",
+        "-a",
+        "_a",
+        "ä",
+        "a\n",
+        &"x".repeat(MAX_NAME_BYTES + 1),
+    ] {
+        assert!(
+            words(text.parse::<PipelineId>()).contains("pipeline name"),
+            "{text:?}"
+        );
+        assert!(
+            words(text.parse::<SinkId>()).contains("sink name"),
+            "{text:?}"
+        );
     }
     for text in ["", "a\n", "\u{7f}", &"x".repeat(MAX_SPLIT_ID_BYTES + 1)] {
-        assert!(words(SplitId::try_from(text.to_owned())).contains("split name"), "{text:?}");
+        assert!(
+            words(SplitId::try_from(text.to_owned())).contains("split name"),
+            "{text:?}"
+        );
     }
     for text in ["", "A", "a_b", &"x".repeat(MAX_LABEL_BYTES + 1)] {
-        assert!(words(Label::try_from(text.to_owned())).contains("label name"), "{text:?}");
+        assert!(
+            words(Label::try_from(text.to_owned())).contains("label name"),
+            "{text:?}"
+        );
     }
 }
 

@@ -14,8 +14,13 @@ impl Run {
     /// Generation 1 of a pipeline with two sinks.
     fn new() -> Self {
         let mut monitor = Monitor::default();
-        monitor.observe(&Event::GenerationRaised(Generation(1))).unwrap();
-        Self { monitor, facts: no_facts(&["a", "b"]) }
+        monitor
+            .observe(&Event::GenerationRaised(Generation(1)))
+            .unwrap();
+        Self {
+            monitor,
+            facts: no_facts(&["a", "b"]),
+        }
     }
 
     fn ok(&mut self, event: &Event<'_>) {
@@ -35,7 +40,11 @@ impl Run {
     fn begin(&mut self, name: &str, epoch: u64) -> Transaction {
         let generation = self.facts.generation;
         let transaction = transaction(name, generation.0, epoch, 1);
-        self.ok(&Event::Begin { transaction: &transaction, generation, attempt: Attempt::FIRST });
+        self.ok(&Event::Begin {
+            transaction: &transaction,
+            generation,
+            attempt: Attempt::FIRST,
+        });
         transaction
     }
 
@@ -67,7 +76,12 @@ impl Run {
         let old = self.facts.generation;
         self.ok(&Event::DebtOwed(old));
         self.ok(&Event::GenerationRaised(old.next()));
-        let debt = SweepDebt { generation: old, base: self.facts.head.epoch, manifest: self.facts.manifest.clone(), attempts: vec![] };
+        let debt = SweepDebt {
+            generation: old,
+            base: self.facts.head.epoch,
+            manifest: self.facts.manifest.clone(),
+            attempts: vec![],
+        };
         self.facts.debts.push(debt);
         self.facts.generation = old.next();
     }
@@ -102,7 +116,11 @@ fn eo_1_a_commit_or_a_confirmation_without_a_decision() {
     let draft = run.prepare();
     assert_eq!(run.breaks(&Event::Commit(label(&draft))), "EO-1");
     run.ok(&Event::DecisionSent(&draft));
-    assert_eq!(run.breaks(&Event::Commit(label(&draft))), "EO-1", "sent is not made");
+    assert_eq!(
+        run.breaks(&Event::Commit(label(&draft))),
+        "EO-1",
+        "sent is not made"
+    );
     assert_eq!(run.breaks(&Event::Confirmed(label(&draft))), "EO-1");
     run.ok(&Event::DecisionRefused(&draft));
     assert_eq!(run.breaks(&Event::Commit(label(&draft))), "EO-1");
@@ -114,16 +132,46 @@ fn eo_1_a_replacement_of_what_is_not_decided_and_a_confirmation_of_what_was_repl
     let decision = run.decide();
     let repair = transaction("a", 1, 1, 2);
     run.ok(&Event::AttemptRecorded(&repair));
-    run.ok(&Event::Begin { transaction: &repair, generation: Generation(1), attempt: Attempt(2) });
+    run.ok(&Event::Begin {
+        transaction: &repair,
+        generation: Generation(1),
+        attempt: Attempt(2),
+    });
     let other = transaction("a", 1, 9, 1).label;
-    assert_eq!(run.breaks(&Event::Replaced { lost: &other, replacement: &repair.label }), "EO-1");
-    run.ok(&Event::Replaced { lost: label(&decision), replacement: &repair.label });
-    assert_eq!(run.breaks(&Event::Replaced { lost: label(&decision), replacement: &repair.label }), "EO-1");
+    assert_eq!(
+        run.breaks(&Event::Replaced {
+            lost: &other,
+            replacement: &repair.label
+        }),
+        "EO-1"
+    );
+    run.ok(&Event::Replaced {
+        lost: label(&decision),
+        replacement: &repair.label,
+    });
+    assert_eq!(
+        run.breaks(&Event::Replaced {
+            lost: label(&decision),
+            replacement: &repair.label
+        }),
+        "EO-1"
+    );
     run.ok(&Event::Commit(label(&decision)));
-    assert_eq!(run.breaks(&Event::Confirmed(label(&decision))), "EO-1", "what was lost cannot be visible");
+    assert_eq!(
+        run.breaks(&Event::Confirmed(label(&decision))),
+        "EO-1",
+        "what was lost cannot be visible"
+    );
     run.ok(&Event::Commit(&repair.label));
     run.ok(&Event::Confirmed(&repair.label));
-    assert_eq!(run.breaks(&Event::Replaced { lost: &repair.label, replacement: &other }), "EO-1", "what is visible is not lost");
+    assert_eq!(
+        run.breaks(&Event::Replaced {
+            lost: &repair.label,
+            replacement: &other
+        }),
+        "EO-1",
+        "what is visible is not lost"
+    );
 }
 
 #[test]
@@ -132,13 +180,25 @@ fn eo_2_an_abort_of_what_is_decided_or_may_be() {
     let draft = run.prepare();
     run.ok(&Event::DecisionSent(&draft));
     run.ok(&Event::DecisionSent(&draft));
-    assert_eq!(run.breaks(&Event::Abort(label(&draft))), "EO-2", "its outcome is unknown");
+    assert_eq!(
+        run.breaks(&Event::Abort(label(&draft))),
+        "EO-2",
+        "its outcome is unknown"
+    );
     run.ok(&Event::DecisionMade(&draft));
-    assert_eq!(run.breaks(&Event::Abort(label(&draft))), "EO-2", "it is decided");
+    assert_eq!(
+        run.breaks(&Event::Abort(label(&draft))),
+        "EO-2",
+        "it is decided"
+    );
     for handle in &draft.handles {
         run.ok(&Event::Confirmed(&handle.transaction.label));
     }
-    assert_eq!(run.breaks(&Event::Abort(label(&draft))), "EO-2", "it is visible");
+    assert_eq!(
+        run.breaks(&Event::Abort(label(&draft))),
+        "EO-2",
+        "it is visible"
+    );
     let mut refused = Run::new();
     let draft = refused.prepare();
     refused.ok(&Event::DecisionSent(&draft));
@@ -154,30 +214,63 @@ fn eo_2_an_abort_of_what_was_lost_before_another_stands_in() {
     assert_eq!(run.breaks(&Event::Abort(&lost.label)), "EO-2");
     let repair = transaction("a", 1, 1, 2);
     run.ok(&Event::AttemptRecorded(&repair));
-    run.ok(&Event::Begin { transaction: &repair, generation: Generation(1), attempt: Attempt(2) });
-    assert_eq!(run.breaks(&Event::Abort(&lost.label)), "EO-2", "the other one is not prepared");
-    run.ok(&Event::Replaced { lost: &lost.label, replacement: &repair.label });
+    run.ok(&Event::Begin {
+        transaction: &repair,
+        generation: Generation(1),
+        attempt: Attempt(2),
+    });
+    assert_eq!(
+        run.breaks(&Event::Abort(&lost.label)),
+        "EO-2",
+        "the other one is not prepared"
+    );
+    run.ok(&Event::Replaced {
+        lost: &lost.label,
+        replacement: &repair.label,
+    });
     run.ok(&Event::Abort(&lost.label));
     run.ok(&Event::Aborted(&lost.label));
     assert_eq!(run.breaks(&Event::Abort(&repair.label)), "EO-2");
     let handle = prepared(repair, decision.handles[0].slices.clone());
-    assert_eq!(durable(Replacement::new(lost.label.clone(), handle)).abort_lost().transaction(), &lost);
+    assert_eq!(
+        durable(Replacement::new(lost.label.clone(), handle))
+            .abort_lost()
+            .transaction(),
+        &lost
+    );
 }
 
 #[test]
 fn eo_2_a_decision_that_names_what_was_aborted_or_never_begun() {
     let mut run = Run::new();
     let draft = run.prepare();
-    let mut aborting = Run { monitor: run.monitor.clone(), facts: run.facts.clone() };
+    let mut aborting = Run {
+        monitor: run.monitor.clone(),
+        facts: run.facts.clone(),
+    };
     aborting.ok(&Event::Abort(label(&draft)));
-    assert_eq!(aborting.breaks(&Event::DecisionSent(&draft)), "EO-2", "the abort may have reached the target");
+    assert_eq!(
+        aborting.breaks(&Event::DecisionSent(&draft)),
+        "EO-2",
+        "the abort may have reached the target"
+    );
     aborting.ok(&Event::Aborted(label(&draft)));
     assert_eq!(aborting.breaks(&Event::DecisionSent(&draft)), "EO-2");
-    let never = decide(&mut PipelineFacts { generation: Generation(1), ..no_facts(&["a"]) });
+    let never = decide(&mut PipelineFacts {
+        generation: Generation(1),
+        ..no_facts(&["a"])
+    });
     assert_eq!(Run::new().breaks(&Event::DecisionSent(&never)), "EO-2");
     let made = run.decide_after(&draft);
     let repair = transaction("a", 1, 1, 2);
-    assert_eq!(run.breaks(&Event::Replaced { lost: label(&made), replacement: &repair.label }), "EO-2", "the stand-in was never begun");
+    assert_eq!(
+        run.breaks(&Event::Replaced {
+            lost: label(&made),
+            replacement: &repair.label
+        }),
+        "EO-2",
+        "the stand-in was never begun"
+    );
 }
 
 impl Run {
@@ -206,12 +299,20 @@ fn eo_4_a_decision_beside_the_chain_or_of_an_older_generation() {
     let mut other_base = draft.clone();
     other_base.base_hash = Hash::of(b"another");
     assert_eq!(run.breaks(&Event::DecisionMade(&other_base)), "EO-4");
-    assert_eq!(run.breaks(&Event::DecisionMade(&first)), "EO-4", "it is decided a second time");
+    assert_eq!(
+        run.breaks(&Event::DecisionMade(&first)),
+        "EO-4",
+        "it is decided a second time"
+    );
     let mut gap = draft.clone();
     gap.epoch = Epoch(3);
     assert_eq!(run.breaks(&Event::DecisionMade(&gap)), "EO-4");
     run.take_over();
-    assert_eq!(run.breaks(&Event::DecisionMade(&draft)), "EO-4", "the generation is over");
+    assert_eq!(
+        run.breaks(&Event::DecisionMade(&draft)),
+        "EO-4",
+        "the generation is over"
+    );
     assert_eq!(run.breaks(&Event::GenerationRaised(Generation(2))), "EO-4");
 }
 
@@ -219,7 +320,11 @@ fn eo_4_a_decision_beside_the_chain_or_of_an_older_generation() {
 fn eo_5_a_label_used_again() {
     let mut run = Run::new();
     let generation = Generation(1);
-    let again = |transaction| Event::Begin { transaction, generation, attempt: Attempt::FIRST };
+    let again = |transaction| Event::Begin {
+        transaction,
+        generation,
+        attempt: Attempt::FIRST,
+    };
     let first = run.begin("a", 1);
     assert_eq!(run.breaks(&again(&first)), "EO-5", "it is open");
     run.ok(&Event::Abort(&first.label));
@@ -247,26 +352,50 @@ fn eo_5_holds_for_tries_out_of_order() {
     // A repair of the previous epoch begins after the next epoch's first attempt, with a new label.
     let repair = transaction("a", 1, 1, 3);
     run.ok(&Event::AttemptRecorded(&repair));
-    run.ok(&Event::Begin { transaction: &repair, generation, attempt: Attempt(3) });
+    run.ok(&Event::Begin {
+        transaction: &repair,
+        generation,
+        attempt: Attempt(3),
+    });
     let earlier = transaction("a", 1, 1, 2);
     run.ok(&Event::AttemptRecorded(&earlier));
-    assert_eq!(run.breaks(&Event::Begin { transaction: &earlier, generation, attempt: Attempt(2) }), "EO-5");
+    assert_eq!(
+        run.breaks(&Event::Begin {
+            transaction: &earlier,
+            generation,
+            attempt: Attempt(2)
+        }),
+        "EO-5"
+    );
 }
 
 #[test]
 fn eo_6_records_skipped_repeated_or_not_given_to_every_sink() {
     type Break = fn(&mut Decision);
     let table: &[(&str, Break)] = &[
-        ("a record is skipped between slices", |decision| decision.handles[0].slices = vec![slice(10, 12), slice(13, 20)]),
-        ("a record is repeated within an epoch", |decision| decision.handles[0].slices = vec![slice(10, 12), slice(11, 20)]),
+        ("a record is skipped between slices", |decision| {
+            decision.handles[0].slices = vec![slice(10, 12), slice(13, 20)]
+        }),
+        ("a record is repeated within an epoch", |decision| {
+            decision.handles[0].slices = vec![slice(10, 12), slice(11, 20)]
+        }),
         ("a record is skipped between epochs", |decision| {
-            decision.handles.iter_mut().for_each(|handle| handle.slices = vec![slice(11, 20)]);
+            decision
+                .handles
+                .iter_mut()
+                .for_each(|handle| handle.slices = vec![slice(11, 20)]);
         }),
         ("a record is repeated between epochs", |decision| {
-            decision.handles.iter_mut().for_each(|handle| handle.slices = vec![slice(9, 20)]);
+            decision
+                .handles
+                .iter_mut()
+                .for_each(|handle| handle.slices = vec![slice(9, 20)]);
         }),
         ("a gap is wider than the source says", |decision| {
-            decision.handles.iter_mut().for_each(|handle| (handle.slices[0].first, handle.slices[0].skipped) = (13, 2));
+            decision
+                .handles
+                .iter_mut()
+                .for_each(|handle| (handle.slices[0].first, handle.slices[0].skipped) = (13, 2));
         }),
         ("one sink gets more", |decision| {
             decision.positions = [(split("s"), position(21))].into();
@@ -274,16 +403,28 @@ fn eo_6_records_skipped_repeated_or_not_given_to_every_sink() {
             decision.handles[1].slices.push(slice(20, 21));
             decision.handles[1].slices[0].records -= 1;
         }),
-        ("one sink gets nothing", |decision| drop(decision.handles.pop())),
-        ("one lane's records are in two transactions", |decision| decision.handles.push(decision.handles[0].clone())),
+        ("one sink gets nothing", |decision| {
+            drop(decision.handles.pop())
+        }),
+        ("one lane's records are in two transactions", |decision| {
+            decision.handles.push(decision.handles[0].clone())
+        }),
     ];
     for (situation, break_it) in table {
         let mut run = Run::new();
         run.decide();
         let mut draft = run.prepare();
         break_it(&mut draft);
-        assert_eq!(run.breaks(&Event::DecisionSent(&draft)), "EO-6", "{situation}");
-        assert_eq!(run.breaks(&Event::DecisionMade(&draft)), "EO-6", "{situation}");
+        assert_eq!(
+            run.breaks(&Event::DecisionSent(&draft)),
+            "EO-6",
+            "{situation}"
+        );
+        assert_eq!(
+            run.breaks(&Event::DecisionMade(&draft)),
+            "EO-6",
+            "{situation}"
+        );
     }
 }
 
@@ -305,28 +446,64 @@ fn eo_7_what_nobody_answers_for() {
     let mut run = Run::new();
     let generation = Generation(1);
     run.begin("a", 1);
-    assert_eq!(run.monitor.finish().unwrap_err().invariant, "EO-7", "it is neither committed nor aborted nor owed");
-    assert_eq!(run.breaks(&Event::GenerationRaised(Generation(2))), "EO-7", "the debt is forgotten");
+    assert_eq!(
+        run.monitor.finish().unwrap_err().invariant,
+        "EO-7",
+        "it is neither committed nor aborted nor owed"
+    );
+    assert_eq!(
+        run.breaks(&Event::GenerationRaised(Generation(2))),
+        "EO-7",
+        "the debt is forgotten"
+    );
     let far = transaction("a", 1, 3, 1);
     assert_eq!(
-        run.breaks(&Event::Begin { transaction: &far, generation, attempt: Attempt::FIRST }),
+        run.breaks(&Event::Begin {
+            transaction: &far,
+            generation,
+            attempt: Attempt::FIRST
+        }),
         "EO-7",
         "a sweep looks two epochs ahead"
     );
     let retry = transaction("a", 1, 1, 2);
-    assert_eq!(run.breaks(&Event::Begin { transaction: &retry, generation, attempt: Attempt(2) }), "EO-7", "it is not recorded");
+    assert_eq!(
+        run.breaks(&Event::Begin {
+            transaction: &retry,
+            generation,
+            attempt: Attempt(2)
+        }),
+        "EO-7",
+        "it is not recorded"
+    );
     run.take_over();
     run.monitor.finish().unwrap();
-    assert_eq!(run.breaks(&Event::DebtPaid(generation)), "EO-7", "it was never aborted");
+    assert_eq!(
+        run.breaks(&Event::DebtPaid(generation)),
+        "EO-7",
+        "it was never aborted"
+    );
     let zombie = transaction("b", 1, 1, 1);
-    run.ok(&Event::Begin { transaction: &zombie, generation, attempt: Attempt::FIRST });
+    run.ok(&Event::Begin {
+        transaction: &zombie,
+        generation,
+        attempt: Attempt::FIRST,
+    });
     assert_eq!(run.breaks(&Event::DebtPaid(generation)), "EO-7");
     for name in ["a", "b"] {
         run.ok(&Event::Aborted(&transaction(name, 1, 1, 1).label));
     }
     run.ok(&Event::DebtPaid(generation));
     let late = transaction("b", 1, 2, 1);
-    assert_eq!(run.breaks(&Event::Begin { transaction: &late, generation, attempt: Attempt::FIRST }), "EO-7", "the debt is paid");
+    assert_eq!(
+        run.breaks(&Event::Begin {
+            transaction: &late,
+            generation,
+            attempt: Attempt::FIRST
+        }),
+        "EO-7",
+        "the debt is paid"
+    );
     run.monitor.finish().unwrap();
 }
 
@@ -334,15 +511,39 @@ fn eo_7_what_nobody_answers_for() {
 fn eo_8_a_replay_that_reads_something_else() {
     let decided = slice(0, 10);
     let mut run = Run::new();
-    run.ok(&Event::Replay { decided: &decided, found: &decided });
+    run.ok(&Event::Replay {
+        decided: &decided,
+        found: &decided,
+    });
     for found in [
-        Slice { bytes: 81, ..decided.clone() },
-        Slice { records: 11, ..decided.clone() },
-        Slice { tail: Hash::of(b"other"), ..decided.clone() },
-        Slice { content: Some(1), ..decided.clone() },
-        Slice { to: position(11), ..decided.clone() },
+        Slice {
+            bytes: 81,
+            ..decided.clone()
+        },
+        Slice {
+            records: 11,
+            ..decided.clone()
+        },
+        Slice {
+            tail: Hash::of(b"other"),
+            ..decided.clone()
+        },
+        Slice {
+            content: Some(1),
+            ..decided.clone()
+        },
+        Slice {
+            to: position(11),
+            ..decided.clone()
+        },
     ] {
-        assert_eq!(run.breaks(&Event::Replay { decided: &decided, found: &found }), "EO-8");
+        assert_eq!(
+            run.breaks(&Event::Replay {
+                decided: &decided,
+                found: &found
+            }),
+            "EO-8"
+        );
     }
 }
 
@@ -353,16 +554,31 @@ fn eo_9_a_sinks_newer_epoch_before_its_older_one_is_visible() {
     let label = |decision: &Decision, at: usize| decision.handles[at].transaction.label.clone();
     assert_eq!(run.breaks(&Event::Commit(&label(&second, 0))), "EO-9");
     run.ok(&Event::Commit(&label(&first, 0)));
-    assert_eq!(run.breaks(&Event::Commit(&label(&second, 0))), "EO-9", "it was not answered");
+    assert_eq!(
+        run.breaks(&Event::Commit(&label(&second, 0))),
+        "EO-9",
+        "it was not answered"
+    );
     run.ok(&Event::Confirmed(&label(&first, 0)));
     run.ok(&Event::Commit(&label(&second, 0)));
     run.ok(&Event::Confirmed(&label(&second, 0)));
-    assert_eq!(run.breaks(&Event::Commit(&label(&second, 1))), "EO-9", "the other sink has shown nothing");
+    assert_eq!(
+        run.breaks(&Event::Commit(&label(&second, 1))),
+        "EO-9",
+        "the other sink has shown nothing"
+    );
     // A replacement belongs to the epoch of the lost transaction.
     let repair = transaction("b", 1, 1, 2);
     run.ok(&Event::AttemptRecorded(&repair));
-    run.ok(&Event::Begin { transaction: &repair, generation: Generation(1), attempt: Attempt(2) });
-    run.ok(&Event::Replaced { lost: &label(&first, 1), replacement: &repair.label });
+    run.ok(&Event::Begin {
+        transaction: &repair,
+        generation: Generation(1),
+        attempt: Attempt(2),
+    });
+    run.ok(&Event::Replaced {
+        lost: &label(&first, 1),
+        replacement: &repair.label,
+    });
     assert_eq!(run.breaks(&Event::Commit(&label(&second, 1))), "EO-9");
     run.ok(&Event::Commit(&repair.label));
     run.ok(&Event::Confirmed(&repair.label));
@@ -376,10 +592,16 @@ fn a_monitor_from_facts_knows_what_is_decided_owed_and_due() {
     run.commit(&first);
     let second = run.decide();
     let repair = transaction("a", 1, 2, 2);
-    let replacement = Replacement::new(label(&second).clone(), prepared(repair.clone(), vec![slice(10, 20)]));
+    let replacement = Replacement::new(
+        label(&second).clone(),
+        prepared(repair.clone(), vec![slice(10, 20)]),
+    );
     run.take_over();
     run.facts.replacements.push(replacement);
-    let mut run = Run { monitor: Monitor::from_facts(&run.facts), facts: run.facts };
+    let mut run = Run {
+        monitor: Monitor::from_facts(&run.facts),
+        facts: run.facts,
+    };
     run.ok(&Event::Commit(&repair.label));
     run.ok(&Event::Commit(label(&first)));
     assert_eq!(run.breaks(&Event::Confirmed(label(&second))), "EO-1");
@@ -398,10 +620,18 @@ fn a_monitor_from_facts_knows_what_is_decided_owed_and_due() {
 #[test]
 fn a_sink_that_is_taken_out_of_the_pipeline_for_a_while_may_come_back() {
     let mut facts = no_facts(&["a", "b"]);
-    for (generation, sinks) in [(1, &["a", "b"][..]), (2, &["a"]), (3, &["a", "b"]), (4, &["a", "b"])] {
+    for (generation, sinks) in [
+        (1, &["a", "b"][..]),
+        (2, &["a"]),
+        (3, &["a", "b"]),
+        (4, &["a", "b"]),
+    ] {
         facts.generation = Generation(generation);
         facts.manifest.sinks = no_facts(sinks).manifest.sinks;
-        let mut run = Run { monitor: Monitor::from_facts(&facts), facts };
+        let mut run = Run {
+            monitor: Monitor::from_facts(&facts),
+            facts,
+        };
         for sink in sinks {
             run.begin(sink, generation);
         }

@@ -27,17 +27,27 @@ fn start(facts: &mut PipelineFacts, mut wanted: Manifest, abandoned: &[Abandoned
 fn left_by(facts: &PipelineFacts, mut wanted: Manifest, abandoned: &[Abandoned]) -> (usize, usize) {
     wanted.succeed(facts, abandoned).unwrap();
     let all = unsettled(facts, &wanted).unwrap();
-    let given_up = all.iter().filter(|obligation| wanted.past.gives_up(obligation)).count();
+    let given_up = all
+        .iter()
+        .filter(|obligation| wanted.past.gives_up(obligation))
+        .count();
     (all.len(), given_up)
 }
 
 fn line(name: &str, target: &str, up_to: Option<u64>) -> Abandoned {
-    Abandoned { sink: sink(name), target: target.to_owned(), up_to: up_to.map(Epoch) }
+    Abandoned {
+        sink: sink(name),
+        target: target.to_owned(),
+        up_to: up_to.map(Epoch),
+    }
 }
 
 #[test]
 fn a_target_is_the_same_by_any_of_its_names_on_either_side() {
-    let mut facts = PipelineFacts { manifest: called(&["x", "old"]), ..no_facts(&["a"]) };
+    let mut facts = PipelineFacts {
+        manifest: called(&["x", "old"]),
+        ..no_facts(&["a"])
+    };
     decide(&mut facts);
     for (same, names) in [
         (true, vec!["x"]),
@@ -47,18 +57,29 @@ fn a_target_is_the_same_by_any_of_its_names_on_either_side() {
         (false, vec!["new"]),
         (false, vec!["new", "X"]),
     ] {
-        assert_eq!(left_by(&facts, called(&names), &[]).0 == 0, same, "{names:?}");
+        assert_eq!(
+            left_by(&facts, called(&names), &[]).0 == 0,
+            same,
+            "{names:?}"
+        );
     }
 }
 
 #[test]
 fn what_is_owed_under_a_first_name_is_settled_under_a_third() {
-    let mut facts = PipelineFacts { manifest: called(&["one"]), ..no_facts(&["a"]) };
+    let mut facts = PipelineFacts {
+        manifest: called(&["one"]),
+        ..no_facts(&["a"])
+    };
     decide(&mut facts);
     start(&mut facts, called(&["two", "one"]), &[]);
     start(&mut facts, called(&["three", "two"]), &[]);
     assert_eq!(facts.debts.len(), 2);
-    assert_eq!(left_by(&facts, called(&["three"]), &[]), (0, 0), "the first generation's sweep is owed at a target that was called one");
+    assert_eq!(
+        left_by(&facts, called(&["three"]), &[]),
+        (0, 0),
+        "the first generation's sweep is owed at a target that was called one"
+    );
 
     // Nothing is owed any more, so the names need not be kept.
     let decision = facts.decisions[0].clone();
@@ -71,16 +92,25 @@ fn what_is_owed_under_a_first_name_is_settled_under_a_third() {
 
 #[test]
 fn a_person_can_say_that_a_target_has_another_name_now() {
-    let mut facts = PipelineFacts { manifest: called(&["x"]), ..no_facts(&["a"]) };
+    let mut facts = PipelineFacts {
+        manifest: called(&["x"]),
+        ..no_facts(&["a"])
+    };
     decide(&mut facts);
     let same = |pairs: &[(&str, &str)]| {
         let mut wanted = called(&["z"]);
-        let pairs: Vec<_> = pairs.iter().map(|(was, now)| ((*was).to_owned(), (*now).to_owned())).collect();
+        let pairs: Vec<_> = pairs
+            .iter()
+            .map(|(was, now)| ((*was).to_owned(), (*now).to_owned()))
+            .collect();
         wanted.rename_targets(&pairs);
         left_by(&facts, wanted, &[]).0 == 0
     };
     assert!(same(&[("x", "z")]));
-    assert!(same(&[("z", "x")]), "it has its old name back, and the line is still there");
+    assert!(
+        same(&[("z", "x")]),
+        "it has its old name back, and the line is still there"
+    );
     assert!(same(&[("x", "y"), ("y", "z")]));
     assert!(same(&[("y", "z"), ("x", "y")]));
     assert!(!same(&[("x", "y")]));
@@ -91,10 +121,16 @@ fn a_person_can_say_that_a_target_has_another_name_now() {
 fn a_line_gives_up_what_was_owed_when_it_was_written_and_nothing_later() {
     let (here, there) = (|| called(&["here"]), || called(&["there"]));
     let old = [line("a", "here", None)];
-    let mut facts = PipelineFacts { manifest: here(), ..no_facts(&["a"]) };
+    let mut facts = PipelineFacts {
+        manifest: here(),
+        ..no_facts(&["a"])
+    };
     decide(&mut facts);
     assert_eq!(left_by(&facts, there(), &[]), (2, 0));
-    assert_eq!(left_by(&facts, there(), &[line("a", "elsewhere", None)]), (2, 0));
+    assert_eq!(
+        left_by(&facts, there(), &[line("a", "elsewhere", None)]),
+        (2, 0)
+    );
     assert_eq!(left_by(&facts, there(), &[line("b", "here", None)]), (2, 0));
     assert_eq!(left_by(&facts, there(), &old), (2, 2));
 
@@ -109,10 +145,18 @@ fn a_line_gives_up_what_was_owed_when_it_was_written_and_nothing_later() {
     start(&mut facts, here(), &old);
     facts.debts.clear();
     decide(&mut facts);
-    assert_eq!(left_by(&facts, there(), &old), (2, 0), "100 records would be in neither table");
+    assert_eq!(
+        left_by(&facts, there(), &old),
+        (2, 0),
+        "100 records would be in neither table"
+    );
     let newly = [line("a", "here", Some(2))];
     assert_eq!(left_by(&facts, there(), &newly), (2, 2));
-    assert_eq!(left_by(&facts, there(), &[line("a", "here", Some(1))]), (2, 0), "epoch 2 is newer than that");
+    assert_eq!(
+        left_by(&facts, there(), &[line("a", "here", Some(1))]),
+        (2, 0),
+        "epoch 2 is newer than that"
+    );
     // An entry that is removed for one start and added again counts as new.
     start(&mut facts, here(), &[]);
     assert_eq!(left_by(&facts, there(), &old), (3, 3));
@@ -120,29 +164,60 @@ fn a_line_gives_up_what_was_owed_when_it_was_written_and_nothing_later() {
 
 #[test]
 fn a_line_that_an_older_version_ran_with_gives_up_what_it_gave_up_there() {
-    let mut facts = PipelineFacts { manifest: called(&["here"]), ..no_facts(&["a"]) };
+    let mut facts = PipelineFacts {
+        manifest: called(&["here"]),
+        ..no_facts(&["a"])
+    };
     decide(&mut facts);
-    assert_eq!(facts.manifest.past, Past::default(), "nothing was remembered then");
-    assert_eq!(left_by(&facts, called(&["there"]), &[line("a", "here", None)]), (2, 2));
+    assert_eq!(
+        facts.manifest.past,
+        Past::default(),
+        "nothing was remembered then"
+    );
+    assert_eq!(
+        left_by(&facts, called(&["there"]), &[line("a", "here", None)]),
+        (2, 2)
+    );
 }
 
 fn gap(name: &str, first: u64, last: u64, from: u64, why: Missed) -> Gap {
-    Gap { sink: sink(name), first: Epoch(first), last: Epoch(last), from: Epoch(from), why }
+    Gap {
+        sink: sink(name),
+        first: Epoch(first),
+        last: Epoch(last),
+        from: Epoch(from),
+        why,
+    }
 }
 
 #[test]
 fn a_sink_that_is_new_or_comes_back_is_told_what_it_misses() {
     let new = Missed::New { instead_of: None };
     let mut facts = no_facts(&["a"]);
-    assert_eq!(start(&mut facts, manifest(&["a", "b"]), &[]), [], "nothing has been read yet");
+    assert_eq!(
+        start(&mut facts, manifest(&["a", "b"]), &[]),
+        [],
+        "nothing has been read yet"
+    );
     decide(&mut facts);
     decide(&mut facts);
-    assert_eq!(start(&mut facts, manifest(&["a", "b", "c"]), &[]), [gap("c", 1, 2, 3, new.clone())]);
-    assert_eq!(start(&mut facts, manifest(&["a", "b", "c"]), &[]), [], "it is said once");
+    assert_eq!(
+        start(&mut facts, manifest(&["a", "b", "c"]), &[]),
+        [gap("c", 1, 2, 3, new.clone())]
+    );
+    assert_eq!(
+        start(&mut facts, manifest(&["a", "b", "c"]), &[]),
+        [],
+        "it is said once"
+    );
     assert_eq!(facts.manifest.past.joined, [(sink("c"), Epoch(3))].into());
 
     assert_eq!(start(&mut facts, manifest(&["a"]), &[]), []);
-    assert_eq!(start(&mut facts, manifest(&["a", "b", "c"]), &[]), [], "nothing was read while they were away");
+    assert_eq!(
+        start(&mut facts, manifest(&["a", "b", "c"]), &[]),
+        [],
+        "nothing was read while they were away"
+    );
     assert_eq!(facts.manifest.past.joined, [(sink("c"), Epoch(3))].into());
 
     decide(&mut facts);
@@ -151,25 +226,56 @@ fn a_sink_that_is_new_or_comes_back_is_told_what_it_misses() {
     // The sink is away for several starts.
     start(&mut facts, manifest(&["a"]), &[]);
     decide(&mut facts);
-    let back = [gap("b", 4, 5, 6, Missed::Away), gap("c", 4, 5, 6, Missed::Away)];
+    let back = [
+        gap("b", 4, 5, 6, Missed::Away),
+        gap("c", 4, 5, 6, Missed::Away),
+    ];
     assert_eq!(start(&mut facts, manifest(&["a", "b", "c"]), &[]), back);
     assert!(facts.manifest.past.left.is_empty());
 
     let renamed = gap("d", 1, 5, 6, Missed::New { instead_of: None });
-    assert_eq!(start(&mut facts, manifest(&["a", "b", "c", "d"]), &[]), [renamed]);
+    assert_eq!(
+        start(&mut facts, manifest(&["a", "b", "c", "d"]), &[]),
+        [renamed]
+    );
     let mut same_place = manifest(&["a", "b", "c", "e"]);
     same_place.sinks[3].target = manifest(&["d"]).sinks[0].target.clone();
-    let renamed = gap("e", 1, 5, 6, Missed::New { instead_of: Some(sink("d")) });
+    let renamed = gap(
+        "e",
+        1,
+        5,
+        6,
+        Missed::New {
+            instead_of: Some(sink("d")),
+        },
+    );
     assert_eq!(start(&mut facts, same_place, &[]), [renamed]);
 }
 
 #[test]
 fn a_sink_that_changes_its_target_and_returns_is_told_too() {
-    let mut facts = PipelineFacts { manifest: called(&["one"]), ..no_facts(&["a"]) };
+    let mut facts = PipelineFacts {
+        manifest: called(&["one"]),
+        ..no_facts(&["a"])
+    };
     decide(&mut facts);
-    assert_eq!(start(&mut facts, called(&["two"]), &[]), [gap("a", 1, 1, 2, Missed::Moved { from: "one".to_owned() })]);
+    assert_eq!(
+        start(&mut facts, called(&["two"]), &[]),
+        [gap(
+            "a",
+            1,
+            1,
+            2,
+            Missed::Moved {
+                from: "one".to_owned()
+            }
+        )]
+    );
     decide(&mut facts);
-    assert_eq!(start(&mut facts, called(&["uno", "one"]), &[]), [gap("a", 2, 2, 3, Missed::Away)]);
+    assert_eq!(
+        start(&mut facts, called(&["uno", "one"]), &[]),
+        [gap("a", 2, 2, 3, Missed::Away)]
+    );
     assert_eq!(start(&mut facts, called(&["uno"]), &[]), []);
 }
 
@@ -182,7 +288,8 @@ fn what_is_read_again_is_missed_by_nobody() {
     let rewound = |to: u64| {
         let mut facts = facts.clone();
         let mut decision = facts.decisions[0].clone();
-        (decision.base, decision.base_hash, decision.epoch) = (facts.head.epoch, facts.head.hash, facts.head.epoch.next());
+        (decision.base, decision.base_hash, decision.epoch) =
+            (facts.head.epoch, facts.head.hash, facts.head.epoch.next());
         (decision.handles, decision.rewound_to) = (vec![], Some(Epoch(to)));
         facts.head = decision.head().unwrap();
         facts.decisions.push(decision);
@@ -190,7 +297,10 @@ fn what_is_read_again_is_missed_by_nobody() {
     };
     let mut wanted = manifest(&["a", "b"]);
     assert_eq!(wanted.succeed(&rewound(0), &[]).unwrap(), []);
-    assert_eq!(wanted.succeed(&rewound(2), &[]).unwrap(), [gap("b", 1, 2, 5, Missed::New { instead_of: None })]);
+    assert_eq!(
+        wanted.succeed(&rewound(2), &[]).unwrap(),
+        [gap("b", 1, 2, 5, Missed::New { instead_of: None })]
+    );
 }
 
 #[test]

@@ -1,4 +1,5 @@
-//! Recovering from facts that were read without raising the generation: only durable ones give rights.
+//! Recovering from facts that were read without raising the generation: only durable ones give
+//! rights.
 
 use weir_protocol::PipelineFacts;
 

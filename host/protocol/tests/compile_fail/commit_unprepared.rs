@@ -1,4 +1,5 @@
-//! Committing a transaction that is not prepared: all there is of it is its name, which is no right.
+//! Committing a transaction that is not prepared: all there is of it is its name, which is no
+//! right.
 
 use weir_protocol::{CommitPermit, Transaction};
 

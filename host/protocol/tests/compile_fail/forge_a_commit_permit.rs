@@ -3,7 +3,11 @@
 use weir_protocol::{CommitPermit, Transaction};
 
 fn forged(transaction: Transaction) -> CommitPermit {
-    CommitPermit { transaction, format: String::new(), handle: Vec::new() }
+    CommitPermit {
+        transaction,
+        format: String::new(),
+        handle: Vec::new(),
+    }
 }
 
 fn main() {}

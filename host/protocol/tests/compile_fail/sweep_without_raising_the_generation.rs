@@ -1,4 +1,5 @@
-//! Sweeping from facts that were read without raising the generation: the old host could still decide.
+//! Sweeping from facts that were read without raising the generation: the old host could still
+//! decide.
 
 use weir_protocol::PipelineFacts;
 

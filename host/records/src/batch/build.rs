@@ -71,7 +71,11 @@ impl ColumnBuilder {
 
     /// The column.
     pub fn finish(self) -> Column {
-        Column { bytes: self.bytes.into(), ends: self.ends.into(), absent: self.absent.into() }
+        Column {
+            bytes: self.bytes.into(),
+            ends: self.ends.into(),
+            absent: self.absent.into(),
+        }
     }
 }
 
@@ -100,8 +104,14 @@ pub struct Envelope {
 impl From<&Metadata<'_>> for Envelope {
     fn from(metadata: &Metadata<'_>) -> Self {
         let copy = |bytes: Option<&[u8]>| bytes.map(Bytes::copy_from_slice);
-        let headers = metadata.headers.iter().map(|[name, value]| (copy(*name).unwrap_or_default(), copy(*value)));
-        Self { key: copy(metadata.key), headers: headers.collect() }
+        let headers = metadata
+            .headers
+            .iter()
+            .map(|[name, value]| (copy(*name).unwrap_or_default(), copy(*value)));
+        Self {
+            key: copy(metadata.key),
+            headers: headers.collect(),
+        }
     }
 }
 
@@ -109,8 +119,18 @@ impl Batch {
     /// One record without its line feed; `None` if it is null. The batch must have `ends`.
     #[inline]
     pub fn value(&self, index: u32) -> Option<&[u8]> {
-        let value = value(&self.bytes, self.ends.as_ref()?, self.absent.as_deref().unwrap_or_default(), index)?;
-        Some(value.strip_suffix(b"\n").filter(|_| self.framing == Framing::LineFeed).unwrap_or(value))
+        let value = value(
+            &self.bytes,
+            self.ends.as_ref()?,
+            self.absent.as_deref().unwrap_or_default(),
+            index,
+        )?;
+        Some(
+            value
+                .strip_suffix(b"\n")
+                .filter(|_| self.framing == Framing::LineFeed)
+                .unwrap_or(value),
+        )
     }
 
     /// Every record, as [`Batch::value`] gives it.
@@ -135,12 +155,22 @@ impl Batch {
             return None;
         }
         let headers = self.headers.iter().flat_map(|headers| {
-            let entries = span(&headers.ends, index..index + 1, headers.names.ends.len()).unwrap_or_default();
-            entries.map(|entry| [headers.names.value(entry as u32), headers.values.value(entry as u32)])
+            let entries =
+                span(&headers.ends, index..index + 1, headers.names.ends.len()).unwrap_or_default();
+            entries.map(|entry| {
+                [
+                    headers.names.value(entry as u32),
+                    headers.values.value(entry as u32),
+                ]
+            })
         });
         Some(Metadata {
             key: self.keys.as_ref().and_then(|keys| keys.value(index)),
-            timestamp: self.timestamps.as_ref().and_then(|all| all.get(index as usize).copied()).unwrap_or(super::UNKNOWN_TIMESTAMP),
+            timestamp: self
+                .timestamps
+                .as_ref()
+                .and_then(|all| all.get(index as usize).copied())
+                .unwrap_or(super::UNKNOWN_TIMESTAMP),
             headers: headers.collect(),
         })
     }
@@ -160,8 +190,13 @@ pub struct BatchBuilder {
 impl BatchBuilder {
     /// Whether another record fits. The first always does.
     pub fn has_room(&self, value: Option<&[u8]>, limits: &BatchLimits) -> bool {
-        let bytes = self.values.bytes() + self.keys.bytes() + self.header_names.bytes() + self.header_values.bytes();
-        self.is_empty() || self.values.count() < limits.records && bytes + value.map_or(0, <[u8]>::len) <= limits.bytes
+        let bytes = self.values.bytes()
+            + self.keys.bytes()
+            + self.header_names.bytes()
+            + self.header_values.bytes();
+        self.is_empty()
+            || self.values.count() < limits.records
+                && bytes + value.map_or(0, <[u8]>::len) <= limits.bytes
     }
 
     /// Whether it has no record.
@@ -185,7 +220,14 @@ impl BatchBuilder {
     /// The batch. Its framing is bare, so its bytes do not depend on where batches are cut.
     pub fn finish(self, split: SplitId, first: u64) -> Batch {
         let (count, values) = (self.values.count(), self.values.finish());
-        let mut batch = Batch::new(split, first, count, Framing::Bare, values.bytes, Some(values.ends));
+        let mut batch = Batch::new(
+            split,
+            first,
+            count,
+            Framing::Bare,
+            values.bytes,
+            Some(values.ends),
+        );
         batch.absent = Some(values.absent).filter(|absent| !absent.is_empty());
         if !self.timestamps.is_empty() {
             batch.keys = Some(self.keys.finish());

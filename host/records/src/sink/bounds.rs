@@ -17,7 +17,10 @@ impl Add for Size {
     type Output = Self;
 
     fn add(self, other: Self) -> Self {
-        Self { records: self.records + other.records, bytes: self.bytes + other.bytes }
+        Self {
+            records: self.records + other.records,
+            bytes: self.bytes + other.bytes,
+        }
     }
 }
 
@@ -40,11 +43,16 @@ impl Bounds {
     #[must_use]
     pub fn and(self, other: Self) -> Self {
         let least = |one: Option<u64>, other: Option<u64>| one.into_iter().chain(other).min();
-        Self { records: least(self.records, other.records), bytes: least(self.bytes, other.bytes) }
+        Self {
+            records: least(self.records, other.records),
+            bytes: least(self.bytes, other.bytes),
+        }
     }
 
     /// One record always fits.
     pub fn allow(self, size: Size) -> bool {
-        size.records <= 1 || self.records.is_none_or(|most| size.records <= most) && self.bytes.is_none_or(|most| size.bytes <= most)
+        size.records <= 1
+            || self.records.is_none_or(|most| size.records <= most)
+                && self.bytes.is_none_or(|most| size.bytes <= most)
     }
 }

@@ -33,7 +33,10 @@ pub struct Description {
 impl Description {
     /// The format of the handles that the plugin writes.
     pub fn written_format(&self) -> &str {
-        self.handle_formats.first().map(String::as_str).unwrap_or_default()
+        self.handle_formats
+            .first()
+            .map(String::as_str)
+            .unwrap_or_default()
     }
 }
 
@@ -121,8 +124,13 @@ pub struct Profile {
 impl Profile {
     /// The most bytes in a batch of several records. Contract 0.1.0 has no large batches.
     pub fn batch_bytes(&self) -> usize {
-        let most = if self.long_records { MAX_LARGE_BATCH_BYTES } else { MAX_BATCH_BYTES };
-        self.max_batch_bytes.map_or(MAX_BATCH_BYTES, |wish| most.min(wish as usize))
+        let most = if self.long_records {
+            MAX_LARGE_BATCH_BYTES
+        } else {
+            MAX_BATCH_BYTES
+        };
+        self.max_batch_bytes
+            .map_or(MAX_BATCH_BYTES, |wish| most.min(wish as usize))
     }
 
     /// Whether a batch with that framing has to say where each record ends.

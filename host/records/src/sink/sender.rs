@@ -1,4 +1,5 @@
-//! The instance of a deferred sink, which exports `weir:deferred/sender` instead of the sink's calls.
+//! The instance of a deferred sink, which exports `weir:deferred/sender` instead of the sink's
+//! calls.
 
 use std::time::Duration;
 
@@ -61,7 +62,15 @@ impl Sender {
 
     /// Sends a part. On success, the target holds the whole part durably.
     pub async fn send(&mut self, call: SendCall<'_>) -> Result<(), PluginError> {
-        self.instance.send(SendCall { part: &with_wanted_columns(call.part, &self.profile), ..call }, &self.profile).await
+        self.instance
+            .send(
+                SendCall {
+                    part: &with_wanted_columns(call.part, &self.profile),
+                    ..call
+                },
+                &self.profile,
+            )
+            .await
     }
 
     /// Ends the instance, and waits for its local operations.
@@ -72,6 +81,12 @@ impl Sender {
 
 /// Adds null columns where the profile asks for keys, timestamps or headers that a batch lacks.
 pub fn with_wanted_columns(part: &[Batch], profile: &Profile) -> Vec<Batch> {
-    let filled = |batch: &Batch| if super::missing_column(batch, profile).is_some() { batch.with_null_columns() } else { batch.clone() };
+    let filled = |batch: &Batch| {
+        if super::missing_column(batch, profile).is_some() {
+            batch.with_null_columns()
+        } else {
+            batch.clone()
+        }
+    };
     part.iter().map(filled).collect()
 }

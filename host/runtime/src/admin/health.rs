@@ -37,7 +37,8 @@ pub enum Kind {
     StillRefused,
     /// Most of the newest records have become dead letters, or were set aside.
     MostlyRefused,
-    /// A target has refused decided records for a short time, as while a password is rotated. The host counts as healthy.
+    /// A target has refused decided records for a short time, as while a password is rotated. The
+    /// host counts as healthy.
     Refused,
     /// This host runs nothing: another one holds the ledger's lease.
     StandingBy,
@@ -73,25 +74,50 @@ pub fn reasons(progress: &Progress, now: Instant) -> Vec<Reason> {
     let mut reasons = Vec::new();
     if let Some(holder) = &progress.standing_by {
         let message = format!("this host stands by: {holder} holds the ledger's lease");
-        reasons.push(Reason { reason: Kind::StandingBy, pipeline: None, message });
+        reasons.push(Reason {
+            reason: Kind::StandingBy,
+            pipeline: None,
+            message,
+        });
     }
     for (id, pipeline) in &progress.pipelines {
-        let about = |reason, message| Reason { reason, pipeline: Some(id.clone()), message };
+        let about = |reason, message| Reason {
+            reason,
+            pipeline: Some(id.clone()),
+            message,
+        };
         if pipeline.state == PipelineState::Stopped {
             let note = pipeline.note.clone().unwrap_or_default();
             reasons.push(about(Kind::PipelineStopped, note));
         }
-        if let Some(prepared) = pipeline.prepared.filter(|prepared| prepared.near_expiry(now)) {
+        if let Some(prepared) = pipeline
+            .prepared
+            .filter(|prepared| prepared.near_expiry(now))
+        {
             let seconds = |time: std::time::Duration| time.as_secs();
             let left = prepared.left(now).map(seconds).unwrap_or_default();
             let age = seconds(prepared.age(now));
-            let message = format!("a transaction that was decided {age} s ago is not visible, and its target may forget it in {left} s");
+            let message = format!(
+                "a transaction that was decided {age} s ago is not visible, and its target may \
+                 forget it in {left} s"
+            );
             reasons.push(about(Kind::ExpiryNear, message));
         }
-        reasons.extend(pipeline.mostly_refused(id).map(|message| about(Kind::MostlyRefused, message)));
+        reasons.extend(
+            pipeline
+                .mostly_refused(id)
+                .map(|message| about(Kind::MostlyRefused, message)),
+        );
         for (since, error) in pipeline.refusals.values() {
             let lasts = now.saturating_duration_since(*since) >= STUCK_AFTER;
-            reasons.push(about(if lasts { Kind::StillRefused } else { Kind::Refused }, error.clone()));
+            reasons.push(about(
+                if lasts {
+                    Kind::StillRefused
+                } else {
+                    Kind::Refused
+                },
+                error.clone(),
+            ));
         }
         for (since, error) in pipeline.failing_timers.values() {
             if now.saturating_duration_since(*since) >= TIMER_FAILING_AFTER {
@@ -100,22 +126,40 @@ pub fn reasons(progress: &Progress, now: Instant) -> Vec<Reason> {
         }
         let mut blocked: Vec<_> = pipeline.blocked.iter().collect();
         blocked.sort_by_key(|blocked| blocked.since);
-        for Blocked { message, since, cause, .. } in blocked {
-            // A pipeline that has ended no longer looks at its source. A table may stay empty for ever.
+        for Blocked {
+            message,
+            since,
+            cause,
+            ..
+        } in blocked
+        {
+            // A pipeline that has ended no longer looks at its source. A table may stay empty for
+            // ever.
             let is_stuck = *cause != weir_records::source::BlockCause::NoTopic
                 && pipeline.state != PipelineState::Done
                 && now.saturating_duration_since(*since) >= STUCK_AFTER;
-            reasons.push(about(if is_stuck { Kind::SplitStuck } else { Kind::SplitBlocked }, message.clone()));
+            reasons.push(about(
+                if is_stuck {
+                    Kind::SplitStuck
+                } else {
+                    Kind::SplitBlocked
+                },
+                message.clone(),
+            ));
         }
         let has_stalled = match pipeline.state {
-            PipelineState::Stalled => pipeline.prepared.is_some_and(|prepared| prepared.age(now) >= STALLED_AFTER),
-            PipelineState::BackingOff => {
-                pipeline.restarting_since.is_some_and(|since| now.saturating_duration_since(since) >= STALLED_AFTER)
-            }
+            PipelineState::Stalled => pipeline
+                .prepared
+                .is_some_and(|prepared| prepared.age(now) >= STALLED_AFTER),
+            PipelineState::BackingOff => pipeline
+                .restarting_since
+                .is_some_and(|since| now.saturating_duration_since(since) >= STALLED_AFTER),
             _ => false,
         };
         if has_stalled {
-            let note = pipeline.note.clone().unwrap_or_else(|| "a target has not committed a decided transaction yet".to_owned());
+            let note = pipeline.note.clone().unwrap_or_else(|| {
+                "a target has not committed a decided transaction yet".to_owned()
+            });
             reasons.push(about(Kind::Stalled, note));
         }
     }
@@ -134,11 +178,32 @@ mod tests {
     fn a_pipeline_that_keeps_restarting_says_why() {
         let since = crate::clock::now();
         let kinds = |state, seconds| {
-            let pipeline = PipelineProgress { state, restarting_since: Some(since), note: Some("down".into()), ..Default::default() };
-            let progress = Progress { pipelines: [("p".parse().unwrap(), pipeline)].into(), ..Default::default() };
-            Vec::from_iter(reasons(&progress, since + Duration::from_secs(seconds)).into_iter().map(|one| (one.reason, one.message)))
+            let pipeline = PipelineProgress {
+                state,
+                restarting_since: Some(since),
+                note: Some("down".into()),
+                ..Default::default()
+            };
+            let progress = Progress {
+                pipelines: [("p".parse().unwrap(), pipeline)].into(),
+                ..Default::default()
+            };
+            Vec::from_iter(
+                reasons(&progress, since + Duration::from_secs(seconds))
+                    .into_iter()
+                    .map(|one| (one.reason, one.message)),
+            )
         };
-        assert_eq!(kinds(PipelineState::BackingOff, 10), [(Kind::Stalled, "down".to_owned())]);
-        assert_eq!([kinds(PipelineState::BackingOff, 9), kinds(PipelineState::Idle, 10)], [[], []]);
+        assert_eq!(
+            kinds(PipelineState::BackingOff, 10),
+            [(Kind::Stalled, "down".to_owned())]
+        );
+        assert_eq!(
+            [
+                kinds(PipelineState::BackingOff, 9),
+                kinds(PipelineState::Idle, 10)
+            ],
+            [[], []]
+        );
     }
 }

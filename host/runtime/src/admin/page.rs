@@ -18,7 +18,10 @@ use crate::window_status;
 
 pub(super) const HEADERS: [(HeaderName, &str); 3] = [
     (header::CONTENT_TYPE, "text/html; charset=utf-8"),
-    (header::CONTENT_SECURITY_POLICY, "default-src 'none'; style-src 'unsafe-inline'; img-src data:"),
+    (
+        header::CONTENT_SECURITY_POLICY,
+        "default-src 'none'; style-src 'unsafe-inline'; img-src data:",
+    ),
     (header::CACHE_CONTROL, "no-store"),
 ];
 
@@ -62,12 +65,21 @@ impl Page {
         let pipelines = self.by_severity();
         let all = pipelines.len();
         let (severity, summary) = match (&self.progress.standing_by, pipelines.first()) {
-            (Some(holder), _) => (Severity::Troubled, format!("Standing by: {holder} runs the pipelines")),
+            (Some(holder), _) => (
+                Severity::Troubled,
+                format!("Standing by: {holder} runs the pipelines"),
+            ),
             (None, None) => (Severity::Troubled, "Waiting for the ledger".to_owned()),
-            (None, Some((Severity::Fine, ..))) => (Severity::Fine, format!("Healthy pipelines: {all} of {all}")),
+            (None, Some((Severity::Fine, ..))) => {
+                (Severity::Fine, format!("Healthy pipelines: {all} of {all}"))
+            }
             (None, Some((worst, ..))) => {
-                let troubled = pipelines.partition_point(|(severity, ..)| *severity != Severity::Fine);
-                (*worst, format!("Pipelines with problems: {troubled} of {all}"))
+                let troubled =
+                    pipelines.partition_point(|(severity, ..)| *severity != Severity::Fine);
+                (
+                    *worst,
+                    format!("Pipelines with problems: {troubled} of {all}"),
+                )
             }
         };
         html! {
@@ -103,39 +115,86 @@ impl Page {
     fn by_severity(&self) -> Vec<(Severity, &PipelineId, &PipelineProgress)> {
         // The first reason of a pipeline is its worst.
         let reasons = health::reasons(&self.progress, self.now).into_iter().rev();
-        let reasons: BTreeMap<PipelineId, Kind> = reasons.filter_map(|reason| Some((reason.pipeline?, reason.reason))).collect();
+        let reasons: BTreeMap<PipelineId, Kind> = reasons
+            .filter_map(|reason| Some((reason.pipeline?, reason.reason)))
+            .collect();
         let severity = |id, pipeline: &PipelineProgress| {
-            let recent_error = pipeline.last_error.is_some_and(|(_, when)| (self.now - when).as_secs() < RECENT_SECONDS);
+            let recent_error = pipeline
+                .last_error
+                .is_some_and(|(_, when)| (self.now - when).as_secs() < RECENT_SECONDS);
             match reasons.get(id) {
                 Some(kind) if kind.is_passing() && *kind != Kind::Refused => Severity::Troubled,
                 Some(_) => Severity::Failed,
-                None if recent_error || pipeline.state == PipelineState::BackingOff => Severity::Troubled,
+                None if recent_error || pipeline.state == PipelineState::BackingOff => {
+                    Severity::Troubled
+                }
                 None => Severity::Fine,
             }
         };
-        let mut all: Vec<_> = self.progress.pipelines.iter().map(|(id, pipeline)| (severity(id, pipeline), id, pipeline)).collect();
+        let mut all: Vec<_> = self
+            .progress
+            .pipelines
+            .iter()
+            .map(|(id, pipeline)| (severity(id, pipeline), id, pipeline))
+            .collect();
         all.sort_by_key(|(severity, ..)| *severity);
         all
     }
 
     fn pipeline(&self, severity: Severity, id: &PipelineId, pipeline: &PipelineProgress) -> Markup {
-        let (rates, lags): (Vec<_>, Vec<_>) =
-            self.rates.get(id).into_iter().flatten().map(|sample| (sample.rate, sample.lag as f64)).unzip();
-        let of_records = pipeline.sinks.iter().filter(|(id, _)| id.as_str() != DEAD_LETTER_SINK);
-        let waiting = pipeline.sinks.keys().map(|sink| pipeline.lag_of(sink)).max().unwrap_or(0);
-        let age = pipeline.prepared.map(|prepared| format!(", for {}", time(prepared.age(self.now)))).unwrap_or_default();
-        let lag = pipeline.lag.map(|records| format!("{} records", number(records))).or(pipeline.unread_bytes.map(size));
-        let refused = pipeline.refusals.values().map(|(since, _)| *since).min().filter(|_| pipeline.state != PipelineState::Stopped);
-        let state = refused.map_or_else(|| pipeline.state.to_string(), |since| format!("refused for {}", time(self.now - since)));
+        let (rates, lags): (Vec<_>, Vec<_>) = self
+            .rates
+            .get(id)
+            .into_iter()
+            .flatten()
+            .map(|sample| (sample.rate, sample.lag as f64))
+            .unzip();
+        let of_records = pipeline
+            .sinks
+            .iter()
+            .filter(|(id, _)| id.as_str() != DEAD_LETTER_SINK);
+        let waiting = pipeline
+            .sinks
+            .keys()
+            .map(|sink| pipeline.lag_of(sink))
+            .max()
+            .unwrap_or(0);
+        let age = pipeline
+            .prepared
+            .map(|prepared| format!(", for {}", time(prepared.age(self.now))))
+            .unwrap_or_default();
+        let lag = pipeline
+            .lag
+            .map(|records| format!("{} records", number(records)))
+            .or(pipeline.unread_bytes.map(size));
+        let refused = pipeline
+            .refusals
+            .values()
+            .map(|(since, _)| *since)
+            .min()
+            .filter(|_| pipeline.state != PipelineState::Stopped);
+        let state = refused.map_or_else(
+            || pipeline.state.to_string(),
+            |since| format!("refused for {}", time(self.now - since)),
+        );
         let figures = [
-            ("Delivered", of_records.map(|(_, sink)| delivered(sink)).min().map(number)),
+            (
+                "Delivered",
+                of_records
+                    .map(|(_, sink)| delivered(sink))
+                    .min()
+                    .map(number),
+            ),
             ("Waiting", Some(number(waiting) + &age)),
             ("Records/s", rates.first().copied().map(per_second)),
             ("Records read", Some(number(pipeline.records))),
             ("Lag", lag),
             ("Newest epoch", Some(number(pipeline.decided))),
             ("Dead letters", Some(number(pipeline.dead_letters))),
-            ("Open letters", Some(number(pipeline.open_letters.unwrap_or(0)))),
+            (
+                "Open letters",
+                Some(number(pipeline.open_letters.unwrap_or(0))),
+            ),
         ];
         html! {
             section .(severity.class()) {
@@ -168,7 +227,14 @@ impl Page {
         }
     }
 
-    fn transaction(&self, Waiting { transaction, records, prepared }: &Waiting) -> Markup {
+    fn transaction(
+        &self,
+        Waiting {
+            transaction,
+            records,
+            prepared,
+        }: &Waiting,
+    ) -> Markup {
         html! {
             @if prepared.is_none_or(|prepared| prepared.age(self.now).as_secs() >= LIST_AFTER_SECONDS) {
                 p .waiting {
@@ -202,11 +268,16 @@ impl Page {
 }
 
 fn delivered(sink: &SinkProgress) -> u64 {
-    sink.committed.saturating_sub(sink.parts.map_or(0, |parts| parts.records_set_aside))
+    sink.committed
+        .saturating_sub(sink.parts.map_or(0, |parts| parts.records_set_aside))
 }
 
 fn per_second(rate: f64) -> String {
-    if (0.05..10.0).contains(&rate) { format!("{rate:.1}") } else { number(rate.round() as u64) }
+    if (0.05..10.0).contains(&rate) {
+        format!("{rate:.1}")
+    } else {
+        number(rate.round() as u64)
+    }
 }
 
 /// Shows text between backticks as code.

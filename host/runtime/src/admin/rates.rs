@@ -1,4 +1,5 @@
-//! Measures how many records each pipeline reads in a second, and keeps that and its lag for some minutes.
+//! Measures how many records each pipeline reads in a second, and keeps that and its lag for some
+//! minutes.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -35,12 +36,37 @@ pub(super) fn measure(progress: watch::Receiver<Progress>) -> watch::Receiver<Ra
         while !rates.is_closed() {
             clock::sleep(SAMPLE_EVERY).await;
             let now = clock::now();
-            let read: BTreeMap<_, _> = progress.borrow().pipelines.iter().map(|(id, pipeline)| (id.clone(), pipeline.records)).collect();
+            let read: BTreeMap<_, _> = progress
+                .borrow()
+                .pipelines
+                .iter()
+                .map(|(id, pipeline)| (id.clone(), pipeline.records))
+                .collect();
             if let Some((then, before)) = samples.back() {
-                let rate =
-                    |id, records: u64| records.saturating_sub(before.get(id).copied().unwrap_or(0)) as f64 / (now - *then).as_secs_f64();
-                let lag = |id| progress.borrow().pipelines.get(id).and_then(|pipeline| pipeline.lag.or(pipeline.unread_bytes)).unwrap_or(0);
-                let new: Vec<_> = read.iter().map(|(id, records)| (id, Sample { rate: rate(id, *records), lag: lag(id) })).collect();
+                let rate = |id, records: u64| {
+                    records.saturating_sub(before.get(id).copied().unwrap_or(0)) as f64
+                        / (now - *then).as_secs_f64()
+                };
+                let lag = |id| {
+                    progress
+                        .borrow()
+                        .pipelines
+                        .get(id)
+                        .and_then(|pipeline| pipeline.lag.or(pipeline.unread_bytes))
+                        .unwrap_or(0)
+                };
+                let new: Vec<_> = read
+                    .iter()
+                    .map(|(id, records)| {
+                        (
+                            id,
+                            Sample {
+                                rate: rate(id, *records),
+                                lag: lag(id),
+                            },
+                        )
+                    })
+                    .collect();
                 rates.send_modify(|all| {
                     all.retain(|id, _| read.contains_key(id));
                     for (id, sample) in new {
@@ -68,7 +94,9 @@ mod tests {
         let id: PipelineId = "orders".parse().unwrap();
         let (progress, watched) = watch::channel(Progress::default());
         let rates = measure(watched);
-        progress.send_modify(|progress| progress.pipelines.entry(id.clone()).or_default().records = 1000);
+        progress.send_modify(|progress| {
+            progress.pipelines.entry(id.clone()).or_default().records = 1000
+        });
         for (wait_ms, rate) in [(2500, 500.0), (8000, 100.0), (1000, 0.0)] {
             clock::sleep(Duration::from_millis(wait_ms)).await;
             assert_eq!(rates.borrow()[&id][0].rate.round(), rate);

@@ -22,15 +22,29 @@ pub(super) struct Ran {
     pub(super) was_interrupted: bool,
 }
 
-pub(super) async fn run_alone(config: &Config, plugins: &Plugins, id: &PipelineId) -> Result<Ran, Failure> {
+pub(super) async fn run_alone(
+    config: &Config,
+    plugins: &Plugins,
+    id: &PipelineId,
+) -> Result<Ran, Failure> {
     run_together(config, plugins, vec![id.clone()]).await
 }
 
 /// Like [`run_alone`], for several pipelines.
-pub(super) async fn run_together(config: &Config, plugins: &Plugins, only: Vec<PipelineId>) -> Result<Ran, Failure> {
+pub(super) async fn run_together(
+    config: &Config,
+    plugins: &Plugins,
+    only: Vec<PipelineId>,
+) -> Result<Ran, Failure> {
     let (_reloads, pipelines) = watch::channel(pipelines(config, plugins, &mut Default::default()));
     let (progress, watched) = watch::channel(Progress::default());
-    let options = RunOptions { pipelines, checkpoints: Checkpoints::new(&only), only, progress, wait: Wait::No };
+    let options = RunOptions {
+        pipelines,
+        checkpoints: Checkpoints::new(&only),
+        only,
+        progress,
+        wait: Wait::No,
+    };
     let ((stopper, shutdown), ignored_reload) = (shutdown::channel(), Notify::new());
     let hangups = Hangups::listen().map_err(no_signals)?;
     // The signal handlers are in place before the ledger opens.
@@ -40,5 +54,9 @@ pub(super) async fn run_together(config: &Config, plugins: &Plugins, only: Vec<P
         outcome = supervisor::run(&config.ledger, config.lease.period, options, shutdown.clone()) => outcome?,
     };
     let progress = watched.borrow().clone();
-    Ok(Ran { outcome, progress, was_interrupted: shutdown.asked() })
+    Ok(Ran {
+        outcome,
+        progress,
+        was_interrupted: shutdown.asked(),
+    })
 }

@@ -39,13 +39,18 @@ pub struct Cli {
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
     /// Write a weir.yaml for your source and sink, or a sample that is ready to run
-    #[command(after_help = "Example: weir init --from orders.csv --to postgres://loader@localhost/shop")]
+    #[command(
+        after_help = "Example: weir init --from orders.csv --to postgres://loader@localhost/shop"
+    )]
     Init(InitArgs),
     /// Write a project for a sink of your own, or renew its copy of the SDK
     #[command(after_help = "Example: weir new orders --lang python")]
     New(NewArgs),
     /// Build a sink and run it on a sample at each save, with a ledger of its own
-    #[command(after_help = "A project of `weir new` starts it with `make dev`.\n\nExample: weir dev --build 'zig build'")]
+    #[command(
+        after_help = "A project of `weir new` starts it with `make dev`.\n\nExample: weir dev \
+                      --build 'zig build'"
+    )]
     Dev(super::dev::DevArgs),
     /// Run the pipelines until their sources end or a signal stops them
     #[command(after_help = "Example: weir run weir.yaml")]
@@ -86,7 +91,8 @@ pub(super) enum Command {
     /// List a pipeline's open dead letters by their reasons
     #[command(after_help = "Example: weir letters orders")]
     Letters(super::replay::LettersArgs),
-    /// Start a stopped pipeline over, so that it reads everything again; the targets stay as they are
+    /// Start a stopped pipeline over, so that it reads everything again; the targets stay as they
+    /// are
     #[command(after_help = "Example: weir reset orders")]
     Reset(super::reset::ResetArgs),
     /// Deliver dead letters and parts that were set aside, each once
@@ -109,11 +115,16 @@ pub(super) enum Command {
     Backup(BackupArgs),
     /// Copy the state of a stopped pipeline's window to the place that the configuration names
     #[command(
-        after_help = "To move the state into a PostgreSQL ledger, stop all hosts, remove `state.folder`, and copy\nfrom that folder.\n\nExample: weir copy-state orders --from /mnt/shared/weir"
+        after_help = "To move the state into a PostgreSQL ledger, stop all hosts, remove \
+                      `state.folder`, and copy\nfrom that folder.\n\nExample: weir copy-state \
+                      orders --from /mnt/shared/weir"
     )]
     CopyState(CopyStateArgs),
     /// Move a pipeline to an Apache Flink cluster, or back
-    #[command(subcommand, after_help = "Example: weir flink submit weir.yaml --parallelism 8")]
+    #[command(
+        subcommand,
+        after_help = "Example: weir flink submit weir.yaml --parallelism 8"
+    )]
     Flink(FlinkCommand),
     /// Serve one sink over stdin and stdout; the Flink connector starts this command
     #[command(after_help = "Example: weir worker --cache /tmp/weir-compiled")]
@@ -179,8 +190,8 @@ pub(super) struct InitArgs {
     /// The path or pattern of files, or kafka://HOST:PORT/TOPIC
     #[arg(long, value_name = "SOURCE", requires = "to", value_parser = Source::parse)]
     pub(super) from: Option<Source>,
-    /// A URL with postgres://, mysql://, clickhouse:// or doris://, or parquet:FOLDER. With the name of a sink instead, Weir
-    /// reads nothing, and leaves the keys to you
+    /// A URL with postgres://, mysql://, clickhouse:// or doris://, or parquet:FOLDER. With the
+    /// name of a sink instead, Weir reads nothing, and leaves the keys to you
     #[arg(long, value_name = "TARGET", requires = "from")]
     pub(super) to: Option<String>,
     /// With a URL: the name of the pipeline and its table. Default: that of the file or topic
@@ -225,7 +236,12 @@ pub(super) struct NewArgs {
     #[arg(long, value_name = "LANGUAGE", required_unless_present = "update")]
     pub(super) lang: Option<Language>,
     /// How the sink delivers each record once
-    #[arg(long, value_name = "PATTERN", default_value = "staged", conflicts_with = "update")]
+    #[arg(
+        long,
+        value_name = "PATTERN",
+        default_value = "staged",
+        conflicts_with = "update"
+    )]
     pub(super) pattern: Pattern,
     /// Replace the project's folder weir/ by the SDK of this version of Weir
     #[arg(long)]
@@ -424,8 +440,13 @@ pub(super) struct RekeyArgs {
 }
 
 pub(super) fn part_key(text: &str) -> Result<String, &'static str> {
-    let is_uuid = text.split('-').map(str::len).eq([8, 4, 4, 4, 12]) && text.bytes().all(|byte| byte == b'-' || byte.is_ascii_hexdigit());
-    is_uuid.then(|| text.to_ascii_lowercase()).ok_or("a key is a UUID")
+    let is_uuid = text.split('-').map(str::len).eq([8, 4, 4, 4, 12])
+        && text
+            .bytes()
+            .all(|byte| byte == b'-' || byte.is_ascii_hexdigit());
+    is_uuid
+        .then(|| text.to_ascii_lowercase())
+        .ok_or("a key is a UUID")
 }
 
 pub(super) fn label(text: &str) -> Result<Label, ProtocolError> {
@@ -484,13 +505,23 @@ pub(super) struct LogArgs {
     #[arg(long, value_name = "LEVEL", global = true)]
     log: Option<String>,
     /// The format of log lines
-    #[arg(long, value_name = "FORMAT", global = true, default_value = "text", value_enum)]
+    #[arg(
+        long,
+        value_name = "FORMAT",
+        global = true,
+        default_value = "text",
+        value_enum
+    )]
     log_format: LogFormat,
 }
 
 impl LogArgs {
     pub(super) fn options(&self, command: &Command) -> LogOptions {
-        let variable = || std::env::var(LOG_VARIABLE).ok().filter(|value| !value.is_empty());
+        let variable = || {
+            std::env::var(LOG_VARIABLE)
+                .ok()
+                .filter(|value| !value.is_empty())
+        };
         let default = match command {
             Command::Run(args) if !args.dry => "info",
             Command::Worker(_) => "info",
@@ -500,7 +531,14 @@ impl LogArgs {
             Command::Verify(_) => "warn,weir::plugin=off",
             _ => "warn",
         };
-        let filter = self.log.clone().or_else(variable).unwrap_or_else(|| default.to_owned());
-        LogOptions { filter, format: self.log_format }
+        let filter = self
+            .log
+            .clone()
+            .or_else(variable)
+            .unwrap_or_else(|| default.to_owned());
+        LogOptions {
+            filter,
+            format: self.log_format,
+        }
     }
 }

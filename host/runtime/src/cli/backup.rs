@@ -27,38 +27,71 @@ pub(super) async fn backup(args: BackupArgs, output: Output) -> Result<Exit, Fai
     let draft = Draft::read(&args.config.config, &ProcessVariables)?;
     let config = draft.clone().ledger()?;
     let (copied, state_files) = copy(&draft, &config, &args.file).await?;
-    let has_spools = copied.iter().any(|facts| facts.manifest.sinks.iter().any(is_deferred));
-    let summary = |facts: PipelineFacts| PipelineSummary { pipeline: facts.pipeline, generation: facts.generation, head: facts.head };
+    let has_spools = copied
+        .iter()
+        .any(|facts| facts.manifest.sinks.iter().any(is_deferred));
+    let summary = |facts: PipelineFacts| PipelineSummary {
+        pipeline: facts.pipeline,
+        generation: facts.generation,
+        head: facts.head,
+    };
     let pipelines: Vec<_> = copied.into_iter().map(summary).collect();
     if output.json {
-        output.data(&json!({ "file": args.file, "pipelines": pipelines, "state_files": state_files }).to_string());
+        output.data(
+            &json!({ "file": args.file, "pipelines": pipelines, "state_files": state_files })
+                .to_string(),
+        );
         return Ok(Exit::Done);
     }
-    let heads: Vec<String> = pipelines.iter().map(|one| format!("\n  {} up to epoch {}", one.pipeline, one.head.epoch)).collect();
+    let heads: Vec<String> = pipelines
+        .iter()
+        .map(|one| format!("\n  {} up to epoch {}", one.pipeline, one.head.epoch))
+        .collect();
     output.tell(&format!(
         "copied {config} to {}:{}",
         args.file.display(),
-        if heads.is_empty() { " no pipeline yet".to_owned() } else { heads.concat() }
+        if heads.is_empty() {
+            " no pipeline yet".to_owned()
+        } else {
+            heads.concat()
+        }
     ));
     if state_files > 0 {
-        output.tell(&format!("copied {} to {}", counted(state_files, "state file"), state_folder_beside(&args.file).display()));
+        output.tell(&format!(
+            "copied {} to {}",
+            counted(state_files, "state file"),
+            state_folder_beside(&args.file).display()
+        ));
     }
     if has_spools {
-        output.tell("the copy has no spools; after a restore, deferred sinks repair from the source, and send all later records again");
+        output.tell(
+            "the copy has no spools; after a restore, deferred sinks repair from the source, and \
+             send all later records again",
+        );
     }
     Ok(Exit::Done)
 }
 
 /// Makes a whole copy, or none. Returns the facts in it, and the number of state files beside it.
-async fn copy(draft: &Draft, config: &LedgerConfig, to: &Path) -> Result<(Vec<PipelineFacts>, u64), Failure> {
+async fn copy(
+    draft: &Draft,
+    config: &LedgerConfig,
+    to: &Path,
+) -> Result<(Vec<PipelineFacts>, u64), Failure> {
     let mut attempt = 1;
     loop {
         let copied = copy_ledger(config, to).await?;
-        match state::copy(draft, config, &copied, to).await.inspect_err(|_| warn_if_left(to, fs::remove_file(to))) {
+        match state::copy(draft, config, &copied, to)
+            .await
+            .inspect_err(|_| warn_if_left(to, fs::remove_file(to)))
+        {
             Ok(files) => return Ok((copied, files)),
             Err(NotCopied::Gone(_)) if attempt < ATTEMPTS => attempt += 1,
             Err(NotCopied::Gone(file)) => {
-                return Err(not_made(format!("the ledger needs the file {file}, which is missing; restore it, or correct `state`")));
+                return Err(not_made(format!(
+                    "the ledger needs the file {file}, which is missing; restore it, or correct \
+                     `state`"
+                )));
             }
             Err(NotCopied::Failed(failure)) => return Err(failure),
         }
@@ -73,7 +106,13 @@ async fn copy_ledger(config: &LedgerConfig, to: &Path) -> Result<Vec<PipelineFac
     match config {
         LedgerConfig::Sqlite { path } if path.exists() => {
             SqliteLedger::backup(path, to).await.map_err(explain)?;
-            let (reader, mut facts) = (look(&LedgerConfig::Sqlite { path: to.to_owned() }).await?, Vec::new());
+            let (reader, mut facts) = (
+                look(&LedgerConfig::Sqlite {
+                    path: to.to_owned(),
+                })
+                .await?,
+                Vec::new(),
+            );
             for summary in reader.pipelines().await.map_err(refused)? {
                 facts.push(history(reader.as_ref(), &summary.pipeline).await?);
             }
@@ -81,7 +120,10 @@ async fn copy_ledger(config: &LedgerConfig, to: &Path) -> Result<Vec<PipelineFac
         }
         LedgerConfig::Sqlite { .. } => Err(missing(config)),
         LedgerConfig::Postgres { url } => {
-            let reader = PostgresLedger::open_read_only(url).await.map_err(refused)?.ok_or_else(|| missing(config))?;
+            let reader = PostgresLedger::open_read_only(url)
+                .await
+                .map_err(refused)?
+                .ok_or_else(|| missing(config))?;
             dump(&reader, to).await.map_err(explain)
         }
     }
@@ -89,14 +131,21 @@ async fn copy_ledger(config: &LedgerConfig, to: &Path) -> Result<Vec<PipelineFac
 
 /// If the process dies meanwhile, the script lacks its end, and restores nothing.
 async fn dump(reader: &PostgresReader, to: &Path) -> Result<Vec<PipelineFacts>, BackupError> {
-    let failed = |error: io::Error| BackupError::Copy { path: to.to_owned(), message: error.to_string() };
+    let failed = |error: io::Error| BackupError::Copy {
+        path: to.to_owned(),
+        message: error.to_string(),
+    };
     let mut out = BufWriter::new(File::create_new(to).map_err(failed)?);
     let dumped = reader.dump(to, &mut out).await;
     let sync = || {
         out.into_inner()?.sync_all()?;
-        std::path::absolute(to)?.parent().map_or(Ok(()), |folder| File::open(folder)?.sync_all())
+        std::path::absolute(to)?
+            .parent()
+            .map_or(Ok(()), |folder| File::open(folder)?.sync_all())
     };
-    dumped.and_then(|facts| sync().map(|()| facts).map_err(failed)).inspect_err(|_| warn_if_left(to, fs::remove_file(to)))
+    dumped
+        .and_then(|facts| sync().map(|()| facts).map_err(failed))
+        .inspect_err(|_| warn_if_left(to, fs::remove_file(to)))
 }
 
 fn warn_if_left(path: &Path, removed: io::Result<()>) {
@@ -106,5 +155,9 @@ fn warn_if_left(path: &Path, removed: io::Result<()>) {
 }
 
 fn not_made(message: String) -> Failure {
-    Failure::Coded { code: code::BACKUP_NOT_MADE, message, exit: Exit::NotPossible }
+    Failure::Coded {
+        code: code::BACKUP_NOT_MADE,
+        message,
+        exit: Exit::NotPossible,
+    }
 }

@@ -20,14 +20,29 @@ pub(super) async fn check(args: CheckArgs, output: Output) -> Result<Exit, Failu
     if args.columns {
         return Ok(guess_columns(&config, args.all, output).await);
     }
-    let mut found = if args.connect { connect(&config, &plugins, args.ddl).await } else { stay_offline(&config, &plugins).await };
+    let mut found = if args.connect {
+        connect(&config, &plugins, args.ddl).await
+    } else {
+        stay_offline(&config, &plugins).await
+    };
     for (id, pipeline) in &config.pipelines {
         // A probe has found the same.
-        if !args.connect || found.problems.iter().all(|problem| problem.pipeline.as_ref() != Some(id)) {
-            found.problems.extend(configs::mistakes(&Configured::new(id, pipeline, &config, &plugins)).await);
+        if !args.connect
+            || found
+                .problems
+                .iter()
+                .all(|problem| problem.pipeline.as_ref() != Some(id))
+        {
+            found
+                .problems
+                .extend(configs::mistakes(&Configured::new(id, pipeline, &config, &plugins)).await);
         }
     }
-    let exit = if found.problems.is_empty() { Exit::Done } else { Exit::NotPossible };
+    let exit = if found.problems.is_empty() {
+        Exit::Done
+    } else {
+        Exit::NotPossible
+    };
     if output.json {
         output.data(&as_json(&config, &plugins, &found, args.connect).to_string());
         return Ok(exit);
@@ -36,8 +51,12 @@ pub(super) async fn check(args: CheckArgs, output: Output) -> Result<Exit, Failu
     for (id, pipeline) in &config.pipelines {
         for (sink, sink_config) in pipeline.all_sinks() {
             let plugin = plugins.get(&sink_config.plugin);
-            let version = plugin.map(|plugin| plugin.description().version.clone()).unwrap_or_default();
-            let class = plugin.map(|plugin| class(plugin.description().guarantee)).unwrap_or_default();
+            let version = plugin
+                .map(|plugin| plugin.description().version.clone())
+                .unwrap_or_default();
+            let class = plugin
+                .map(|plugin| class(plugin.description().guarantee))
+                .unwrap_or_default();
             let mut row = vec![
                 id.to_string(),
                 pipeline.source.name().to_owned(),
@@ -46,7 +65,10 @@ pub(super) async fn check(args: CheckArgs, output: Output) -> Result<Exit, Failu
                 class.to_owned(),
             ];
             if args.connect {
-                row.extend(target(found.profiles.get(&(id.clone(), sink.clone())), plugin.is_some_and(|plugin| plugin.is_deferred())));
+                row.extend(target(
+                    found.profiles.get(&(id.clone(), sink.clone())),
+                    plugin.is_some_and(|plugin| plugin.is_deferred()),
+                ));
             }
             rows.push(row);
         }
@@ -55,19 +77,36 @@ pub(super) async fn check(args: CheckArgs, output: Output) -> Result<Exit, Failu
     if args.connect {
         columns.extend(["KEEPS", "TARGET"]);
     }
-    output.data(&if args.ddl { script(&found) } else { table(&columns, &rows) });
+    output.data(&if args.ddl {
+        script(&found)
+    } else {
+        table(&columns, &rows)
+    });
     for note in &found.notes {
         output.tell(&format!("note: {note}"));
     }
     for problem in &found.problems {
-        let about = problem.pipeline.as_ref().map(|id| format!("pipeline {id}: ")).unwrap_or_default();
-        output.tell(&format!("error[{}]: {about}{}", problem.code, problem.message));
+        let about = problem
+            .pipeline
+            .as_ref()
+            .map(|id| format!("pipeline {id}: "))
+            .unwrap_or_default();
+        output.tell(&format!(
+            "error[{}]: {about}{}",
+            problem.code, problem.message
+        ));
     }
     if found.problems.is_empty() {
         let pipelines = config.pipelines.len();
-        let pipelines = if pipelines == 1 { "1 pipeline".to_owned() } else { format!("{pipelines} pipelines") };
+        let pipelines = if pipelines == 1 {
+            "1 pipeline".to_owned()
+        } else {
+            format!("{pipelines} pipelines")
+        };
         output.tell(&match args.connect {
-            true => "every checked target accepts its sink, and the pipelines can settle all their transactions".to_owned(),
+            true => "every checked target accepts its sink, and the pipelines can settle all \
+                     their transactions"
+                .to_owned(),
             false => format!("{}: no errors in {pipelines}", config.file.display()),
         });
     }
@@ -76,18 +115,34 @@ pub(super) async fn check(args: CheckArgs, output: Output) -> Result<Exit, Failu
 
 /// The statements as SQL, under a comment for each sink.
 fn script(found: &Findings) -> String {
-    let sections = found.statements.iter().map(|((pipeline, sink), statements)| match statements.join(";\n") {
-        none if none.is_empty() => format!("-- pipeline {pipeline}, sink {sink}: nothing to run for the records that wait"),
-        all => format!("-- pipeline {pipeline}, sink {sink}\n{all};"),
-    });
+    let sections = found
+        .statements
+        .iter()
+        .map(
+            |((pipeline, sink), statements)| match statements.join(";\n") {
+                none if none.is_empty() => format!(
+                    "-- pipeline {pipeline}, sink {sink}: nothing to run for the records that wait"
+                ),
+                all => format!("-- pipeline {pipeline}, sink {sink}\n{all};"),
+            },
+        );
     sections.collect::<Vec<_>>().join("\n")
 }
 
 /// The cells KEEPS (the lifetime of prepared transactions, or of keys) and TARGET.
 fn target(profile: Option<&Profile>, is_deferred: bool) -> [String; 2] {
-    let Some(profile) = profile else { return ["-".to_owned(), "did not answer".to_owned()] };
-    let (keeps, otherwise) = if is_deferred { (profile.labels_kept, "not stated") } else { (profile.prepared_lifetime, "for ever") };
-    [keeps.map_or_else(|| otherwise.to_owned(), time), profile.shown_as.as_ref().unwrap_or(&profile.target).clone()]
+    let Some(profile) = profile else {
+        return ["-".to_owned(), "did not answer".to_owned()];
+    };
+    let (keeps, otherwise) = if is_deferred {
+        (profile.labels_kept, "not stated")
+    } else {
+        (profile.prepared_lifetime, "for ever")
+    };
+    [
+        keeps.map_or_else(|| otherwise.to_owned(), time),
+        profile.shown_as.as_ref().unwrap_or(&profile.target).clone(),
+    ]
 }
 
 fn as_json(config: &Config, plugins: &Plugins, found: &Findings, connected: bool) -> Value {
@@ -95,15 +150,23 @@ fn as_json(config: &Config, plugins: &Plugins, found: &Findings, connected: bool
     for (id, pipeline) in &config.pipelines {
         let mut sinks = serde_json::Map::new();
         for (sink, sink_config) in pipeline.all_sinks() {
-            let description = plugins.get(&sink_config.plugin).map(|plugin| plugin.description());
+            let description = plugins
+                .get(&sink_config.plugin)
+                .map(|plugin| plugin.description());
             let mut shown = json!({
                 "plugin": sink_config.plugin,
                 "version": description.map(|d| &d.version),
                 "class": description.map(|d| class(d.guarantee)),
             });
             if let (Some(shown), true) = (shown.as_object_mut(), connected) {
-                shown.insert("profile".to_owned(), json!(found.profiles.get(&(id.clone(), sink.clone()))));
-                let statements = found.statements.get(&(id.clone(), sink.clone())).filter(|all| !all.is_empty());
+                shown.insert(
+                    "profile".to_owned(),
+                    json!(found.profiles.get(&(id.clone(), sink.clone()))),
+                );
+                let statements = found
+                    .statements
+                    .get(&(id.clone(), sink.clone()))
+                    .filter(|all| !all.is_empty());
                 shown.extend(statements.map(|all| ("statements".to_owned(), json!(all))));
             }
             sinks.insert(sink.to_string(), shown);

@@ -22,22 +22,27 @@ const MAX_ANSWER_BYTES: u64 = 64 * 1024;
 pub(super) async fn checkpoint(args: CheckpointArgs, output: Output) -> Result<Exit, Failure> {
     let address = match args.admin {
         Some(address) => address,
-        None => Draft::read(&args.config.config, &ProcessVariables)?.admin()?.ok_or_else(|| Failure::Coded {
-            code: code::ADMIN_MISSING,
-            message: format!(
-                "{} has no `admin`, so this command cannot reach the host; add `admin: 127.0.0.1:8077` and restart the host",
-                args.config.config.display()
-            ),
-            exit: Exit::NotPossible,
-        })?,
+        None => Draft::read(&args.config.config, &ProcessVariables)?
+            .admin()?
+            .ok_or_else(|| Failure::Coded {
+                code: code::ADMIN_MISSING,
+                message: format!(
+                    "{} has no `admin`, so this command cannot reach the host; add `admin: \
+                     127.0.0.1:8077` and restart the host",
+                    args.config.config.display()
+                ),
+                exit: Exit::NotPossible,
+            })?,
     };
     let path = admin::checkpoint_path(&args.pipeline);
     let timeout = args.timeout.into();
-    let (status, body) = tokio::task::spawn_blocking(move || ask(address, &path, timeout)).await.map_err(|error| Failure::Coded {
-        code: code::INTERNAL,
-        message: format!("the request failed: {error}"),
-        exit: Exit::Internal,
-    })??;
+    let (status, body) = tokio::task::spawn_blocking(move || ask(address, &path, timeout))
+        .await
+        .map_err(|error| Failure::Coded {
+            code: code::INTERNAL,
+            message: format!("the request failed: {error}"),
+            exit: Exit::Internal,
+        })??;
     if let (200, Some(epoch)) = (status, body.get("epoch").and_then(Value::as_u64)) {
         if output.json {
             output.data(&json!({ "pipeline": args.pipeline, "epoch": epoch }).to_string());
@@ -47,11 +52,24 @@ pub(super) async fn checkpoint(args: CheckpointArgs, output: Output) -> Result<E
         return Ok(Exit::Done);
     }
     // Use the host's error code if this version knows it.
-    let known = body.get("code").and_then(Value::as_str).and_then(|text| admin::CODES.iter().find(|code| code.text == text).copied());
-    let message = body.get("message").and_then(Value::as_str).map(str::to_owned);
+    let known = body
+        .get("code")
+        .and_then(Value::as_str)
+        .and_then(|text| admin::CODES.iter().find(|code| code.text == text).copied());
+    let message = body
+        .get("message")
+        .and_then(Value::as_str)
+        .map(str::to_owned);
     Err(match (known, message) {
-        (Some(code), Some(message)) => Failure::Coded { code, message, exit: admin::exit(code) },
-        _ => unreachable(address, &format!("the answer (status {status}) is not from a Weir host")),
+        (Some(code), Some(message)) => Failure::Coded {
+            code,
+            message,
+            exit: admin::exit(code),
+        },
+        _ => unreachable(
+            address,
+            &format!("the answer (status {status}) is not from a Weir host"),
+        ),
     })
 }
 
@@ -63,17 +81,31 @@ fn ask(address: SocketAddr, path: &str, timeout: Duration) -> Result<(u16, Value
         .timeout_global(Some(timeout.saturating_add(CONNECT_TIMEOUT + ANSWER_GRACE)))
         .build();
     let url = format!("http://{address}{path}");
-    let answer =
-        ureq::Agent::new_with_config(config).post(&url).query("timeout", humantime::format_duration(timeout).to_string()).send_empty();
+    let answer = ureq::Agent::new_with_config(config)
+        .post(&url)
+        .query("timeout", humantime::format_duration(timeout).to_string())
+        .send_empty();
     let mut answer = answer.map_err(|error| unreachable(address, &error.to_string()))?;
-    let body =
-        answer.body_mut().with_config().limit(MAX_ANSWER_BYTES).read_to_vec().map_err(|error| unreachable(address, &error.to_string()))?;
-    Ok((answer.status().as_u16(), serde_json::from_slice(&body).unwrap_or_default()))
+    let body = answer
+        .body_mut()
+        .with_config()
+        .limit(MAX_ANSWER_BYTES)
+        .read_to_vec()
+        .map_err(|error| unreachable(address, &error.to_string()))?;
+    Ok((
+        answer.status().as_u16(),
+        serde_json::from_slice(&body).unwrap_or_default(),
+    ))
 }
 
 fn unreachable(address: SocketAddr, why: &str) -> Failure {
     let message = format!(
-        "no running host answers at {address}: {why}. Start `weir run` with this configuration, or find the host with `weir status`"
+        "no running host answers at {address}: {why}. Start `weir run` with this configuration, \
+         or find the host with `weir status`"
     );
-    Failure::Coded { code: code::ADMIN_UNREACHABLE, message, exit: Exit::NotPossible }
+    Failure::Coded {
+        code: code::ADMIN_UNREACHABLE,
+        message,
+        exit: Exit::NotPossible,
+    }
 }

@@ -19,15 +19,29 @@ pub(super) async fn close(args: CloseArgs, output: Output) -> Result<Exit, Failu
     let (mut config, plugins) = load(&args.config.config, &args.engine).await?;
     let id = &args.pipeline;
     selected(&config, std::slice::from_ref(id))?;
-    let Some(window) = config.pipelines.get_mut(id).and_then(|pipeline| pipeline.settings.steps.window.as_mut()) else {
-        let message = format!("pipeline {id} has no window; if you removed it, put it back until it is closed");
-        return Err(Failure::Coded { code: code::USAGE_NO_WINDOW, message, exit: Exit::Usage });
+    let Some(window) = config
+        .pipelines
+        .get_mut(id)
+        .and_then(|pipeline| pipeline.settings.steps.window.as_mut())
+    else {
+        let message = format!(
+            "pipeline {id} has no window; if you removed it, put it back until it is closed"
+        );
+        return Err(Failure::Coded {
+            code: code::USAGE_NO_WINDOW,
+            message,
+            exit: Exit::Usage,
+        });
     };
     window.close_only = true;
     let facts = async || history(look(&config.ledger).await?.as_ref(), id).await;
     let before = facts().await?;
 
-    let Ran { outcome, progress, was_interrupted } = run_alone(&config, &plugins, id).await?;
+    let Ran {
+        outcome,
+        progress,
+        was_interrupted,
+    } = run_alone(&config, &plugins, id).await?;
     if !matches!(outcome, Outcome::Done) {
         run::tell(&outcome, &progress, output);
         return Ok(run::exit(&outcome));
@@ -36,9 +50,16 @@ pub(super) async fn close(args: CloseArgs, output: Output) -> Result<Exit, Failu
     if output.json {
         output.data(&json!(closed).to_string());
     } else {
-        closed.lines(was_interrupted).iter().for_each(|line| output.tell(&format!("{id}: {line}")));
+        closed
+            .lines(was_interrupted)
+            .iter()
+            .for_each(|line| output.tell(&format!("{id}: {line}")));
     }
-    Ok(if was_interrupted && closed.open_windows > 0 { Exit::NotPossible } else { Exit::Done })
+    Ok(if was_interrupted && closed.open_windows > 0 {
+        Exit::NotPossible
+    } else {
+        Exit::Done
+    })
 }
 
 /// The result, as the ledger has it.
@@ -56,23 +77,53 @@ struct Closed {
 impl Closed {
     fn between(before: &PipelineFacts, after: &PipelineFacts) -> Result<Self, Failure> {
         let (was, is) = (window_state(before)?, window_state(after)?);
-        let decided = after.decisions.iter().filter(|decision| decision.epoch > before.head.epoch);
+        let decided = after
+            .decisions
+            .iter()
+            .filter(|decision| decision.epoch > before.head.epoch);
         let changes = decided.filter_map(|decision| decision.state.as_ref()?.change.as_ref());
-        let (records, rows) = changes.fold((0, 0), |(records, rows), change| (records + change.closed, rows + change.rows));
+        let (records, rows) = changes.fold((0, 0), |(records, rows), change| {
+            (records + change.closed, rows + change.rows)
+        });
         // Abandoned windows are gone, but were not closed.
-        let windows = if records == 0 { 0 } else { was.windows.saturating_sub(is.windows) };
-        Ok(Self { pipeline: after.pipeline.clone(), windows, records, rows, closed_ms: is.closed_ms, open_windows: is.windows })
+        let windows = if records == 0 {
+            0
+        } else {
+            was.windows.saturating_sub(is.windows)
+        };
+        Ok(Self {
+            pipeline: after.pipeline.clone(),
+            windows,
+            records,
+            rows,
+            closed_ms: is.closed_ms,
+            open_windows: is.windows,
+        })
     }
 
     fn lines(&self, was_interrupted: bool) -> Vec<String> {
         let mut lines = Vec::new();
         if let Some(until) = self.closed_ms.filter(|_| self.windows > 0).map(format_time) {
-            let (windows, records, rows) = (counted(self.windows, "window"), counted(self.records, "record"), counted(self.rows, "row"));
-            lines.push(format!("closed {windows} with {records}, and wrote {rows}; records before {until} are now late"));
+            let (windows, records, rows) = (
+                counted(self.windows, "window"),
+                counted(self.records, "record"),
+                counted(self.rows, "row"),
+            );
+            lines.push(format!(
+                "closed {windows} with {records}, and wrote {rows}; records before {until} are \
+                 now late"
+            ));
         }
         if self.open_windows > 0 {
-            let reason = if was_interrupted { "a signal stopped the command" } else { "a window in the future cannot be closed" };
-            lines.push(format!("left {} open, because {reason}", counted(self.open_windows, "window")));
+            let reason = if was_interrupted {
+                "a signal stopped the command"
+            } else {
+                "a window in the future cannot be closed"
+            };
+            lines.push(format!(
+                "left {} open, because {reason}",
+                counted(self.open_windows, "window")
+            ));
         }
         if lines.is_empty() {
             lines.push("no window is open".to_owned());

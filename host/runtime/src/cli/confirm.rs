@@ -8,18 +8,27 @@ use crate::error::{Exit, code};
 /// Succeeds if `yes` is set. Otherwise shows the consequences, and requires the user to type `yes`
 /// at a terminal.
 pub(super) fn confirm(consequences: &str, yes: bool) -> Result<(), Failure> {
-    let refuse = |message: String| Failure::Coded { code: code::USAGE_NOT_CONFIRMED, message, exit: Exit::Usage };
+    let refuse = |message: String| Failure::Coded {
+        code: code::USAGE_NOT_CONFIRMED,
+        message,
+        exit: Exit::Usage,
+    };
     if yes {
         return Ok(());
     }
     if !io::stdin().is_terminal() || !io::stderr().is_terminal() {
-        return Err(refuse(format!("{consequences}\nNothing was changed. Pass --yes to continue")));
+        return Err(refuse(format!(
+            "{consequences}\nNothing was changed. Pass --yes to continue"
+        )));
     }
     let mut answer = String::new();
-    let asked = write!(io::stderr().lock(), "{consequences}\nContinue? Type yes: ").and_then(|()| io::stderr().flush());
+    let asked = write!(io::stderr().lock(), "{consequences}\nContinue? Type yes: ")
+        .and_then(|()| io::stderr().flush());
     let typed = asked.and_then(|()| io::stdin().lock().read_line(&mut answer));
     match typed {
         Ok(_) if answer.trim() == "yes" => Ok(()),
-        Ok(_) | Err(_) => Err(refuse("nothing was changed: the answer was not `yes`".to_owned())),
+        Ok(_) | Err(_) => Err(refuse(
+            "nothing was changed: the answer was not `yes`".to_owned(),
+        )),
     }
 }

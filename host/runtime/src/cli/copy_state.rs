@@ -1,6 +1,7 @@
 //! `weir copy-state PIPELINE --from PLACE` copies a window's files to the configured place.
 //!
-//! It takes no lease and leaves the old place as it is. Files never change, and a start checks them.
+//! It takes no lease and leaves the old place as it is. Files never change, and a start checks
+//! them.
 
 use std::io;
 use std::path::Path;
@@ -19,37 +20,77 @@ use crate::state_store::{StatePlace, Stores};
 use crate::units::counted;
 
 pub(super) async fn copy_state(args: CopyStateArgs, output: Output) -> Result<Exit, Failure> {
-    let (draft, id) = (Draft::read(&args.config.config, &ProcessVariables)?, &args.pipeline);
+    let (draft, id) = (
+        Draft::read(&args.config.config, &ProcessVariables)?,
+        &args.pipeline,
+    );
     let (config, names) = (draft.clone().ledger()?, draft.pipeline_names());
     if !names.iter().any(|name| name == id.as_str()) {
-        return Err(unknown_pipeline(id, "the configuration", names.iter().map(String::as_str)));
+        return Err(unknown_pipeline(
+            id,
+            "the configuration",
+            names.iter().map(String::as_str),
+        ));
     }
-    let places = [old_place(&args.from, &config)?, draft.state_place(id, &config)?];
+    let places = [
+        old_place(&args.from, &config)?,
+        draft.state_place(id, &config)?,
+    ];
     let reader = look(&config).await?;
     history(reader.as_ref(), id).await?;
     let stores = Stores::default();
-    let [from, to] = places.each_ref().map(|place| stores.open(place, reader.id(), id));
+    let [from, to] = places
+        .each_ref()
+        .map(|place| stores.open(place, reader.id(), id));
     if places[0] == places[1] {
-        return Err(not_copied(format!("the configuration names {} already; name the new place under `state` first", to.describe())));
+        return Err(not_copied(format!(
+            "the configuration names {} already; name the new place under `state` first",
+            to.describe()
+        )));
     }
-    if places.iter().any(|place| matches!(place, StatePlace::Ledger(_))) {
+    if places
+        .iter()
+        .any(|place| matches!(place, StatePlace::Ledger(_)))
+    {
         // A ledger of an earlier version gets its table.
         open(&config).await?;
     }
-    let failed = |error: io::Error| not_copied(format!("cannot copy from {} to {}: {error}", from.describe(), to.describe()));
+    let failed = |error: io::Error| {
+        not_copied(format!(
+            "cannot copy from {} to {}: {error}",
+            from.describe(),
+            to.describe()
+        ))
+    };
     let (copied, whole) = copy(from.as_ref(), to.as_ref()).await.map_err(failed)?;
-    let decided = PipelineState::from_facts(&history(reader.as_ref(), id).await?).map_err(refused)?;
-    for name in needed_files(&decided).iter().filter(|name| !whole.contains(name)) {
-        if !to.read(name).await.map_err(failed)?.is_some_and(|file| is_whole(&file)) {
-            let message =
-                format!("{} has no whole file {name}, which the ledger needs. Stop all hosts, and check `--from`", from.describe());
+    let decided =
+        PipelineState::from_facts(&history(reader.as_ref(), id).await?).map_err(refused)?;
+    for name in needed_files(&decided)
+        .iter()
+        .filter(|name| !whole.contains(name))
+    {
+        if !to
+            .read(name)
+            .await
+            .map_err(failed)?
+            .is_some_and(|file| is_whole(&file))
+        {
+            let message = format!(
+                "{} has no whole file {name}, which the ledger needs. Stop all hosts, and check \
+                 `--from`",
+                from.describe()
+            );
             return Err(not_copied(message));
         }
     }
     if output.json {
         output.data(&json!({ "pipeline": id, "copied": copied }).to_string());
     } else {
-        output.tell(&format!("{id}: copied {} to {}, which now has the whole state", counted(copied, "file"), to.describe()));
+        output.tell(&format!(
+            "{id}: copied {} to {}, which now has the whole state",
+            counted(copied, "file"),
+            to.describe()
+        ));
     }
     Ok(Exit::Done)
 }
@@ -57,15 +98,19 @@ pub(super) async fn copy_state(args: CopyStateArgs, output: Output) -> Result<Ex
 fn old_place(from: &Path, ledger: &LedgerConfig) -> Result<StatePlace, Failure> {
     match (from.as_os_str() == "ledger", ledger) {
         (true, LedgerConfig::Postgres { url }) => Ok(StatePlace::Ledger(url.clone())),
-        (true, LedgerConfig::Sqlite { .. }) => {
-            Err(not_copied("a SQLite ledger holds no state; name a folder, such as weir.db.state".to_owned()))
-        }
-        (false, _) if from.starts_with("s3:") => {
-            Err(not_copied("`--from` takes no bucket; download its path with any S3 tool, and name that folder".to_owned()))
-        }
+        (true, LedgerConfig::Sqlite { .. }) => Err(not_copied(
+            "a SQLite ledger holds no state; name a folder, such as weir.db.state".to_owned(),
+        )),
+        (false, _) if from.starts_with("s3:") => Err(not_copied(
+            "`--from` takes no bucket; download its path with any S3 tool, and name that folder"
+                .to_owned(),
+        )),
         (false, _) => match std::path::absolute(from) {
             Ok(folder) if folder.is_dir() => Ok(StatePlace::Folder(folder)),
-            _ => Err(not_copied(format!("{} is not a folder; name the earlier `state.folder`, or write `ledger`", from.display()))),
+            _ => Err(not_copied(format!(
+                "{} is not a folder; name the earlier `state.folder`, or write `ledger`",
+                from.display()
+            ))),
         },
     }
 }
@@ -73,11 +118,18 @@ fn old_place(from: &Path, ledger: &LedgerConfig) -> Result<StatePlace, Failure> 
 /// Returns how many files it copied, and the names of the files that are now in both places.
 async fn copy(from: &dyn StateStore, to: &dyn StateStore) -> io::Result<(u64, Vec<String>)> {
     let (mut copied, mut whole) = (0, Vec::new());
-    for name in from.list().await?.into_iter().filter(|name| FileName::parse(name).is_some()) {
+    for name in from
+        .list()
+        .await?
+        .into_iter()
+        .filter(|name| FileName::parse(name).is_some())
+    {
         let present = to.read(&name).await?.map(|file| is_whole(&file));
         if present != Some(true) {
             // A crash can leave a part of a file, which no decision names.
-            let Some(file) = from.read(&name).await?.filter(|file| is_whole(file)) else { continue };
+            let Some(file) = from.read(&name).await?.filter(|file| is_whole(file)) else {
+                continue;
+            };
             if present.is_some() {
                 // An earlier copy was interrupted.
                 to.remove(&name).await?;
@@ -91,5 +143,9 @@ async fn copy(from: &dyn StateStore, to: &dyn StateStore) -> io::Result<(u64, Ve
 }
 
 fn not_copied(message: String) -> Failure {
-    Failure::Coded { code: code::STATE_NOT_COPIED, message, exit: Exit::NotPossible }
+    Failure::Coded {
+        code: code::STATE_NOT_COPIED,
+        message,
+        exit: Exit::NotPossible,
+    }
 }

@@ -49,13 +49,31 @@ pub(super) async fn dev(args: DevArgs, output: Output) -> Result<Exit, Failure> 
     }
     let _lock = scratch.claim()?;
     let listen = |kind| signal(kind).map_err(no_signals);
-    let (mut interrupt, mut terminate) = (listen(SignalKind::interrupt())?, listen(SignalKind::terminate())?);
+    let (mut interrupt, mut terminate) = (
+        listen(SignalKind::interrupt())?,
+        listen(SignalKind::terminate())?,
+    );
     let mut hangup = listen(SignalKind::hangup())?;
-    let mut session = Session { args: &args, output, child: Child::default() };
-    let work = async {
-        if args.once { session.once().await } else { session.repeat(Saves::new(scratch.project())).await.map(|never| match never {}) }
+    let mut session = Session {
+        args: &args,
+        output,
+        child: Child::default(),
     };
-    let stopped = Ok(if args.once { Exit::PipelineStopped } else { Exit::Done });
+    let work = async {
+        if args.once {
+            session.once().await
+        } else {
+            session
+                .repeat(Saves::new(scratch.project()))
+                .await
+                .map(|never| match never {})
+        }
+    };
+    let stopped = Ok(if args.once {
+        Exit::PipelineStopped
+    } else {
+        Exit::Done
+    });
     let result = tokio::select! {
         result = work => result,
         _ = interrupt.recv() => stopped,
@@ -101,32 +119,53 @@ impl Session<'_> {
                 never = run => match never {},
             };
             self.child.stop().await;
-            self.output.tell(&format!("\ndev: {} has changed", file.display()));
+            self.output
+                .tell(&format!("\ndev: {} has changed", file.display()));
         }
     }
 
     async fn build(&mut self) -> Result<(), Failure> {
         let (started, mut shell) = (clock::now(), Command::new("sh"));
         // Only data goes to stdout.
-        shell.args(["-c", &self.args.build]).stdout(std::io::stderr());
+        shell
+            .args(["-c", &self.args.build])
+            .stdout(std::io::stderr());
         let status = self.child.run(shell).await?;
         if !status.success() {
             let message = format!("the build failed ({status}); its messages are above");
-            return Err(Failure::Coded { code: code::DEV_BUILD_FAILED, message, exit: Exit::NotPossible });
+            return Err(Failure::Coded {
+                code: code::DEV_BUILD_FAILED,
+                message,
+                exit: Exit::NotPossible,
+            });
         }
-        self.output.tell(&format!("dev: built in {:.1} s", started.elapsed().as_secs_f32()));
+        self.output.tell(&format!(
+            "dev: built in {:.1} s",
+            started.elapsed().as_secs_f32()
+        ));
         Ok(())
     }
 
     async fn run(&mut self) -> Result<Exit, Failure> {
-        let mut weir =
-            Command::new(std::env::current_exe().map_err(|error| not_possible(format!("cannot find Weir's own file: {error}")))?);
-        weir.args(std::env::args_os().skip(1)).env(TRIAL_VARIABLE, "1");
+        let mut weir = Command::new(
+            std::env::current_exe()
+                .map_err(|error| not_possible(format!("cannot find Weir's own file: {error}")))?,
+        );
+        weir.args(std::env::args_os().skip(1))
+            .env(TRIAL_VARIABLE, "1");
         let status = self.child.run(weir).await?;
-        Ok(Exit::ALL.iter().copied().find(|exit| status.code() == Some(exit.number().into())).unwrap_or(Exit::Internal))
+        Ok(Exit::ALL
+            .iter()
+            .copied()
+            .find(|exit| status.code() == Some(exit.number().into()))
+            .unwrap_or(Exit::Internal))
     }
 }
 
 fn not_possible(message: String) -> Failure {
-    Failure::Coded { code: code::DEV_NOT_POSSIBLE, message, exit: Exit::NotPossible }
+    Failure::Coded {
+        code: code::DEV_NOT_POSSIBLE,
+        message,
+        exit: Exit::NotPossible,
+    }
 }

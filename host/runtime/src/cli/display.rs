@@ -40,7 +40,10 @@ pub(super) async fn show(mut watched: watch::Receiver<Progress>, display: MultiP
             }
         };
         for (id, pipeline) in &progress.pipelines {
-            lines.entry(id.clone()).or_insert_with(|| Line::new(id, &display)).draw(pipeline, clock::now());
+            lines
+                .entry(id.clone())
+                .or_insert_with(|| Line::new(id, &display))
+                .draw(pipeline, clock::now());
         }
         if let Some(Err(_)) = changed {
             break;
@@ -74,18 +77,26 @@ struct Line {
 
 impl Line {
     fn new(id: &PipelineId, display: &MultiProgress) -> Self {
-        Self { bar: spinner(id.as_str(), display), since: clock::now(), records: 0, per_second: 0 }
+        Self {
+            bar: spinner(id.as_str(), display),
+            since: clock::now(),
+            records: 0,
+            per_second: 0,
+        }
     }
 
     fn draw(&mut self, pipeline: &PipelineProgress, now: Instant) {
         let elapsed = now.saturating_duration_since(self.since);
         if elapsed >= RATE_WINDOW {
             let read = pipeline.records.saturating_sub(self.records);
-            let milliseconds = u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX).max(1);
+            let milliseconds = u64::try_from(elapsed.as_millis())
+                .unwrap_or(u64::MAX)
+                .max(1);
             self.per_second = read.saturating_mul(1000) / milliseconds;
             (self.since, self.records) = (now, pipeline.records);
         }
-        self.bar.set_message(hide(&message(pipeline, self.per_second)).into_owned());
+        self.bar
+            .set_message(hide(&message(pipeline, self.per_second)).into_owned());
         self.bar.tick();
     }
 }
@@ -93,7 +104,11 @@ impl Line {
 fn message(pipeline: &PipelineProgress, per_second: u64) -> String {
     let mut parts = vec![
         pipeline.state.to_string(),
-        format!("{} records ({}/s)", grouped(pipeline.records), grouped(per_second)),
+        format!(
+            "{} records ({}/s)",
+            grouped(pipeline.records),
+            grouped(per_second)
+        ),
         size(pipeline.bytes),
         format!("epoch {}, {} decided", pipeline.epoch, pipeline.decided),
     ];
@@ -109,7 +124,10 @@ fn message(pipeline: &PipelineProgress, per_second: u64) -> String {
     if pipeline.restarts > 0 {
         parts.push(format!("{} restarts", pipeline.restarts));
     }
-    let troubled = matches!(pipeline.state, PipelineState::BackingOff | PipelineState::Stalled | PipelineState::Stopped);
+    let troubled = matches!(
+        pipeline.state,
+        PipelineState::BackingOff | PipelineState::Stalled | PipelineState::Stopped
+    );
     if let Some(note) = pipeline.note.as_deref().filter(|_| troubled) {
         parts.push(note.lines().next().unwrap_or_default().to_owned());
     }

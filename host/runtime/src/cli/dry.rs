@@ -24,11 +24,15 @@ pub(super) async fn dry_run(args: RunArgs, output: Output) -> Result<Exit, Failu
     let (config, _) = load(args.config.path(), &args.engine).await?;
     let (mut exit, mut pipelines) = (Exit::Done, Map::new());
     for (id, pipeline) in selected(&config, &args.pipeline)? {
-        let preview = Preview::of(pipeline, &config.folder).await.inspect_err(|_| exit = Exit::PipelineStopped);
+        let preview = Preview::of(pipeline, &config.folder)
+            .await
+            .inspect_err(|_| exit = Exit::PipelineStopped);
         match preview {
             _ if output.json => {
-                let data =
-                    preview.map_or_else(|error| json!({ "code": error.code, "message": hide(&error.message) }), |preview| preview.json());
+                let data = preview.map_or_else(
+                    |error| json!({ "code": error.code, "message": hide(&error.message) }),
+                    |preview| preview.json(),
+                );
                 pipelines.insert(id.to_string(), data);
             }
             Ok(preview) => output.records(&preview.text(id)),
@@ -52,35 +56,80 @@ struct Preview {
 
 impl Preview {
     async fn of(pipeline: &PipelineConfig, folder: &Path) -> Result<Self, SourceError> {
-        let mut source = pipeline.source.kind().open(folder, 1, &Default::default())?;
-        let Some(input) = sample::prepare(source.as_mut()).await? else { return Ok(Self::default()) };
-        let sample = Sample::read(source.as_mut(), &Wanted { records: RECORDS..=RECORDS, waits: true }).await?;
+        let mut source = pipeline
+            .source
+            .kind()
+            .open(folder, 1, &Default::default())?;
+        let Some(input) = sample::prepare(source.as_mut()).await? else {
+            return Ok(Self::default());
+        };
+        let sample = Sample::read(
+            source.as_mut(),
+            &Wanted {
+                records: RECORDS..=RECORDS,
+                waits: true,
+            },
+        )
+        .await?;
         let evaluation = evaluate(&pipeline.settings.steps, &input, &sample.decoded()).await?;
         let mut decoded = evaluation.records.into_iter();
         let records = sample.0.into_iter().filter_map(|record| match record {
             Ok(_) => decoded.next(),
-            Err(bad) => Some(Trace { input: Some(bad.bytes.into()), output: Vec::new(), rejected: vec![bad.error.message] }),
+            Err(bad) => Some(Trace {
+                input: Some(bad.bytes.into()),
+                output: Vec::new(),
+                rejected: vec![bad.error.message],
+            }),
         });
-        Ok(Self { records: records.collect(), rows: evaluation.rows })
+        Ok(Self {
+            records: records.collect(),
+            rows: evaluation.rows,
+        })
     }
 
     fn text(&self, id: &PipelineId) -> String {
         let line = |label, record| labelled(label, LABEL_WIDTH, text(record).as_deref());
         let result = |label, trace: &Trace| {
-            let output = trace.output.iter().map(|record| labelled(label, LABEL_WIDTH, text(record).as_deref()));
-            output.chain(trace.rejected.iter().map(|reason| labelled("rejected", LABEL_WIDTH, Some(reason)))).collect::<Vec<_>>()
+            let output = trace
+                .output
+                .iter()
+                .map(|record| labelled(label, LABEL_WIDTH, text(record).as_deref()));
+            output
+                .chain(
+                    trace
+                        .rejected
+                        .iter()
+                        .map(|reason| labelled("rejected", LABEL_WIDTH, Some(reason))),
+                )
+                .collect::<Vec<_>>()
         };
-        let mut lines = vec![format!("{id}: {}", counted(self.records.len() as u64, "record"))];
+        let mut lines = vec![format!(
+            "{id}: {}",
+            counted(self.records.len() as u64, "record")
+        )];
         if self.records.is_empty() {
-            lines.push("  the source has no records now, or did not answer in time; `weir check --connect` tests it".to_owned());
+            lines.push(
+                "  the source has no records now, or did not answer in time; `weir check \
+                 --connect` tests it"
+                    .to_owned(),
+            );
         }
         for trace in &self.records {
             lines.push(line("in", &trace.input));
             let result = result(if self.rows.is_some() { "window" } else { "out" }, trace);
-            lines.extend(if result.is_empty() { vec!["  dropped".to_owned()] } else { result });
+            lines.extend(if result.is_empty() {
+                vec!["  dropped".to_owned()]
+            } else {
+                result
+            });
         }
         for trace in self.rows.iter().flatten() {
-            lines.extend(trace.output.is_empty().then(|| line("no row", &trace.input)));
+            lines.extend(
+                trace
+                    .output
+                    .is_empty()
+                    .then(|| line("no row", &trace.input)),
+            );
             lines.extend(result("row", trace));
         }
         lines.join("\n")

@@ -6,7 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Value, json};
 use weir_ledger::Times;
 use weir_protocol::window::StateChange;
-use weir_protocol::{Answer, Decision, Label, PipelineFacts, PreparedHandle, Replacement, SinkId, Verdict};
+use weir_protocol::{
+    Answer, Decision, Label, PipelineFacts, PreparedHandle, Replacement, SinkId, Verdict,
+};
 
 use super::Failure;
 use super::args::EpochsArgs;
@@ -25,8 +27,15 @@ pub(super) async fn epochs(args: EpochsArgs, output: Output) -> Result<Exit, Fai
     let decisions = facts.decisions.get(shown..).unwrap_or_default();
     let confirmed = Confirmed::of(&facts);
     if output.json {
-        let decisions = decisions.iter().map(|decision| decision_json(decision, &times, &confirmed)).collect::<Result<Vec<_>, _>>()?;
-        let debts: Vec<Value> = facts.debts.iter().map(|debt| json!({ "generation": debt.generation, "after_epoch": debt.base })).collect();
+        let decisions = decisions
+            .iter()
+            .map(|decision| decision_json(decision, &times, &confirmed))
+            .collect::<Result<Vec<_>, _>>()?;
+        let debts: Vec<Value> = facts
+            .debts
+            .iter()
+            .map(|debt| json!({ "generation": debt.generation, "after_epoch": debt.base }))
+            .collect();
         output.data(
             &json!({
                 "pipeline": facts.pipeline, "ledger": facts.ledger, "generation": facts.generation, "head": facts.head,
@@ -37,9 +46,20 @@ pub(super) async fn epochs(args: EpochsArgs, output: Output) -> Result<Exit, Fai
         return Ok(Exit::Done);
     }
     let has_window = decisions.iter().any(|decision| decision.state.is_some());
-    let rows: Vec<Vec<String>> = decisions.iter().map(|decision| row(decision, &confirmed, has_window)).collect();
+    let rows: Vec<Vec<String>> = decisions
+        .iter()
+        .map(|decision| row(decision, &confirmed, has_window))
+        .collect();
     let of_window: &[&str] = if has_window { &["ROWS", "LATE"] } else { &[] };
-    output.data(&table(&[&["EPOCH", "GENERATION", "RECORDS", "BYTES"], of_window, &["DEAD LETTERS", "HANDLES", "STATE"]].concat(), &rows));
+    output.data(&table(
+        &[
+            &["EPOCH", "GENERATION", "RECORDS", "BYTES"],
+            of_window,
+            &["DEAD LETTERS", "HANDLES", "STATE"],
+        ]
+        .concat(),
+        &rows,
+    ));
     if decisions.is_empty() {
         output.tell(&format!("{}: nothing decided yet", facts.pipeline));
     }
@@ -55,11 +75,17 @@ pub(super) async fn epochs(args: EpochsArgs, output: Output) -> Result<Exit, Fai
 /// The records that a sink has committed in the kept epochs.
 pub(super) fn delivered(facts: &PipelineFacts, sink: &SinkId) -> u64 {
     let confirmed = Confirmed::of(facts);
-    let handles = facts
-        .decisions
-        .iter()
-        .flat_map(|decision| decision.handles.iter().filter(|handle| confirmed.verdict(handle).is_some()).chain(&decision.once));
-    handles.filter(|handle| handle.transaction.sink == *sink).map(PreparedHandle::records).sum()
+    let handles = facts.decisions.iter().flat_map(|decision| {
+        decision
+            .handles
+            .iter()
+            .filter(|handle| confirmed.verdict(handle).is_some())
+            .chain(&decision.once)
+    });
+    handles
+        .filter(|handle| handle.transaction.sink == *sink)
+        .map(PreparedHandle::records)
+        .sum()
 }
 
 /// The state of each handle, by transaction label.
@@ -74,28 +100,50 @@ struct Confirmed<'a> {
 impl<'a> Confirmed<'a> {
     fn of(facts: &'a PipelineFacts) -> Self {
         Self {
-            verdicts: facts.confirmations.iter().map(|confirmation| (&confirmation.label, confirmation.verdict)).collect(),
-            replaced: facts.replacements.iter().map(|replacement| (&replacement.lost, replacement)).collect(),
-            told: facts.resolutions.iter().filter(|told| told.answer == Answer::Committed).map(|told| &told.label).collect(),
+            verdicts: facts
+                .confirmations
+                .iter()
+                .map(|confirmation| (&confirmation.label, confirmation.verdict))
+                .collect(),
+            replaced: facts
+                .replacements
+                .iter()
+                .map(|replacement| (&replacement.lost, replacement))
+                .collect(),
+            told: facts
+                .resolutions
+                .iter()
+                .filter(|told| told.answer == Answer::Committed)
+                .map(|told| &told.label)
+                .collect(),
         }
     }
 
     /// The handle that replaces a lost one, or its first piece.
     fn replacement(&self, handle: &PreparedHandle) -> Option<&'a PreparedHandle> {
-        self.replaced.get(&handle.transaction.label).map(|replacement| &replacement.handle)
+        self.replaced
+            .get(&handle.transaction.label)
+            .map(|replacement| &replacement.handle)
     }
 
     /// The labels of the transactions that hold its records now.
     fn labels(&self, handle: &PreparedHandle) -> Vec<Label> {
         match self.replaced.get(&handle.transaction.label) {
-            Some(replacement) => replacement.handles().flat_map(|new| self.labels(new)).collect(),
+            Some(replacement) => replacement
+                .handles()
+                .flat_map(|new| self.labels(new))
+                .collect(),
             None => vec![handle.transaction.label.clone()],
         }
     }
 
     /// That of the last of them, once all have one.
     fn verdict(&self, handle: &PreparedHandle) -> Option<Verdict> {
-        self.labels(handle).iter().map(|label| self.verdicts.get(label).copied()).collect::<Option<Vec<_>>>()?.pop()
+        self.labels(handle)
+            .iter()
+            .map(|label| self.verdicts.get(label).copied())
+            .collect::<Option<Vec<_>>>()?
+            .pop()
     }
 
     fn is_settled_by_hand(&self, handle: &PreparedHandle) -> bool {
@@ -105,22 +153,41 @@ impl<'a> Confirmed<'a> {
 }
 
 fn row<'a>(decision: &'a Decision, confirmed: &Confirmed<'a>, has_window: bool) -> Vec<String> {
-    let done = decision.handles.iter().filter(|handle| confirmed.verdict(handle).is_some()).count();
-    let told = decision.handles.iter().filter(|handle| confirmed.is_settled_by_hand(handle)).count();
+    let done = decision
+        .handles
+        .iter()
+        .filter(|handle| confirmed.verdict(handle).is_some())
+        .count();
+    let told = decision
+        .handles
+        .iter()
+        .filter(|handle| confirmed.is_settled_by_hand(handle))
+        .count();
     let all = decision.prepared().count();
     let state = match (decision.rewound_to, done, all) {
         (Some(to), _, _) => format!("set back to epoch {to}"),
         _ if !decision.once.is_empty() => "committed at most once".to_owned(),
         (None, _, 0) => "nothing to commit".to_owned(),
         (None, done, all) if done == all => "committed".to_owned(),
-        (None, done, all) if done + told == all => format!("settled, {told} of {all} by `weir resolve` or `abandon`"),
+        (None, done, all) if done + told == all => {
+            format!("settled, {told} of {all} by `weir resolve` or `abandon`")
+        }
         (None, 0, _) => "not committed yet".to_owned(),
         (None, done, all) => format!("{done} of {all} committed"),
     };
     let (records, bytes) = read_in(decision);
-    let mut cells = vec![decision.epoch.to_string(), decision.generation.to_string(), grouped(records), size(bytes)];
+    let mut cells = vec![
+        decision.epoch.to_string(),
+        decision.generation.to_string(),
+        grouped(records),
+        size(bytes),
+    ];
     if has_window {
-        cells.extend(change(decision).map_or([0, 0], |change| [change.rows, change.late]).map(grouped));
+        cells.extend(
+            change(decision)
+                .map_or([0, 0], |change| [change.rows, change.late])
+                .map(grouped),
+        );
     }
     cells.extend([grouped(dead_letters(decision)), all.to_string(), state]);
     cells
@@ -132,28 +199,45 @@ fn change(decision: &Decision) -> Option<&StateChange> {
 
 /// How many of an epoch's records are dead letters.
 pub(super) fn dead_letters(decision: &Decision) -> u64 {
-    decision.prepared().map(|handle| handle.dead_letters.len() as u64).sum()
+    decision
+        .prepared()
+        .map(|handle| handle.dead_letters.len() as u64)
+        .sum()
 }
 
 /// Records and bytes read in an epoch. Without a window, every sink gets all of them, so they are
 /// those of one sink.
 fn read_in(decision: &Decision) -> (u64, u64) {
     if let Some(StateChange { read, .. }) = change(decision) {
-        return (read.iter().map(|slice| slice.records).sum(), read.iter().map(|slice| slice.bytes).sum());
+        return (
+            read.iter().map(|slice| slice.records).sum(),
+            read.iter().map(|slice| slice.bytes).sum(),
+        );
     }
     let mut by_sink = BTreeMap::new();
     for handle in decision.prepared() {
         let sums: &mut (u64, u64) = by_sink.entry(&handle.transaction.sink).or_default();
         sums.0 = sums.0.saturating_add(handle.records_read());
-        sums.1 = handle.slices.iter().fold(sums.1, |sum, slice| sum.saturating_add(slice.bytes));
+        sums.1 = handle
+            .slices
+            .iter()
+            .fold(sums.1, |sum, slice| sum.saturating_add(slice.bytes));
     }
     by_sink.into_values().max().unwrap_or_default()
 }
 
-fn decision_json(decision: &Decision, times: &Times, confirmed: &Confirmed<'_>) -> Result<Value, Failure> {
+fn decision_json(
+    decision: &Decision,
+    times: &Times,
+    confirmed: &Confirmed<'_>,
+) -> Result<Value, Failure> {
     let head = decision.head().map_err(refused)?;
     let (records, bytes) = read_in(decision);
-    let handles: Vec<Value> = decision.handles.iter().map(|handle| handle_json(handle, confirmed)).collect();
+    let handles: Vec<Value> = decision
+        .handles
+        .iter()
+        .map(|handle| handle_json(handle, confirmed))
+        .collect();
     let once: Vec<Value> = decision.once.iter().map(once_json).collect();
     Ok(json!({
         "epoch": decision.epoch, "generation": decision.generation, "hash": head.hash,

@@ -15,21 +15,38 @@ pub(super) fn explain(asked: Option<&str>, output: Output) -> Result<Exit, Failu
         output.data(&if output.json {
             json!({ "codes": codes }).to_string()
         } else {
-            table(&["CODE", "MEANING"], &codes.iter().map(|code| vec![code.text.to_owned(), code.meaning.to_owned()]).collect::<Vec<_>>())
+            table(
+                &["CODE", "MEANING"],
+                &codes
+                    .iter()
+                    .map(|code| vec![code.text.to_owned(), code.meaning.to_owned()])
+                    .collect::<Vec<_>>(),
+            )
         });
         return Ok(Exit::Done);
     };
     // People paste a code with the brackets that a message puts around it.
-    let asked = asked.trim_start_matches("error[").trim_matches(['[', ']', ':']).to_lowercase();
+    let asked = asked
+        .trim_start_matches("error[")
+        .trim_matches(['[', ']', ':'])
+        .to_lowercase();
     let Some(code) = codes.iter().copied().find(|code| code.text == asked) else {
-        let longer: Vec<_> = codes.iter().map(|code| code.text).filter(|text| text.split('-').any(|word| word == asked)).collect();
+        let longer: Vec<_> = codes
+            .iter()
+            .map(|code| code.text)
+            .filter(|text| text.split('-').any(|word| word == asked))
+            .collect();
         let help = match nearest(&asked, codes.iter().map(|code| code.text)) {
             _ if !longer.is_empty() => format!("write {}", crate::config::list(longer.into_iter())),
             Some(near) => format!("write `{near}`"),
             None => "`weir explain` lists all codes".to_owned(),
         };
         let message = format!("there is no error code `{asked}`\n  help: {help}");
-        return Err(Failure::Coded { code: code::USAGE_UNKNOWN_CODE, message, exit: Exit::Usage });
+        return Err(Failure::Coded {
+            code: code::USAGE_UNKNOWN_CODE,
+            message,
+            exit: Exit::Usage,
+        });
     };
     let page = pages::page(code);
     output.data(&if output.json {
@@ -42,9 +59,16 @@ pub(super) fn explain(asked: Option<&str>, output: Output) -> Result<Exit, Failu
 
 /// A relative link leads nowhere from a terminal, so it becomes a path in the manual.
 fn without_links(page: &str) -> String {
-    let Ok(link) = regex_lite::Regex::new(r"\[([^\[\]]+)\]\(([^)#:]*)(#[^)]*)?\)") else { return page.to_owned() };
+    let Ok(link) = regex_lite::Regex::new(r"\[([^\[\]]+)\]\(([^)#:]*)(#[^)]*)?\)") else {
+        return page.to_owned();
+    };
     let plain = |link: &regex_lite::Captures<'_>| match link[2].strip_prefix("../") {
-        Some(path) => format!("{} ({})", &link[1], path.strip_prefix("../").map_or_else(|| format!("docs/{path}"), str::to_owned)),
+        Some(path) => format!(
+            "{} ({})",
+            &link[1],
+            path.strip_prefix("../")
+                .map_or_else(|| format!("docs/{path}"), str::to_owned)
+        ),
         None => link[1].to_owned(),
     };
     link.replace_all(page, plain).into_owned()

@@ -1,6 +1,8 @@
-//! `weir flink submit` moves a pipeline to a cluster, and `weir flink revert` gives it back to hosts.
+//! `weir flink submit` moves a pipeline to a cluster, and `weir flink revert` gives it back to
+//! hosts.
 //!
-//! `args` has the flags. `job` describes the pipeline for the connector, and `client` runs Flink's own command.
+//! `args` has the flags. `job` describes the pipeline for the connector, and `client` runs Flink's
+//! own command.
 
 pub(super) mod args;
 mod client;
@@ -24,9 +26,17 @@ pub(super) async fn flink(command: FlinkCommand, output: Output) -> Result<Exit,
 }
 
 fn cannot_move(message: String) -> Failure {
-    Failure::Coded { code: MOVE_NOT_POSSIBLE, message, exit: Exit::NotPossible }
+    Failure::Coded {
+        code: MOVE_NOT_POSSIBLE,
+        message,
+        exit: Exit::NotPossible,
+    }
 }
 
 fn not_possible(stop: Stop) -> Failure {
-    Failure::Coded { code: stop.code, message: stop.message, exit: Exit::NotPossible }
+    Failure::Coded {
+        code: stop.code,
+        message: stop.message,
+        exit: Exit::NotPossible,
+    }
 }

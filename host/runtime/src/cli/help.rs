@@ -8,8 +8,14 @@ use super::args::Command;
 
 const GROUPS: [(&str, &str); 5] = [
     ("Run a job", "init check run status explain test"),
-    ("Operate", "epochs transactions checkpoint backup close flink"),
-    ("Repair", "letters replay reset resolve rewrite rekey rewind copy-state"),
+    (
+        "Operate",
+        "epochs transactions checkpoint backup close flink",
+    ),
+    (
+        "Repair",
+        "letters replay reset resolve rewrite rekey rewind copy-state",
+    ),
     ("Write and share sinks", "plugins new dev verify"),
     ("For other programs", "schema completions worker"),
 ];
@@ -19,8 +25,16 @@ pub(super) fn template() -> String {
     let mut text = "{about}\n\n{usage-heading} {usage}\n".to_owned();
     for (group, names) in GROUPS {
         let _ = writeln!(text, "\n{group}:");
-        for command in names.split(' ').filter_map(|name| all.find_subcommand(name)) {
-            let _ = writeln!(text, "  {:13} {}", command.get_name(), command.get_about().unwrap_or_default());
+        for command in names
+            .split(' ')
+            .filter_map(|name| all.find_subcommand(name))
+        {
+            let _ = writeln!(
+                text,
+                "  {:13} {}",
+                command.get_name(),
+                command.get_about().unwrap_or_default()
+            );
         }
     }
     text + "\nOptions:\n{options}{after-help}"
@@ -32,8 +46,17 @@ mod tests {
 
     #[test]
     fn each_command_is_in_one_group() {
-        for command in crate::cli::Cli::command().get_subcommands().filter(|command| !command.is_hide_set()) {
-            assert_eq!(super::template().matches(&format!("\n  {command} ")).count(), 1, "{command}");
+        for command in crate::cli::Cli::command()
+            .get_subcommands()
+            .filter(|command| !command.is_hide_set())
+        {
+            assert_eq!(
+                super::template()
+                    .matches(&format!("\n  {command} "))
+                    .count(),
+                1,
+                "{command}"
+            );
         }
     }
 }

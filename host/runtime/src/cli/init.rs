@@ -1,6 +1,6 @@
-//! `weir init`. With the name of a sink, `job` writes the keys to begin with. With a URL, `whole` writes a job that runs:
-//! `target` reads the URL, `servers` asks the cluster, `bucket` finds the keys of a bucket, `survey` reads the source,
-//! and `text` spells the YAML.
+//! `weir init`. With the name of a sink, `job` writes the keys to begin with. With a URL, `whole`
+//! writes a job that runs: `target` reads the URL, `servers` asks the cluster, `bucket` finds the
+//! keys of a bucket, `survey` reads the source, and `text` spells the YAML.
 
 mod bucket;
 pub(super) mod job;
@@ -36,54 +36,111 @@ const CHANGES: &str = r#"To move your own data, rename the pipeline and change t
 /// Writes a configuration, and creates its output folder.
 pub(super) async fn init(args: InitArgs, output: Output) -> Result<Exit, Failure> {
     let file = args.config.path();
-    if let Some((source, url)) = args.from.as_ref().zip(args.to.as_ref().filter(|to| to.contains(':'))) {
+    if let Some((source, url)) = args
+        .from
+        .as_ref()
+        .zip(args.to.as_ref().filter(|to| to.contains(':')))
+    {
         return whole::init(&args, source, url, output).await;
     }
     if args.name.is_some() {
-        return Err(target::unusable("`--name` needs a URL behind `--to`; remove it, and rename the pipeline in the file"));
+        return Err(target::unusable(
+            "`--name` needs a URL behind `--to`; remove it, and rename the pipeline in the file",
+        ));
     }
     let (text, out) = match args.from.as_ref().zip(args.to.as_ref()) {
-        Some((source, sink)) => job::write(file, source, sink, &installed(file, sink, &args.engine).await?),
+        Some((source, sink)) => job::write(
+            file,
+            source,
+            sink,
+            &installed(file, sink, &args.engine).await?,
+        ),
         None => (CONFIG.to_owned(), Some("out".to_owned())),
     };
     let out = out.map(|out| file.with_file_name(out));
     let mut config = File::create_new(file).map_err(|error| not_written(file, &error))?;
-    let written = config.write_all(text.as_bytes()).map_err(|error| not_written(file, &error));
+    let written = config
+        .write_all(text.as_bytes())
+        .map_err(|error| not_written(file, &error));
     // A file that stayed would make the next `weir init` fail, too.
     written
-        .and_then(|()| out.iter().try_for_each(|out| fs::create_dir_all(out).map_err(|error| not_written(out, &error))))
+        .and_then(|()| {
+            out.iter().try_for_each(|out| {
+                fs::create_dir_all(out).map_err(|error| not_written(out, &error))
+            })
+        })
         .inspect_err(|_| drop(fs::remove_file(file)))?;
     let (shown, argument) = (file.display(), argument(file));
     if output.json {
         output.data(&json!({ "file": file, "folder": out }).to_string());
     } else if let Some(sink) = &args.to {
         output.tell(&format!(
-            "Wrote {shown}. Put your own values under `config`; `weir plugins inspect {sink}` explains the keys.\n\
-             Then run `weir check --connect{argument}` and `weir run{argument}`. Keep weir.db, which will hold the progress."
+            "Wrote {shown}. Put your own values under `config`; `weir plugins inspect {sink}` \
+             explains the keys.\nThen run `weir check --connect{argument}` and `weir \
+             run{argument}`. Keep weir.db, which will hold the progress."
         ));
     } else {
         let out = out.unwrap_or_default();
-        output.tell(&format!("Wrote {shown}. Now `weir run{argument}` writes generated orders into {}/.\n\n{CHANGES}", out.display()));
+        output.tell(&format!(
+            "Wrote {shown}. Now `weir run{argument}` writes generated orders into \
+             {}/.\n\n{CHANGES}",
+            out.display()
+        ));
     }
     Ok(Exit::Done)
 }
 
 /// What follows `weir run` for this file.
 fn argument(file: &Path) -> String {
-    if file == DEFAULT_CONFIG { String::new() } else { format!(" {}", file.display()) }
+    if file == DEFAULT_CONFIG {
+        String::new()
+    } else {
+        format!(" {}", file.display())
+    }
 }
 
-async fn installed(file: &Path, sink: &str, engine: &EngineArgs) -> Result<weir_engine::Plugin, Failure> {
-    let mut sinks = catalog(Some(&file.with_file_name(DEFAULT_PLUGINS)), ([sink.to_owned()].into(), [].into()), engine).await?.sinks;
-    let message = format!("there is no sink `{sink}`\n  help: use {}", list(sinks.names.iter().map(String::as_str)));
-    let missing = Failure::Coded { code: code::CONFIG_PLUGIN_MISSING, message, exit: Exit::Usage };
-    sinks.used.remove(sink).ok_or(missing)?.map_err(|error| refused(&error))
+async fn installed(
+    file: &Path,
+    sink: &str,
+    engine: &EngineArgs,
+) -> Result<weir_engine::Plugin, Failure> {
+    let mut sinks = catalog(
+        Some(&file.with_file_name(DEFAULT_PLUGINS)),
+        ([sink.to_owned()].into(), [].into()),
+        engine,
+    )
+    .await?
+    .sinks;
+    let message = format!(
+        "there is no sink `{sink}`\n  help: use {}",
+        list(sinks.names.iter().map(String::as_str))
+    );
+    let missing = Failure::Coded {
+        code: code::CONFIG_PLUGIN_MISSING,
+        message,
+        exit: Exit::Usage,
+    };
+    sinks
+        .used
+        .remove(sink)
+        .ok_or(missing)?
+        .map_err(|error| refused(&error))
 }
 
 fn not_written(path: &Path, error: &io::Error) -> Failure {
     let message = match error.kind() {
-        ErrorKind::AlreadyExists => format!("{} exists already. Move it away, or run `weir init` in another folder", path.display()),
-        _ => format!("cannot create {}: {error}. Choose an existing folder that you may write to", path.display()),
+        ErrorKind::AlreadyExists => format!(
+            "{} exists already. Move it away, or run `weir init` in another folder",
+            path.display()
+        ),
+        _ => format!(
+            "cannot create {}: {error}. Choose an existing folder that you may write to",
+            path.display()
+        ),
     };
-    Failure::Coded { code: code::INIT_NOT_WRITTEN, message, exit: Exit::NotPossible }
+    Failure::Coded {
+        code: code::INIT_NOT_WRITTEN,
+        message,
+        exit: Exit::NotPossible,
+    }
 }

@@ -15,12 +15,18 @@ use weir_pipeline::stop::Stop;
 
 /// Opens an existing ledger read-only.
 pub(super) async fn look(config: &LedgerConfig) -> Result<Box<dyn LedgerReader>, Failure> {
-    ledger::open_reader(config).await.map_err(refused)?.ok_or_else(|| missing(config))
+    ledger::open_reader(config)
+        .await
+        .map_err(refused)?
+        .ok_or_else(|| missing(config))
 }
 
 /// Opens an existing ledger for writing.
 pub(super) async fn open(config: &LedgerConfig) -> Result<Arc<dyn Ledger>, Failure> {
-    ledger::open_existing(config).await.map_err(refused)?.ok_or_else(|| missing(config))
+    ledger::open_existing(config)
+        .await
+        .map_err(refused)?
+        .ok_or_else(|| missing(config))
 }
 
 /// Holds the lease during `work`. Fails if a host has it.
@@ -40,34 +46,61 @@ pub(super) async fn alone<T>(
 
 pub(super) fn missing(config: &LedgerConfig) -> Failure {
     let message = format!("there is no ledger at {config}; the first `weir run` creates it");
-    Failure::Coded { code: code::LEDGER_MISSING, message, exit: Exit::LedgerRefused }
+    Failure::Coded {
+        code: code::LEDGER_MISSING,
+        message,
+        exit: Exit::LedgerRefused,
+    }
 }
 
 /// All stored facts about a pipeline.
-pub(super) async fn history(reader: &dyn LedgerReader, pipeline: &PipelineId) -> Result<PipelineFacts, Failure> {
+pub(super) async fn history(
+    reader: &dyn LedgerReader,
+    pipeline: &PipelineId,
+) -> Result<PipelineFacts, Failure> {
     if let Some(facts) = reader.history(pipeline).await.map_err(refused)? {
         return Ok(facts);
     }
     let known = reader.pipelines().await.map_err(refused)?;
-    Err(unknown_pipeline(pipeline, "the ledger", known.iter().map(|summary| summary.pipeline.as_str())))
+    Err(unknown_pipeline(
+        pipeline,
+        "the ledger",
+        known.iter().map(|summary| summary.pipeline.as_str()),
+    ))
 }
 
 /// The state that the newest decision names, or an empty one.
 pub(super) fn window_state(facts: &PipelineFacts) -> Result<WindowState, Failure> {
-    Ok(PipelineState::from_facts(facts).map_err(refused)?.window().cloned().unwrap_or_default())
+    Ok(PipelineState::from_facts(facts)
+        .map_err(refused)?
+        .window()
+        .cloned()
+        .unwrap_or_default())
 }
 
 /// The error suggests a similar name, or lists the known ones.
-pub(super) fn unknown_pipeline<'a>(pipeline: &PipelineId, place: &str, known: impl Iterator<Item = &'a str> + Clone) -> Failure {
+pub(super) fn unknown_pipeline<'a>(
+    pipeline: &PipelineId,
+    place: &str,
+    known: impl Iterator<Item = &'a str> + Clone,
+) -> Failure {
     let help = match crate::config::nearest(pipeline.as_str(), known.clone()) {
         Some(near) => format!("did you mean `{near}`?"),
         None => format!("it has {}", crate::config::list(known)),
     };
     let message = format!("{place} has no pipeline `{pipeline}`; {help}");
-    Failure::Coded { code: code::USAGE_UNKNOWN_PIPELINE, message, exit: Exit::Usage }
+    Failure::Coded {
+        code: code::USAGE_UNKNOWN_PIPELINE,
+        message,
+        exit: Exit::Usage,
+    }
 }
 
 pub(super) fn refused(error: impl Into<LedgerError>) -> Failure {
     let stop = Stop::from_ledger(error.into());
-    Failure::Coded { code: stop.code, message: stop.message, exit: Exit::LedgerRefused }
+    Failure::Coded {
+        code: stop.code,
+        message: stop.message,
+        exit: Exit::LedgerRefused,
+    }
 }

@@ -17,8 +17,13 @@ use crate::config::{Config, DEFAULT_PLUGINS, Draft, PipelineConfig, ProcessVaria
 use crate::error::Exit;
 
 /// Reads and checks a configuration, and loads the plugins that it names.
-pub(super) async fn load(file: &Path, engine: &EngineArgs) -> Result<(Config, BTreeMap<String, Plugin>), Failure> {
-    let Loaded { config, plugins, .. } = load_draft(Draft::read(file, &ProcessVariables)?, engine).await?;
+pub(super) async fn load(
+    file: &Path,
+    engine: &EngineArgs,
+) -> Result<(Config, BTreeMap<String, Plugin>), Failure> {
+    let Loaded {
+        config, plugins, ..
+    } = load_draft(Draft::read(file, &ProcessVariables)?, engine).await?;
     refuse_foreign_ledger(&config).await?;
     Ok((config, plugins))
 }
@@ -29,16 +34,32 @@ pub(super) async fn refuse_foreign_ledger(config: &Config) -> Result<(), Failure
         return Ok(());
     }
     let unreadable = super::ledger::refused;
-    let Some(reader) = crate::ledger::open_reader(&config.ledger).await.map_err(unreadable)? else { return Ok(()) };
+    let Some(reader) = crate::ledger::open_reader(&config.ledger)
+        .await
+        .map_err(unreadable)?
+    else {
+        return Ok(());
+    };
     for summary in reader.pipelines().await.map_err(unreadable)? {
-        let owner = reader.peek(&summary.pipeline).await.map_err(unreadable)?.and_then(|facts| facts.manifest.past.config);
+        let owner = reader
+            .peek(&summary.pipeline)
+            .await
+            .map_err(unreadable)?
+            .and_then(|facts| facts.manifest.past.config);
         // Only the name counts, because the folder may have moved.
-        if let Some(owner) = owner.filter(|owner| Path::new(owner).file_name() != config.file.file_name()) {
+        if let Some(owner) =
+            owner.filter(|owner| Path::new(owner).file_name() != config.file.file_name())
+        {
             let message = format!(
-                "the default ledger, weir.db, belongs to {owner}\n  help: add `ledger: sqlite://NAME.db` for a ledger of its own. \
-                 If you have renamed that configuration, add `ledger: sqlite://weir.db` to keep its progress"
+                "the default ledger, weir.db, belongs to {owner}\n  help: add `ledger: \
+                 sqlite://NAME.db` for a ledger of its own. If you have renamed that \
+                 configuration, add `ledger: sqlite://weir.db` to keep its progress"
             );
-            return Err(Failure::Coded { code: crate::error::code::CONFIG_BAD_VALUE, message, exit: Exit::ConfigRefused });
+            return Err(Failure::Coded {
+                code: crate::error::code::CONFIG_BAD_VALUE,
+                message,
+                exit: Exit::ConfigRefused,
+            });
         }
     }
     Ok(())
@@ -60,10 +81,23 @@ pub(super) async fn load_draft(draft: Draft, engine: &EngineArgs) -> Result<Load
 }
 
 /// Like [`load_draft`], with the plugins of another folder.
-pub(super) async fn load_draft_with(draft: Draft, plugins: Option<&Path>, engine: &EngineArgs) -> Result<Loaded, Failure> {
-    let catalog = catalog(plugins, (draft.plugins_used(), draft.step_plugins_used()), engine).await?;
+pub(super) async fn load_draft_with(
+    draft: Draft,
+    plugins: Option<&Path>,
+    engine: &EngineArgs,
+) -> Result<Loaded, Failure> {
+    let catalog = catalog(
+        plugins,
+        (draft.plugins_used(), draft.step_plugins_used()),
+        engine,
+    )
+    .await?;
     let config = draft.check(&catalog).await?;
-    Ok(Loaded { config, digests: catalog.digests(), plugins: catalog.into_plugins() })
+    Ok(Loaded {
+        config,
+        digests: catalog.digests(),
+        plugins: catalog.into_plugins(),
+    })
 }
 
 /// Loads those of the named sinks and steps that exist.
@@ -74,36 +108,65 @@ pub(super) async fn catalog(
 ) -> Result<LoadedPlugins, Failure> {
     let files = folder.map(names).unwrap_or_default();
     let mut catalog = LoadedPlugins::default();
-    catalog.sinks.names = built_in::names().map(str::to_owned).chain(files.clone()).collect();
-    catalog.steps.names = packaged_folder().iter().flat_map(|folder| names(folder)).chain(files).collect();
+    catalog.sinks.names = built_in::names()
+        .map(str::to_owned)
+        .chain(files.clone())
+        .collect();
+    catalog.steps.names = packaged_folder()
+        .iter()
+        .flat_map(|folder| names(folder))
+        .chain(files)
+        .collect();
     let known = &catalog.sinks.names | &catalog.steps.names;
     let (sinks, steps) = (&sinks & &known, &steps & &known);
     if !sinks.is_empty() || !steps.is_empty() {
         let engine = start(engine)?;
         for name in sinks {
             let plugin = by_name(&engine, folder, &name).await;
-            catalog.sinks.used.extend(plugin.map(|plugin| (name, plugin.and_then(AnyPlugin::into_sink))));
+            catalog
+                .sinks
+                .used
+                .extend(plugin.map(|plugin| (name, plugin.and_then(AnyPlugin::into_sink))));
         }
         for name in steps {
             let plugin = by_name(&engine, folder, &name).await;
-            catalog.steps.used.extend(plugin.map(|plugin| (name, plugin.and_then(AnyPlugin::into_step))));
+            catalog
+                .steps
+                .used
+                .extend(plugin.map(|plugin| (name, plugin.and_then(AnyPlugin::into_step))));
         }
     }
     Ok(catalog)
 }
 
 /// The pipelines that the command line names, or all if it names none.
-pub(super) fn selected<'a>(config: &'a Config, names: &[PipelineId]) -> Result<BTreeMap<&'a PipelineId, &'a PipelineConfig>, Failure> {
-    match names.iter().find(|name| !config.pipelines.contains_key(name)) {
-        Some(unknown) => {
-            Err(unknown_pipeline(unknown, &config.file.display().to_string(), config.pipelines.keys().map(PipelineId::as_str)))
-        }
-        None => Ok(config.pipelines.iter().filter(|(id, _)| names.is_empty() || names.contains(id)).collect()),
+pub(super) fn selected<'a>(
+    config: &'a Config,
+    names: &[PipelineId],
+) -> Result<BTreeMap<&'a PipelineId, &'a PipelineConfig>, Failure> {
+    match names
+        .iter()
+        .find(|name| !config.pipelines.contains_key(name))
+    {
+        Some(unknown) => Err(unknown_pipeline(
+            unknown,
+            &config.file.display().to_string(),
+            config.pipelines.keys().map(PipelineId::as_str),
+        )),
+        None => Ok(config
+            .pipelines
+            .iter()
+            .filter(|(id, _)| names.is_empty() || names.contains(id))
+            .collect()),
     }
 }
 
 /// Loads the folder's plugin of that name, or else the built-in one, or else the packaged one.
-async fn by_name(engine: &Engine, folder: Option<&Path>, name: &str) -> Option<Result<AnyPlugin, EngineError>> {
+async fn by_name(
+    engine: &Engine,
+    folder: Option<&Path>,
+    name: &str,
+) -> Option<Result<AnyPlugin, EngineError>> {
     match plugin_file(folder, name) {
         Some(file) => Some(engine.load_any(&file).await),
         None => Some(built_in::load(engine, name).await?.map(AnyPlugin::Sink)),
@@ -112,26 +175,47 @@ async fn by_name(engine: &Engine, folder: Option<&Path>, name: &str) -> Option<R
 
 /// The file of the plugin with that name. `None` if the plugin is built in, or missing.
 pub(super) fn plugin_file(folder: Option<&Path>, name: &str) -> Option<PathBuf> {
-    let file_in = |folder: &Path| Some(folder.join(format!("{name}.wasm"))).filter(|file| may_exist(file));
-    folder.and_then(file_in).or_else(|| file_in(&packaged_folder()?).filter(|_| built_in::names().all(|built_in| built_in != name)))
+    let file_in =
+        |folder: &Path| Some(folder.join(format!("{name}.wasm"))).filter(|file| may_exist(file));
+    folder.and_then(file_in).or_else(|| {
+        file_in(&packaged_folder()?).filter(|_| built_in::names().all(|built_in| built_in != name))
+    })
 }
 
 /// Where a package keeps the plugins that are not built in.
 pub(super) fn packaged_folder() -> Option<PathBuf> {
-    Some(std::env::current_exe().ok()?.parent()?.parent()?.join("lib/weir/plugins"))
+    Some(
+        std::env::current_exe()
+            .ok()?
+            .parent()?
+            .parent()?
+            .join("lib/weir/plugins"),
+    )
 }
 
 /// A dangling link or an unreadable folder counts, so that a built-in sink never runs in the place
 /// of the user's own.
 fn may_exist(file: &Path) -> bool {
-    !file.symlink_metadata().is_err_and(|error| matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory))
+    !file
+        .symlink_metadata()
+        .is_err_and(|error| matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory))
 }
 
 /// Loads the plugin that an argument names: a `.wasm` file, or a name that `weir plugins` lists.
-pub(super) async fn load_plugin(argument: &Path, engine: &EngineArgs) -> Result<AnyPlugin, Failure> {
+pub(super) async fn load_plugin(
+    argument: &Path,
+    engine: &EngineArgs,
+) -> Result<AnyPlugin, Failure> {
     let engine = start(engine)?;
     let named = match argument.to_str().filter(|name| !name.contains(['.', '/'])) {
-        Some(name) => by_name(&engine, Some(&plugin_folder(Path::new(DEFAULT_CONFIG))?.0), name).await,
+        Some(name) => {
+            by_name(
+                &engine,
+                Some(&plugin_folder(Path::new(DEFAULT_CONFIG))?.0),
+                name,
+            )
+            .await
+        }
         None => None,
     };
     let plugin = match named {
@@ -145,7 +229,10 @@ pub(super) async fn load_plugin(argument: &Path, engine: &EngineArgs) -> Result<
 pub(super) fn plugin_folder(config: &Path) -> Result<(PathBuf, bool), Failure> {
     if !config.exists() {
         if config != Path::new(DEFAULT_CONFIG) {
-            tracing::warn!("{} does not exist; using the default plugin folder", config.display());
+            tracing::warn!(
+                "{} does not exist; using the default plugin folder",
+                config.display()
+            );
         }
         return Ok((PathBuf::from(DEFAULT_PLUGINS), false));
     }
@@ -159,8 +246,18 @@ pub(super) fn plugin_folder(config: &Path) -> Result<(PathBuf, bool), Failure> {
 /// Starts the engine with its cache of compiled plugins. A service may have no writable home, so an
 /// unusable default cache only causes a warning.
 pub(super) fn start(args: &EngineArgs) -> Result<Engine, Failure> {
-    let cache = if args.no_cache { None } else { args.cache.clone().or_else(default_cache) };
-    let start = |cache| Engine::new(EngineOptions { cache, natives: args.natives.clone(), compiler: args.compiler });
+    let cache = if args.no_cache {
+        None
+    } else {
+        args.cache.clone().or_else(default_cache)
+    };
+    let start = |cache| {
+        Engine::new(EngineOptions {
+            cache,
+            natives: args.natives.clone(),
+            compiler: args.compiler,
+        })
+    };
     let engine = match start(cache) {
         Err(error) if error.code() == codes::PLUGIN_CACHE && args.cache.is_none() => {
             tracing::warn!(%error, "plugins are compiled at each start; name a folder for them with --cache");
@@ -174,19 +271,41 @@ pub(super) fn start(args: &EngineArgs) -> Result<Engine, Failure> {
 /// An engine or a plugin that cannot be used.
 pub(super) fn refused(error: &EngineError) -> Failure {
     let message = format!("{error}\n  help: {}", error.code().remedy);
-    Failure::Coded { code: error.code(), message, exit: Exit::ConfigRefused }
+    Failure::Coded {
+        code: error.code(),
+        message,
+        exit: Exit::ConfigRefused,
+    }
 }
 
 /// The stems of the plugin files in a folder.
 fn names(folder: &Path) -> Vec<String> {
-    let files = std::fs::read_dir(folder).into_iter().flatten().filter_map(Result::ok).map(|entry| entry.path());
-    let plugins = files.filter(|path| path.extension().is_some_and(|extension| extension == "wasm"));
-    plugins.filter_map(|path| path.file_stem().and_then(|stem| stem.to_str()).map(str::to_owned)).collect()
+    let files = std::fs::read_dir(folder)
+        .into_iter()
+        .flatten()
+        .filter_map(Result::ok)
+        .map(|entry| entry.path());
+    let plugins = files.filter(|path| {
+        path.extension()
+            .is_some_and(|extension| extension == "wasm")
+    });
+    plugins
+        .filter_map(|path| {
+            path.file_stem()
+                .and_then(|stem| stem.to_str())
+                .map(str::to_owned)
+        })
+        .collect()
 }
 
 /// The user's cache folder, by the XDG base directory specification; none where there is no home.
 fn default_cache() -> Option<PathBuf> {
-    let absolute = |name: &str| std::env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
-    let base = absolute("XDG_CACHE_HOME").or_else(|| absolute("HOME").map(|home| home.join(".cache")))?;
+    let absolute = |name: &str| {
+        std::env::var_os(name)
+            .map(PathBuf::from)
+            .filter(|path| path.is_absolute())
+    };
+    let base =
+        absolute("XDG_CACHE_HOME").or_else(|| absolute("HOME").map(|home| home.join(".cache")))?;
     Some(base.join("weir").join("compiled"))
 }

@@ -10,8 +10,10 @@ use crate::error::Exit;
 const BEGINNING: &str = "\
 # Command line
 
-Data goes to stdout. Messages and logs go to stderr. With `--json`, a command prints its data or its
-error to stdout as one JSON object. `weir run` shows progress only on a terminal. Every command takes
+Data goes to stdout. Messages and logs go to stderr. With `--json`, a command prints its data or \
+                         its
+error to stdout as one JSON object. `weir run` shows progress only on a terminal. Every command \
+                         takes
 the options of [`weir`](#weir).
 
 ## Exit codes
@@ -43,15 +45,32 @@ pub fn markdown() -> String {
 }
 
 fn hide_global_options(command: &mut clap::Command) {
-    let hide = |option: clap::Arg| if option.is_global_set() || option.get_id() == "help" { option.hide(true) } else { option };
+    let hide = |option: clap::Arg| {
+        if option.is_global_set() || option.get_id() == "help" {
+            option.hide(true)
+        } else {
+            option
+        }
+    };
     *command = std::mem::take(command).mut_args(hide);
     command.get_subcommands_mut().for_each(hide_global_options);
 }
 
 fn section(out: &mut String, command: &clap::Command, name: &str) {
     let help = command.clone().render_long_help().to_string();
-    let _ = write!(out, "\n## `{name}`\n\n```text\n{}\n```\n", help.lines().map(str::trim_end).collect::<Vec<_>>().join("\n").trim_end());
-    for inner in command.get_subcommands().filter(|inner| inner.get_name() != "help" && !inner.is_hide_set()) {
+    let _ = write!(
+        out,
+        "\n## `{name}`\n\n```text\n{}\n```\n",
+        help.lines()
+            .map(str::trim_end)
+            .collect::<Vec<_>>()
+            .join("\n")
+            .trim_end()
+    );
+    for inner in command
+        .get_subcommands()
+        .filter(|inner| inner.get_name() != "help" && !inner.is_hide_set())
+    {
         section(out, inner, &format!("{name} {}", inner.get_name()));
     }
 }

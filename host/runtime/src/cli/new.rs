@@ -36,27 +36,54 @@ pub(super) fn new(args: &NewArgs, output: Output) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
-fn create(folder: &Path, language: Language, pattern: Pattern, output: Output) -> Result<(), Failure> {
-    let not_written = |message| Failure::Coded { code: code::NEW_NOT_WRITTEN, message, exit: Exit::NotPossible };
+fn create(
+    folder: &Path,
+    language: Language,
+    pattern: Pattern,
+    output: Output,
+) -> Result<(), Failure> {
+    let not_written = |message| Failure::Coded {
+        code: code::NEW_NOT_WRITTEN,
+        message,
+        exit: Exit::NotPossible,
+    };
     let name = sink_name(folder)?;
     let mut files = Files::template(language, pattern, &name).map_err(not_written)?;
-    let in_the_way: Vec<&str> = files.paths().chain([SDK_FOLDER]).filter(|path| folder.join(path).symlink_metadata().is_ok()).collect();
+    let in_the_way: Vec<&str> = files
+        .paths()
+        .chain([SDK_FOLDER])
+        .filter(|path| folder.join(path).symlink_metadata().is_ok())
+        .collect();
     if !in_the_way.is_empty() {
         let advice = match in_the_way.contains(&SDK_FOLDER) {
             true => "Choose another name, or renew the project's SDK with `weir new --update`",
             false => "Choose another name, or move the files away",
         };
-        return Err(not_written(format!("{} already has {}. {advice}", folder.display(), list(in_the_way))));
+        return Err(not_written(format!(
+            "{} already has {}. {advice}",
+            folder.display(),
+            list(in_the_way)
+        )));
     }
     files.add_under(SDK_FOLDER, Files::sdk(language).map_err(not_written)?);
     files.write(folder).map_err(not_written)?;
 
     let (language, pattern) = (name_of(&language), name_of(&pattern));
     if output.json {
-        output.data(&json!({ "folder": folder, "name": name, "language": language, "pattern": pattern }).to_string());
+        output.data(
+            &json!({ "folder": folder, "name": name, "language": language, "pattern": pattern })
+                .to_string(),
+        );
     } else {
-        let enter = if folder == Path::new(".") { String::new() } else { format!("  cd {}\n", quoted(folder)) };
-        output.tell(&format!("Wrote {name}, a {pattern} sink in {language}. Its README.md says what to change. Next:\n\n{enter}{NEXT}"));
+        let enter = if folder == Path::new(".") {
+            String::new()
+        } else {
+            format!("  cd {}\n", quoted(folder))
+        };
+        output.tell(&format!(
+            "Wrote {name}, a {pattern} sink in {language}. Its README.md says what to change. \
+             Next:\n\n{enter}{NEXT}"
+        ));
     }
     Ok(())
 }
@@ -65,9 +92,13 @@ fn create(folder: &Path, language: Language, pattern: Pattern, output: Output) -
 fn sink_name(folder: &Path) -> Result<String, Failure> {
     let path = std::path::absolute(folder).unwrap_or_else(|_| folder.to_owned());
     let name = path.file_name().unwrap_or_default().display().to_string();
-    let is_allowed = |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit() || letter == '-';
-    let rule = if !name.starts_with(|first: char| first.is_ascii_lowercase()) || !name.chars().all(is_allowed) {
-        "Begin with a lower-case letter, and use only those, digits and `-`, as in `my-sink`".to_owned()
+    let is_allowed =
+        |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit() || letter == '-';
+    let rule = if !name.starts_with(|first: char| first.is_ascii_lowercase())
+        || !name.chars().all(is_allowed)
+    {
+        "Begin with a lower-case letter, and use only those, digits and `-`, as in `my-sink`"
+            .to_owned()
     } else if name.len() > MAX_NAME_BYTES {
         format!("Use at most {MAX_NAME_BYTES} characters")
     } else if ["weir", "weir-sdk"].contains(&name.as_str()) {
@@ -75,13 +106,26 @@ fn sink_name(folder: &Path) -> Result<String, Failure> {
     } else {
         return Ok(name);
     };
-    let message = format!("`{}` cannot name a sink. {rule}", weir_records::text::clean_line(&name, 200));
-    Err(Failure::Coded { code: code::USAGE_BAD_NAME, message, exit: Exit::Usage })
+    let message = format!(
+        "`{}` cannot name a sink. {rule}",
+        weir_records::text::clean_line(&name, 200)
+    );
+    Err(Failure::Coded {
+        code: code::USAGE_BAD_NAME,
+        message,
+        exit: Exit::Usage,
+    })
 }
 
 /// A path as one word of a shell.
 fn quoted(path: &Path) -> String {
     let text = path.display().to_string();
-    let is_plain = text.chars().all(|letter| letter.is_alphanumeric() || "/._-".contains(letter));
-    if is_plain { text } else { format!("'{}'", text.replace('\'', r"'\''")) }
+    let is_plain = text
+        .chars()
+        .all(|letter| letter.is_alphanumeric() || "/._-".contains(letter));
+    if is_plain {
+        text
+    } else {
+        format!("'{}'", text.replace('\'', r"'\''"))
+    }
 }

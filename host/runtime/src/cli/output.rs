@@ -27,7 +27,9 @@ impl Output {
 
     /// Like [`Self::data`], for the user's own records, which are shown as they are.
     pub(super) fn records(self, text: &str) {
-        if let Err(error) = writeln!(io::stdout().lock(), "{text}").and_then(|()| io::stdout().flush()) {
+        if let Err(error) =
+            writeln!(io::stdout().lock(), "{text}").and_then(|()| io::stdout().flush())
+        {
             STDOUT_ERROR.get_or_init(|| error);
         }
     }
@@ -35,9 +37,21 @@ impl Output {
     /// Turns a success into a failure if the command's data was not written.
     pub(super) fn finish(self, exit: Exit) -> Exit {
         // A reader that went away (`weir epochs orders | head`) has seen enough.
-        let Some(error) = STDOUT_ERROR.get().filter(|error| error.kind() != io::ErrorKind::BrokenPipe) else { return exit };
-        self.tell(&format!("error[{}]: the output is incomplete: {error}", code::INTERNAL));
-        if exit == Exit::Done { Exit::Internal } else { exit }
+        let Some(error) = STDOUT_ERROR
+            .get()
+            .filter(|error| error.kind() != io::ErrorKind::BrokenPipe)
+        else {
+            return exit;
+        };
+        self.tell(&format!(
+            "error[{}]: the output is incomplete: {error}",
+            code::INTERNAL
+        ));
+        if exit == Exit::Done {
+            Exit::Internal
+        } else {
+            exit
+        }
     }
 
     /// Text for people, to stderr.
@@ -52,9 +66,16 @@ impl Output {
                 self.report(report);
                 Exit::ConfigRefused
             }
-            Failure::Coded { code, message, exit } => {
+            Failure::Coded {
+                code,
+                message,
+                exit,
+            } => {
                 if self.json {
-                    self.data(&json!({ "code": code, "message": message, "exit": exit.number() }).to_string());
+                    self.data(
+                        &json!({ "code": code, "message": message, "exit": exit.number() })
+                            .to_string(),
+                    );
                 } else {
                     self.tell(&format!("error[{code}]: {message}"));
                 }
@@ -74,12 +95,16 @@ impl Output {
     }
 }
 
-/// An indented line with a label and a record's text. Control characters are escaped, so that a record
-/// cannot change the terminal.
+/// An indented line with a label and a record's text. Control characters are escaped, so that a
+/// record cannot change the terminal.
 pub(super) fn labelled(label: &str, width: usize, text: Option<&str>) -> String {
     let mut line = format!("  {label:<width$}  ");
     for letter in text.unwrap_or("(null record)").chars() {
-        if letter.is_control() { line.extend(letter.escape_default()) } else { line.push(letter) }
+        if letter.is_control() {
+            line.extend(letter.escape_default())
+        } else {
+            line.push(letter)
+        }
     }
     line
 }
@@ -87,21 +112,38 @@ pub(super) fn labelled(label: &str, width: usize, text: Option<&str>) -> String 
 /// Lays out rows in columns under a header. Numbers are right-aligned.
 pub(super) fn table(header: &[&str], rows: &[Vec<String>]) -> String {
     let width = |column: usize| {
-        let cells = rows.iter().filter_map(|row| row.get(column)).map(|cell| cell.chars().count());
-        cells.chain(header.get(column).map(|title| title.chars().count())).max().unwrap_or_default()
+        let cells = rows
+            .iter()
+            .filter_map(|row| row.get(column))
+            .map(|cell| cell.chars().count());
+        cells
+            .chain(header.get(column).map(|title| title.chars().count()))
+            .max()
+            .unwrap_or_default()
     };
     let numeric = |column: usize| {
-        !rows.is_empty() && rows.iter().filter_map(|row| row.get(column)).all(|cell| cell.bytes().all(|b| b.is_ascii_digit() || b == b'_'))
+        !rows.is_empty()
+            && rows
+                .iter()
+                .filter_map(|row| row.get(column))
+                .all(|cell| cell.bytes().all(|b| b.is_ascii_digit() || b == b'_'))
     };
     let line = |cells: Vec<&str>| {
         let padded = cells.iter().enumerate().map(|(column, cell)| {
             let width = width(column);
-            if numeric(column) { format!("{cell:>width$}") } else { format!("{cell:<width$}") }
+            if numeric(column) {
+                format!("{cell:>width$}")
+            } else {
+                format!("{cell:<width$}")
+            }
         });
         padded.collect::<Vec<_>>().join("  ").trim_end().to_owned()
     };
     let mut lines = vec![line(header.to_vec())];
-    lines.extend(rows.iter().map(|row| line(row.iter().map(String::as_str).collect())));
+    lines.extend(
+        rows.iter()
+            .map(|row| line(row.iter().map(String::as_str).collect())),
+    );
     lines.join("\n")
 }
 
@@ -111,7 +153,13 @@ mod tests {
 
     #[test]
     fn columns_line_up_and_numbers_stand_to_the_right() {
-        let rows = vec![vec!["1".to_owned(), "a".to_owned(), "x".to_owned()], vec!["1_000".to_owned(), "long".to_owned(), String::new()]];
-        assert_eq!(table(&["N", "WORD", "END"], &rows), "    N  WORD  END\n    1  a     x\n1_000  long");
+        let rows = vec![
+            vec!["1".to_owned(), "a".to_owned(), "x".to_owned()],
+            vec!["1_000".to_owned(), "long".to_owned(), String::new()],
+        ];
+        assert_eq!(
+            table(&["N", "WORD", "END"], &rows),
+            "    N  WORD  END\n    1  a     x\n1_000  long"
+        );
     }
 }

@@ -29,15 +29,30 @@ pub(super) async fn plugins(args: PluginsArgs, output: Output) -> Result<Exit, F
         None => plugin_folder(&args.config.config)?,
     };
     let engine = start(&args.engine)?;
-    let mut found =
-        if must_exist || folder.is_dir() { engine.discover(&folder).await.map_err(|error| refused(&error))? } else { Vec::new() };
+    let mut found = if must_exist || folder.is_dir() {
+        engine
+            .discover(&folder)
+            .await
+            .map_err(|error| refused(&error))?
+    } else {
+        Vec::new()
+    };
     for name in built_in::names() {
         if found.iter().all(|(file, _)| file != name) {
-            found.extend(built_in::load(&engine, name).await.map(|plugin| (name.to_owned(), plugin.map(AnyPlugin::Sink))));
+            found.extend(
+                built_in::load(&engine, name)
+                    .await
+                    .map(|plugin| (name.to_owned(), plugin.map(AnyPlugin::Sink))),
+            );
         }
     }
     if let Some(packaged) = packaged_folder().filter(|packaged| packaged.is_dir()) {
-        found.extend(engine.discover(&packaged).await.map_err(|error| refused(&error))?);
+        found.extend(
+            engine
+                .discover(&packaged)
+                .await
+                .map_err(|error| refused(&error))?,
+        );
     }
     // The sort is stable, so the first plugin of each name stays.
     found.sort_by(|(one, _), (other, _)| one.cmp(other));
@@ -67,17 +82,32 @@ pub(super) async fn plugins(args: PluginsArgs, output: Output) -> Result<Exit, F
                         about.summary.to_owned(),
                     ]);
                 }
-                Err(error) => output.tell(&format!("error[{}]: {error}\n  help: {}", error.code(), error.code().remedy)),
+                Err(error) => output.tell(&format!(
+                    "error[{}]: {error}\n  help: {}",
+                    error.code(),
+                    error.code().remedy
+                )),
             }
         }
-        output.data(&table(&["NAME", "VERSION", "CLASS", "SHA-256", "FROM", "SUMMARY"], &rows));
+        output.data(&table(
+            &["NAME", "VERSION", "CLASS", "SHA-256", "FROM", "SUMMARY"],
+            &rows,
+        ));
     }
-    Ok(if bad == 0 { Exit::Done } else { Exit::ConfigRefused })
+    Ok(if bad == 0 {
+        Exit::Done
+    } else {
+        Exit::ConfigRefused
+    })
 }
 
 async fn inspect(args: InspectArgs, output: Output) -> Result<Exit, Failure> {
     let plugin = load_plugin(&args.file, &args.engine).await?;
-    output.data(&if output.json { as_json(&plugin).to_string() } else { as_text(&plugin) });
+    output.data(&if output.json {
+        as_json(&plugin).to_string()
+    } else {
+        as_text(&plugin)
+    });
     Ok(Exit::Done)
 }
 
@@ -95,12 +125,40 @@ impl<'a> About<'a> {
     fn of(plugin: &'a AnyPlugin) -> Self {
         match plugin {
             AnyPlugin::Sink(sink) => {
-                let Description { name, version, summary, documentation, config_schema, guarantee, .. } = sink.description();
-                Self { name, version, summary, documentation, config_schema, class: class(*guarantee) }
+                let Description {
+                    name,
+                    version,
+                    summary,
+                    documentation,
+                    config_schema,
+                    guarantee,
+                    ..
+                } = sink.description();
+                Self {
+                    name,
+                    version,
+                    summary,
+                    documentation,
+                    config_schema,
+                    class: class(*guarantee),
+                }
             }
             AnyPlugin::Step(step) => {
-                let StepDescription { name, version, summary, documentation, config_schema } = step.description();
-                Self { name, version, summary, documentation, config_schema, class: "step" }
+                let StepDescription {
+                    name,
+                    version,
+                    summary,
+                    documentation,
+                    config_schema,
+                } = step.description();
+                Self {
+                    name,
+                    version,
+                    summary,
+                    documentation,
+                    config_schema,
+                    class: "step",
+                }
             }
         }
     }
@@ -108,7 +166,11 @@ impl<'a> About<'a> {
 
 fn origin(plugin: &AnyPlugin) -> String {
     let file = plugin.inspection();
-    if file.built_in { "built-in".to_owned() } else { file.path.display().to_string() }
+    if file.built_in {
+        "built-in".to_owned()
+    } else {
+        file.path.display().to_string()
+    }
 }
 
 fn description(plugin: &AnyPlugin) -> Value {
@@ -119,8 +181,14 @@ fn description(plugin: &AnyPlugin) -> Value {
 }
 
 fn needs(plugin: &AnyPlugin) -> Vec<String> {
-    let AnyPlugin::Sink(sink) = plugin else { return Vec::new() };
-    sink.description().needs.iter().map(|need| format!("needs      {}: {}", need.name, need.why)).collect()
+    let AnyPlugin::Sink(sink) = plugin else {
+        return Vec::new();
+    };
+    sink.description()
+        .needs
+        .iter()
+        .map(|need| format!("needs      {}: {}", need.name, need.why))
+        .collect()
 }
 
 fn as_json(plugin: &AnyPlugin) -> Value {
@@ -138,11 +206,17 @@ fn as_text(plugin: &AnyPlugin) -> String {
         format!("class      {}", about.class),
     ];
     if let AnyPlugin::Sink(sink) = plugin {
-        lines.push(format!("handles    {}", sink.description().handle_formats.join(", ")));
+        lines.push(format!(
+            "handles    {}",
+            sink.description().handle_formats.join(", ")
+        ));
     }
     lines.extend(needs(plugin));
     lines.push(format!("imports    {}", file.imports.join("\n           ")));
-    lines.push(format!("\nConfig, as a JSON Schema:\n{:#}", about.config_schema));
+    lines.push(format!(
+        "\nConfig, as a JSON Schema:\n{:#}",
+        about.config_schema
+    ));
     if !about.documentation.trim().is_empty() {
         lines.push(format!("\n{}", about.documentation.trim_end()));
     }

@@ -29,10 +29,26 @@ pub(super) struct Reloader {
 }
 
 impl Reloader {
-    pub(super) fn new(current: Loaded, watcher: Watcher, engine: EngineArgs, only: Vec<PipelineId>) -> (Self, watch::Receiver<Pipelines>) {
+    pub(super) fn new(
+        current: Loaded,
+        watcher: Watcher,
+        engine: EngineArgs,
+        only: Vec<PipelineId>,
+    ) -> (Self, watch::Receiver<Pipelines>) {
         let mut states = SourceStates::new();
-        let (host, received) = watch::channel(pipelines(&current.config, &current.plugins, &mut states));
-        (Self { current, watcher, states, engine, only, host }, received)
+        let (host, received) =
+            watch::channel(pipelines(&current.config, &current.plugins, &mut states));
+        (
+            Self {
+                current,
+                watcher,
+                states,
+                engine,
+                only,
+                host,
+            },
+            received,
+        )
     }
 
     /// With `follows_files`, a changed file causes a reload. Otherwise the log names it, once.
@@ -56,7 +72,11 @@ impl Reloader {
                 }
                 Some(files) => {
                     for file in files.iter().filter(|&file| told.insert(file.clone())) {
-                        tracing::info!("{} has changed, and waits for SIGHUP; `weir run --watch` reloads by itself", file.display());
+                        tracing::info!(
+                            "{} has changed, and waits for SIGHUP; `weir run --watch` reloads by \
+                             itself",
+                            file.display()
+                        );
                     }
                     self.watcher.ignore_changes(&files).await;
                 }
@@ -80,8 +100,15 @@ impl Reloader {
 
     /// The error is the reason for a refusal.
     async fn read(&mut self) -> Result<Loaded, String> {
-        match load_draft(self.watcher.read().map_err(|report| report.plain())?, &self.engine).await {
-            Ok(next) if next.config.ledger == self.current.config.ledger => self.check_changed_sinks(&next).await.map(|()| next),
+        match load_draft(
+            self.watcher.read().map_err(|report| report.plain())?,
+            &self.engine,
+        )
+        .await
+        {
+            Ok(next) if next.config.ledger == self.current.config.ledger => {
+                self.check_changed_sinks(&next).await.map(|()| next)
+            }
             // A new pipeline would run under the old ledger now, and write everything again under
             // the new one.
             Ok(_) => Err("a change of `ledger` needs a restart".to_owned()),
@@ -92,14 +119,23 @@ impl Reloader {
 
     fn changed(&self, next: &Loaded) -> Vec<Configured> {
         let runs = |id| self.only.is_empty() || self.only.contains(id);
-        let changed = next.config.pipelines.iter().filter(|(id, _)| runs(*id) && !self.is_unchanged(id, next));
-        changed.map(|(id, pipeline)| Configured::new(id, pipeline, &next.config, &next.plugins)).collect()
+        let changed = next
+            .config
+            .pipelines
+            .iter()
+            .filter(|(id, _)| runs(*id) && !self.is_unchanged(id, next));
+        changed
+            .map(|(id, pipeline)| Configured::new(id, pipeline, &next.config, &next.plugins))
+            .collect()
     }
 
     async fn check_changed_sinks(&self, next: &Loaded) -> Result<(), String> {
         for ends in self.changed(next) {
             if let Some(mistake) = configs::mistakes(&ends).await.first() {
-                return Err(format!("error[{}]: pipeline {}: {}", mistake.code, ends.id, mistake.message));
+                return Err(format!(
+                    "error[{}]: pipeline {}: {}",
+                    mistake.code, ends.id, mistake.message
+                ));
             }
         }
         Ok(())
@@ -107,7 +143,12 @@ impl Reloader {
 
     async fn try_changed_sinks(&self, next: &Loaded) -> Result<(), String> {
         for ends in self.changed(next) {
-            try_sinks(&ends).await.map_err(|stop| format!("error[{}]: pipeline {}: {}", stop.code, ends.id, stop.message))?;
+            try_sinks(&ends).await.map_err(|stop| {
+                format!(
+                    "error[{}]: pipeline {}: {}",
+                    stop.code, ends.id, stop.message
+                )
+            })?;
         }
         Ok(())
     }
@@ -115,20 +156,36 @@ impl Reloader {
     fn conclude(&mut self, read: Result<Loaded, String>) {
         match read {
             Ok(next) => self.apply(next),
-            Err(reason) => tracing::error!(code = code::RELOAD_REFUSED.text, "the old configuration stays in force: {}", reason.trim_end()),
+            Err(reason) => tracing::error!(
+                code = code::RELOAD_REFUSED.text,
+                "the old configuration stays in force: {}",
+                reason.trim_end()
+            ),
         }
     }
 
     fn apply(&mut self, next: Loaded) {
         let (old, new) = (&self.current.config, &next.config);
-        for (key, changed) in [("admin", new.admin != old.admin), ("lease", new.lease != old.lease)] {
+        for (key, changed) in [
+            ("admin", new.admin != old.admin),
+            ("lease", new.lease != old.lease),
+        ] {
             if changed {
                 tracing::warn!("a change of `{key}` needs a restart");
             }
         }
-        let digest = |config: &Config, id: &PipelineId| config.pipelines.get(id).map(|pipeline| pipeline.source_digest);
-        self.states.retain(|id, _| digest(old, id) == digest(new, id));
-        let (mut before, mut after) = (self.host.borrow().clone(), pipelines(new, &next.plugins, &mut self.states));
+        let digest = |config: &Config, id: &PipelineId| {
+            config
+                .pipelines
+                .get(id)
+                .map(|pipeline| pipeline.source_digest)
+        };
+        self.states
+            .retain(|id, _| digest(old, id) == digest(new, id));
+        let (mut before, mut after) = (
+            self.host.borrow().clone(),
+            pipelines(new, &next.plugins, &mut self.states),
+        );
         let (mut added, mut changed) = (Vec::new(), Vec::new());
         for (id, pipeline) in &mut after {
             match before.remove(id) {
@@ -138,19 +195,47 @@ impl Reloader {
             }
         }
         let removed: Vec<&str> = before.keys().map(PipelineId::as_str).collect();
-        let changed_plugins: Vec<&String> = next.digests.keys().filter(|name| self.is_replaced(name, &next)).collect();
-        tracing::info!(?added, ?changed, ?removed, ?changed_plugins, "reloaded the configuration");
-        (self.current.config.pipelines, self.current.plugins, self.current.digests) = (next.config.pipelines, next.plugins, next.digests);
+        let changed_plugins: Vec<&String> = next
+            .digests
+            .keys()
+            .filter(|name| self.is_replaced(name, &next))
+            .collect();
+        tracing::info!(
+            ?added,
+            ?changed,
+            ?removed,
+            ?changed_plugins,
+            "reloaded the configuration"
+        );
+        (
+            self.current.config.pipelines,
+            self.current.plugins,
+            self.current.digests,
+        ) = (next.config.pipelines, next.plugins, next.digests);
         self.host.send_replace(after);
     }
 
     fn is_unchanged(&self, id: &PipelineId, next: &Loaded) -> bool {
-        let both = self.current.config.pipelines.get(id).zip(next.config.pipelines.get(id));
-        both.is_some_and(|(old, new)| old.digest == new.digest && !new.all_sinks().any(|(_, sink)| self.is_replaced(&sink.plugin, next)))
+        let both = self
+            .current
+            .config
+            .pipelines
+            .get(id)
+            .zip(next.config.pipelines.get(id));
+        both.is_some_and(|(old, new)| {
+            old.digest == new.digest
+                && !new
+                    .all_sinks()
+                    .any(|(_, sink)| self.is_replaced(&sink.plugin, next))
+        })
     }
 
     /// Whether both configurations use a plugin of this name, with different files.
     fn is_replaced(&self, plugin: &str, next: &Loaded) -> bool {
-        self.current.digests.get(plugin).zip(next.digests.get(plugin)).is_some_and(|(old, new)| old != new)
+        self.current
+            .digests
+            .get(plugin)
+            .zip(next.digests.get(plugin))
+            .is_some_and(|(old, new)| old != new)
     }
 }

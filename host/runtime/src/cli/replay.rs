@@ -1,6 +1,7 @@
-//! `weir letters` and `weir replay`. `letters` reads the files, and `open` finds those that still wait, with the help
-//! of `reading`. `list` shows them. `plan` makes records of the letters that are safe to replay, this file puts those
-//! into the ledger, and `deliver` waits until the holder of the lease has written them.
+//! `weir letters` and `weir replay`. `letters` reads the files, and `open` finds those that still
+//! wait, with the help of `reading`. `list` shows them. `plan` makes records of the letters that
+//! are safe to replay, this file puts those into the ledger, and `deliver` waits until the holder
+//! of the lease has written them.
 
 mod deliver;
 mod left_out;
@@ -108,20 +109,49 @@ struct Found {
 impl Found {
     /// With `needs_files`, the letters in the ledger's list are not enough.
     async fn of(args: &LettersArgs, accepted: &[Risk], needs_files: bool) -> Result<Self, Failure> {
-        let ((config, plugins), id) = (load(&args.config.config, &args.engine).await?, &args.pipeline);
-        let pipeline = selected(&config, std::slice::from_ref(id))?.remove(id).ok_or_else(|| incomplete("the pipeline is missing"))?;
+        let ((config, plugins), id) = (
+            load(&args.config.config, &args.engine).await?,
+            &args.pipeline,
+        );
+        let pipeline = selected(&config, std::slice::from_ref(id))?
+            .remove(id)
+            .ok_or_else(|| incomplete("the pipeline is missing"))?;
         refuse_foreign_ledger(&config).await?;
-        let store = open(&config.ledger).await?.queues().ok_or_else(|| incomplete("this ledger has no queues"))?;
-        let paths = if args.paths.is_empty() { usual_folders(pipeline) } else { args.paths.clone() };
+        let store = open(&config.ledger)
+            .await?
+            .queues()
+            .ok_or_else(|| incomplete("this ledger has no queues"))?;
+        let paths = if args.paths.is_empty() {
+            usual_folders(pipeline)
+        } else {
+            args.paths.clone()
+        };
         if paths.is_empty() && needs_files {
-            return Err(incomplete("the pipeline writes no letters to a folder; export them as JSON lines, and name that file"));
+            return Err(incomplete(
+                "the pipeline writes no letters to a folder; export them as JSON lines, and name \
+                 that file",
+            ));
         }
-        let (ends, mut left_out) = (Configured::new(id, pipeline, &config, &plugins), LeftOut::default());
+        let (ends, mut left_out) = (
+            Configured::new(id, pipeline, &config, &plugins),
+            LeftOut::default(),
+        );
         // The ledger lists a letter before its file appears, so the files come first.
         let letters = letters::read(&paths, &mut left_out).await?;
-        let facts = look(&config.ledger).await?.peek(id).await.map_err(refused)?;
-        let letters = OpenLetters::of(&ends, &*store, facts.as_ref(), letters, args, accepted).await?;
-        Ok(Self { config, ends, store, letters, left_out })
+        let facts = look(&config.ledger)
+            .await?
+            .peek(id)
+            .await
+            .map_err(refused)?;
+        let letters =
+            OpenLetters::of(&ends, &*store, facts.as_ref(), letters, args, accepted).await?;
+        Ok(Self {
+            config,
+            ends,
+            store,
+            letters,
+            left_out,
+        })
     }
 }
 
@@ -130,7 +160,13 @@ pub(super) async fn replay(args: ReplayArgs, output: Output) -> Result<Exit, Fai
     if args.discard {
         return discard(&args, &found, output).await;
     }
-    let Found { config, ends, store, letters, mut left_out } = found;
+    let Found {
+        config,
+        ends,
+        store,
+        letters,
+        mut left_out,
+    } = found;
     let plan = Plan::of(&ends, &store, &args, &letters.open, &mut left_out).await?;
     let mut counts = BTreeMap::<SinkId, Counts>::new();
     for (sink, closed) in &letters.closed {
@@ -138,16 +174,22 @@ pub(super) async fn replay(args: ReplayArgs, output: Output) -> Result<Exit, Fai
     }
     if args.dry {
         for planned in plan.queues.values() {
-            counts.entry(planned.queue.sink.clone()).or_default().replayed += planned.entries.len() as u64;
+            counts
+                .entry(planned.queue.sink.clone())
+                .or_default()
+                .replayed += planned.entries.len() as u64;
         }
     } else {
         let mut before = queues_of(&*store, &ends.id).await?;
         enqueue(&*store, &plan, &mut counts).await?;
         let planned = plan.queues.values().map(|planned| planned.queue.clone());
-        before.extend(Vec::from_iter(planned.filter(|new| before.iter().all(|old| old.id != new.id))));
+        before.extend(Vec::from_iter(
+            planned.filter(|new| before.iter().all(|old| old.id != new.id)),
+        ));
         deliver::all(&config, &ends.plugins, &*store, &ends.id).await?;
         for queue in &before {
-            counts.entry(queue.sink.clone()).or_default().refused_again += deliver::refused_again(&config, &ends.config, queue).await?;
+            counts.entry(queue.sink.clone()).or_default().refused_again +=
+                deliver::refused_again(&config, &ends.config, queue).await?;
         }
     }
     report(&args, &ends, &counts, &letters, &left_out, output)
@@ -156,21 +198,53 @@ pub(super) async fn replay(args: ReplayArgs, output: Output) -> Result<Exit, Fai
 fn usual_folders(pipeline: &PipelineConfig) -> Vec<PathBuf> {
     let of_letters = pipeline.dead_letter.iter().flat_map(|sink| {
         let config: serde_json::Value = sink.config_json.parse().unwrap_or_default();
-        let directory = PathBuf::from(config.get("directory").and_then(serde_json::Value::as_str).unwrap_or_default());
-        sink.grants.folders.iter().filter_map(move |folder| Some(folder.host.join(directory.strip_prefix(&folder.guest).ok()?)))
+        let directory = PathBuf::from(
+            config
+                .get("directory")
+                .and_then(serde_json::Value::as_str)
+                .unwrap_or_default(),
+        );
+        sink.grants.folders.iter().filter_map(move |folder| {
+            Some(
+                folder
+                    .host
+                    .join(directory.strip_prefix(&folder.guest).ok()?),
+            )
+        })
     });
-    of_letters.chain(pipeline.sinks.values().filter_map(|sink| Some(sink.set_aside.as_ref()?.folder.clone()))).collect()
+    of_letters
+        .chain(
+            pipeline
+                .sinks
+                .values()
+                .filter_map(|sink| Some(sink.set_aside.as_ref()?.folder.clone())),
+        )
+        .collect()
 }
 
 async fn queues_of(store: &dyn Queues, pipeline: &PipelineId) -> Result<Vec<Queue>, Failure> {
-    Ok(store.list().await.map_err(refused)?.into_iter().filter(|queue| queue.pipeline == *pipeline).collect())
+    Ok(store
+        .list()
+        .await
+        .map_err(refused)?
+        .into_iter()
+        .filter(|queue| queue.pipeline == *pipeline)
+        .collect())
 }
 
-async fn enqueue(store: &dyn Queues, plan: &Plan, all: &mut BTreeMap<SinkId, Counts>) -> Result<(), Failure> {
+async fn enqueue(
+    store: &dyn Queues,
+    plan: &Plan,
+    all: &mut BTreeMap<SinkId, Counts>,
+) -> Result<(), Failure> {
     for planned in plan.queues.values() {
         let counts = all.entry(planned.queue.sink.clone()).or_default();
         for entries in planned.entries.chunks(LETTERS_PER_WRITE) {
-            for taken in store.append(&planned.queue, entries).await.map_err(refused)? {
+            for taken in store
+                .append(&planned.queue, entries)
+                .await
+                .map_err(refused)?
+            {
                 match taken {
                     Taken::Now => counts.replayed += 1,
                     Taken::Before => counts.replayed_before += 1,
@@ -181,23 +255,51 @@ async fn enqueue(store: &dyn Queues, plan: &Plan, all: &mut BTreeMap<SinkId, Cou
     Ok(())
 }
 
-async fn discard(args: &ReplayArgs, Found { ends, store, letters, .. }: &Found, output: Output) -> Result<Exit, Failure> {
+async fn discard(
+    args: &ReplayArgs,
+    Found {
+        ends,
+        store,
+        letters,
+        ..
+    }: &Found,
+    output: Output,
+) -> Result<Exit, Failure> {
     let (id, count) = (&ends.id, letters.count());
     let number = counted(count, "letter");
     if !args.dry && count > 0 {
         let reasons = list::by_reason(&letters.open);
-        confirm(&format!("Pipeline {id} gives up {number}. Their records will never reach these sinks:\n{reasons}"), args.yes)?;
+        confirm(
+            &format!(
+                "Pipeline {id} gives up {number}. Their records will never reach these \
+                 sinks:\n{reasons}"
+            ),
+            args.yes,
+        )?;
         let all = Vec::from_iter(letters.open.iter().flat_map(|open| {
-            open.sinks.iter().map(|sink| Discard { letter: open.key.clone(), name: open.name.clone(), sink: sink.clone() })
+            open.sinks.iter().map(|sink| Discard {
+                letter: open.key.clone(),
+                name: open.name.clone(),
+                sink: sink.clone(),
+            })
         }));
         for some in all.chunks(LETTERS_PER_WRITE) {
             store.discard(id, some).await.map_err(refused)?;
         }
     }
     if output.json {
-        output.data(&serde_json::json!({ "pipeline": id, "discarded": count, "dry": args.dry }).to_string());
+        output.data(
+            &serde_json::json!({ "pipeline": id, "discarded": count, "dry": args.dry }).to_string(),
+        );
     }
-    output.tell(&format!("{id}: {} {number}; no file was changed", if args.dry { "would discard" } else { "discarded" }));
+    output.tell(&format!(
+        "{id}: {} {number}; no file was changed",
+        if args.dry {
+            "would discard"
+        } else {
+            "discarded"
+        }
+    ));
     Ok(Exit::Done)
 }
 
@@ -210,10 +312,28 @@ fn report(
     output: Output,
 ) -> Result<Exit, Failure> {
     let (id, mut problems, notes) = (&ends.id, left_out.lines(), letters.notes());
-    let may_reprocess = !args.reprocess && (ends.config.source.kind().rewrites_values() || !ends.config.settings.steps.before.is_empty());
-    let advice = if may_reprocess { ". To pass them through today's source keys and steps, add `--reprocess`" } else { "" };
-    for (sink, Counts { replayed, replayed_before, refused_again }) in sinks {
-        let (replay, pass) = if args.dry { ("would replay", "pass") } else { ("replayed", "passed") };
+    let may_reprocess = !args.reprocess
+        && (ends.config.source.kind().rewrites_values()
+            || !ends.config.settings.steps.before.is_empty());
+    let advice = if may_reprocess {
+        ". To pass them through today's source keys and steps, add `--reprocess`"
+    } else {
+        ""
+    };
+    for (
+        sink,
+        Counts {
+            replayed,
+            replayed_before,
+            refused_again,
+        },
+    ) in sinks
+    {
+        let (replay, pass) = if args.dry {
+            ("would replay", "pass")
+        } else {
+            ("replayed", "passed")
+        };
         output.tell(&format!(
             "{id}: sink {sink}: {replay} {}, and {pass} over {replayed_before} from earlier calls",
             counted(*replayed, "letter")
@@ -225,17 +345,31 @@ fn report(
             ));
         }
     }
-    notes.iter().for_each(|note| output.tell(&format!("{id}: {note}")));
+    notes
+        .iter()
+        .for_each(|note| output.tell(&format!("{id}: {note}")));
     if sinks.is_empty() && problems.is_empty() && notes.is_empty() {
         output.tell(&format!("{id}: found no letter of this pipeline"));
     }
     if output.json {
         output.data(&serde_json::json!({ "pipeline": id, "sinks": sinks, "problems": problems, "notes": notes }).to_string());
-        return Ok(if problems.is_empty() { Exit::Done } else { Exit::NotPossible });
+        return Ok(if problems.is_empty() {
+            Exit::Done
+        } else {
+            Exit::NotPossible
+        });
     }
-    if problems.is_empty() { Ok(Exit::Done) } else { Err(incomplete(problems.join("\n  "))) }
+    if problems.is_empty() {
+        Ok(Exit::Done)
+    } else {
+        Err(incomplete(problems.join("\n  ")))
+    }
 }
 
 fn incomplete(message: impl ToString) -> Failure {
-    Failure::Coded { code: code::REPLAY_INCOMPLETE, message: message.to_string(), exit: Exit::NotPossible }
+    Failure::Coded {
+        code: code::REPLAY_INCOMPLETE,
+        message: message.to_string(),
+        exit: Exit::NotPossible,
+    }
 }

@@ -1,4 +1,5 @@
-//! `weir reset PIPELINE` starts a pipeline over. It changes the ledger, and deletes nothing in a target.
+//! `weir reset PIPELINE` starts a pipeline over. It changes the ledger, and deletes nothing in a
+//! target.
 
 use std::sync::Arc;
 
@@ -60,7 +61,13 @@ pub(super) async fn reset(args: ResetArgs, output: Output) -> Result<Exit, Failu
             return Err(stopped(Stop::moved(id)));
         }
         let holdings = holdings(&all);
-        confirm(&format!("Pipeline {id} will read its source from the beginning.{}", describe(&holdings)), args.yes)?;
+        confirm(
+            &format!(
+                "Pipeline {id} will read its source from the beginning.{}",
+                describe(&holdings)
+            ),
+            args.yes,
+        )?;
         Ok((holdings, give_up_parts(&**ledger, &all).await?))
     };
     let (holdings, owes_commits) = alone(open(&config).await?, &config, agree).await?;
@@ -69,21 +76,35 @@ pub(super) async fn reset(args: ResetArgs, output: Output) -> Result<Exit, Failu
     }
     let begin = async |ledger: &Arc<dyn Ledger>, lease: &Lease| {
         let facts = history(&*reader, id).await?;
-        start_over(ledger, lease, &facts).await.map_err(|why| not_done(&facts, why))
+        start_over(ledger, lease, &facts)
+            .await
+            .map_err(|why| not_done(&facts, why))
     };
     alone(open(&config).await?, &config, begin).await?;
     if output.json {
         output.data(&json!({ "pipeline": id, "targets": holdings }).to_string());
     } else {
-        output.tell(&format!("{id}: the next run reads the source from the beginning.{}", describe(&holdings)));
+        output.tell(&format!(
+            "{id}: the next run reads the source from the beginning.{}",
+            describe(&holdings)
+        ));
     }
     Ok(Exit::Done)
 }
 
 /// The facts of the pipeline, and then those of its replays.
-async fn with_queues(reader: &dyn LedgerReader, id: &PipelineId) -> Result<Vec<PipelineFacts>, Failure> {
+async fn with_queues(
+    reader: &dyn LedgerReader,
+    id: &PipelineId,
+) -> Result<Vec<PipelineFacts>, Failure> {
     let mut all = vec![history(reader, id).await?];
-    for summary in reader.pipelines().await.map_err(refused)?.iter().filter(|other| queue::is_of(other.pipeline.as_str(), id.as_str())) {
+    for summary in reader
+        .pipelines()
+        .await
+        .map_err(refused)?
+        .iter()
+        .filter(|other| queue::is_of(other.pipeline.as_str(), id.as_str()))
+    {
         let facts = history(reader, &summary.pipeline).await?;
         // Long names can share their first part.
         all.extend((facts.manifest.source == queue::identity(id)).then_some(facts));
@@ -93,41 +114,90 @@ async fn with_queues(reader: &dyn LedgerReader, id: &PipelineId) -> Result<Vec<P
 
 /// Counts since the last start from the beginning. The user may have emptied the targets then.
 fn holdings(all: &[PipelineFacts]) -> Vec<Holding> {
-    let Some((own, replays)) = all.split_first() else { return Vec::new() };
-    let last_start = own.decisions.iter().rposition(|decision| decision.rewound_to == Some(Epoch::GENESIS));
-    let since = own.decisions.get(last_start.unwrap_or(0)..).unwrap_or_default();
-    let has_all = last_start.is_some() || since.first().is_none_or(|first| first.base == Epoch::GENESIS);
-    let replayed = replays.iter().flat_map(|facts| &facts.decisions).filter(|_| last_start.is_none());
-    let handles = Vec::from_iter(since.iter().chain(replayed).flat_map(|decision| decision.prepared()));
+    let Some((own, replays)) = all.split_first() else {
+        return Vec::new();
+    };
+    let last_start = own
+        .decisions
+        .iter()
+        .rposition(|decision| decision.rewound_to == Some(Epoch::GENESIS));
+    let since = own
+        .decisions
+        .get(last_start.unwrap_or(0)..)
+        .unwrap_or_default();
+    let has_all = last_start.is_some()
+        || since
+            .first()
+            .is_none_or(|first| first.base == Epoch::GENESIS);
+    let replayed = replays
+        .iter()
+        .flat_map(|facts| &facts.decisions)
+        .filter(|_| last_start.is_none());
+    let handles = Vec::from_iter(
+        since
+            .iter()
+            .chain(replayed)
+            .flat_map(|decision| decision.prepared()),
+    );
     let holding = |sink: &weir_protocol::SinkManifest| Holding {
         sink: sink.sink.clone(),
         target: sink.shown().to_owned(),
-        records: handles.iter().copied().filter(|handle| handle.transaction.sink == sink.sink).map(PreparedHandle::records).sum(),
+        records: handles
+            .iter()
+            .copied()
+            .filter(|handle| handle.transaction.sink == sink.sink)
+            .map(PreparedHandle::records)
+            .sum(),
         is_exact: has_all && (last_start.is_none() || replays.is_empty()),
     };
-    own.manifest.sinks.iter().filter(|sink| !sink.dead_letters).map(holding).collect()
+    own.manifest
+        .sinks
+        .iter()
+        .filter(|sink| !sink.dead_letters)
+        .map(holding)
+        .collect()
 }
 
 fn describe(holdings: &[Holding]) -> String {
-    let line = |Holding { sink, target, records, is_exact }: &Holding| {
+    let line = |Holding {
+                    sink,
+                    target,
+                    records,
+                    is_exact,
+                }: &Holding| {
         let at_least = if *is_exact { "" } else { "at least " };
-        format!("\n  - sink {sink} has got {at_least}{} at {target}", counted(*records, "record"))
+        format!(
+            "\n  - sink {sink} has got {at_least}{} at {target}",
+            counted(*records, "record")
+        )
     };
     format!(
-        "{}\nWeir deletes nothing there. Remove these records before the next run, or they will be there twice. An idempotent sink \
-         may also hold those of an unfinished epoch.",
+        "{}\nWeir deletes nothing there. Remove these records before the next run, or they will \
+         be there twice. An idempotent sink may also hold those of an unfinished epoch.",
         String::from_iter(holdings.iter().map(line))
     )
 }
 
-/// The parts of a deferred sink hold nothing open at their target, and the source gives their records again.
-/// Returns whether other transactions wait for their commit.
+/// The parts of a deferred sink hold nothing open at their target, and the source gives their
+/// records again. Returns whether other transactions wait for their commit.
 async fn give_up_parts(ledger: &dyn Ledger, all: &[PipelineFacts]) -> Result<bool, Failure> {
     let mut owes_commits = false;
     for facts in all {
-        for owed in Owed::of(facts, &Times::default()).map_err(refused)?.transactions {
+        for owed in Owed::of(facts, &Times::default())
+            .map_err(refused)?
+            .transactions
+        {
             if facts.manifest.sink(&owed.sink).is_some_and(is_deferred) {
-                ledger.resolve(&facts.pipeline, &Resolution { label: owed.label, answer: Answer::Committed }).await.map_err(refused)?;
+                ledger
+                    .resolve(
+                        &facts.pipeline,
+                        &Resolution {
+                            label: owed.label,
+                            answer: Answer::Committed,
+                        },
+                    )
+                    .await
+                    .map_err(refused)?;
             } else {
                 owes_commits = true;
             }
@@ -138,19 +208,39 @@ async fn give_up_parts(ledger: &dyn Ledger, all: &[PipelineFacts]) -> Result<boo
 
 /// A decided transaction would otherwise stay prepared at its target, with its locks.
 async fn commit_first(args: &ResetArgs, ledger: &LedgerConfig) -> Result<(), Failure> {
-    let ((mut config, plugins), id) = (load(&args.config.config, &args.engine).await?, &args.pipeline);
+    let ((mut config, plugins), id) = (
+        load(&args.config.config, &args.engine).await?,
+        &args.pipeline,
+    );
     selected(&config, std::slice::from_ref(id))?;
-    config.pipelines.values_mut().for_each(|pipeline| pipeline.settings.settles_only = true);
+    config
+        .pipelines
+        .values_mut()
+        .for_each(|pipeline| pipeline.settings.settles_only = true);
     let errors = match run_alone(&config, &plugins, id).await?.outcome {
-        Outcome::Stopped { pipelines } => pipelines.iter().map(|(_, stop)| format!(": {}", stop.message)).collect(),
+        Outcome::Stopped { pipelines } => pipelines
+            .iter()
+            .map(|(_, stop)| format!(": {}", stop.message))
+            .collect(),
         _ => String::new(),
     };
     let facts = history(&*look(ledger).await?, id).await?;
-    let Some(owed) = Owed::of(&facts, &Times::default()).map_err(refused)?.transactions.pop() else { return Ok(()) };
+    let Some(owed) = Owed::of(&facts, &Times::default())
+        .map_err(refused)?
+        .transactions
+        .pop()
+    else {
+        return Ok(());
+    };
     let message = format!(
-        "pipeline {id} cannot start over, because sink {} has not committed a decided transaction{errors}. Try again when its target \
-         answers. If the target no longer has it, run `weir resolve {id} {} --as committed` first",
+        "pipeline {id} cannot start over, because sink {} has not committed a decided \
+         transaction{errors}. Try again when its target answers. If the target no longer has it, \
+         run `weir resolve {id} {} --as committed` first",
         owed.sink, owed.label
     );
-    Err(Failure::Coded { code: code::REWIND_NOT_POSSIBLE, message, exit: Exit::NotPossible })
+    Err(Failure::Coded {
+        code: code::REWIND_NOT_POSSIBLE,
+        message,
+        exit: Exit::NotPossible,
+    })
 }

@@ -34,71 +34,140 @@ pub(super) async fn resolve(args: ResolveArgs, output: Output) -> Result<Exit, F
     if part_key(args.label.as_str()).is_ok() && facts.manifest.sinks.iter().any(is_deferred) {
         return resolve_part(&args, &config, output).await;
     }
-    let found =
-        owed.transactions.iter().find(|owed| owed.label == args.label).ok_or_else(|| not_open("resolve", &facts, &owed, &args.label))?;
+    let found = owed
+        .transactions
+        .iter()
+        .find(|owed| owed.label == args.label)
+        .ok_or_else(|| not_open("resolve", &facts, &owed, &args.label))?;
     let sends_parts = facts.manifest.sink(&found.sink).is_some_and(is_deferred);
-    let consequences = if sends_parts { consequences_for_parts } else { consequences };
+    let consequences = if sends_parts {
+        consequences_for_parts
+    } else {
+        consequences
+    };
     confirm(&consequences(found, args.found), args.yes)?;
 
     let answer = match args.found {
         FoundAs::Committed => Answer::Committed,
         FoundAs::Lost => Answer::Lost,
     };
-    let resolution = Resolution { label: args.label.clone(), answer };
-    open(&config).await?.resolve(&args.pipeline, &resolution).await.map_err(|error| match error {
-        // The transaction was settled in the meantime, or already has a different resolution.
-        LedgerError::Protocol(ProtocolError::Unnamed { .. }) => not_open("resolve", &facts, &owed, &args.label),
-        error => refused(error),
-    })?;
+    let resolution = Resolution {
+        label: args.label.clone(),
+        answer,
+    };
+    open(&config)
+        .await?
+        .resolve(&args.pipeline, &resolution)
+        .await
+        .map_err(|error| match error {
+            // The transaction was settled in the meantime, or already has a different resolution.
+            LedgerError::Protocol(ProtocolError::Unnamed { .. }) => {
+                not_open("resolve", &facts, &owed, &args.label)
+            }
+            error => refused(error),
+        })?;
     if output.json {
         output.data(&json!({ "pipeline": args.pipeline, "resolution": resolution }).to_string());
     } else {
-        output.tell(&format!("{}: recorded. It takes effect when the pipeline starts next", args.label));
+        output.tell(&format!(
+            "{}: recorded. It takes effect when the pipeline starts next",
+            args.label
+        ));
     }
     if let Some(holder) = reader.holder().await.map_err(refused)? {
         // A pipeline that retries a part does not stop by itself.
-        let and_stopped = if sends_parts { "" } else { " and its pipeline has stopped" };
-        output.tell(&format!("{holder} holds the ledger's lease. If that host is running{and_stopped}, restart the host"));
+        let and_stopped = if sends_parts {
+            ""
+        } else {
+            " and its pipeline has stopped"
+        };
+        output.tell(&format!(
+            "{holder} holds the ledger's lease. If that host is running{and_stopped}, restart the \
+             host"
+        ));
     }
     Ok(Exit::Done)
 }
 
 /// Lets a pipeline go on although its idempotent sinks may hold other records under the next ids.
-async fn resolve_ids(args: &ResolveArgs, config: &LedgerConfig, facts: &PipelineFacts, output: Output) -> Result<Exit, Failure> {
+async fn resolve_ids(
+    args: &ResolveArgs,
+    config: &LedgerConfig,
+    facts: &PipelineFacts,
+    output: Output,
+) -> Result<Exit, Failure> {
     let risk = match args.found {
-        FoundAs::Committed => "If a record has another number than before, it replaces another record there, and some stay twice.",
-        FoundAs::Lost => "If you have not deleted the records that the error names, some may stay there twice.",
+        FoundAs::Committed => {
+            "If a record has another number than before, it replaces another record there, and \
+             some stay twice."
+        }
+        FoundAs::Lost => {
+            "If you have not deleted the records that the error names, some may stay there twice."
+        }
     };
-    confirm(&format!("Pipeline {} will write its next records to its idempotent sinks.\n{risk}", args.pipeline), args.yes)?;
+    confirm(
+        &format!(
+            "Pipeline {} will write its next records to its idempotent sinks.\n{risk}",
+            args.pipeline
+        ),
+        args.yes,
+    )?;
     // A running generation needs its note.
-    let forget = async |ledger: &Arc<dyn Ledger>, _: &Lease| ids::forget(&**ledger, facts).await.map_err(refused);
+    let forget = async |ledger: &Arc<dyn Ledger>, _: &Lease| {
+        ids::forget(&**ledger, facts).await.map_err(refused)
+    };
     let is_stopped = async {
-        let said = look(config).await?.standing().await.map_err(refused)?.map(|bytes| HostStatus::read(&bytes)).unwrap_or_default();
-        Ok::<_, Failure>(said.get(&args.pipeline).is_some_and(|told| told.state == PipelineState::Stopped))
+        let said = look(config)
+            .await?
+            .standing()
+            .await
+            .map_err(refused)?
+            .map(|bytes| HostStatus::read(&bytes))
+            .unwrap_or_default();
+        Ok::<_, Failure>(
+            said.get(&args.pipeline)
+                .is_some_and(|told| told.state == PipelineState::Stopped),
+        )
     };
     let ledger = open(config).await?;
-    let had_any =
-        if is_stopped.await? { ids::forget(&*ledger, facts).await.map_err(refused)? } else { alone(ledger, config, forget).await? };
+    let had_any = if is_stopped.await? {
+        ids::forget(&*ledger, facts).await.map_err(refused)?
+    } else {
+        alone(ledger, config, forget).await?
+    };
     if output.json {
         output.data(&json!({ "pipeline": args.pipeline, "resolved": had_any }).to_string());
     } else {
-        let what = if had_any { "recorded. It takes effect when the pipeline starts next" } else { "no sink holds undecided records" };
+        let what = if had_any {
+            "recorded. It takes effect when the pipeline starts next"
+        } else {
+            "no sink holds undecided records"
+        };
         output.tell(&format!("{}: {what}", args.pipeline));
     }
     Ok(Exit::Done)
 }
 
 /// Records whether the target holds a part whose key it has forgotten.
-async fn resolve_part(args: &ResolveArgs, config: &LedgerConfig, output: Output) -> Result<Exit, Failure> {
+async fn resolve_part(
+    args: &ResolveArgs,
+    config: &LedgerConfig,
+    output: Output,
+) -> Result<Exit, Failure> {
     let key = args.label.as_str();
     let (note, text) = match args.found {
-        FoundAs::Committed => {
-            (Note::Found, format!("Part {key} will not be sent again. If the target lacks its records, they stay missing."))
-        }
+        FoundAs::Committed => (
+            Note::Found,
+            format!(
+                "Part {key} will not be sent again. If the target lacks its records, they stay \
+                 missing."
+            ),
+        ),
         FoundAs::Lost => (
             Note::Missing,
             format!(
-                "Part {key} and the later parts of its transaction will be sent. If the target holds any of them, they will be duplicated."
+                "Part {key} and the later parts of its transaction will be sent. If the target \
+                 holds any of them, they will be duplicated."
             ),
         ),
     };
@@ -107,67 +176,108 @@ async fn resolve_part(args: &ResolveArgs, config: &LedgerConfig, output: Output)
 }
 
 /// Records that the target holds nothing under a part's key, and will not take it.
-pub(super) async fn rekey(RekeyArgs { pipeline, key, config, yes }: RekeyArgs, output: Output) -> Result<Exit, Failure> {
+pub(super) async fn rekey(
+    RekeyArgs {
+        pipeline,
+        key,
+        config,
+        yes,
+    }: RekeyArgs,
+    output: Output,
+) -> Result<Exit, Failure> {
     let config = Draft::read(&config.config, &ProcessVariables)?.ledger()?;
     confirm(
         &format!(
-            "Part {key} will get a new key. If the target holds its records, or takes them before the next start, they will be duplicated."
+            "Part {key} will get a new key. If the target holds its records, or takes them before \
+             the next start, they will be duplicated."
         ),
         yes,
     )?;
     note_of_part(&config, &pipeline, Note::Rekeyed, &key, output).await
 }
 
-async fn note_of_part(config: &LedgerConfig, pipeline: &PipelineId, note: Note, key: &str, output: Output) -> Result<Exit, Failure> {
+async fn note_of_part(
+    config: &LedgerConfig,
+    pipeline: &PipelineId,
+    note: Note,
+    key: &str,
+    output: Output,
+) -> Result<Exit, Failure> {
     let facts = history(look(config).await?.as_ref(), pipeline).await?;
     // A newer answer replaces an older one.
     let older = [Note::Found, Note::Missing].map(|answer| answer.text(key, facts.head.epoch));
-    open(config).await?.write_notes(pipeline, facts.generation, &[note.text(key, facts.head.epoch)], &older).await.map_err(refused)?;
+    open(config)
+        .await?
+        .write_notes(
+            pipeline,
+            facts.generation,
+            &[note.text(key, facts.head.epoch)],
+            &older,
+        )
+        .await
+        .map_err(refused)?;
     if output.json {
         output.data(&json!({ "pipeline": pipeline, "key": key }).to_string());
     } else {
-        output.tell(&format!("{key}: recorded. It takes effect when the pipeline starts next, so restart a running host"));
+        output.tell(&format!(
+            "{key}: recorded. It takes effect when the pipeline starts next, so restart a running \
+             host"
+        ));
     }
     Ok(Exit::Done)
 }
 
 /// The text of the confirmation prompt.
 fn consequences(owed: &OwedTransaction, found: FoundAs) -> String {
-    let OwedTransaction { label, sink, epoch, .. } = owed;
+    let OwedTransaction {
+        label, sink, epoch, ..
+    } = owed;
     let records = grouped(owed.records);
     match found {
         FoundAs::Committed => format!(
-            "Transaction {label} of epoch {epoch} will count as committed. Weir will not ask sink {sink} to commit it again.\n\
-             If its {records} records are not visible there, they stay missing."
+            "Transaction {label} of epoch {epoch} will count as committed. Weir will not ask sink \
+             {sink} to commit it again.\nIf its {records} records are not visible there, they \
+             stay missing."
         ),
         FoundAs::Lost => format!(
-            "Transaction {label} of epoch {epoch} will count as lost. Weir asks sink {sink} to commit it once more. If the outcome is still unknown, its {records} records \
-             are read again and written in a new transaction.\n\
-             If the old transaction is in fact visible, the records will be duplicated."
+            "Transaction {label} of epoch {epoch} will count as lost. Weir asks sink {sink} to \
+             commit it once more. If the outcome is still unknown, its {records} records are read \
+             again and written in a new transaction.\nIf the old transaction is in fact visible, \
+             the records will be duplicated."
         ),
     }
 }
 
 /// The same for a deferred sink, whose target may hold some of the transaction's parts.
 fn consequences_for_parts(owed: &OwedTransaction, found: FoundAs) -> String {
-    let OwedTransaction { label, sink, epoch, .. } = owed;
+    let OwedTransaction {
+        label, sink, epoch, ..
+    } = owed;
     let records = grouped(owed.records);
     match found {
         FoundAs::Committed => format!(
-            "Transaction {label} of epoch {epoch} will count as committed. Sink {sink} will send no more of its parts.\n\
-             Those of its {records} records that the target has not accepted stay missing."
+            "Transaction {label} of epoch {epoch} will count as committed. Sink {sink} will send \
+             no more of its parts.\nThose of its {records} records that the target has not \
+             accepted stay missing."
         ),
         FoundAs::Lost => format!(
-            "Transaction {label} of epoch {epoch} will count as lost. Sink {sink} tries its remaining parts once more. If that fails, its {records} records \
-             are read again, and cut by the sink's current limits.\n\
-             Other limits give other keys, so the records that the target has already accepted will be duplicated."
+            "Transaction {label} of epoch {epoch} will count as lost. Sink {sink} tries its \
+             remaining parts once more. If that fails, its {records} records are read again, and \
+             cut by the sink's current limits.\nOther limits give other keys, so the records that \
+             the target has already accepted will be duplicated."
         ),
     }
 }
 
 pub(super) fn not_open(verb: &str, facts: &PipelineFacts, owed: &Owed, label: &Label) -> Failure {
-    let confirmed = facts.confirmations.iter().any(|confirmation| confirmation.label == *label);
-    let replaced = facts.replacements.iter().any(|replacement| replacement.lost == *label);
+    let confirmed = facts
+        .confirmations
+        .iter()
+        .any(|confirmation| confirmation.label == *label);
+    let replaced = facts
+        .replacements
+        .iter()
+        .any(|replacement| replacement.lost == *label);
     let why = if confirmed {
         "its target has already confirmed it"
     } else if replaced {
@@ -176,10 +286,17 @@ pub(super) fn not_open(verb: &str, facts: &PipelineFacts, owed: &Owed, label: &L
         "it is already resolved, or no stored decision names it"
     };
     let open: Vec<String> = owed.transactions.iter().map(listed).collect();
-    let help =
-        if open.is_empty() { "; no transaction is open".to_owned() } else { format!("; the open transactions are:{}", open.concat()) };
+    let help = if open.is_empty() {
+        "; no transaction is open".to_owned()
+    } else {
+        format!("; the open transactions are:{}", open.concat())
+    };
     let message = format!("cannot {verb} transaction {label}: {why}{help}");
-    Failure::Coded { code: code::TRANSACTION_NOT_OPEN, message, exit: Exit::NotPossible }
+    Failure::Coded {
+        code: code::TRANSACTION_NOT_OPEN,
+        message,
+        exit: Exit::NotPossible,
+    }
 }
 
 fn listed(owed: &OwedTransaction) -> String {
@@ -187,5 +304,8 @@ fn listed(owed: &OwedTransaction) -> String {
         OwedState::Commit => "",
         OwedState::Replay => ", resolved as lost",
     };
-    format!("\n  - {} of sink {}, epoch {}{said}", owed.label, owed.sink, owed.epoch)
+    format!(
+        "\n  - {} of sink {}, epoch {}{said}",
+        owed.label, owed.sink, owed.epoch
+    )
 }

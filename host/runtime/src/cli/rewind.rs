@@ -29,13 +29,19 @@ pub(super) async fn set_pipeline_back(args: RewindArgs, output: Output) -> Resul
     history(reader.as_ref(), &args.pipeline).await?;
     let ledger = open(&config).await?;
     // Hold the lease during the prompt, so that the plan cannot change before the user confirms it.
-    let done = alone(ledger, &config, async |ledger, lease| plan_and_set_back(&args, draft, reader.as_ref(), ledger, lease).await).await?;
+    let done = alone(ledger, &config, async |ledger, lease| {
+        plan_and_set_back(&args, draft, reader.as_ref(), ledger, lease).await
+    })
+    .await?;
     if output.json {
         let data = json!({ "pipeline": args.pipeline, "epoch": done.decision.epoch, "rewound_to": args.to, "doubled": done.doubled, "counted": done.counted });
         output.data(&data.to_string());
     } else {
         let (epoch, to) = (done.decision.epoch, args.to);
-        output.tell(&format!("{}: epoch {epoch} sets it back to epoch {to}; the next run resumes from there", args.pipeline));
+        output.tell(&format!(
+            "{}: epoch {epoch} sets it back to epoch {to}; the next run resumes from there",
+            args.pipeline
+        ));
     }
     Ok(Exit::Done)
 }
@@ -55,7 +61,9 @@ async fn plan_and_set_back(
     let planned = rewind(&facts, to).map_err(|why| cannot(&facts, &why))?;
     require_state(draft, &facts, to).await?;
     confirm(&consequences(&facts, to, &planned), args.yes)?;
-    set_back(ledger, lease, &facts, to).await.map_err(|why| not_done(&facts, why))
+    set_back(ledger, lease, &facts, to)
+        .await
+        .map_err(|why| not_done(&facts, why))
 }
 
 pub(super) fn not_done(facts: &PipelineFacts, why: RewindError) -> Failure {
@@ -68,26 +76,52 @@ pub(super) fn not_done(facts: &PipelineFacts, why: RewindError) -> Failure {
 /// Refuses an epoch whose open windows are gone. Weir keeps fewer state files than decisions.
 async fn require_state(draft: Draft, facts: &PipelineFacts, to: Epoch) -> Result<(), Failure> {
     let files = |epoch: Epoch| {
-        let decision = facts.decisions.iter().find(|decision| decision.epoch == epoch);
-        decision.and_then(|decision| decision.state.as_ref()).map(|state| state.files.as_slice()).unwrap_or_default()
+        let decision = facts
+            .decisions
+            .iter()
+            .find(|decision| decision.epoch == epoch);
+        decision
+            .and_then(|decision| decision.state.as_ref())
+            .map(|state| state.files.as_slice())
+            .unwrap_or_default()
     };
     if files(to).is_empty() {
         return Ok(());
     }
     let ledger = draft.clone().ledger()?;
-    let store = Stores::default().open(&draft.state_place(&facts.pipeline, &ledger)?, facts.ledger, &facts.pipeline);
+    let store = Stores::default().open(
+        &draft.state_place(&facts.pipeline, &ledger)?,
+        facts.ledger,
+        &facts.pipeline,
+    );
     let refuse = |problem: String| {
         let message = format!("pipeline {} cannot be set back: {problem}", facts.pipeline);
-        Failure::Coded { code: code::REWIND_NOT_POSSIBLE, message, exit: Exit::NotPossible }
+        Failure::Coded {
+            code: code::REWIND_NOT_POSSIBLE,
+            message,
+            exit: Exit::NotPossible,
+        }
     };
-    let unreadable = |error: io::Error| refuse(format!("cannot read {}: {error}", store.describe()));
+    let unreadable =
+        |error: io::Error| refuse(format!("cannot read {}: {error}", store.describe()));
     let listed = store.list().await.map_err(unreadable)?;
     for file in files(to) {
         let is_there = |found: Vec<u8>| found.len() as u64 == file.bytes;
-        if !listed.contains(&file.name) || !store.read(&file.name).await.map_err(unreadable)?.is_some_and(is_there) {
-            let is_possible = |epoch: &Epoch| files(*epoch).iter().all(|other| other != file && listed.contains(&other.name));
+        if !listed.contains(&file.name)
+            || !store
+                .read(&file.name)
+                .await
+                .map_err(unreadable)?
+                .is_some_and(is_there)
+        {
+            let is_possible = |epoch: &Epoch| {
+                files(*epoch)
+                    .iter()
+                    .all(|other| other != file && listed.contains(&other.name))
+            };
             return Err(refuse(format!(
-                "the state of epoch {to} needs the file {} in {}, which is gone or incomplete; the possible epochs are {}",
+                "the state of epoch {to} needs the file {} in {}, which is gone or incomplete; \
+                 the possible epochs are {}",
                 file.name,
                 store.describe(),
                 ranges(&rewindable(facts).into_iter().filter(is_possible).collect())
@@ -98,42 +132,65 @@ async fn require_state(draft: Draft, facts: &PipelineFacts, to: Epoch) -> Result
 }
 
 pub(super) fn stopped(stop: Stop) -> Failure {
-    Failure::Coded { code: stop.code, message: stop.message, exit: Exit::LedgerRefused }
+    Failure::Coded {
+        code: stop.code,
+        message: stop.message,
+        exit: Exit::LedgerRefused,
+    }
 }
 
 /// The text of the confirmation prompt.
 fn consequences(facts: &PipelineFacts, to: Epoch, planned: &Rewind) -> String {
     let mut text = format!(
-        "Pipeline {} goes back from epoch {} to epoch {to}. Weir re-reads all later records and writes them a second time, in a new epoch:",
+        "Pipeline {} goes back from epoch {} to epoch {to}. Weir re-reads all later records and \
+         writes them a second time, in a new epoch:",
         facts.pipeline, facts.head.epoch
     );
     let at_most = if planned.counted { "" } else { "about " };
     for (sink, records) in &planned.doubled {
-        text += &format!("\n  - sink {sink} will show {at_most}{} records twice", grouped(*records));
+        text += &format!(
+            "\n  - sink {sink} will show {at_most}{} records twice",
+            grouped(*records)
+        );
     }
     if planned.doubled.is_empty() {
         text += "\n  - the stored decisions after that epoch have no records";
     }
     if !planned.counted {
-        text += "\n  The exact number is unknown, because some later decisions are no longer stored, or one of them was a rewind.";
+        text += "\n  The exact number is unknown, because some later decisions are no longer \
+                 stored, or one of them was a rewind.";
     }
-    text + "\nTo avoid duplicates, delete these records from the targets first. A rewind cannot be undone."
+    text + "\nTo avoid duplicates, delete these records from the targets first. A rewind cannot be \
+            undone."
 }
 
 fn cannot(facts: &PipelineFacts, why: &CannotRewind) -> Failure {
     let help = match why {
         CannotRewind::Unconfirmed(labels) => {
-            let labels: Vec<String> = labels.iter().map(|label| format!("\n  - {label}")).collect();
+            let labels: Vec<String> = labels
+                .iter()
+                .map(|label| format!("\n  - {label}"))
+                .collect();
             format!(
-                "; run the pipeline until they are committed, then stop it and try again. To start over, run `weir reset`:{}",
+                "; run the pipeline until they are committed, then stop it and try again. To \
+                 start over, run `weir reset`:{}",
                 labels.concat()
             )
         }
-        CannotRewind::NotKept { .. } | CannotRewind::Newest(_) => format!("; the possible epochs are {}", ranges(&rewindable(facts))),
+        CannotRewind::NotKept { .. } | CannotRewind::Newest(_) => {
+            format!("; the possible epochs are {}", ranges(&rewindable(facts)))
+        }
         CannotRewind::Protocol(_) => String::new(),
     };
-    let message = format!("pipeline {} cannot be set back: {why}{help}", facts.pipeline);
-    Failure::Coded { code: code::REWIND_NOT_POSSIBLE, message, exit: Exit::NotPossible }
+    let message = format!(
+        "pipeline {} cannot be set back: {why}{help}",
+        facts.pipeline
+    );
+    Failure::Coded {
+        code: code::REWIND_NOT_POSSIBLE,
+        message,
+        exit: Exit::NotPossible,
+    }
 }
 
 /// Epochs as ranges: `0, 7 to 12`.
@@ -145,7 +202,13 @@ fn ranges(epochs: &BTreeSet<Epoch>) -> String {
             _ => runs.push((epoch.0, epoch.0)),
         }
     }
-    let text = |(first, last): &(u64, u64)| if first == last { first.to_string() } else { format!("{first} to {last}") };
+    let text = |(first, last): &(u64, u64)| {
+        if first == last {
+            first.to_string()
+        } else {
+            format!("{first} to {last}")
+        }
+    };
     runs.iter().map(text).collect::<Vec<_>>().join(", ")
 }
 

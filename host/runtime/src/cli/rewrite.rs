@@ -1,5 +1,5 @@
-//! `weir rewrite PIPELINE LABEL...` asks the host to abort transactions that cannot commit, and to write their
-//! records again in smaller ones.
+//! `weir rewrite PIPELINE LABEL...` asks the host to abort transactions that cannot commit, and to
+//! write their records again in smaller ones.
 
 use std::num::NonZeroU64;
 use std::time::Duration;
@@ -39,46 +39,94 @@ pub(super) struct RewriteArgs {
 
 /// Records the request. The host checks it again before it acts.
 pub(super) async fn rewrite(
-    RewriteArgs { pipeline, labels, records: wish, config, yes }: RewriteArgs,
+    RewriteArgs {
+        pipeline,
+        labels,
+        records: wish,
+        config,
+        yes,
+    }: RewriteArgs,
     output: Output,
 ) -> Result<Exit, Failure> {
     let config = Draft::read(&config.config, &ProcessVariables)?.ledger()?;
     let facts = history(look(&config).await?.as_ref(), &pipeline).await?;
     let ledger = open(&config).await?;
-    let owed = Owed::of(&facts, &ledger.times(&pipeline).await.map_err(refused)?).map_err(refused)?;
+    let owed =
+        Owed::of(&facts, &ledger.times(&pipeline).await.map_err(refused)?).map_err(refused)?;
     let notes = ledger.notes(&pipeline).await.map_err(refused)?;
     let mut requests = Vec::new();
     let mut lines = Vec::new();
     for label in &labels {
-        let found = owed.transactions.iter().find(|owed| owed.label == *label).ok_or_else(|| not_open("rewrite", &facts, &owed, label))?;
-        let OwedTransaction { sink, lane, epoch, label, records, since, state, .. } = found.clone();
+        let found = owed
+            .transactions
+            .iter()
+            .find(|owed| owed.label == *label)
+            .ok_or_else(|| not_open("rewrite", &facts, &owed, label))?;
+        let OwedTransaction {
+            sink,
+            lane,
+            epoch,
+            label,
+            records,
+            since,
+            state,
+            ..
+        } = found.clone();
         let most = wish.map_or(records.div_ceil(2).max(1), NonZeroU64::get);
         let candidate = Candidate {
             age: since.map_or(Duration::MAX, |since| since.age),
-            was_unknown: Noted::read(&pipeline, &notes, &label).map_err(refused)?.was_unknown,
+            was_unknown: Noted::read(&pipeline, &notes, &label)
+                .map_err(refused)?
+                .was_unknown,
             found_lost: state == OwedState::Replay,
             pieces: records.div_ceil(most),
         };
         if let Some(Err(why)) = facts.manifest.sink(&sink).map(|sink| candidate.check(sink)) {
             let message = format!("cannot rewrite transaction {label}: {why}");
-            return Err(Failure::Coded { code: REWRITE_REFUSED, message, exit: Exit::NotPossible });
+            return Err(Failure::Coded {
+                code: REWRITE_REFUSED,
+                message,
+                exit: Exit::NotPossible,
+            });
         }
         lines.push(format!(
             "Transaction {label} of sink {sink} has {} records. Each new one gets at most {}.",
             grouped(records),
             grouped(most)
         ));
-        requests.push(rewrite::request(&Transaction { sink, lane, epoch, label }, most));
+        requests.push(rewrite::request(
+            &Transaction {
+                sink,
+                lane,
+                epoch,
+                label,
+            },
+            most,
+        ));
     }
-    lines.push("The host tries the commit once more. If that fails, it aborts the transaction, and reads its records again.".to_owned());
+    lines.push(
+        "The host tries the commit once more. If that fails, it aborts the transaction, and reads \
+         its records again."
+            .to_owned(),
+    );
     confirm(&lines.join("\n"), yes)?;
     // The host may have restarted while the operator was reading.
-    let generation = ledger.peek(&pipeline).await.map_err(refused)?.map_or(facts.generation, |now| now.generation);
-    ledger.write_notes(&pipeline, generation, &requests, &[]).await.map_err(refused)?;
+    let generation = ledger
+        .peek(&pipeline)
+        .await
+        .map_err(refused)?
+        .map_or(facts.generation, |now| now.generation);
+    ledger
+        .write_notes(&pipeline, generation, &requests, &[])
+        .await
+        .map_err(refused)?;
     if output.json {
         output.data(&json!({ "pipeline": pipeline, "labels": labels }).to_string());
     } else {
-        output.tell("Recorded. The host acts when the commit fails next. To keep later transactions small, lower `checkpoint.records`");
+        output.tell(
+            "Recorded. The host acts when the commit fails next. To keep later transactions \
+             small, lower `checkpoint.records`",
+        );
     }
     Ok(Exit::Done)
 }

@@ -25,7 +25,11 @@ use weir_pipeline::shutdown;
 use weir_pipeline::stop::{Stop, Then};
 
 /// Runs the pipelines and reports their progress.
-pub(super) async fn run(args: RunArgs, output: Output, display: MultiProgress) -> Result<Exit, Failure> {
+pub(super) async fn run(
+    args: RunArgs,
+    output: Output,
+    display: MultiProgress,
+) -> Result<Exit, Failure> {
     let hangups = Hangups::listen().map_err(no_signals)?;
     let mut watcher = Watcher::new(args.config.path());
     let loaded = load_draft(watcher.read()?, &args.engine).await?;
@@ -37,14 +41,25 @@ pub(super) async fn run(args: RunArgs, output: Output, display: MultiProgress) -
         None => None,
     };
     let (progress, watched) = watch::channel(Progress::default());
-    let server = listener.map(|listener| tokio::spawn(admin::serve(listener, watched.clone(), checkpoints.clone())));
+    let server = listener
+        .map(|listener| tokio::spawn(admin::serve(listener, watched.clone(), checkpoints.clone())));
     let shown = !args.no_progress && io::stderr().is_terminal();
     let display = shown.then(|| tokio::spawn(display::show(watched.clone(), display)));
-    let wait = if args.no_wait { Wait::No } else { Wait::StandBy };
+    let wait = if args.no_wait {
+        Wait::No
+    } else {
+        Wait::StandBy
+    };
     let (ledger, lease_period) = (config.ledger.clone(), config.lease.period);
     let (reloader, pipelines) = Reloader::new(loaded, watcher, args.engine, args.pipeline.clone());
     let ((stopper, shutdown), reload) = (shutdown::channel(), Notify::new());
-    let options = RunOptions { pipelines, only: args.pipeline, progress, checkpoints, wait };
+    let options = RunOptions {
+        pipelines,
+        only: args.pipeline,
+        progress,
+        checkpoints,
+        wait,
+    };
     let mut is_late = false;
     let time_limit = async {
         if let Some(limit) = args.time_limit {
@@ -76,18 +91,33 @@ pub(super) async fn run(args: RunArgs, output: Output, display: MultiProgress) -
     if is_late && !output.json {
         output.tell("the time limit ended this run; the next one goes on from there");
     }
-    Ok(if is_late && exit(&outcome) != Exit::PipelineStopped { Exit::TimeLimit } else { exit(&outcome) })
+    Ok(if is_late && exit(&outcome) != Exit::PipelineStopped {
+        Exit::TimeLimit
+    } else {
+        exit(&outcome)
+    })
 }
 
 /// A run that has only set parts aside must not look like a success.
 pub(super) fn unless_all_refused(outcome: Outcome, last: &Progress) -> Outcome {
     let refused = last.pipelines.iter().filter_map(|(id, pipeline)| {
-        let (sink, _) =
-            pipeline.sinks.iter().find(|(_, sink)| sink.parts.as_ref().is_some_and(|parts| parts.sent == 0 && parts.set_aside > 0))?;
+        let (sink, _) = pipeline.sinks.iter().find(|(_, sink)| {
+            sink.parts
+                .as_ref()
+                .is_some_and(|parts| parts.sent == 0 && parts.set_aside > 0)
+        })?;
         let message = format!(
-            "the target of sink {sink} took no part of this run. Its records are set aside, with the reasons; check the sink's config"
+            "the target of sink {sink} took no part of this run. Its records are set aside, with \
+             the reasons; check the sink's config"
         );
-        Some((id.clone(), Stop::new(weir_pipeline::codes::PART_REFUSED, Then::EndPipeline, message)))
+        Some((
+            id.clone(),
+            Stop::new(
+                weir_pipeline::codes::PART_REFUSED,
+                Then::EndPipeline,
+                message,
+            ),
+        ))
     });
     match (outcome, refused.collect::<Vec<_>>()) {
         (Outcome::Done, pipelines) if !pipelines.is_empty() => Outcome::Stopped { pipelines },
@@ -96,7 +126,11 @@ pub(super) fn unless_all_refused(outcome: Outcome, last: &Progress) -> Outcome {
 }
 
 pub(super) fn no_signals(error: io::Error) -> Failure {
-    Failure::Coded { code: code::INTERNAL, message: format!("Weir cannot listen for signals: {error}"), exit: Exit::Internal }
+    Failure::Coded {
+        code: code::INTERNAL,
+        message: format!("Weir cannot listen for signals: {error}"),
+        exit: Exit::Internal,
+    }
 }
 
 pub(super) fn exit(outcome: &Outcome) -> Exit {
@@ -113,7 +147,9 @@ pub(super) fn tell(outcome: &Outcome, last: &Progress, output: Output) {
         let (name, stopped) = match outcome {
             Outcome::Done => ("done", json!({})),
             Outcome::StoodBy => ("stood-by", json!({})),
-            Outcome::Outstanding { pipelines } => ("outstanding", json!({ "outstanding": pipelines })),
+            Outcome::Outstanding { pipelines } => {
+                ("outstanding", json!({ "outstanding": pipelines }))
+            }
             Outcome::Stopped { pipelines } => {
                 let stopped: Vec<_> =
                     pipelines.iter().map(|(id, stop)| json!({ "pipeline": id, "code": stop.code, "message": stop.message })).collect();
@@ -132,32 +168,58 @@ pub(super) fn tell(outcome: &Outcome, last: &Progress, output: Output) {
             0 => String::new(),
             letters => format!(", {} of them dead letters", grouped(letters)),
         };
-        let aside = match pipeline.sinks.values().filter_map(|sink| sink.parts.as_ref()).map(|parts| parts.records_set_aside).sum() {
+        let aside = match pipeline
+            .sinks
+            .values()
+            .filter_map(|sink| sink.parts.as_ref())
+            .map(|parts| parts.records_set_aside)
+            .sum()
+        {
             0 => String::new(),
             records => format!(", {} set aside", grouped(records)),
         };
         let (records, decided) = (grouped(pipeline.records), pipeline.decided);
-        let late = pipeline.late_dropped.map(|late| format!(", {} dropped", counted(late, "late record"))).unwrap_or_default();
-        output.tell(&format!("{id}: {}, {records} records read{letters}{aside}{late}, epoch {decided} decided", pipeline.state));
+        let late = pipeline
+            .late_dropped
+            .map(|late| format!(", {} dropped", counted(late, "late record")))
+            .unwrap_or_default();
+        output.tell(&format!(
+            "{id}: {}, {records} records read{letters}{aside}{late}, epoch {decided} decided",
+            pipeline.state
+        ));
         if !letters.is_empty() || !aside.is_empty() {
-            let of = last.pipelines.keys().find(|other| weir_pipeline::queue::is_of(id.as_str(), other.as_str())).unwrap_or(id);
+            let of = last
+                .pipelines
+                .keys()
+                .find(|other| weir_pipeline::queue::is_of(id.as_str(), other.as_str()))
+                .unwrap_or(id);
             output.tell(&format!("{id}: `weir letters {of}` lists the reasons"));
         }
         if pipeline.lost > 0 {
-            output.tell(&format!("{id}: {} records lost, as at-most-once allows; the log names them", grouped(pipeline.lost)));
+            output.tell(&format!(
+                "{id}: {} records lost, as at-most-once allows; the log names them",
+                grouped(pipeline.lost)
+            ));
         }
     }
     match outcome {
         Outcome::Done => {}
-        Outcome::StoodBy => output.tell("stopped while another host ran the pipelines; nothing was done here"),
+        Outcome::StoodBy => {
+            output.tell("stopped while another host ran the pipelines; nothing was done here")
+        }
         Outcome::Outstanding { pipelines } => {
             for id in pipelines {
-                output.tell(&format!("{id}: the commit is not finished yet; the next run goes on with it"));
+                output.tell(&format!(
+                    "{id}: the commit is not finished yet; the next run goes on with it"
+                ));
             }
         }
         Outcome::Stopped { pipelines } => {
             for (id, stop) in pipelines {
-                output.tell(&format!("error[{}]: pipeline {id} stopped: {}", stop.code, stop.message));
+                output.tell(&format!(
+                    "error[{}]: pipeline {id} stopped: {}",
+                    stop.code, stop.message
+                ));
             }
         }
     }

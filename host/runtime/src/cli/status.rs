@@ -32,23 +32,51 @@ pub(super) async fn status(args: StatusArgs, output: Output) -> Result<Exit, Fai
         exit: Exit::Internal,
     })?;
     let gone = holder.as_ref().is_some_and(|holder| holder.is_gone(&here));
-    let said = reader.standing().await.map_err(refused)?.filter(|_| !gone).map(|bytes| HostStatus::read(&bytes)).unwrap_or_default();
+    let said = reader
+        .standing()
+        .await
+        .map_err(refused)?
+        .filter(|_| !gone)
+        .map(|bytes| HostStatus::read(&bytes))
+        .unwrap_or_default();
     for one in &mut pipelines {
         one.told = said.get(&one.facts.pipeline).cloned();
     }
     if output.json {
-        let lease = holder.as_ref().map(|holder| json!({ "holder": holder, "gone": gone }));
-        let pipelines: serde_json::Map<String, Value> = pipelines.iter().map(|one| (one.facts.pipeline.to_string(), one.json())).collect();
-        output.data(&json!({ "ledger": reader.id(), "lease": lease, "pipelines": pipelines }).to_string());
+        let lease = holder
+            .as_ref()
+            .map(|holder| json!({ "holder": holder, "gone": gone }));
+        let pipelines: serde_json::Map<String, Value> = pipelines
+            .iter()
+            .map(|one| (one.facts.pipeline.to_string(), one.json()))
+            .collect();
+        output.data(
+            &json!({ "ledger": reader.id(), "lease": lease, "pipelines": pipelines }).to_string(),
+        );
         return Ok(Exit::Done);
     }
     if args.verbose {
         let rows: Vec<Vec<String>> = pipelines.iter().map(Pipeline::row).collect();
-        output.data(&table(&["PIPELINE", "GENERATION", "EPOCH", "DECIDED", "UNCONFIRMED", "SWEEPS", "OLDEST", "LEFT", "STATE"], &rows));
+        output.data(&table(
+            &[
+                "PIPELINE",
+                "GENERATION",
+                "EPOCH",
+                "DECIDED",
+                "UNCONFIRMED",
+                "SWEEPS",
+                "OLDEST",
+                "LEFT",
+                "STATE",
+            ],
+            &rows,
+        ));
     } else {
         show_records(reader.as_ref(), &pipelines, output).await?;
     }
-    let asked = said.iter().filter(|(id, _)| args.pipeline.as_ref().is_none_or(|only| only == *id));
+    let asked = said
+        .iter()
+        .filter(|(id, _)| args.pipeline.as_ref().is_none_or(|only| only == *id));
     for (id, told) in asked {
         if let Some(note) = &told.note {
             output.tell(&format!("{id}: {}: {note}", told.state));
@@ -59,53 +87,108 @@ pub(super) async fn status(args: StatusArgs, output: Output) -> Result<Exit, Fai
     }
     output.tell(&match holder {
         None => "no host holds the ledger's lease".to_owned(),
-        Some(holder) if gone => format!("no host runs: {holder} held the ledger's lease and is gone"),
+        Some(holder) if gone => {
+            format!("no host runs: {holder} held the ledger's lease and is gone")
+        }
         Some(holder) => format!("{holder} holds the ledger's lease"),
     });
     Ok(Exit::Done)
 }
 
-async fn show_records(reader: &dyn LedgerReader, pipelines: &[Pipeline], output: Output) -> Result<(), Failure> {
+async fn show_records(
+    reader: &dyn LedgerReader,
+    pipelines: &[Pipeline],
+    output: Output,
+) -> Result<(), Failure> {
     let (mut rows, mut limits) = (Vec::new(), Vec::new());
     for one in pipelines {
         let id = &one.facts.pipeline;
         let kept = history(reader, id).await?;
         rows.extend(one.record_rows(&kept));
-        if kept.decisions.first().is_some_and(|first| first.epoch > Epoch::GENESIS.next()) {
+        if kept
+            .decisions
+            .first()
+            .is_some_and(|first| first.epoch > Epoch::GENESIS.next())
+        {
             limits.push(format!(
-                "{id}: the counts cover the last {} epochs; the status page counts from the host's start",
+                "{id}: the counts cover the last {} epochs; the status page counts from the \
+                 host's start",
                 kept.decisions.len()
             ));
         }
         limits.extend(one.about_letters(&kept));
-        if kept.manifest.sinks.iter().any(weir_pipeline::deferred::is_deferred) {
-            limits.push(format!("{id}: DELIVERED includes any records that were set aside"));
+        if kept
+            .manifest
+            .sinks
+            .iter()
+            .any(weir_pipeline::deferred::is_deferred)
+        {
+            limits.push(format!(
+                "{id}: DELIVERED includes any records that were set aside"
+            ));
         }
     }
-    output.data(&table(&["PIPELINE", "STATE", "SOURCE", "SINK", "TARGET", "DELIVERED", "OPEN LETTERS", "WAITING", "SINCE"], &rows));
+    output.data(&table(
+        &[
+            "PIPELINE",
+            "STATE",
+            "SOURCE",
+            "SINK",
+            "TARGET",
+            "DELIVERED",
+            "OPEN LETTERS",
+            "WAITING",
+            "SINCE",
+        ],
+        &rows,
+    ));
     limits.iter().for_each(|limit| output.tell(limit));
     Ok(())
 }
 
-async fn pipelines(reader: &dyn LedgerReader, only: Option<&PipelineId>, configured: &[String]) -> Result<Vec<Pipeline>, Failure> {
+async fn pipelines(
+    reader: &dyn LedgerReader,
+    only: Option<&PipelineId>,
+    configured: &[String],
+) -> Result<Vec<Pipeline>, Failure> {
     let known = reader.pipelines().await.map_err(refused)?;
     if let Some(wanted) = only
         && !known.iter().any(|summary| summary.pipeline == *wanted)
     {
-        return Err(unknown_pipeline(wanted, "the ledger", known.iter().map(|summary| summary.pipeline.as_str())));
+        return Err(unknown_pipeline(
+            wanted,
+            "the ledger",
+            known.iter().map(|summary| summary.pipeline.as_str()),
+        ));
     }
     let (mut pipelines, letters) = (Vec::new(), reader.open_letters().await.map_err(refused)?);
-    for summary in known.iter().filter(|summary| only.is_none_or(|wanted| summary.pipeline == *wanted)) {
+    for summary in known
+        .iter()
+        .filter(|summary| only.is_none_or(|wanted| summary.pipeline == *wanted))
+    {
         // A pipeline is never removed from a ledger.
-        let Some(facts) = reader.peek(&summary.pipeline).await.map_err(refused)? else { continue };
+        let Some(facts) = reader.peek(&summary.pipeline).await.map_err(refused)? else {
+            continue;
+        };
         let times = reader.times(&summary.pipeline).await.map_err(refused)?;
         let owed = Owed::of(&facts, &times).map_err(refused)?;
-        let configured =
-            configured.iter().any(|name| name == summary.pipeline.as_str() || weir_pipeline::queue::is_of(summary.pipeline.as_str(), name));
+        let configured = configured.iter().any(|name| {
+            name == summary.pipeline.as_str()
+                || weir_pipeline::queue::is_of(summary.pipeline.as_str(), name)
+        });
         let state = window_state(&facts)?;
-        let decided_window = (facts.manifest.window.is_some() || state.windows > 0).then(|| WindowProgress::from(&state));
+        let decided_window = (facts.manifest.window.is_some() || state.windows > 0)
+            .then(|| WindowProgress::from(&state));
         let open_letters = letters.get(&summary.pipeline).copied().unwrap_or(0);
-        pipelines.push(Pipeline { facts, decided_window, times, owed, configured, open_letters, told: None });
+        pipelines.push(Pipeline {
+            facts,
+            decided_window,
+            times,
+            owed,
+            configured,
+            open_letters,
+            told: None,
+        });
     }
     Ok(pipelines)
 }
@@ -125,20 +208,48 @@ struct Pipeline {
 
 impl Pipeline {
     fn window(&self) -> Option<&WindowProgress> {
-        self.told.as_ref().and_then(|told| told.window.as_ref()).or(self.decided_window.as_ref())
+        self.told
+            .as_ref()
+            .and_then(|told| told.window.as_ref())
+            .or(self.decided_window.as_ref())
     }
 
     /// The sink of dead letters has a row only while some wait.
     fn record_rows(&self, kept: &PipelineFacts) -> Vec<Vec<String>> {
-        let state = self.told.as_ref().map_or_else(|| "not running".to_owned(), |told| told.state.to_string());
+        let state = self
+            .told
+            .as_ref()
+            .map_or_else(|| "not running".to_owned(), |told| told.state.to_string());
         let letters = grouped(self.open_letters);
         let rows = kept.manifest.sinks.iter().filter_map(|sink| {
-            let owed = || self.owed.transactions.iter().filter(|owed| owed.sink == sink.sink);
-            let age = owed().filter_map(|owed| Some(owed.since.as_ref()?.age)).max();
-            let names =
-                [kept.pipeline.to_string(), state.clone(), kept.manifest.source.clone(), sink.sink.to_string(), sink.shown().to_owned()];
-            let counts = [grouped(delivered(kept, &sink.sink)), letters.clone(), grouped(owed().map(|owed| owed.records).sum())];
-            (!sink.dead_letters || age.is_some()).then(|| names.into_iter().chain(counts).chain(age.map(ago)).collect())
+            let owed = || {
+                self.owed
+                    .transactions
+                    .iter()
+                    .filter(|owed| owed.sink == sink.sink)
+            };
+            let age = owed()
+                .filter_map(|owed| Some(owed.since.as_ref()?.age))
+                .max();
+            let names = [
+                kept.pipeline.to_string(),
+                state.clone(),
+                kept.manifest.source.clone(),
+                sink.sink.to_string(),
+                sink.shown().to_owned(),
+            ];
+            let counts = [
+                grouped(delivered(kept, &sink.sink)),
+                letters.clone(),
+                grouped(owed().map(|owed| owed.records).sum()),
+            ];
+            (!sink.dead_letters || age.is_some()).then(|| {
+                names
+                    .into_iter()
+                    .chain(counts)
+                    .chain(age.map(ago))
+                    .collect()
+            })
         });
         rows.collect()
     }
@@ -146,12 +257,28 @@ impl Pipeline {
     fn about_letters(&self, kept: &PipelineFacts) -> Option<String> {
         let id = &kept.pipeline;
         let of_records = kept.manifest.sinks.iter().filter(|sink| !sink.dead_letters);
-        let fewest = of_records.map(|sink| delivered(kept, &sink.sink)).min().unwrap_or(0);
-        let refused = kept.decisions.iter().map(dead_letters).sum::<u64>().min(self.open_letters);
-        let most = if refused > fewest { "most records were refused, and " } else { "" };
+        let fewest = of_records
+            .map(|sink| delivered(kept, &sink.sink))
+            .min()
+            .unwrap_or(0);
+        let refused = kept
+            .decisions
+            .iter()
+            .map(dead_letters)
+            .sum::<u64>()
+            .min(self.open_letters);
+        let most = if refused > fewest {
+            "most records were refused, and "
+        } else {
+            ""
+        };
         let verb = if self.open_letters == 1 { "is" } else { "are" };
-        (self.open_letters > 0)
-            .then(|| format!("{id}: {most}{} {verb} open; `weir letters {id}` lists the reasons", counted(self.open_letters, "letter")))
+        (self.open_letters > 0).then(|| {
+            format!(
+                "{id}: {most}{} {verb} open; `weir letters {id}` lists the reasons",
+                counted(self.open_letters, "letter")
+            )
+        })
     }
 
     fn row(&self) -> Vec<String> {
@@ -164,12 +291,20 @@ impl Pipeline {
             self.facts.pipeline.to_string(),
             self.facts.generation.to_string(),
             self.facts.head.epoch.to_string(),
-            self.times.decided.get(&self.facts.head.epoch).map_or_else(|| "-".to_owned(), |decided| ago(decided.age)),
+            self.times
+                .decided
+                .get(&self.facts.head.epoch)
+                .map_or_else(|| "-".to_owned(), |decided| ago(decided.age)),
             self.owed.transactions.len().to_string(),
             self.owed.sweeps.len().to_string(),
-            self.owed.oldest_ms().map_or_else(|| "-".to_owned(), |oldest| time(Duration::from_millis(oldest))),
+            self.owed.oldest_ms().map_or_else(
+                || "-".to_owned(),
+                |oldest| time(Duration::from_millis(oldest)),
+            ),
             left,
-            self.told.as_ref().map_or_else(|| "-".to_owned(), |told| told.state.to_string()),
+            self.told
+                .as_ref()
+                .map_or_else(|| "-".to_owned(), |told| told.state.to_string()),
         ]
     }
 
@@ -179,22 +314,48 @@ impl Pipeline {
         let mut remarks = Vec::new();
         if !self.configured && !self.owed.transactions.is_empty() {
             remarks.push(format!(
-                "{id}: the configuration lacks this pipeline, so its {} transactions stay uncommitted; `weir explain unsettled-obligations` says what to do",
+                "{id}: the configuration lacks this pipeline, so its {} transactions stay \
+                 uncommitted; `weir explain unsettled-obligations` says what to do",
                 self.owed.transactions.len()
             ));
         }
-        remarks.extend(self.facts.manifest.past.moved.then(|| format!("{id}: moved to Flink; the ledger does not follow its job")));
-        if let Some(told) = &self.told {
-            remarks.extend(told.lag.map(|lag| format!("{id}: lag: about {lag} records")));
-            remarks.extend(told.blocked.iter().map(|blocked| format!("{id}: {}", blocked.message)));
-            let age = told.oldest_open_s.filter(|age| *age > 0).map(|age| time(Duration::from_secs(age)));
-            remarks.extend(age.map(|age| format!("{id}: the oldest open transaction is {age} old")));
-        }
-        remarks.extend(self.window().into_iter().flat_map(|window| window_status::explain(id, window)).map(|line| format!("{id}: {line}")));
-        let joined = self.facts.manifest.past.joined.iter();
         remarks.extend(
-            joined.map(|(sink, since)| format!("{id}: sink {sink} has every record from epoch {since} on, but lacks some earlier records")),
+            self.facts
+                .manifest
+                .past
+                .moved
+                .then(|| format!("{id}: moved to Flink; the ledger does not follow its job")),
         );
+        if let Some(told) = &self.told {
+            remarks.extend(
+                told.lag
+                    .map(|lag| format!("{id}: lag: about {lag} records")),
+            );
+            remarks.extend(
+                told.blocked
+                    .iter()
+                    .map(|blocked| format!("{id}: {}", blocked.message)),
+            );
+            let age = told
+                .oldest_open_s
+                .filter(|age| *age > 0)
+                .map(|age| time(Duration::from_secs(age)));
+            remarks
+                .extend(age.map(|age| format!("{id}: the oldest open transaction is {age} old")));
+        }
+        remarks.extend(
+            self.window()
+                .into_iter()
+                .flat_map(|window| window_status::explain(id, window))
+                .map(|line| format!("{id}: {line}")),
+        );
+        let joined = self.facts.manifest.past.joined.iter();
+        remarks.extend(joined.map(|(sink, since)| {
+            format!(
+                "{id}: sink {sink} has every record from epoch {since} on, but lacks some earlier \
+                 records"
+            )
+        }));
         remarks
     }
 
@@ -202,10 +363,22 @@ impl Pipeline {
     /// record.
     fn sinks(&self) -> Value {
         let manifest = &self.facts.manifest;
-        let since = |sink: &SinkId| manifest.past.joined.get(sink).copied().unwrap_or(Epoch::GENESIS.next());
+        let since = |sink: &SinkId| {
+            manifest
+                .past
+                .joined
+                .get(sink)
+                .copied()
+                .unwrap_or(Epoch::GENESIS.next())
+        };
         let sinks = manifest.sinks.iter();
         sinks
-            .map(|sink| (sink.sink.to_string(), json!({ "target": sink.target, "complete_from_epoch": since(&sink.sink) })))
+            .map(|sink| {
+                (
+                    sink.sink.to_string(),
+                    json!({ "target": sink.target, "complete_from_epoch": since(&sink.sink) }),
+                )
+            })
             .collect::<serde_json::Map<_, _>>()
             .into()
     }
@@ -219,13 +392,19 @@ impl Pipeline {
             "oldest_ms": self.owed.oldest_ms(), "left_ms": self.owed.left_ms(),
             "lag": self.told.as_ref().map(|told| told.lag), "oldest_open_s": self.told.as_ref().map(|told| told.oldest_open_s),
         });
-        if let Some((data, told)) = data.as_object_mut().zip(self.told.as_ref().filter(|told| !told.blocked.is_empty())) {
+        if let Some((data, told)) = data
+            .as_object_mut()
+            .zip(self.told.as_ref().filter(|told| !told.blocked.is_empty()))
+        {
             data.insert("blocked".to_owned(), json!(told.blocked));
         }
         if let Some(data) = data.as_object_mut().filter(|_| self.open_letters > 0) {
             data.insert("open_letters".to_owned(), self.open_letters.into());
         }
-        if let Some(data) = data.as_object_mut().filter(|_| self.facts.manifest.past.moved) {
+        if let Some(data) = data
+            .as_object_mut()
+            .filter(|_| self.facts.manifest.past.moved)
+        {
             data.insert("moved".to_owned(), true.into());
         }
         if let Some((data, window)) = data.as_object_mut().zip(self.window()) {

@@ -23,28 +23,48 @@ pub(super) async fn test(args: TestArgs, output: Output) -> Result<Exit, Failure
     let (mut reports, mut failed) = (Vec::new(), 0);
     for (id, pipeline) in selected(&config, &args.pipeline)? {
         for (number, test) in (1..).zip(&pipeline.tests) {
-            let differences =
-                run(pipeline, test).await.unwrap_or_else(|error| vec![Difference::new("error", format!("{}: {error}", error.code))]);
+            let differences = run(pipeline, test).await.unwrap_or_else(|error| {
+                vec![Difference::new("error", format!("{}: {error}", error.code))]
+            });
             let passed = differences.is_empty();
             failed += usize::from(!passed);
             reports.push(json!({ "pipeline": id, "number": number, "name": test.name, "passed": passed, "differences": differences }));
             if !output.json {
-                let name = if test.name.is_empty() { String::new() } else { format!(" ({})", test.name) };
-                output.data(&format!("{:<6}  {id}: test {number}{name}", if passed { "ok" } else { "FAILED" }));
-                differences.iter().for_each(|one| output.records(&labelled(one.kind, LABEL_WIDTH, one.text.as_deref())));
+                let name = if test.name.is_empty() {
+                    String::new()
+                } else {
+                    format!(" ({})", test.name)
+                };
+                output.data(&format!(
+                    "{:<6}  {id}: test {number}{name}",
+                    if passed { "ok" } else { "FAILED" }
+                ));
+                differences.iter().for_each(|one| {
+                    output.records(&labelled(one.kind, LABEL_WIDTH, one.text.as_deref()))
+                });
             }
         }
     }
     if reports.is_empty() {
-        let message = "there are no tests to run; add `tests: [{ input: …, output: … }]` to a pipeline".to_owned();
-        return Err(Failure::Coded { code: code::CONFIG_MISSING_KEY, message, exit: Exit::NotConformant });
+        let message = "there are no tests to run; add `tests: [{ input: …, output: … }]` to a \
+                       pipeline"
+            .to_owned();
+        return Err(Failure::Coded {
+            code: code::CONFIG_MISSING_KEY,
+            message,
+            exit: Exit::NotConformant,
+        });
     }
     let passed = reports.len() - failed;
     output.records(&match output.json {
         true => json!({ "passed": passed, "failed": failed, "tests": reports }).to_string(),
         false => format!("{passed} passed, {failed} failed"),
     });
-    Ok(if failed == 0 { Exit::Done } else { Exit::NotConformant })
+    Ok(if failed == 0 {
+        Exit::Done
+    } else {
+        Exit::NotConformant
+    })
 }
 
 /// One way in which a result differs from its test.
@@ -57,15 +77,29 @@ struct Difference {
 
 impl Difference {
     fn new(kind: &'static str, text: impl Into<Option<String>>) -> Self {
-        Self { kind, text: text.into() }
+        Self {
+            kind,
+            text: text.into(),
+        }
     }
 }
 
 async fn run(pipeline: &PipelineConfig, test: &Test) -> Result<Vec<Difference>, SourceError> {
     let input = records::shape(&test.input, pipeline.source.kind().format())?;
-    let (key, values) = (records::encode(&test.key, &input).await?.pop().flatten(), records::encode(&test.input, &input).await?);
-    let Rehearsed { records: given, undecodable } = pipeline.source.kind().rehearse(key.as_deref(), values)?;
-    let evaluation = evaluate(&pipeline.settings.steps, &input, &given.iter().map(Option::as_deref).collect()).await?;
+    let (key, values) = (
+        records::encode(&test.key, &input).await?.pop().flatten(),
+        records::encode(&test.input, &input).await?,
+    );
+    let Rehearsed {
+        records: given,
+        undecodable,
+    } = pipeline.source.kind().rehearse(key.as_deref(), values)?;
+    let evaluation = evaluate(
+        &pipeline.settings.steps,
+        &input,
+        &given.iter().map(Option::as_deref).collect(),
+    )
+    .await?;
     let expected = records::encode(&test.output, &evaluation.format).await?;
     let same = |one, other| records::same(one, other, evaluation.format.format);
 
@@ -76,20 +110,40 @@ async fn run(pipeline: &PipelineConfig, test: &Test) -> Result<Vec<Difference>, 
             None => differences.push(Difference::new("missing", text(record))),
         }
     }
-    differences.extend(unexpected.into_iter().map(|record| Difference::new("unexpected", text(record))));
+    differences.extend(
+        unexpected
+            .into_iter()
+            .map(|record| Difference::new("unexpected", text(record))),
+    );
     if differences.is_empty() && evaluation.rows.is_none() {
-        let early = expected.iter().zip(evaluation.output()).find(|(record, found)| !same(record, found));
+        let early = expected
+            .iter()
+            .zip(evaluation.output())
+            .find(|(record, found)| !same(record, found));
         differences.extend(early.map(|(_, found)| Difference::new("too early", text(found))));
     }
-    let all_rejected = || undecodable.iter().map(|(record, reason)| (record, reason)).chain(evaluation.rejected());
+    let all_rejected = || {
+        undecodable
+            .iter()
+            .map(|(record, reason)| (record, reason))
+            .chain(evaluation.rejected())
+    };
     let rejected = all_rejected().count();
     if rejected != test.rejected {
         for (record, reason) in all_rejected() {
-            differences.push(Difference::new("rejected", format!("{}: {reason}", text(record).as_deref().unwrap_or("null"))));
+            differences.push(Difference::new(
+                "rejected",
+                format!("{}: {reason}", text(record).as_deref().unwrap_or("null")),
+            ));
         }
         if test.rejected > 0 {
-            differences
-                .push(Difference::new("expected", format!("{}, but found {rejected}", counted(test.rejected as u64, "rejected record"))));
+            differences.push(Difference::new(
+                "expected",
+                format!(
+                    "{}, but found {rejected}",
+                    counted(test.rejected as u64, "rejected record")
+                ),
+            ));
         }
     }
     Ok(differences)

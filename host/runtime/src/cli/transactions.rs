@@ -11,21 +11,28 @@ use super::output::{Output, table};
 use crate::config::{Draft, ProcessVariables};
 use crate::error::Exit;
 use crate::units::{ago, grouped, time};
-use weir_pipeline::owed::{Owed, OwedState, OwedSweep, OwedTransaction, SweptSink, UndecidedTransaction};
+use weir_pipeline::owed::{
+    Owed, OwedState, OwedSweep, OwedTransaction, SweptSink, UndecidedTransaction,
+};
 
 /// Rounds an age up, because the table shows whole seconds.
 const SECOND: Duration = Duration::from_secs(1);
 
 pub(super) async fn transactions(args: TransactionsArgs, output: Output) -> Result<Exit, Failure> {
     let draft = Draft::read(&args.config.config, &ProcessVariables)?;
-    let configured = draft.pipeline_names().iter().any(|name| name == args.pipeline.as_str());
+    let configured = draft
+        .pipeline_names()
+        .iter()
+        .any(|name| name == args.pipeline.as_str());
     let reader = look(&draft.ledger()?).await?;
     let facts = history(reader.as_ref(), &args.pipeline).await?;
     let times = reader.times(&args.pipeline).await.map_err(refused)?;
     let owed = Owed::of(&facts, &times).map_err(refused)?;
     if output.json {
         let mut data = json!({ "pipeline": facts.pipeline, "generation": facts.generation, "head": facts.head });
-        if let (Some(data), Ok(serde_json::Value::Object(owed))) = (data.as_object_mut(), serde_json::to_value(&owed)) {
+        if let (Some(data), Ok(serde_json::Value::Object(owed))) =
+            (data.as_object_mut(), serde_json::to_value(&owed))
+        {
             data.extend(owed);
         }
         output.data(&data.to_string());
@@ -33,16 +40,33 @@ pub(super) async fn transactions(args: TransactionsArgs, output: Output) -> Resu
     }
     if !owed.transactions.is_empty() {
         let rows: Vec<Vec<String>> = owed.transactions.iter().map(transaction_row).collect();
-        output.data(&table(&["EPOCH", "SINK", "LANE", "RECORDS", "AGE", "LEFT", "TO DO", "LABEL"], &rows));
+        output.data(&table(
+            &[
+                "EPOCH", "SINK", "LANE", "RECORDS", "AGE", "LEFT", "TO DO", "LABEL",
+            ],
+            &rows,
+        ));
     }
     if !owed.sweeps.is_empty() {
         let rows: Vec<Vec<String>> = owed.sweeps.iter().flat_map(sweep_rows).collect();
-        output.data(&table(&["GENERATION", "RAISED", "SINK", "EPOCHS", "LANES", "TRIES", "TO DO"], &rows));
+        output.data(&table(
+            &[
+                "GENERATION",
+                "RAISED",
+                "SINK",
+                "EPOCHS",
+                "LANES",
+                "TRIES",
+                "TO DO",
+            ],
+            &rows,
+        ));
     }
     let owes = !owed.transactions.is_empty() || !owed.sweeps.is_empty();
     if owes && !configured {
         output.tell(&format!(
-            "{}: the configuration lacks this pipeline, so its transactions stay unsettled; `weir explain unsettled-obligations` says what to do",
+            "{}: the configuration lacks this pipeline, so its transactions stay unsettled; `weir \
+             explain unsettled-obligations` says what to do",
             facts.pipeline
         ));
     }
@@ -51,10 +75,14 @@ pub(super) async fn transactions(args: TransactionsArgs, output: Output) -> Resu
     }
     if let Some(under_way) = &owed.under_way {
         let rows: Vec<Vec<String>> = under_way.transactions.iter().map(undecided_row).collect();
-        output.data(&table(&["EPOCH", "SINK", "LANE", "AGE", "TO DO", "LABEL"], &rows));
+        output.data(&table(
+            &["EPOCH", "SINK", "LANE", "AGE", "TO DO", "LABEL"],
+            &rows,
+        ));
         let generation = facts.generation;
         output.tell(&format!(
-            "generation {generation} is running or was interrupted. Its undecided transactions may be prepared; the next start aborts them"
+            "generation {generation} is running or was interrupted. Its undecided transactions \
+             may be prepared; the next start aborts them"
         ));
     }
     Ok(Exit::Done)
@@ -71,7 +99,8 @@ fn transaction_row(owed: &OwedTransaction) -> Vec<String> {
         owed.sink.to_string(),
         owed.lane.to_string(),
         grouped(owed.records),
-        owed.since.map_or_else(|| "unknown".to_owned(), |since| time(since.age)),
+        owed.since
+            .map_or_else(|| "unknown".to_owned(), |since| time(since.age)),
         match (owed.lifetime_ms, owed.left_ms) {
             (None, _) => "for ever".to_owned(),
             (Some(_), None) => "unknown".to_owned(),
@@ -87,7 +116,10 @@ fn undecided_row(undecided: &UndecidedTransaction) -> Vec<String> {
         undecided.epoch.to_string(),
         undecided.sink.to_string(),
         undecided.lane.to_string(),
-        undecided.after.map_or_else(|| "unknown".to_owned(), |after| format!("under {}", time(after.age + SECOND))),
+        undecided.after.map_or_else(
+            || "unknown".to_owned(),
+            |after| format!("under {}", time(after.age + SECOND)),
+        ),
         "finish, or abort".to_owned(),
         undecided.label.to_string(),
     ]
@@ -97,10 +129,15 @@ fn undecided_row(undecided: &UndecidedTransaction) -> Vec<String> {
 fn sweep_rows(owed: &OwedSweep) -> Vec<Vec<String>> {
     let epochs: Vec<String> = owed.epochs.iter().map(ToString::to_string).collect();
     let row = |sink: &SweptSink| {
-        let tries = owed.attempts.iter().filter(|attempt| attempt.sink == sink.sink).count();
+        let tries = owed
+            .attempts
+            .iter()
+            .filter(|attempt| attempt.sink == sink.sink)
+            .count();
         vec![
             owed.generation.to_string(),
-            owed.raised.map_or_else(|| "unknown".to_owned(), |raised| ago(raised.age)),
+            owed.raised
+                .map_or_else(|| "unknown".to_owned(), |raised| ago(raised.age)),
             sink.sink.to_string(),
             epochs.join(", "),
             owed.lanes.to_string(),

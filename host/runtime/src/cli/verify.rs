@@ -32,7 +32,11 @@ pub(super) async fn verify(args: VerifyArgs, output: Output) -> Result<Exit, Fai
 }
 
 async fn sink(plugin: &Plugin, args: &VerifyArgs, output: Output) -> Result<Exit, Failure> {
-    let (cases, kind) = if plugin.is_deferred() { (deferred(), "deferred sink") } else { (all(), "sink") };
+    let (cases, kind) = if plugin.is_deferred() {
+        (deferred(), "deferred sink")
+    } else {
+        (all(), "sink")
+    };
     let mut chosen = chosen(cases.clone(), |case| &case.name, &args.only, kind)?;
     let config = verify::read(&args.config, &ProcessVariables, plugin.name(), plugin)?;
     let suite = Suite::new(plugin.clone(), config).await.map_err(failure)?;
@@ -43,22 +47,54 @@ async fn sink(plugin: &Plugin, args: &VerifyArgs, output: Output) -> Result<Exit
         reports.push(shown(suite.run(case).await, output)?);
     }
     let about = plugin.description();
-    let unchecked = left_out(cases.iter().filter(|case| counts(case)).count(), chosen.len()).into_iter().chain(suite.unchecked()).collect();
-    let reach = Reach { counted: Some(suite.counts()), compared: Some(suite.compares()), unchecked };
-    Ok(tell(&about.name, &about.version, plugin.digest(), &reach, &reports, output))
+    let unchecked = left_out(
+        cases.iter().filter(|case| counts(case)).count(),
+        chosen.len(),
+    )
+    .into_iter()
+    .chain(suite.unchecked())
+    .collect();
+    let reach = Reach {
+        counted: Some(suite.counts()),
+        compared: Some(suite.compares()),
+        unchecked,
+    };
+    Ok(tell(
+        &about.name,
+        &about.version,
+        plugin.digest(),
+        &reach,
+        &reports,
+        output,
+    ))
 }
 
 async fn step(plugin: &StepPlugin, args: &VerifyArgs, output: Output) -> Result<Exit, Failure> {
     let cases = chosen(steps::all(), |case| &case.name, &args.only, "step")?;
     let config = verify::read_step(&args.config, &ProcessVariables, plugin)?;
-    let suite = steps::Suite::new(plugin.clone(), config).await.map_err(failure)?;
+    let suite = steps::Suite::new(plugin.clone(), config)
+        .await
+        .map_err(failure)?;
     let mut reports = Vec::new();
     for case in &cases {
         reports.push(shown(suite.run(case).await, output)?);
     }
     let about = plugin.description();
-    let reach = Reach { counted: None, compared: None, unchecked: left_out(steps::all().len(), cases.len()).into_iter().collect() };
-    Ok(tell(&about.name, &about.version, plugin.digest(), &reach, &reports, output))
+    let reach = Reach {
+        counted: None,
+        compared: None,
+        unchecked: left_out(steps::all().len(), cases.len())
+            .into_iter()
+            .collect(),
+    };
+    Ok(tell(
+        &about.name,
+        &about.version,
+        plugin.digest(),
+        &reach,
+        &reports,
+        output,
+    ))
 }
 
 /// How far a run has looked. A step has no target to count or compare.
@@ -69,7 +105,12 @@ struct Reach {
 }
 
 fn left_out(all: usize, chosen: usize) -> Option<Unchecked> {
-    (chosen < all).then(|| Unchecked::new(format!("{} of {all} cases", all - chosen), "`--only` left them out"))
+    (chosen < all).then(|| {
+        Unchecked::new(
+            format!("{} of {all} cases", all - chosen),
+            "`--only` left them out",
+        )
+    })
 }
 
 fn shown(ended: Result<CaseReport, Trouble>, output: Output) -> Result<CaseReport, Failure> {
@@ -83,22 +124,47 @@ fn shown(ended: Result<CaseReport, Trouble>, output: Output) -> Result<CaseRepor
 /// The cases for sinks, those that only deferred sinks have, and those for steps.
 fn all_names() -> Vec<String> {
     let sinks: Vec<String> = all().into_iter().map(|case| case.name).collect();
-    let senders: Vec<String> = deferred().into_iter().map(|case| case.name).filter(|name| !sinks.contains(name)).collect();
-    sinks.into_iter().chain(senders).chain(steps::all().into_iter().map(|case| case.name)).collect()
+    let senders: Vec<String> = deferred()
+        .into_iter()
+        .map(|case| case.name)
+        .filter(|name| !sinks.contains(name))
+        .collect();
+    sinks
+        .into_iter()
+        .chain(senders)
+        .chain(steps::all().into_iter().map(|case| case.name))
+        .collect()
 }
 
 fn list_all(output: Output) -> Exit {
     let names = all_names();
-    output.data(&if output.json { json!({ "cases": names }).to_string() } else { names.join("\n") });
+    output.data(&if output.json {
+        json!({ "cases": names }).to_string()
+    } else {
+        names.join("\n")
+    });
     Exit::Done
 }
 
 /// The cases that were asked for, in the suite's order.
-fn chosen<C>(mut cases: Vec<C>, name: fn(&C) -> &String, only: &[String], kind: &str) -> Result<Vec<C>, Failure> {
-    if let Some(other) = only.iter().find(|wanted| cases.iter().all(|case| name(case) != *wanted)) {
-        let help = "the cases for steps begin with `a-step-`, and most for deferred sinks with `a-sender-`; the others are for sinks";
+fn chosen<C>(
+    mut cases: Vec<C>,
+    name: fn(&C) -> &String,
+    only: &[String],
+    kind: &str,
+) -> Result<Vec<C>, Failure> {
+    if let Some(other) = only
+        .iter()
+        .find(|wanted| cases.iter().all(|case| name(case) != *wanted))
+    {
+        let help = "the cases for steps begin with `a-step-`, and most for deferred sinks with \
+                    `a-sender-`; the others are for sinks";
         let message = format!("there is no case `{other}` for a {kind}\n  help: {help}");
-        return Err(Failure::Coded { code: code::USAGE_UNKNOWN_CASE, message, exit: Exit::Usage });
+        return Err(Failure::Coded {
+            code: code::USAGE_UNKNOWN_CASE,
+            message,
+            exit: Exit::Usage,
+        });
     }
     cases.retain(|case| only.is_empty() || only.contains(name(case)));
     Ok(cases)
@@ -109,7 +175,9 @@ fn refuse_unknown(only: &[String]) -> Result<(), Failure> {
     for name in only {
         if !cases.contains(name) {
             let names = || cases.iter().map(String::as_str);
-            let mut near: Vec<&str> = names().filter(|known| known.contains(name.as_str())).collect();
+            let mut near: Vec<&str> = names()
+                .filter(|known| known.contains(name.as_str()))
+                .collect();
             if near.is_empty() {
                 near.extend(nearest(name, names()));
             }
@@ -118,32 +186,59 @@ fn refuse_unknown(only: &[String]) -> Result<(), Failure> {
                 near => format!("write {}", list(near.iter().copied())),
             };
             let message = format!("there is no case `{name}`\n  help: {help}");
-            return Err(Failure::Coded { code: code::USAGE_UNKNOWN_CASE, message, exit: Exit::Usage });
+            return Err(Failure::Coded {
+                code: code::USAGE_UNKNOWN_CASE,
+                message,
+                exit: Exit::Usage,
+            });
         }
     }
     Ok(())
 }
 
 fn failure(trouble: Trouble) -> Failure {
-    let exit = if trouble.code == code::INTERNAL { Exit::Internal } else { Exit::NotConformant };
-    Failure::Coded { code: trouble.code, message: trouble.message, exit }
+    let exit = if trouble.code == code::INTERNAL {
+        Exit::Internal
+    } else {
+        Exit::NotConformant
+    };
+    Failure::Coded {
+        code: trouble.code,
+        message: trouble.message,
+        exit,
+    }
 }
 
 /// One case, for people.
 fn text(report: &CaseReport) -> String {
-    let CaseReport { case, outcome, took } = report;
+    let CaseReport {
+        case,
+        outcome,
+        took,
+    } = report;
     let millis = took.as_millis();
     match outcome {
         Outcome::Passed { notes } => {
-            let notes: String = notes.iter().map(|note| format!("\n    note      {note}")).collect();
+            let notes: String = notes
+                .iter()
+                .map(|note| format!("\n    note      {note}"))
+                .collect();
             format!("passed          {case} ({millis} ms){notes}")
         }
         Outcome::Failed(breach) => {
-            let log: String = last_lines(&breach.log).iter().map(|line| format!("\n    log       {line}")).collect();
+            let log: String = last_lines(&breach.log)
+                .iter()
+                .map(|line| format!("\n    log       {line}"))
+                .collect();
             let (called, expected, answered) = (&breach.called, &breach.expected, &breach.answered);
-            let after = breach.after.as_ref().map(|after| format!("\n    after     {after}")).unwrap_or_default();
+            let after = breach
+                .after
+                .as_ref()
+                .map(|after| format!("\n    after     {after}"))
+                .unwrap_or_default();
             format!(
-                "FAILED          {case} ({millis} ms){after}\n    called    {called}\n    expected  {expected}\n    answered  {answered}{log}"
+                "FAILED          {case} ({millis} ms){after}\n    called    {called}\n    \
+                 expected  {expected}\n    answered  {answered}{log}"
             )
         }
         Outcome::NotApplicable { reason } => format!("not applicable  {case}: {reason}"),
@@ -153,7 +248,11 @@ fn text(report: &CaseReport) -> String {
 /// The end of a log, without repeats. A library may write much, and `--json` has more of it.
 fn last_lines(log: &[String]) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();
-    for line in log.iter().rev().map(|line| clean_line(line, SHOWN_LOG_BYTES)) {
+    for line in log
+        .iter()
+        .rev()
+        .map(|line| clean_line(line, SHOWN_LOG_BYTES))
+    {
         if lines.len() < SHOWN_LOG_LINES && !lines.contains(&line) {
             lines.insert(0, line);
         }
@@ -162,8 +261,16 @@ fn last_lines(log: &[String]) -> Vec<String> {
 }
 
 /// Prints the summary and returns the exit code.
-fn tell(name: &str, version: &str, digest: Hash, reach: &Reach, reports: &[CaseReport], output: Output) -> Exit {
-    let number = |is: fn(&Outcome) -> bool| reports.iter().filter(|report| is(&report.outcome)).count();
+fn tell(
+    name: &str,
+    version: &str,
+    digest: Hash,
+    reach: &Reach,
+    reports: &[CaseReport],
+    output: Output,
+) -> Exit {
+    let number =
+        |is: fn(&Outcome) -> bool| reports.iter().filter(|report| is(&report.outcome)).count();
     let passed = number(|outcome| matches!(outcome, Outcome::Passed { .. }));
     let failed = number(|outcome| matches!(outcome, Outcome::Failed(_)));
     let skipped = number(|outcome| matches!(outcome, Outcome::NotApplicable { .. }));
@@ -174,10 +281,16 @@ fn tell(name: &str, version: &str, digest: Hash, reach: &Reach, reports: &[CaseR
         });
         output.data(&all.to_string());
     } else {
-        output.tell(&format!("{name} {version}: {passed} passed, {failed} failed, {skipped} not applicable"));
+        output.tell(&format!(
+            "{name} {version}: {passed} passed, {failed} failed, {skipped} not applicable"
+        ));
         for Unchecked { what, why } in &reach.unchecked {
             output.tell(&format!("not checked: {what}, because {why}"));
         }
     }
-    if failed == 0 { Exit::Done } else { Exit::NotConformant }
+    if failed == 0 {
+        Exit::Done
+    } else {
+        Exit::NotConformant
+    }
 }

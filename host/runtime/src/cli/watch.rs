@@ -41,7 +41,10 @@ pub(super) struct Stamp {
 
 impl Watcher {
     pub(super) fn new(config: &Path) -> Self {
-        Self { config: config.to_owned(), known: Stamps::new() }
+        Self {
+            config: config.to_owned(),
+            known: Stamps::new(),
+        }
     }
 
     /// Reads the configuration, and from now on watches it and the files that it names.
@@ -63,19 +66,33 @@ impl Watcher {
         loop {
             clock::sleep(POLL).await;
             let now = self.look().await;
-            at_rest = if now == last { LOOKS_AT_REST.min(at_rest + 1) } else { 0 };
+            at_rest = if now == last {
+                LOOKS_AT_REST.min(at_rest + 1)
+            } else {
+                0
+            };
             last = now;
-            let changed: Vec<PathBuf> =
-                last.iter().filter(|(path, stamp)| self.known.get(*path) != Some(stamp)).map(|(path, _)| path.clone()).collect();
+            let changed: Vec<PathBuf> = last
+                .iter()
+                .filter(|(path, stamp)| self.known.get(*path) != Some(stamp))
+                .map(|(path, _)| path.clone())
+                .collect();
             if changed.is_empty() || at_rest < LOOKS_AT_REST {
                 continue;
             }
             // A copy can pause for any time, and the beginning of a YAML file can be valid.
             let files = changed.clone();
-            match tokio::task::spawn_blocking(move || writers::find(&files)).await.ok().flatten() {
+            match tokio::task::spawn_blocking(move || writers::find(&files))
+                .await
+                .ok()
+                .flatten()
+            {
                 None => return changed,
                 Some((file, process)) if told.insert((file.clone(), process)) => {
-                    tracing::info!("{} has changed, but process {process} still writes to it", file.display());
+                    tracing::info!(
+                        "{} has changed, but process {process} still writes to it",
+                        file.display()
+                    );
                 }
                 Some(_) => {}
             }
@@ -90,13 +107,16 @@ impl Watcher {
     /// Takes these files as they are now for unchanged. Another file may have changed a moment ago.
     pub(super) async fn ignore_changes(&mut self, files: &[PathBuf]) {
         let now = self.look().await;
-        self.known.extend(now.into_iter().filter(|(path, _)| files.contains(path)));
+        self.known
+            .extend(now.into_iter().filter(|(path, _)| files.contains(path)));
     }
 
     /// Runs on another thread, since a network mount may not answer.
     async fn look(&self) -> Stamps {
         let paths: Vec<PathBuf> = self.known.keys().cloned().collect();
-        tokio::task::spawn_blocking(move || stamps(paths)).await.unwrap_or_else(|_| self.known.clone())
+        tokio::task::spawn_blocking(move || stamps(paths))
+            .await
+            .unwrap_or_else(|_| self.known.clone())
     }
 }
 
@@ -104,8 +124,20 @@ pub(super) fn stamps(paths: impl IntoIterator<Item = PathBuf>) -> Stamps {
     let stamp = |path: &Path| {
         // A configuration that came through a pipe cannot be read again.
         let file = path.metadata().ok().filter(|file| file.is_file())?;
-        let (modified, changed) = ((file.mtime(), file.mtime_nsec()), (file.ctime(), file.ctime_nsec()));
-        Some(Stamp { device: file.dev(), inode: file.ino(), bytes: file.len(), modified, changed })
+        let (modified, changed) = (
+            (file.mtime(), file.mtime_nsec()),
+            (file.ctime(), file.ctime_nsec()),
+        );
+        Some(Stamp {
+            device: file.dev(),
+            inode: file.ino(),
+            bytes: file.len(),
+            modified,
+            changed,
+        })
     };
-    paths.into_iter().map(|path| (path.clone(), stamp(&path))).collect()
+    paths
+        .into_iter()
+        .map(|path| (path.clone(), stamp(&path)))
+        .collect()
 }

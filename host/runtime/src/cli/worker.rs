@@ -30,14 +30,21 @@ const LOCK_EVERY: Duration = Duration::from_millis(20);
 pub(super) async fn worker(engine: EngineArgs) -> Result<Exit, Failure> {
     serve(&engine).await.or_else(|error| match error.kind() {
         io::ErrorKind::BrokenPipe => Ok(Exit::Done),
-        _ => Err(Failure::Coded { code: code::INTERNAL, message: format!("cannot use stdin and stdout: {error}"), exit: Exit::Internal }),
+        _ => Err(Failure::Coded {
+            code: code::INTERNAL,
+            message: format!("cannot use stdin and stdout: {error}"),
+            exit: Exit::Internal,
+        }),
     })
 }
 
 async fn serve(engine: &EngineArgs) -> io::Result<Exit> {
     // The standard streams would copy each batch through their buffers.
     let unbuffered = |stream: BorrowedFd<'_>| stream.try_clone_to_owned().map(File::from);
-    let (mut requests, mut stdout) = (read_in_background(unbuffered(io::stdin().as_fd())?)?, unbuffered(io::stdout().as_fd())?);
+    let (mut requests, mut stdout) = (
+        read_in_background(unbuffered(io::stdin().as_fd())?)?,
+        unbuffered(io::stdout().as_fd())?,
+    );
     let (mut open, mut connection) = (None, None);
     while let Some(request) = requests.recv().await {
         let mut answering = pin!(answer(request, (&mut open, &mut connection), engine));
@@ -55,19 +62,22 @@ async fn serve(engine: &EngineArgs) -> io::Result<Exit> {
     Ok(Exit::Done)
 }
 
-/// Ends the process when the pipe closes, even within a call. So a killed TaskManager leaves no worker.
+/// Ends the process when the pipe closes, even within a call. So a killed TaskManager leaves no
+/// worker.
 fn read_in_background(pipe: File) -> io::Result<mpsc::Receiver<Result<Request, WorkerError>>> {
     let (sender, receiver) = mpsc::channel(READ_AHEAD);
-    std::thread::Builder::new().name("weir-frames".to_owned()).spawn(move || {
-        let mut reader = FrameReader::new(pipe);
-        while let Some(request) = reader.read() {
-            let is_malformed = request.is_err();
-            if sender.blocking_send(request).is_err() || is_malformed {
-                return;
+    std::thread::Builder::new()
+        .name("weir-frames".to_owned())
+        .spawn(move || {
+            let mut reader = FrameReader::new(pipe);
+            while let Some(request) = reader.read() {
+                let is_malformed = request.is_err();
+                if sender.blocking_send(request).is_err() || is_malformed {
+                    return;
+                }
             }
-        }
-        std::process::exit(Exit::Done.number().into());
-    })?;
+            std::process::exit(Exit::Done.number().into());
+        })?;
     Ok(receiver)
 }
 
@@ -85,10 +95,24 @@ async fn answer(
             Ok(answer)
         }
         (Request::Login(folder, yaml), None) => {
-            let known = connection.take().map_or_else(|| Connection::read(folder.into(), yaml, &ProcessVariables), Ok);
-            let Connection { source, folder, login } = connection.insert(known.map_err(|report| WorkerError::from(&report))?);
-            let all = source.flink_properties(folder).into_iter().chain([("weir.secret", source.secret(folder).await?)]);
-            Ok(Answer::Login(all.map(|(key, value)| (key.to_owned(), value)).chain(login.clone()).collect()))
+            let known = connection.take().map_or_else(
+                || Connection::read(folder.into(), yaml, &ProcessVariables),
+                Ok,
+            );
+            let Connection {
+                source,
+                folder,
+                login,
+            } = connection.insert(known.map_err(|report| WorkerError::from(&report))?);
+            let all = source
+                .flink_properties(folder)
+                .into_iter()
+                .chain([("weir.secret", source.secret(folder).await?)]);
+            Ok(Answer::Login(
+                all.map(|(key, value)| (key.to_owned(), value))
+                    .chain(login.clone())
+                    .collect(),
+            ))
         }
         (_, None) => Err(WorkerError::protocol("OPEN must succeed first")),
     }
@@ -97,24 +121,48 @@ async fn answer(
 async fn open(request: &Open, engine: &EngineArgs) -> Result<(Worker, Answer), WorkerError> {
     let options = Options::new(&request.options).map_err(|report| WorkerError::from(&report))?;
     let turn = take_turn(engine.cache.as_deref()).await;
-    let catalog = load::catalog(options.plugins_folder().as_deref(), options.plugins_used(), engine).await?;
+    let catalog = load::catalog(
+        options.plugins_folder().as_deref(),
+        options.plugins_used(),
+        engine,
+    )
+    .await?;
     drop(turn);
-    let config = worker::check(options, (&request.pipeline, request.has_ids), &ProcessVariables, &catalog).await;
-    Worker::open(request, config.map_err(|report| WorkerError::from(&report))?, &catalog.into_plugins()).await
+    let config = worker::check(
+        options,
+        (&request.pipeline, request.has_ids),
+        &ProcessVariables,
+        &catalog,
+    )
+    .await;
+    Worker::open(
+        request,
+        config.map_err(|report| WorkerError::from(&report))?,
+        &catalog.into_plugins(),
+    )
+    .await
 }
 
 /// Locks the cache, so that one worker compiles and the others find its result. The lock only saves
 /// work, so a worker goes on without it after any failure.
 async fn take_turn(cache: Option<&Path>) -> Option<File> {
     use std::os::unix::fs::DirBuilderExt as _;
-    let folder =
-        std::fs::DirBuilder::new().recursive(true).mode(0o700).create(cache?).ok().and(cache).and_then(|cache| File::open(cache).ok())?;
+    let folder = std::fs::DirBuilder::new()
+        .recursive(true)
+        .mode(0o700)
+        .create(cache?)
+        .ok()
+        .and(cache)
+        .and_then(|cache| File::open(cache).ok())?;
     let locked = async {
         while matches!(folder.try_lock(), Err(std::fs::TryLockError::WouldBlock)) {
             tokio::time::sleep(LOCK_EVERY).await;
         }
     };
-    tokio::time::timeout(COMPILE_PATIENCE, locked).await.ok().map(|()| folder)
+    tokio::time::timeout(COMPILE_PATIENCE, locked)
+        .await
+        .ok()
+        .map(|()| folder)
 }
 
 impl From<Failure> for WorkerError {

@@ -61,10 +61,17 @@ pub struct Unusable {
 impl From<&EngineError> for Unusable {
     fn from(error: &EngineError) -> Self {
         let remedy = match error.code() == codes::CONTRACT_MISSING {
-            true => "name a plugin that was built for this place; `weir plugins` lists the sinks and the steps",
+            true => {
+                "name a plugin that was built for this place; `weir plugins` lists the sinks and \
+                 the steps"
+            }
             false => error.code().remedy,
         };
-        Self { code: error.code(), message: error.to_string(), remedy: remedy.to_owned() }
+        Self {
+            code: error.code(),
+            message: error.to_string(),
+            remedy: remedy.to_owned(),
+        }
     }
 }
 
@@ -88,21 +95,36 @@ pub struct Loaded<P> {
 
 impl<P> Default for Loaded<P> {
     fn default() -> Self {
-        Self { names: BTreeSet::new(), used: BTreeMap::new() }
+        Self {
+            names: BTreeSet::new(),
+            used: BTreeMap::new(),
+        }
     }
 }
 
 impl LoadedPlugins {
     /// The SHA-256 of each plugin that could be loaded.
     pub fn digests(&self) -> BTreeMap<String, Hash> {
-        let sinks = self.sinks.used.iter().filter_map(|(name, sink)| Some((name.clone(), sink.as_ref().ok()?.digest())));
-        let steps = self.steps.used.iter().filter_map(|(name, step)| Some((name.clone(), step.as_ref().ok()?.digest())));
+        let sinks = self
+            .sinks
+            .used
+            .iter()
+            .filter_map(|(name, sink)| Some((name.clone(), sink.as_ref().ok()?.digest())));
+        let steps = self
+            .steps
+            .used
+            .iter()
+            .filter_map(|(name, step)| Some((name.clone(), step.as_ref().ok()?.digest())));
         sinks.chain(steps).collect()
     }
 
     /// The sink plugins that could be loaded.
     pub fn into_plugins(self) -> BTreeMap<String, Plugin> {
-        self.sinks.used.into_iter().filter_map(|(name, plugin)| plugin.ok().map(|plugin| (name, plugin))).collect()
+        self.sinks
+            .used
+            .into_iter()
+            .filter_map(|(name, plugin)| plugin.ok().map(|plugin| (name, plugin)))
+            .collect()
     }
 }
 
@@ -112,7 +134,14 @@ impl Catalog for LoadedPlugins {
     }
 
     fn facts(&self, plugin: &str) -> Option<Result<&dyn PluginFacts, Unusable>> {
-        Some(self.sinks.used.get(plugin)?.as_ref().map(|plugin| plugin as &dyn PluginFacts).map_err(Unusable::from))
+        Some(
+            self.sinks
+                .used
+                .get(plugin)?
+                .as_ref()
+                .map(|plugin| plugin as &dyn PluginFacts)
+                .map_err(Unusable::from),
+        )
     }
 
     fn step_names(&self) -> Vec<String> {
@@ -120,7 +149,13 @@ impl Catalog for LoadedPlugins {
     }
 
     fn step(&self, plugin: &str) -> Option<Result<&StepPlugin, Unusable>> {
-        Some(self.steps.used.get(plugin)?.as_ref().map_err(Unusable::from))
+        Some(
+            self.steps
+                .used
+                .get(plugin)?
+                .as_ref()
+                .map_err(Unusable::from),
+        )
     }
 }
 

@@ -20,7 +20,10 @@ use super::report::{ConfigError, Report};
 use super::schema::{Owner, Schema, file_schema};
 use super::steps::{self, StepsReader};
 use super::variables::{Variables, resolve, secret_files};
-use super::{Config, LeaseConfig, LedgerConfig, MAX_FILE_BYTES, PipelineConfig, SourceConfig, passwords, sinks, yaml};
+use super::{
+    Config, LeaseConfig, LedgerConfig, MAX_FILE_BYTES, PipelineConfig, SourceConfig, passwords,
+    sinks, yaml,
+};
 use crate::error::code;
 
 /// A parsed file, with the errors found so far.
@@ -43,7 +46,12 @@ impl Draft {
     }
 
     /// Parses the text of a file. Relative paths start at `folder`.
-    pub fn from_text(file: &Path, folder: PathBuf, text: String, variables: &dyn Variables) -> Result<Self, Report> {
+    pub fn from_text(
+        file: &Path,
+        folder: PathBuf,
+        text: String,
+        variables: &dyn Variables,
+    ) -> Result<Self, Report> {
         Self::by_schema(file, folder, text, variables, &file_schema())
     }
 
@@ -56,10 +64,15 @@ impl Draft {
         schema: &serde_json::Value,
     ) -> Result<Self, Report> {
         let mut errors = Vec::new();
-        let Some(mut root) = yaml::parse(&text, &mut errors) else { return Err(Report::new(file, &text, errors)) };
+        let Some(mut root) = yaml::parse(&text, &mut errors) else {
+            return Err(Report::new(file, &text, errors));
+        };
         super::short_source::expand(&mut root);
         super::each::expand(&mut root, &mut errors);
-        let secret_files = secret_files(&root).into_iter().map(|path| folder.join(path)).collect();
+        let secret_files = secret_files(&root)
+            .into_iter()
+            .map(|path| folder.join(path))
+            .collect();
         resolve(&mut root, variables, &folder, &mut Vec::new(), &mut errors);
         passwords::register(&root);
         match Schema::new(schema) {
@@ -72,13 +85,23 @@ impl Draft {
                 path: String::new(),
             }),
         }
-        Ok(Self { file: file.to_owned(), folder, text, root, errors, secret_files })
+        Ok(Self {
+            file: file.to_owned(),
+            folder,
+            text,
+            root,
+            errors,
+            secret_files,
+        })
     }
 
     /// The plugin folder, absolute. `None` if the value of `plugins` is invalid.
     pub fn plugins_folder(&self) -> Option<PathBuf> {
         match self.root.get("plugins") {
-            Some(node) => node.text().filter(|_| !node.unresolved()).map(|text| self.absolute(&text.text)),
+            Some(node) => node
+                .text()
+                .filter(|_| !node.unresolved())
+                .map(|text| self.absolute(&text.text)),
             None => Some(self.absolute(raw::DEFAULT_PLUGINS)),
         }
     }
@@ -91,21 +114,46 @@ impl Draft {
 
     /// The plugins that the sinks name.
     pub fn plugins_used(&self) -> BTreeSet<String> {
-        let pipelines = self.root.get("pipelines").map(Node::entries).unwrap_or_default();
-        let sinks = pipelines.iter().filter_map(|pipeline| pipeline.node.get("sinks")).flat_map(Node::entries).map(|sink| &sink.node);
-        let letters = pipelines.iter().filter_map(|pipeline| pipeline.node.get("dead_letter"));
-        sinks.chain(letters).filter_map(|sink| sink.get("plugin")).filter_map(|node| node.text()).map(|text| text.text.clone()).collect()
+        let pipelines = self
+            .root
+            .get("pipelines")
+            .map(Node::entries)
+            .unwrap_or_default();
+        let sinks = pipelines
+            .iter()
+            .filter_map(|pipeline| pipeline.node.get("sinks"))
+            .flat_map(Node::entries)
+            .map(|sink| &sink.node);
+        let letters = pipelines
+            .iter()
+            .filter_map(|pipeline| pipeline.node.get("dead_letter"));
+        sinks
+            .chain(letters)
+            .filter_map(|sink| sink.get("plugin"))
+            .filter_map(|node| node.text())
+            .map(|text| text.text.clone())
+            .collect()
     }
 
     /// The plugins that the steps need.
     pub fn step_plugins_used(&self) -> BTreeSet<String> {
-        self.pipeline_names().iter().flat_map(|pipeline| self.step_plugins_of(pipeline)).collect()
+        self.pipeline_names()
+            .iter()
+            .flat_map(|pipeline| self.step_plugins_of(pipeline))
+            .collect()
     }
 
     /// The plugins that one pipeline's steps need.
     pub(crate) fn step_plugins_of(&self, pipeline: &str) -> BTreeSet<String> {
-        let all = self.root.get("pipelines").and_then(|pipelines| pipelines.get(pipeline)?.get("steps")).into_iter().flat_map(Node::list);
-        all.filter_map(steps::plugin_name).map(str::to_owned).collect()
+        let all = self
+            .root
+            .get("pipelines")
+            .and_then(|pipelines| pipelines.get(pipeline)?.get("steps"))
+            .into_iter()
+            .flat_map(Node::list);
+        all.filter_map(steps::plugin_name)
+            .map(str::to_owned)
+            .collect()
     }
 
     /// The other files that decide what runs: its secrets, and its plugins' places in the plugin
@@ -113,7 +161,11 @@ impl Draft {
     pub fn files_used(&self) -> Vec<PathBuf> {
         let mut files = self.secret_files.clone();
         if let Some(folder) = self.plugins_folder() {
-            files.extend((&self.plugins_used() | &self.step_plugins_used()).iter().map(|name| folder.join(format!("{name}.wasm"))));
+            files.extend(
+                (&self.plugins_used() | &self.step_plugins_used())
+                    .iter()
+                    .map(|name| folder.join(format!("{name}.wasm"))),
+            );
         }
         files
     }
@@ -121,9 +173,14 @@ impl Draft {
     /// The ledger alone, for commands that need nothing else.
     pub fn ledger(mut self) -> Result<LedgerConfig, Report> {
         let (ledger, is_written) = (self.read_ledger(), self.root.get("ledger").is_some());
-        let Self { file, text, errors, .. } = self;
+        let Self {
+            file, text, errors, ..
+        } = self;
         ledger.ok_or_else(|| {
-            let errors = errors.into_iter().filter(|error| error.path == "ledger" || error.path.is_empty() || !is_written).collect();
+            let errors = errors
+                .into_iter()
+                .filter(|error| error.path == "ledger" || error.path.is_empty() || !is_written)
+                .collect();
             Report::new(&file, &text, errors)
         })
     }
@@ -131,9 +188,18 @@ impl Draft {
     /// The address of the admin server alone; `None` if there is none.
     pub fn admin(mut self) -> Result<Option<SocketAddr>, Report> {
         let admin = self.read_admin();
-        let Self { file, text, errors, .. } = self;
-        let errors: Vec<_> = errors.into_iter().filter(|error| error.path.starts_with("admin") || error.path.is_empty()).collect();
-        if errors.is_empty() { Ok(admin) } else { Err(Report::new(&file, &text, errors)) }
+        let Self {
+            file, text, errors, ..
+        } = self;
+        let errors: Vec<_> = errors
+            .into_iter()
+            .filter(|error| error.path.starts_with("admin") || error.path.is_empty())
+            .collect();
+        if errors.is_empty() {
+            Ok(admin)
+        } else {
+            Err(Report::new(&file, &text, errors))
+        }
     }
 
     /// The errors found so far.
@@ -151,7 +217,16 @@ impl Draft {
         match (ledger, lease, plugins) {
             (Some(ledger), Some(lease), Some(plugins)) if self.errors.is_empty() => {
                 let has_default_ledger = self.root.get("ledger").is_none();
-                Ok(Config { file: self.file, folder: self.folder, ledger, has_default_ledger, lease, plugins, admin, pipelines })
+                Ok(Config {
+                    file: self.file,
+                    folder: self.folder,
+                    ledger,
+                    has_default_ledger,
+                    lease,
+                    plugins,
+                    admin,
+                    pipelines,
+                })
             }
             _ => Err(Report::new(&self.file, &self.text, self.errors)),
         }
@@ -160,36 +235,71 @@ impl Draft {
     fn read_ledger(&mut self) -> Option<LedgerConfig> {
         let at = [Segment::Key("ledger".to_owned())];
         // An unknown key may be a misspelt `ledger`.
-        let has_default = self.node(&at).is_none() && self.errors.iter().all(|error| error.path.contains('.'));
-        let url = if has_default { raw::default_ledger() } else { self.section(&at)? };
-        let shown = self.node(&at).map(|node| node.shown(&self.text)).unwrap_or_default();
+        let has_default =
+            self.node(&at).is_none() && self.errors.iter().all(|error| error.path.contains('.'));
+        let url = if has_default {
+            raw::default_ledger()
+        } else {
+            self.section(&at)?
+        };
+        let shown = self
+            .node(&at)
+            .map(|node| node.shown(&self.text))
+            .unwrap_or_default();
         if url.starts_with("postgres://") || url.starts_with("postgresql://") {
             return match PostgresUrl::parse(&url) {
                 Ok(url) => Some(LedgerConfig::Postgres { url }),
                 Err(message) => {
-                    let help = "write `postgres://USER@HOST/DATABASE`, with a password as `${VARIABLE}` after the user, or in `~/.pgpass`";
-                    self.refuse(&at, code::CONFIG_BAD_VALUE, format!("the ledger's URL is invalid: {message}"), help)
+                    let help = "write `postgres://USER@HOST/DATABASE`, with a password as \
+                                `${VARIABLE}` after the user, or in `~/.pgpass`";
+                    self.refuse(
+                        &at,
+                        code::CONFIG_BAD_VALUE,
+                        format!("the ledger's URL is invalid: {message}"),
+                        help,
+                    )
                 }
             };
         }
-        let Some(path) = url.strip_prefix("sqlite://").filter(|path| !path.is_empty() && *path != ":memory:" && !path.contains('?')) else {
+        let Some(path) = url
+            .strip_prefix("sqlite://")
+            .filter(|path| !path.is_empty() && *path != ":memory:" && !path.contains('?'))
+        else {
             // A mistyped database URL may hold a password.
-            let shown = if url.contains('@') || url.contains("password") { "this URL" } else { &shown };
+            let shown = if url.contains('@') || url.contains("password") {
+                "this URL"
+            } else {
+                &shown
+            };
             return self.refuse(
                 &at,
                 code::CONFIG_BAD_VALUE,
                 format!("{shown} is not a ledger"),
-                "write `sqlite://` and the path of a file, without options, such as `sqlite://weir.db`, or `postgres://USER@HOST/DATABASE`",
+                "write `sqlite://` and the path of a file, without options, such as \
+                 `sqlite://weir.db`, or `postgres://USER@HOST/DATABASE`",
             );
         };
         let path = self.absolute(path);
         if path.is_dir() {
-            return self.refuse(&at, code::CONFIG_BAD_VALUE, format!("{shown} is a folder"), "name a file, such as `sqlite://weir.db`");
+            return self.refuse(
+                &at,
+                code::CONFIG_BAD_VALUE,
+                format!("{shown} is a folder"),
+                "name a file, such as `sqlite://weir.db`",
+            );
         }
         let folder = path.parent().unwrap_or(&path);
         if !folder.is_dir() {
-            let message = format!("the folder of the ledger, {}, does not exist", self.shown_path(&at, folder));
-            return self.refuse(&at, code::CONFIG_PATH_MISSING, message, "create the folder; the first run creates the file");
+            let message = format!(
+                "the folder of the ledger, {}, does not exist",
+                self.shown_path(&at, folder)
+            );
+            return self.refuse(
+                &at,
+                code::CONFIG_PATH_MISSING,
+                message,
+                "create the folder; the first run creates the file",
+            );
         }
         Some(LedgerConfig::Sqlite { path })
     }
@@ -199,7 +309,12 @@ impl Draft {
         let period = self.field(&at, "period", raw::Lease::default().period)?.0;
         if period < SHORTEST_LEASE_PERIOD {
             let message = "`period` is too short: a busy host would seem dead".to_owned();
-            return self.refuse(&under(&at, "period"), code::CONFIG_BAD_VALUE, message, "write at least `1s`");
+            return self.refuse(
+                &under(&at, "period"),
+                code::CONFIG_BAD_VALUE,
+                message,
+                "write at least `1s`",
+            );
         }
         Some(LeaseConfig { period })
     }
@@ -208,8 +323,12 @@ impl Draft {
         let folder = self.plugins_folder()?;
         if self.names_plugins_folder() && !folder.is_dir() {
             let at = [Segment::Key("plugins".to_owned())];
-            let message = format!("the folder of plugins, {}, does not exist", self.shown_path(&at, &folder));
-            let help = "create the folder or correct its path; remove the key `plugins` if you use only built-in sinks";
+            let message = format!(
+                "the folder of plugins, {}, does not exist",
+                self.shown_path(&at, &folder)
+            );
+            let help = "create the folder or correct its path; remove the key `plugins` if you \
+                        use only built-in sinks";
             return self.refuse(&at, code::CONFIG_PATH_MISSING, message, help);
         }
         Some(folder)
@@ -218,23 +337,44 @@ impl Draft {
     fn read_admin(&mut self) -> Option<SocketAddr> {
         let at = [Segment::Key("admin".to_owned())];
         let (at, access) = match self.section(&at)? {
-            raw::Admin::Address(listen) => (at.to_vec(), raw::AdminAccess { listen, remote: false }),
+            raw::Admin::Address(listen) => (
+                at.to_vec(),
+                raw::AdminAccess {
+                    listen,
+                    remote: false,
+                },
+            ),
             raw::Admin::Full(access) => (under(&at, "listen"), access),
         };
-        let shown = self.node(&at).map(|node| node.shown(&self.text)).unwrap_or_default();
+        let shown = self
+            .node(&at)
+            .map(|node| node.shown(&self.text))
+            .unwrap_or_default();
         let Ok(address) = access.listen.parse::<SocketAddr>() else {
             let message = format!("{shown} is not an IP address with a port");
-            return self.refuse(&at, code::CONFIG_BAD_VALUE, message, "write both, such as `127.0.0.1:8077`");
+            return self.refuse(
+                &at,
+                code::CONFIG_BAD_VALUE,
+                message,
+                "write both, such as `127.0.0.1:8077`",
+            );
         };
         if !address.ip().is_loopback() && !access.remote {
-            let message = format!("other machines can reach {shown}, and the admin server has no authentication");
-            let help = "write `127.0.0.1` and a port. To let any client read the status and request checkpoints, write `{ listen: \"ADDRESS:PORT\", remote: true }`";
+            let message = format!(
+                "other machines can reach {shown}, and the admin server has no authentication"
+            );
+            let help = "write `127.0.0.1` and a port. To let any client read the status and \
+                        request checkpoints, write `{ listen: \"ADDRESS:PORT\", remote: true }`";
             return self.refuse(&at, code::CONFIG_BAD_VALUE, message, help);
         }
         Some(address)
     }
 
-    async fn read_pipelines(&mut self, ledger: Option<&LedgerConfig>, catalog: &dyn Catalog) -> BTreeMap<PipelineId, PipelineConfig> {
+    async fn read_pipelines(
+        &mut self,
+        ledger: Option<&LedgerConfig>,
+        catalog: &dyn Catalog,
+    ) -> BTreeMap<PipelineId, PipelineConfig> {
         let mut pipelines = BTreeMap::new();
         for name in keys(self.root.get("pipelines")) {
             let pipeline = self.read_pipeline(&name, ledger, catalog).await;
@@ -246,18 +386,38 @@ impl Draft {
         pipelines
     }
 
-    async fn read_pipeline(&mut self, name: &str, ledger: Option<&LedgerConfig>, catalog: &dyn Catalog) -> Option<PipelineConfig> {
-        let at = &[Segment::Key("pipelines".to_owned()), Segment::Key(name.to_owned())];
+    async fn read_pipeline(
+        &mut self,
+        name: &str,
+        ledger: Option<&LedgerConfig>,
+        catalog: &dyn Catalog,
+    ) -> Option<PipelineConfig> {
+        let at = &[
+            Segment::Key("pipelines".to_owned()),
+            Segment::Key(name.to_owned()),
+        ];
         let mut source = self.read_source(&under(at, "source"));
         super::own_output::check(self, at, source.as_mut(), catalog);
         let lanes = self.field(at, "lanes", 1);
         let checkpoint = self.read_checkpoint(&under(at, "checkpoint"));
         let restart = self.read_restart(&under(at, "restart"));
-        let delivery = self.field(at, "delivery", raw::DeliveryName::default()).map(Delivery::from);
+        let delivery = self
+            .field(at, "delivery", raw::DeliveryName::default())
+            .map(Delivery::from);
         let input = source.as_ref().map(|source| source.kind().input());
         // Before the sinks, whose advice on `delivery` would be wrong for a window.
-        let (steps, step_plugins) = StepsReader { draft: self, catalog, pipeline: name, at, input }.read().await;
-        let state = ledger.filter(|_| steps.window.is_some()).and_then(|ledger| self.read_state_place(at, ledger));
+        let (steps, step_plugins) = StepsReader {
+            draft: self,
+            catalog,
+            pipeline: name,
+            at,
+            input,
+        }
+        .read()
+        .await;
+        let state = ledger
+            .filter(|_| steps.window.is_some())
+            .and_then(|ledger| self.read_state_place(at, ledger));
         let spool = ledger.and_then(|ledger| self.read_spool(at, ledger, catalog));
         let tests = self.field(at, "tests", Vec::new());
         let at_sinks = under(at, "sinks");
@@ -291,7 +451,10 @@ impl Draft {
                 delivery: delivery?,
                 restart: restart?,
                 dead_letters,
-                same_target: same_target?.into_iter().map(|same| (same.was, same.now)).collect(),
+                same_target: same_target?
+                    .into_iter()
+                    .map(|same| (same.was, same.now))
+                    .collect(),
                 abandon: abandon?.into_iter().filter_map(abandoned).collect(),
                 file: self.identity(),
                 record_ids: record_ids?.into(),
@@ -310,17 +473,35 @@ impl Draft {
     fn digest(&self, at: &[Segment], plugins: &[Hash]) -> Option<Hash> {
         let mut values = self.node(at)?.to_json();
         values.as_object_mut()?.shift_remove("tests");
-        Some(Hash::of(serde_json::json!([values, plugins]).to_string().as_bytes()))
+        Some(Hash::of(
+            serde_json::json!([values, plugins]).to_string().as_bytes(),
+        ))
     }
 
     fn read_source(&mut self, at: &[Segment]) -> Option<SourceConfig> {
         let source: SourceConfig = self.section(at)?;
-        let Some(Contradiction { key, code, message, help, is_about_value }) = source.kind().contradiction(&self.folder) else {
+        let Some(Contradiction {
+            key,
+            code,
+            message,
+            help,
+            is_about_value,
+        }) = source.kind().contradiction(&self.folder)
+        else {
             return Some(source);
         };
         let at = under(&under(at, source.name()), key);
-        let shown = self.node(&at).filter(|_| is_about_value).map(|node| node.shown(&self.text) + " ").unwrap_or_default();
-        self.refuse(&at, code.unwrap_or(code::CONFIG_BAD_VALUE), format!("{shown}{message}"), &help)
+        let shown = self
+            .node(&at)
+            .filter(|_| is_about_value)
+            .map(|node| node.shown(&self.text) + " ")
+            .unwrap_or_default();
+        self.refuse(
+            &at,
+            code.unwrap_or(code::CONFIG_BAD_VALUE),
+            format!("{shown}{message}"),
+            &help,
+        )
     }
 
     fn read_checkpoint(&mut self, at: &[Segment]) -> Option<CheckpointConfig> {
@@ -331,9 +512,18 @@ impl Draft {
         let interval = interval?.0;
         if interval.is_zero() {
             let help = "write how long an epoch may last, such as `5s`";
-            return self.refuse(&under(at, "interval"), code::CONFIG_BAD_VALUE, "`interval` must be more than zero".to_owned(), help);
+            return self.refuse(
+                &under(at, "interval"),
+                code::CONFIG_BAD_VALUE,
+                "`interval` must be more than zero".to_owned(),
+                help,
+            );
         }
-        Some(CheckpointConfig { interval, records: records?.map(|count| count.0), bytes: bytes?.map(|size| size.0) })
+        Some(CheckpointConfig {
+            interval,
+            records: records?.map(|count| count.0),
+            bytes: bytes?.map(|size| size.0),
+        })
     }
 
     fn read_restart(&mut self, at: &[Segment]) -> Option<RestartConfig> {
@@ -344,19 +534,41 @@ impl Draft {
         let (backoff, max_backoff) = (backoff?.0, max_backoff?.0);
         if backoff.is_zero() {
             let help = "write at least `1ms`";
-            return self.refuse(&under(at, "backoff"), code::CONFIG_BAD_VALUE, "`backoff` must be more than zero".to_owned(), help);
+            return self.refuse(
+                &under(at, "backoff"),
+                code::CONFIG_BAD_VALUE,
+                "`backoff` must be more than zero".to_owned(),
+                help,
+            );
         }
         if backoff > max_backoff {
-            let key = if self.node(&under(at, "max_backoff")).is_some() { "max_backoff" } else { "backoff" };
+            let key = if self.node(&under(at, "max_backoff")).is_some() {
+                "max_backoff"
+            } else {
+                "backoff"
+            };
             let help = "raise `max_backoff` (default: 1m), or lower `backoff`";
-            return self.refuse(&under(at, key), code::CONFIG_BAD_VALUE, "`backoff` is longer than `max_backoff`".to_owned(), help);
+            return self.refuse(
+                &under(at, key),
+                code::CONFIG_BAD_VALUE,
+                "`backoff` is longer than `max_backoff`".to_owned(),
+                help,
+            );
         }
-        Some(RestartConfig { backoff, max_backoff, attempts: attempts?.0 })
+        Some(RestartConfig {
+            backoff,
+            max_backoff,
+            attempts: attempts?.0,
+        })
     }
 
     /// The absolute path, which identifies the file across starts.
     pub(crate) fn identity(&self) -> String {
-        self.file.file_name().map_or_else(|| self.folder.clone(), |name| self.folder.join(name)).display().to_string()
+        self.file
+            .file_name()
+            .map_or_else(|| self.folder.clone(), |name| self.folder.join(name))
+            .display()
+            .to_string()
     }
 
     /// The names of all pipelines, including invalid ones.
@@ -370,7 +582,9 @@ impl Draft {
 
     /// The path of each item of a list.
     pub(super) fn items(&self, at: &[Segment]) -> Vec<Vec<Segment>> {
-        (0..self.node(at).map_or(0, Node::items)).map(|index| [at, &[Segment::Item(index)]].concat()).collect()
+        (0..self.node(at).map_or(0, Node::items))
+            .map(|index| [at, &[Segment::Item(index)]].concat())
+            .collect()
     }
 
     /// The value at a path. `None` if it is absent or has an error.
@@ -382,16 +596,28 @@ impl Draft {
         match serde_json::from_value(node.to_json()) {
             Ok(value) => Some(value),
             // The type has a rule that the schema cannot express.
-            Err(error) => {
-                self.refuse_quoting(at, code::CONFIG_BAD_VALUE, error.to_string(), "see docs/configuration.md for the allowed values")
-            }
+            Err(error) => self.refuse_quoting(
+                at,
+                code::CONFIG_BAD_VALUE,
+                error.to_string(),
+                "see docs/configuration.md for the allowed values",
+            ),
         }
     }
 
     /// The value of a key, or its default where the key is not there.
-    pub(super) fn field<T: DeserializeOwned>(&mut self, at: &[Segment], key: &str, default: T) -> Option<T> {
+    pub(super) fn field<T: DeserializeOwned>(
+        &mut self,
+        at: &[Segment],
+        key: &str,
+        default: T,
+    ) -> Option<T> {
         let at = under(at, key);
-        if self.node(&at).is_some() { self.section(&at) } else { Some(default) }
+        if self.node(&at).is_some() {
+            self.section(&at)
+        } else {
+            Some(default)
+        }
     }
 
     /// A path of the file as an absolute one, without `./` in it.
@@ -410,20 +636,53 @@ impl Draft {
     /// Whether a path and everything below it are free of errors.
     pub(super) fn clean(&self, at: &[Segment]) -> bool {
         let path = path_text(at);
-        !self.errors.iter().any(|error| error.path.strip_prefix(&path).is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '['])))
+        !self.errors.iter().any(|error| {
+            error
+                .path
+                .strip_prefix(&path)
+                .is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
+        })
     }
 
     /// Adds an error at a path, or at its nearest existing ancestor.
-    pub(super) fn refuse<T>(&mut self, at: &[Segment], code: Code, message: String, help: &str) -> Option<T> {
+    pub(super) fn refuse<T>(
+        &mut self,
+        at: &[Segment],
+        code: Code,
+        message: String,
+        help: &str,
+    ) -> Option<T> {
         let place = self.place(at);
-        self.errors.push(ConfigError { code, message, help: help.to_owned(), place, path: path_text(at) });
+        self.errors.push(ConfigError {
+            code,
+            message,
+            help: help.to_owned(),
+            place,
+            path: path_text(at),
+        });
         None
     }
 
-    /// Like [`Self::refuse`], for a message that may quote the value. It hides the values of variables.
-    pub(super) fn refuse_quoting<T>(&mut self, at: &[Segment], code: Code, message: String, help: &str) -> Option<T> {
+    /// Like [`Self::refuse`], for a message that may quote the value. It hides the values of
+    /// variables.
+    pub(super) fn refuse_quoting<T>(
+        &mut self,
+        at: &[Segment],
+        code: Code,
+        message: String,
+        help: &str,
+    ) -> Option<T> {
         let secret = self.node(at).is_some_and(Node::holds_variables);
-        self.refuse(at, code, if secret { "this value is not allowed here".to_owned() } else { message }, help)
+        self.refuse(
+            at,
+            code,
+            if secret {
+                "this value is not allowed here".to_owned()
+            } else {
+                message
+            },
+            help,
+        )
     }
 
     pub(super) fn refuse_missing_folder<T>(&mut self, at: &[Segment], folder: &Path) -> Option<T> {
@@ -432,7 +691,8 @@ impl Draft {
             at,
             code::CONFIG_PATH_MISSING,
             message,
-            "create the folder; Weir does not, because a missing folder often means a missing mount",
+            "create the folder; Weir does not, because a missing folder often means a missing \
+             mount",
         )
     }
 
@@ -440,26 +700,47 @@ impl Draft {
         (0..=at.len()).rev().find_map(|length| {
             let (node, entry) = descend(&self.root, at.get(..length)?)?;
             let scalar = node.entries().is_empty() && length == at.len();
-            Some(if scalar { node.place } else { entry.map_or(Place { length: 0, ..node.place }, |entry| entry.key_place) })
+            Some(if scalar {
+                node.place
+            } else {
+                entry.map_or(
+                    Place {
+                        length: 0,
+                        ..node.place
+                    },
+                    |entry| entry.key_place,
+                )
+            })
         })
     }
 }
 
-/// Whether the sink has no use for a record that it cannot divide into fields. Another sink may copy
-/// such records, so its pipeline must get them unchanged.
+/// Whether the sink has no use for a record that it cannot divide into fields. Another sink may
+/// copy such records, so its pipeline must get them unchanged.
 fn needs_fields(sink: &super::SinkConfig, catalog: &dyn Catalog) -> bool {
-    let Some(Ok(facts)) = catalog.facts(&sink.plugin) else { return false };
+    let Some(Ok(facts)) = catalog.facts(&sink.plugin) else {
+        return false;
+    };
     let config: serde_json::Value = serde_json::from_str(&sink.config_json).unwrap_or_default();
-    facts.config_schema().get("x-weir-needs-fields").is_some_and(|need| match need.as_object() {
-        Some(keys) => keys.iter().all(|(key, value)| config.get(key) == Some(value)),
-        None => need.as_bool() == Some(true),
-    })
+    facts
+        .config_schema()
+        .get("x-weir-needs-fields")
+        .is_some_and(|need| match need.as_object() {
+            Some(keys) => keys
+                .iter()
+                .all(|(key, value)| config.get(key) == Some(value)),
+            None => need.as_bool() == Some(true),
+        })
 }
 
 /// The schema has already reported an invalid name.
 fn abandoned(gone: raw::Abandoned) -> Option<Abandoned> {
     let sink = SinkId::try_from(gone.sink).ok()?;
-    Some(Abandoned { sink, target: gone.target, up_to: gone.up_to.map(|epoch| Epoch(epoch.0)) })
+    Some(Abandoned {
+        sink,
+        target: gone.target,
+        up_to: gone.up_to.map(|epoch| Epoch(epoch.0)),
+    })
 }
 
 /// Appends a key to a path.
@@ -470,31 +751,68 @@ pub(super) fn under(at: &[Segment], key: &str) -> Vec<Segment> {
 }
 
 pub(super) fn keys(node: Option<&Node>) -> Vec<String> {
-    node.map(Node::entries).unwrap_or_default().iter().map(|entry| entry.key.clone()).collect()
+    node.map(Node::entries)
+        .unwrap_or_default()
+        .iter()
+        .map(|entry| entry.key.clone())
+        .collect()
 }
 
 /// A file's folder and its text. `example` says where the user gets such a file.
 pub(super) fn read_text(file: &Path, example: &str) -> Result<(PathBuf, String), Report> {
     let unreadable = |message: String| {
         let help = format!("name the file with `--config FILE`; {example} one to begin with");
-        Report::new(file, "", vec![ConfigError { code: code::CONFIG_UNREADABLE, message, help, place: None, path: String::new() }])
+        Report::new(
+            file,
+            "",
+            vec![ConfigError {
+                code: code::CONFIG_UNREADABLE,
+                message,
+                help,
+                place: None,
+                path: String::new(),
+            }],
+        )
     };
-    let bytes = read_at_most(file, MAX_FILE_BYTES).map_err(|error| unreadable(format!("the file cannot be read: {error}")))?;
+    let bytes = read_at_most(file, MAX_FILE_BYTES)
+        .map_err(|error| unreadable(format!("the file cannot be read: {error}")))?;
     if bytes.len() as u64 > MAX_FILE_BYTES {
-        return Err(unreadable(format!("the file has more than {MAX_FILE_BYTES} bytes")));
+        return Err(unreadable(format!(
+            "the file has more than {MAX_FILE_BYTES} bytes"
+        )));
     }
     let text = String::from_utf8(bytes).map_err(|error| {
-        let help = "save it as UTF-8: editors on Windows ask for the encoding under \"Save as\"".to_owned();
-        let wide = error.as_bytes().starts_with(b"\xff\xfe") || error.as_bytes().starts_with(b"\xfe\xff");
-        let message = if wide { "the file is UTF-16, not UTF-8".to_owned() } else { format!("the file is not UTF-8: {error}") };
-        Report::new(file, "", vec![ConfigError { code: code::CONFIG_UNREADABLE, message, help, place: None, path: String::new() }])
+        let help = "save it as UTF-8: editors on Windows ask for the encoding under \"Save as\""
+            .to_owned();
+        let wide =
+            error.as_bytes().starts_with(b"\xff\xfe") || error.as_bytes().starts_with(b"\xfe\xff");
+        let message = if wide {
+            "the file is UTF-16, not UTF-8".to_owned()
+        } else {
+            format!("the file is not UTF-8: {error}")
+        };
+        Report::new(
+            file,
+            "",
+            vec![ConfigError {
+                code: code::CONFIG_UNREADABLE,
+                message,
+                help,
+                place: None,
+                path: String::new(),
+            }],
+        )
     })?;
-    let folder = std::path::absolute(file).ok().and_then(|path| path.parent().map(Path::to_owned));
+    let folder = std::path::absolute(file)
+        .ok()
+        .and_then(|path| path.parent().map(Path::to_owned));
     Ok((folder.unwrap_or_else(|| PathBuf::from("/")), text))
 }
 
 pub(super) fn read_at_most(file: &Path, limit: u64) -> std::io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
-    std::fs::File::open(file)?.take(limit.saturating_add(1)).read_to_end(&mut bytes)?;
+    std::fs::File::open(file)?
+        .take(limit.saturating_add(1))
+        .read_to_end(&mut bytes)?;
     Ok(bytes)
 }

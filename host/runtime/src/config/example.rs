@@ -17,23 +17,52 @@ fn build(document: &Json, schema: &Json, depth: usize) -> Option<String> {
         return None;
     }
     let resolved = resolve(document, schema);
-    let find = |pointer: &str| schema.pointer(pointer).or_else(|| resolved.pointer(pointer));
-    let pointers = ["/examples/0", "/default", "/enum/0", "/oneOf/0/const", "/minimum"];
-    if let Some(value) = pointers.into_iter().filter_map(find).find(|value| !is_empty(value)) {
+    let find = |pointer: &str| {
+        schema
+            .pointer(pointer)
+            .or_else(|| resolved.pointer(pointer))
+    };
+    let pointers = [
+        "/examples/0",
+        "/default",
+        "/enum/0",
+        "/oneOf/0/const",
+        "/minimum",
+    ];
+    if let Some(value) = pointers
+        .into_iter()
+        .filter_map(find)
+        .find(|value| !is_empty(value))
+    {
         return Some(flow(value));
     }
-    let nested = |inner: Option<&Json>| inner.and_then(|inner| build(document, inner, depth + 1)).unwrap_or_else(|| BLANK.to_owned());
+    let nested = |inner: Option<&Json>| {
+        inner
+            .and_then(|inner| build(document, inner, depth + 1))
+            .unwrap_or_else(|| BLANK.to_owned())
+    };
     if let Some(properties) = resolved.get("properties").and_then(Json::as_object) {
-        let mut keys: Vec<&str> =
-            resolved.get("required").and_then(Json::as_array).into_iter().flatten().filter_map(Json::as_str).collect();
+        let mut keys: Vec<&str> = resolved
+            .get("required")
+            .and_then(Json::as_array)
+            .into_iter()
+            .flatten()
+            .filter_map(Json::as_str)
+            .collect();
         if keys.is_empty() {
             keys.push(properties.keys().next()?.as_str());
         }
-        let entries: Vec<String> = keys.into_iter().map(|key| format!("{key}: {}", nested(properties.get(key)))).collect();
+        let entries: Vec<String> = keys
+            .into_iter()
+            .map(|key| format!("{key}: {}", nested(properties.get(key))))
+            .collect();
         return Some(format!("{{ {} }}", entries.join(", ")));
     }
     match resolved.get("type")?.as_str()? {
-        "object" => Some(format!("{{ name: {} }}", nested(resolved.get("additionalProperties")))),
+        "object" => Some(format!(
+            "{{ name: {} }}",
+            nested(resolved.get("additionalProperties"))
+        )),
         "array" => Some(format!("[{}]", nested(resolved.get("items")))),
         _ => None,
     }
@@ -41,8 +70,13 @@ fn build(document: &Json, schema: &Json, depth: usize) -> Option<String> {
 
 /// Follows the `$ref` of a schema, if it has one.
 pub(super) fn resolve<'s>(document: &'s Json, schema: &'s Json) -> &'s Json {
-    let pointer = schema.get("$ref").and_then(Json::as_str).map(|reference| reference.trim_start_matches('#'));
-    pointer.and_then(|pointer| document.pointer(pointer)).unwrap_or(schema)
+    let pointer = schema
+        .get("$ref")
+        .and_then(Json::as_str)
+        .map(|reference| reference.trim_start_matches('#'));
+    pointer
+        .and_then(|pointer| document.pointer(pointer))
+        .unwrap_or(schema)
 }
 
 /// Whether a value is null, an empty list, or a mapping of such values.
@@ -59,7 +93,10 @@ pub(super) fn is_empty(value: &Json) -> bool {
 pub(crate) fn flow(value: &Json) -> String {
     match value {
         Json::Object(all) => {
-            let entries: Vec<String> = all.iter().map(|(key, value)| format!("{key}: {}", flow(value))).collect();
+            let entries: Vec<String> = all
+                .iter()
+                .map(|(key, value)| format!("{key}: {}", flow(value)))
+                .collect();
             format!("{{ {} }}", entries.join(", "))
         }
         Json::Array(all) => format!("[{}]", all.iter().map(flow).collect::<Vec<_>>().join(", ")),
@@ -72,5 +109,7 @@ fn needs_quotes(text: &str) -> bool {
     super::yaml::plain(text).is_some()
         || text.starts_with(['-', ':', '%'])
         || text.ends_with(':')
-        || !text.chars().all(|letter| letter.is_alphanumeric() || "-_./:%".contains(letter))
+        || !text
+            .chars()
+            .all(|letter| letter.is_alphanumeric() || "-_./:%".contains(letter))
 }

@@ -27,17 +27,39 @@ pub(crate) struct Explained {
 }
 
 /// Explains one schema error. An error that names several keys gives one message per key.
-pub(crate) fn explain(schema: &Json, error: &ValidationError<'_>, root: &Node, file: &str) -> Vec<Explained> {
+pub(crate) fn explain(
+    schema: &Json,
+    error: &ValidationError<'_>,
+    root: &Node,
+    file: &str,
+) -> Vec<Explained> {
     let at = segments(error.instance_path());
-    let Some((node, _)) = descend(root, &at) else { return Vec::new() };
-    let place = Site { document: schema, schema: enclosing(schema, error), node, at, file };
+    let Some((node, _)) = descend(root, &at) else {
+        return Vec::new();
+    };
+    let place = Site {
+        document: schema,
+        schema: enclosing(schema, error),
+        node,
+        at,
+        file,
+    };
     match error.kind() {
         Kind::AdditionalProperties { unexpected } | Kind::UnevaluatedProperties { unexpected } => {
-            unexpected.iter().map(|key| place.unknown_key(key)).collect()
+            unexpected
+                .iter()
+                .map(|key| place.unknown_key(key))
+                .collect()
         }
-        Kind::Required { property } => vec![place.missing_key(property.as_str().unwrap_or_default())],
-        Kind::PropertyNames { error } => vec![place.bad_name(error.instance().as_str().unwrap_or_default())],
-        Kind::AnyOf { context } | Kind::OneOfNotValid { context } => place.branches(schema, context, root),
+        Kind::Required { property } => {
+            vec![place.missing_key(property.as_str().unwrap_or_default())]
+        }
+        Kind::PropertyNames { error } => {
+            vec![place.bad_name(error.instance().as_str().unwrap_or_default())]
+        }
+        Kind::AnyOf { context } | Kind::OneOfNotValid { context } => {
+            place.branches(schema, context, root)
+        }
         Kind::Type { kind } => vec![place.wrong_type(kind)],
         kind => vec![place.bad_value(kind, error)],
     }
@@ -50,9 +72,10 @@ fn enclosing<'s>(schema: &'s Json, error: &ValidationError<'_>) -> &'s Json {
     let mut at = schema;
     for segment in path {
         let next = match (&segment, at) {
-            (Segment::Key(key), _) if key == "$ref" => {
-                at.get("$ref").and_then(Json::as_str).and_then(|r| schema.pointer(r.trim_start_matches('#')))
-            }
+            (Segment::Key(key), _) if key == "$ref" => at
+                .get("$ref")
+                .and_then(Json::as_str)
+                .and_then(|r| schema.pointer(r.trim_start_matches('#'))),
             (Segment::Key(key), _) => at.get(key),
             (Segment::Item(index), _) => at.get(index),
         };
@@ -76,8 +99,18 @@ struct Site<'a> {
 
 impl Site<'_> {
     fn said(&self, code: Code, message: String, help: String) -> Explained {
-        let at_key = matches!(self.node.value, Value::Map(_) | Value::List(_) | Value::Null);
-        Explained { code, message, help, segments: self.at.clone(), at_key, about_value: true }
+        let at_key = matches!(
+            self.node.value,
+            Value::Map(_) | Value::List(_) | Value::Null
+        );
+        Explained {
+            code,
+            message,
+            help,
+            segments: self.at.clone(),
+            at_key,
+            about_value: true,
+        }
     }
 
     fn keyword(&self, name: &str) -> Option<&str> {
@@ -86,13 +119,19 @@ impl Site<'_> {
 
     /// The keys that the schema knows here.
     fn keys(&self) -> Vec<&str> {
-        self.schema.get("properties").and_then(Json::as_object).map(|keys| keys.keys().map(String::as_str).collect()).unwrap_or_default()
+        self.schema
+            .get("properties")
+            .and_then(Json::as_object)
+            .map(|keys| keys.keys().map(String::as_str).collect())
+            .unwrap_or_default()
     }
 
     fn unknown_key(&self, key: &str) -> Explained {
         let keys = self.keys();
         let help = match nearest(key, keys.iter().copied()) {
-            _ if key == "type" && keys.contains(&"plugin") => "write `plugin`, and put the sink's own keys under `config`".to_owned(),
+            _ if key == "type" && keys.contains(&"plugin") => {
+                "write `plugin`, and put the sink's own keys under `config`".to_owned()
+            }
             Some(near) => format!("write `{near}`"),
             None if keys.is_empty() => "remove it".to_owned(),
             None => format!("remove it; the keys here are {}", list(keys)),
@@ -111,12 +150,21 @@ impl Site<'_> {
     }
 
     fn missing_key(&self, key: &str) -> Explained {
-        let property = self.schema.get("properties").and_then(|p| p.get(key)).unwrap_or(&Json::Null);
+        let property = self
+            .schema
+            .get("properties")
+            .and_then(|p| p.get(key))
+            .unwrap_or(&Json::Null);
         let example = property.get("examples").and_then(|e| e.get(0)).map(flow);
-        let about =
-            property.get("description").and_then(Json::as_str).map(|text| format!(". {}", first_sentence(text))).unwrap_or_default();
+        let about = property
+            .get("description")
+            .and_then(Json::as_str)
+            .map(|text| format!(". {}", first_sentence(text)))
+            .unwrap_or_default();
         let help = match example {
-            _ if key == "plugin" && self.node.entries().iter().any(|entry| entry.key == "type") => "rename `type` to `plugin`".to_owned(),
+            _ if key == "plugin" && self.node.entries().iter().any(|entry| entry.key == "type") => {
+                "rename `type` to `plugin`".to_owned()
+            }
             Some(example) => format!("add `{key}: {example}`{about}"),
             None => format!("add `{key}`{about}"),
         };
@@ -136,7 +184,9 @@ impl Site<'_> {
         Explained {
             code: code::CONFIG_BAD_NAME,
             message: format!("`{name}` is not a valid name"),
-            help: "use at most 63 lower-case letters, digits, `-` and `_`, and begin with a letter or a digit".to_owned(),
+            help: "use at most 63 lower-case letters, digits, `-` and `_`, and begin with a \
+                   letter or a digit"
+                .to_owned(),
             segments,
             at_key: true,
             about_value: false,
@@ -152,8 +202,9 @@ impl Site<'_> {
             }
         };
         let expected = self.keyword("title").map_or(types.clone(), str::to_owned);
-        let quote =
-            types == "a string" && matches!(self.node.value, Value::Number(_) | Value::Bool(_)) && self.keyword("pattern").is_none();
+        let quote = types == "a string"
+            && matches!(self.node.value, Value::Number(_) | Value::Bool(_))
+            && self.keyword("pattern").is_none();
         let help = match self.keyword("x-weir-write") {
             _ if quote => "put it in quotes".to_owned(),
             Some(_) => self.how_to(&types),
@@ -170,7 +221,10 @@ impl Site<'_> {
     fn takes(&self, types: &str) -> String {
         let (advice, prefix) = match self.at.as_slice() {
             [.., Segment::Key(key)] => (format!("`{key}` takes {types}"), format!("{key}: ")),
-            [.., Segment::Key(key), Segment::Item(_)] => (format!("each item of `{key}` must be {types}"), String::new()),
+            [.., Segment::Key(key), Segment::Item(_)] => (
+                format!("each item of `{key}` must be {types}"),
+                String::new(),
+            ),
             _ => (format!("write {types}"), String::new()),
         };
         match example(self.document, self.schema) {
@@ -185,10 +239,18 @@ impl Site<'_> {
 
     /// Advice for the user, in the schema's words if it has any.
     fn how_to(&self, fallback: &str) -> String {
-        let about = self.keyword("x-weir-write").or_else(|| self.keyword("description").map(first_sentence));
+        let about = self
+            .keyword("x-weir-write")
+            .or_else(|| self.keyword("description").map(first_sentence));
         let examples = self.schema.get("examples").and_then(Json::as_array);
-        let examples =
-            examples.map(|all| all.iter().map(|e| format!("`{}`", flow(e))).collect::<Vec<_>>().join(" or ")).filter(|e| !e.is_empty());
+        let examples = examples
+            .map(|all| {
+                all.iter()
+                    .map(|e| format!("`{}`", flow(e)))
+                    .collect::<Vec<_>>()
+                    .join(" or ")
+            })
+            .filter(|e| !e.is_empty());
         match (about, examples) {
             (Some(about), Some(examples)) => format!("{about}, such as {examples}"),
             (Some(about), None) => about.to_owned(),
@@ -199,15 +261,29 @@ impl Site<'_> {
 
     /// Explains a value that fits no branch. Reports the errors of a branch with the right type, or
     /// else lists the allowed types.
-    fn branches(&self, schema: &Json, context: &[Vec<ValidationError<'static>>], root: &Node) -> Vec<Explained> {
+    fn branches(
+        &self,
+        schema: &Json,
+        context: &[Vec<ValidationError<'static>>],
+        root: &Node,
+    ) -> Vec<Explained> {
         if let Some(options) = options(context) {
             return vec![self.not_an_option(&options)];
         }
         let of_another_type = |branch: &&Vec<ValidationError<'static>>| {
-            branch.iter().any(|e| matches!(e.kind(), Kind::Type { .. }) && segments(e.instance_path()) == self.at)
+            branch.iter().any(|e| {
+                matches!(e.kind(), Kind::Type { .. }) && segments(e.instance_path()) == self.at
+            })
         };
-        if let Some(best) = context.iter().filter(|branch| !of_another_type(branch)).min_by_key(|branch| branch.len()) {
-            let explained: Vec<Explained> = best.iter().flat_map(|error| explain(schema, error, root, self.file)).collect();
+        if let Some(best) = context
+            .iter()
+            .filter(|branch| !of_another_type(branch))
+            .min_by_key(|branch| branch.len())
+        {
+            let explained: Vec<Explained> = best
+                .iter()
+                .flat_map(|error| explain(schema, error, root, self.file))
+                .collect();
             if !explained.is_empty() {
                 return explained;
             }
@@ -216,12 +292,20 @@ impl Site<'_> {
             .iter()
             .flatten()
             .filter_map(|e| match e.kind() {
-                Kind::Type { kind: TypeKind::Single(one) } => Some(type_name(&one.to_string()).to_owned()),
+                Kind::Type {
+                    kind: TypeKind::Single(one),
+                } => Some(type_name(&one.to_string()).to_owned()),
                 _ => None,
             })
             .collect();
-        let allowed = self.keyword("title").map_or_else(|| types.join(" or "), str::to_owned);
-        vec![self.said(code::CONFIG_WRONG_TYPE, format!("{} is not {allowed}", self.shown()), self.how_to(&types.join(" or ")))]
+        let allowed = self
+            .keyword("title")
+            .map_or_else(|| types.join(" or "), str::to_owned);
+        vec![self.said(
+            code::CONFIG_WRONG_TYPE,
+            format!("{} is not {allowed}", self.shown()),
+            self.how_to(&types.join(" or ")),
+        )]
     }
 
     fn bad_value(&self, kind: &Kind, error: &ValidationError<'_>) -> Explained {
@@ -229,42 +313,104 @@ impl Site<'_> {
         let (message, help) = match kind {
             Kind::Pattern { pattern } => match self.keyword("title") {
                 Some(title) => (format!("{shown} is not {title}"), self.how_to(title)),
-                None => (format!("{shown} does not match the pattern `{pattern}`"), self.how_to("a value that matches")),
+                None => (
+                    format!("{shown} does not match the pattern `{pattern}`"),
+                    self.how_to("a value that matches"),
+                ),
             },
-            Kind::Enum { options } => return self.not_an_option(options.as_array().map(Vec::as_slice).unwrap_or_default()),
-            Kind::Constant { expected_value } => (format!("{shown} is not allowed"), format!("write `{}`", written(expected_value))),
-            Kind::Minimum { limit } => (format!("{shown} is too small"), format!("write at least {limit}")),
-            Kind::Maximum { limit } => (format!("{shown} is too large"), format!("write at most {limit}")),
-            Kind::ExclusiveMinimum { limit } => (format!("{shown} is too small"), format!("write more than {limit}")),
-            Kind::ExclusiveMaximum { limit } => (format!("{shown} is too large"), format!("write less than {limit}")),
-            Kind::MinLength { limit: 1 } => ("the value is empty".to_owned(), self.how_to("something")),
-            Kind::MinLength { limit } => (format!("{shown} is too short"), format!("write at least {limit} characters")),
-            Kind::MaxLength { limit } => (format!("{shown} is too long"), format!("write at most {limit} characters")),
-            Kind::MinItems { limit: 1 } => ("the value is empty".to_owned(), self.how_to("at least one item")),
-            Kind::MinItems { limit } => ("too few items".to_owned(), format!("write at least {limit}")),
-            Kind::MaxItems { limit } => ("too many items".to_owned(), format!("write at most {limit}")),
-            Kind::UniqueItems => ("the list has a duplicate item".to_owned(), "remove one of the two".to_owned()),
+            Kind::Enum { options } => {
+                return self
+                    .not_an_option(options.as_array().map(Vec::as_slice).unwrap_or_default());
+            }
+            Kind::Constant { expected_value } => (
+                format!("{shown} is not allowed"),
+                format!("write `{}`", written(expected_value)),
+            ),
+            Kind::Minimum { limit } => (
+                format!("{shown} is too small"),
+                format!("write at least {limit}"),
+            ),
+            Kind::Maximum { limit } => (
+                format!("{shown} is too large"),
+                format!("write at most {limit}"),
+            ),
+            Kind::ExclusiveMinimum { limit } => (
+                format!("{shown} is too small"),
+                format!("write more than {limit}"),
+            ),
+            Kind::ExclusiveMaximum { limit } => (
+                format!("{shown} is too large"),
+                format!("write less than {limit}"),
+            ),
+            Kind::MinLength { limit: 1 } => {
+                ("the value is empty".to_owned(), self.how_to("something"))
+            }
+            Kind::MinLength { limit } => (
+                format!("{shown} is too short"),
+                format!("write at least {limit} characters"),
+            ),
+            Kind::MaxLength { limit } => (
+                format!("{shown} is too long"),
+                format!("write at most {limit} characters"),
+            ),
+            Kind::MinItems { limit: 1 } => (
+                "the value is empty".to_owned(),
+                self.how_to("at least one item"),
+            ),
+            Kind::MinItems { limit } => (
+                "too few items".to_owned(),
+                format!("write at least {limit}"),
+            ),
+            Kind::MaxItems { limit } => (
+                "too many items".to_owned(),
+                format!("write at most {limit}"),
+            ),
+            Kind::UniqueItems => (
+                "the list has a duplicate item".to_owned(),
+                "remove one of the two".to_owned(),
+            ),
             Kind::MinProperties { limit } => match self.keys() {
-                keys if keys.is_empty() => ("the value is empty".to_owned(), self.how_to(&format!("at least {limit}"))),
-                keys => ("the value is empty".to_owned(), format!("add {} of {}", number(*limit), list(keys))),
+                keys if keys.is_empty() => (
+                    "the value is empty".to_owned(),
+                    self.how_to(&format!("at least {limit}")),
+                ),
+                keys => (
+                    "the value is empty".to_owned(),
+                    format!("add {} of {}", number(*limit), list(keys)),
+                ),
             },
             Kind::MaxProperties { limit } => match self.keys() {
-                keys if keys.is_empty() => ("too many keys".to_owned(), format!("keep at most {limit}")),
-                keys => ("too many keys".to_owned(), format!("keep {} of {}", number(*limit), list(keys))),
+                keys if keys.is_empty() => {
+                    ("too many keys".to_owned(), format!("keep at most {limit}"))
+                }
+                keys => (
+                    "too many keys".to_owned(),
+                    format!("keep {} of {}", number(*limit), list(keys)),
+                ),
             },
-            Kind::OneOfMultipleValid { .. } => {
-                ("the value matches several forms, but only one is allowed".to_owned(), self.how_to("one of them"))
-            }
-            Kind::Format { format } => (format!("{shown} does not have the format {format}"), self.how_to(format)),
+            Kind::OneOfMultipleValid { .. } => (
+                "the value matches several forms, but only one is allowed".to_owned(),
+                self.how_to("one of them"),
+            ),
+            Kind::Format { format } => (
+                format!("{shown} does not have the format {format}"),
+                self.how_to(format),
+            ),
             // Without the value, which may come from a variable.
-            _ => (error.masked_with(shown.as_str()).to_string(), self.how_to("another value")),
+            _ => (
+                error.masked_with(shown.as_str()).to_string(),
+                self.how_to("another value"),
+            ),
         };
         self.said(code::CONFIG_BAD_VALUE, message, help)
     }
 
     fn not_an_option(&self, options: &[Json]) -> Explained {
         let words: Vec<String> = options.iter().map(written).collect();
-        let near = self.node.text().and_then(|text| nearest(&text.text, words.iter().map(String::as_str)));
+        let near = self
+            .node
+            .text()
+            .and_then(|text| nearest(&text.text, words.iter().map(String::as_str)));
         let help = match near {
             Some(near) => format!("write `{near}`"),
             None if words.len() == 1 => format!("write {}", list(words.iter().map(String::as_str))),
@@ -272,7 +418,11 @@ impl Site<'_> {
         };
         let message = match words.as_slice() {
             [word] => format!("{} is not `{word}`, the only allowed value", self.shown()),
-            words => format!("{} is not one of {}", self.shown(), list(words.iter().map(String::as_str))),
+            words => format!(
+                "{} is not one of {}",
+                self.shown(),
+                list(words.iter().map(String::as_str))
+            ),
         };
         self.said(code::CONFIG_BAD_VALUE, message, help)
     }
@@ -285,8 +435,13 @@ fn options(context: &[Vec<ValidationError<'static>>]) -> Option<Vec<Json>> {
         Kind::Enum { options } => options.as_array().cloned(),
         _ => None,
     };
-    let branches: Option<Vec<Vec<Json>>> = context.iter().map(|branch| branch.iter().find_map(word)).collect();
-    branches.map(|branches| branches.concat()).filter(|words| !words.is_empty())
+    let branches: Option<Vec<Vec<Json>>> = context
+        .iter()
+        .map(|branch| branch.iter().find_map(word))
+        .collect();
+    branches
+        .map(|branches| branches.concat())
+        .filter(|words| !words.is_empty())
 }
 
 /// A string without quotes, or any other value as JSON.
@@ -298,7 +453,11 @@ pub(crate) fn written(value: &Json) -> String {
 }
 
 fn number(limit: u64) -> String {
-    if limit == 1 { "one".to_owned() } else { limit.to_string() }
+    if limit == 1 {
+        "one".to_owned()
+    } else {
+        limit.to_string()
+    }
 }
 
 fn first_sentence(text: &str) -> &str {

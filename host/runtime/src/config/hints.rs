@@ -1,5 +1,5 @@
-//! What a sink's schema says about the meaning of its keys, for checks that span a pipeline. So the host
-//! knows no sink by name. wit/README.md describes each hint.
+//! What a sink's schema says about the meaning of its keys, for checks that span a pipeline. So the
+//! host knows no sink by name. wit/README.md describes each hint.
 
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -18,10 +18,23 @@ pub(crate) trait Hint: DeserializeOwned {
 
     fn of(plugin: &dyn PluginFacts) -> Option<Self> {
         let released = || {
-            let (name, _) = Some(plugin.name_and_version()).filter(|(_, version)| RELEASED_VERSIONS.contains(version))?;
-            RELEASED.parse::<Value>().ok()?.get(name)?.get(Self::KEYWORD).cloned()
+            let (name, _) = Some(plugin.name_and_version())
+                .filter(|(_, version)| RELEASED_VERSIONS.contains(version))?;
+            RELEASED
+                .parse::<Value>()
+                .ok()?
+                .get(name)?
+                .get(Self::KEYWORD)
+                .cloned()
         };
-        serde_json::from_value(plugin.config_schema().get(Self::KEYWORD).cloned().or_else(released)?).ok()
+        serde_json::from_value(
+            plugin
+                .config_schema()
+                .get(Self::KEYWORD)
+                .cloned()
+                .or_else(released)?,
+        )
+        .ok()
     }
 }
 
@@ -74,9 +87,23 @@ mod tests {
     #[test]
     fn only_a_released_sink_has_a_hint_without_saying_so() {
         let template = |sink: Sink| Dated::of(&sink).map(|hint| hint.template);
-        assert_eq!(template(Sink("mine", "1", json!({ Dated::KEYWORD: { "template": "path" } }))).as_deref(), Some("path"));
-        assert_eq!(template(Sink("file", "0.2.0", json!({}))).as_deref(), Some("prefix"));
+        assert_eq!(
+            template(Sink(
+                "mine",
+                "1",
+                json!({ Dated::KEYWORD: { "template": "path" } })
+            ))
+            .as_deref(),
+            Some("path")
+        );
+        assert_eq!(
+            template(Sink("file", "0.2.0", json!({}))).as_deref(),
+            Some("prefix")
+        );
         assert_eq!(template(Sink("file", "0.4.0", json!({}))), None);
-        assert_eq!(template(Sink("mine", "0.3.0", json!({ Dated::KEYWORD: true }))), None);
+        assert_eq!(
+            template(Sink("mine", "0.3.0", json!({ Dated::KEYWORD: true }))),
+            None
+        );
     }
 }

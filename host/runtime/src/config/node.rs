@@ -69,7 +69,10 @@ impl Text {
 
     /// The bytes that came from variables.
     pub(crate) fn variables(&self) -> impl Iterator<Item = Range<usize>> {
-        self.replaced.iter().filter(|replaced| replaced.written.starts_with("${")).map(|replaced| replaced.value.clone())
+        self.replaced
+            .iter()
+            .filter(|replaced| replaced.written.starts_with("${"))
+            .map(|replaced| replaced.value.clone())
     }
 }
 
@@ -105,7 +108,10 @@ impl Node {
         match (&mut self.value, at) {
             (Value::Text(text), []) => new.clone_into(&mut text.text),
             (Value::Map(entries), [Segment::Key(key), rest @ ..]) => {
-                entries.iter_mut().filter(|entry| entry.key == *key).for_each(|entry| entry.node.set_text(rest, new));
+                entries
+                    .iter_mut()
+                    .filter(|entry| entry.key == *key)
+                    .for_each(|entry| entry.node.set_text(rest, new));
             }
             _ => {}
         }
@@ -139,7 +145,8 @@ impl Node {
     /// Follows a JSON Pointer.
     pub(crate) fn pointer(&self, pointer: &str) -> Option<&Node> {
         pointer.split('/').skip(1).try_fold(self, |node, part| {
-            node.get(&part.replace("~1", "/").replace("~0", "~")).or_else(|| node.list().get(part.parse::<usize>().ok()?))
+            node.get(&part.replace("~1", "/").replace("~0", "~"))
+                .or_else(|| node.list().get(part.parse::<usize>().ok()?))
         })
     }
 
@@ -184,10 +191,15 @@ impl Node {
     /// Whether a message contains the value of one of its variables.
     pub(crate) fn is_revealed_by(&self, message: &str) -> bool {
         match self.text() {
-            Some(text) => {
-                text.variables().filter_map(|range| text.text.get(range)).any(|value| !value.is_empty() && message.contains(value))
-            }
-            None => self.list().iter().chain(self.entries().iter().map(|entry| &entry.node)).any(|node| node.is_revealed_by(message)),
+            Some(text) => text
+                .variables()
+                .filter_map(|range| text.text.get(range))
+                .any(|value| !value.is_empty() && message.contains(value)),
+            None => self
+                .list()
+                .iter()
+                .chain(self.entries().iter().map(|entry| &entry.node))
+                .any(|node| node.is_revealed_by(message)),
         }
     }
 
@@ -199,7 +211,12 @@ impl Node {
             Value::Number(number) => Json::Number(number.clone()),
             Value::Text(text) => Json::String(text.text.clone()),
             Value::List(items) => items.iter().map(Node::to_json).collect(),
-            Value::Map(entries) => Json::Object(entries.iter().map(|e| (e.key.clone(), e.node.to_json())).collect::<Map<_, _>>()),
+            Value::Map(entries) => Json::Object(
+                entries
+                    .iter()
+                    .map(|e| (e.key.clone(), e.node.to_json()))
+                    .collect::<Map<_, _>>(),
+            ),
         }
     }
 
@@ -215,7 +232,8 @@ impl Node {
         }
     }
 
-    /// The value for an error message, shortened, without passwords and with its variables unexpanded.
+    /// The value for an error message, shortened, without passwords and with its variables
+    /// unexpanded.
     pub(crate) fn shown(&self, file: &str) -> String {
         const MAX_SHOWN_CHARS: usize = 60;
         if matches!(self.value, Value::Map(_) | Value::List(_) | Value::Null) {
@@ -223,8 +241,14 @@ impl Node {
         }
         // The key before the value says whether it is a password.
         let Place { offset, length, .. } = self.place;
-        let start = file.get(..offset).and_then(|before| before.rfind('\n')).unwrap_or_default();
-        let line = passwords::masked(file.get(start..offset.saturating_add(length)).unwrap_or_default());
+        let start = file
+            .get(..offset)
+            .and_then(|before| before.rfind('\n'))
+            .unwrap_or_default();
+        let line = passwords::masked(
+            file.get(start..offset.saturating_add(length))
+                .unwrap_or_default(),
+        );
         let written = line.get(offset - start..).unwrap_or_default();
         let first_line = written.lines().next().unwrap_or_default();
         let mut shown: String = first_line.chars().take(MAX_SHOWN_CHARS).collect();
@@ -236,7 +260,10 @@ impl Node {
 }
 
 /// Follows a path. Also returns the entry if the last segment is a key.
-pub(crate) fn descend<'a>(root: &'a Node, segments: &[Segment]) -> Option<(&'a Node, Option<&'a Entry>)> {
+pub(crate) fn descend<'a>(
+    root: &'a Node,
+    segments: &[Segment],
+) -> Option<(&'a Node, Option<&'a Entry>)> {
     let mut at = (root, None);
     for segment in segments {
         at = match segment {
@@ -255,11 +282,16 @@ pub(crate) fn descend<'a>(root: &'a Node, segments: &[Segment]) -> Option<(&'a N
 
 /// Follows a path, to change its value.
 pub(crate) fn descend_mut<'a>(root: &'a mut Node, segments: &[Segment]) -> Option<&'a mut Node> {
-    segments.iter().try_fold(root, |node, segment| match (&mut node.value, segment) {
-        (Value::Map(entries), Segment::Key(key)) => entries.iter_mut().find(|entry| entry.key == *key).map(|entry| &mut entry.node),
-        (Value::List(items), Segment::Item(index)) => items.get_mut(*index),
-        _ => None,
-    })
+    segments
+        .iter()
+        .try_fold(root, |node, segment| match (&mut node.value, segment) {
+            (Value::Map(entries), Segment::Key(key)) => entries
+                .iter_mut()
+                .find(|entry| entry.key == *key)
+                .map(|entry| &mut entry.node),
+            (Value::List(items), Segment::Item(index)) => items.get_mut(*index),
+            _ => None,
+        })
 }
 
 /// A path for people: `pipelines.orders.sinks.doris.config.fe[0]`.

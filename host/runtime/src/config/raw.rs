@@ -62,14 +62,20 @@ pub(crate) struct Lease {
 
 impl Default for Lease {
     fn default() -> Self {
-        Self { period: Time(LEASE_PERIOD) }
+        Self {
+            period: Time(LEASE_PERIOD),
+        }
     }
 }
 
 /// Where to serve HTTP.
 #[derive(Deserialize, JsonSchema)]
 #[serde(untagged)]
-#[schemars(inline, title = "an address", description = "An IP address and a port, or `{ listen: \"0.0.0.0:8077\", remote: true }`.")]
+#[schemars(
+    inline,
+    title = "an address",
+    description = "An IP address and a port, or `{ listen: \"0.0.0.0:8077\", remote: true }`."
+)]
 pub(crate) enum Admin {
     /// A loopback address.
     Address(String),
@@ -218,7 +224,11 @@ pub(crate) struct Checkpoint {
 impl Default for Checkpoint {
     fn default() -> Self {
         // Doris before version 4 ends a load at 10 GiB, so a larger epoch could never pass.
-        Self { interval: Time(std::time::Duration::from_secs(5)), records: None, bytes: Some(Size(4 << 30)) }
+        Self {
+            interval: Time(std::time::Duration::from_secs(5)),
+            records: None,
+            bytes: Some(Size(4 << 30)),
+        }
     }
 }
 
@@ -226,7 +236,10 @@ impl Default for Checkpoint {
 #[derive(Clone, Copy, Debug, Default, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 #[schemars(inline)]
-#[expect(clippy::enum_variant_names, reason = "the names of the guarantees are what people know")]
+#[expect(
+    clippy::enum_variant_names,
+    reason = "the names of the guarantees are what people know"
+)]
 pub(crate) enum DeliveryName {
     /// Each record appears once, even after a crash.
     #[default]
@@ -286,7 +299,11 @@ pub(crate) struct Restart {
 impl Default for Restart {
     fn default() -> Self {
         let seconds = |s| Time(std::time::Duration::from_secs(s));
-        Self { backoff: seconds(1), max_backoff: seconds(60), attempts: Attempts(None) }
+        Self {
+            backoff: seconds(1),
+            max_backoff: seconds(60),
+            attempts: Attempts(None),
+        }
     }
 }
 
@@ -437,7 +454,11 @@ pub(crate) struct Grant {
 /// A local folder.
 #[derive(Deserialize, Serialize, JsonSchema)]
 #[serde(untagged)]
-#[schemars(inline, title = "a folder", description = "A path, or `{ path: ./in, write: false }` for a folder that is only read.")]
+#[schemars(
+    inline,
+    title = "a folder",
+    description = "A path, or `{ path: ./in, write: false }` for a folder that is only read."
+)]
 pub(crate) enum FolderGrant {
     /// A folder with read and write access.
     Path(String),

@@ -17,8 +17,15 @@ const WIDTH: usize = 100;
 /// The whole page.
 pub fn markdown() -> String {
     let schema = file_schema();
-    let mut page = Page { schema: &schema, out: BEGINNING.trim_end().to_owned(), sections: Vec::new() };
-    page.out.push_str("\n\n## Every key\n\n<!-- Made from the types in host/runtime/src/config/raw.rs and those of the sources. -->\n");
+    let mut page = Page {
+        schema: &schema,
+        out: BEGINNING.trim_end().to_owned(),
+        sections: Vec::new(),
+    };
+    page.out.push_str(
+        "\n\n## Every key\n\n<!-- Made from the types in host/runtime/src/config/raw.rs and those \
+         of the sources. -->\n",
+    );
     page.object("", &schema);
     page.out.push('\n');
     page.out
@@ -34,9 +41,16 @@ struct Page<'s> {
 impl<'s> Page<'s> {
     /// Writes the section of a mapping, then the sections of its nested mappings.
     fn object(&mut self, path: &str, object: &'s Json) {
-        let title = if path.is_empty() { "The file".to_owned() } else { format!("`{path}`") };
+        let title = if path.is_empty() {
+            "The file".to_owned()
+        } else {
+            format!("`{path}`")
+        };
         if let Some((_, first)) = self.sections.iter().find(|(earlier, _)| *earlier == object) {
-            let _ = write!(self.out, "\n### {title}\n\nThe keys are those of {first}.\n");
+            let _ = write!(
+                self.out,
+                "\n### {title}\n\nThe keys are those of {first}.\n"
+            );
             return;
         }
         self.sections.push((object, title.clone()));
@@ -45,10 +59,21 @@ impl<'s> Page<'s> {
             "\n### {title}\n\n{}\n\n| key | value | default |\n| --- | --- | --- |\n",
             wrap(&text(object, "description"), "")
         );
-        let required: Vec<&str> = object.get("required").and_then(Json::as_array).into_iter().flatten().filter_map(Json::as_str).collect();
+        let required: Vec<&str> = object
+            .get("required")
+            .and_then(Json::as_array)
+            .into_iter()
+            .flatten()
+            .filter_map(Json::as_str)
+            .collect();
         let mut inner = Vec::new();
         let mut explanations = String::new();
-        for (key, property) in object.get("properties").and_then(Json::as_object).into_iter().flatten() {
+        for (key, property) in object
+            .get("properties")
+            .and_then(Json::as_object)
+            .into_iter()
+            .flatten()
+        {
             let resolved = self.resolve(property);
             let default = match property.get("default").or_else(|| resolved.get("default")) {
                 // A nested mapping lists its defaults in its own table.
@@ -61,13 +86,29 @@ impl<'s> Page<'s> {
                 .into_iter()
                 .find(|text| !text.is_empty())
                 .unwrap_or_default();
-            let _ = writeln!(self.out, "| `{key}` | {} | {} |", cell(&self.value(property)), cell(&default));
+            let _ = writeln!(
+                self.out,
+                "| `{key}` | {} | {} |",
+                cell(&self.value(property)),
+                cell(&default)
+            );
             let item = format!("* `{key}`: {about} {}", self.examples(property));
             let _ = writeln!(explanations, "{}", wrap(&item, "  "));
-            let below = if path.is_empty() { key.clone() } else { format!("{path}.{key}") };
+            let below = if path.is_empty() {
+                key.clone()
+            } else {
+                format!("{path}.{key}")
+            };
             let entries = [("additionalProperties", ".<name>"), ("items", "[]")];
-            let entries = entries.iter().filter_map(|(key, each)| Some((format!("{below}{each}"), self.resolve(resolved.get(key)?))));
-            inner.extend([(below.clone(), resolved)].into_iter().chain(entries).filter(|(_, object)| object.get("properties").is_some()));
+            let entries = entries.iter().filter_map(|(key, each)| {
+                Some((format!("{below}{each}"), self.resolve(resolved.get(key)?)))
+            });
+            inner.extend(
+                [(below.clone(), resolved)]
+                    .into_iter()
+                    .chain(entries)
+                    .filter(|(_, object)| object.get("properties").is_some()),
+            );
         }
         let _ = write!(self.out, "\n{explanations}");
         for (path, object) in inner {
@@ -81,7 +122,11 @@ impl<'s> Page<'s> {
         if let Some(options) = self.options(resolved) {
             return options.join(", ");
         }
-        match resolved.get("title").and_then(Json::as_str).filter(|_| resolved.get("properties").is_none()) {
+        match resolved
+            .get("title")
+            .and_then(Json::as_str)
+            .filter(|_| resolved.get("properties").is_none())
+        {
             Some(title) => title.to_owned(),
             None => self.kind(resolved),
         }
@@ -89,25 +134,47 @@ impl<'s> Page<'s> {
 
     /// A sentence with a key's examples, or an empty string.
     fn examples(&self, property: &'s Json) -> String {
-        // The page's beginning shows how to write these types. Their examples do not fit the range of every key.
+        // The page's beginning shows how to write these types. Their examples do not fit the range
+        // of every key.
         let common = [schema_for!(Time), schema_for!(Size), schema_for!(Count)];
-        let all = property.get("examples").or_else(|| self.resolve(property).get("examples"));
+        let all = property
+            .get("examples")
+            .or_else(|| self.resolve(property).get("examples"));
         let all = all.filter(|_| common.iter().all(|schema| schema.get("examples") != all));
-        let all: Vec<String> = all.and_then(Json::as_array).into_iter().flatten().map(code).collect();
-        if all.is_empty() { String::new() } else { format!("For example, {}.", all.join(" or ")) }
+        let all: Vec<String> = all
+            .and_then(Json::as_array)
+            .into_iter()
+            .flatten()
+            .map(code)
+            .collect();
+        if all.is_empty() {
+            String::new()
+        } else {
+            format!("For example, {}.", all.join(" or "))
+        }
     }
 
     /// The allowed words of an enum.
     fn options(&self, schema: &Json) -> Option<Vec<String>> {
         if let Some(all) = schema.get("enum").and_then(Json::as_array) {
-            return Some(all.iter().map(|word| format!("`{}`", written(word))).collect());
+            return Some(
+                all.iter()
+                    .map(|word| format!("`{}`", written(word)))
+                    .collect(),
+            );
         }
         let all = schema.get("oneOf").and_then(Json::as_array)?;
-        all.iter().map(|one| one.get("const").map(|word| format!("`{}`", written(word)))).collect()
+        all.iter()
+            .map(|one| one.get("const").map(|word| format!("`{}`", written(word))))
+            .collect()
     }
 
     fn kind(&self, schema: &'s Json) -> String {
-        match schema.get("type").and_then(Json::as_str).unwrap_or_default() {
+        match schema
+            .get("type")
+            .and_then(Json::as_str)
+            .unwrap_or_default()
+        {
             "string" => "a string".to_owned(),
             "integer" => "a whole number".to_owned(),
             "boolean" => "`true` or `false`".to_owned(),
@@ -115,8 +182,13 @@ impl<'s> Page<'s> {
                 Some(item) => format!("a list; each is {item}"),
                 None => "a list".to_owned(),
             },
-            "object" => match schema.get("additionalProperties").filter(|more| more.is_object()) {
-                Some(entry) if self.resolve(entry).get("properties").is_none() => format!("a mapping; each value is {}", self.value(entry)),
+            "object" => match schema
+                .get("additionalProperties")
+                .filter(|more| more.is_object())
+            {
+                Some(entry) if self.resolve(entry).get("properties").is_none() => {
+                    format!("a mapping; each value is {}", self.value(entry))
+                }
                 Some(_) => "a mapping by name".to_owned(),
                 None if schema.get("properties").is_some() => "a mapping, below".to_owned(),
                 None => "a mapping".to_owned(),
@@ -131,11 +203,22 @@ impl<'s> Page<'s> {
 }
 
 fn text(schema: &Json, key: &str) -> String {
-    schema.get(key).and_then(Json::as_str).unwrap_or_default().split('\n').map(str::trim).collect::<Vec<_>>().join(" ")
+    schema
+        .get(key)
+        .and_then(Json::as_str)
+        .unwrap_or_default()
+        .split('\n')
+        .map(str::trim)
+        .collect::<Vec<_>>()
+        .join(" ")
 }
 
 fn default(value: &Json) -> String {
-    if is_empty(value) { "none".to_owned() } else { code(value) }
+    if is_empty(value) {
+        "none".to_owned()
+    } else {
+        code(value)
+    }
 }
 
 fn code(value: &Json) -> String {

@@ -37,12 +37,32 @@ pub struct Report {
 
 impl Report {
     pub(crate) fn new(file: &Path, text: &str, mut errors: Vec<ConfigError>) -> Self {
-        errors.sort_by(|a, b| (a.place, &a.path, a.code.text, &a.message).cmp(&(b.place, &b.path, b.code.text, &b.message)));
+        errors.sort_by(|a, b| {
+            (a.place, &a.path, a.code.text, &a.message).cmp(&(
+                b.place,
+                &b.path,
+                b.code.text,
+                &b.message,
+            ))
+        });
         // The copies of a pipeline with `each` have the same mistakes at the same places.
         let mut seen = BTreeSet::new();
-        errors.retain(|error| seen.insert((error.place, error.code.text, error.message.clone(), error.help.clone())));
-        errors.iter_mut().for_each(|error| error.path = masked(&error.path));
-        Self { file: file.to_owned(), text: masked(text), errors }
+        errors.retain(|error| {
+            seen.insert((
+                error.place,
+                error.code.text,
+                error.message.clone(),
+                error.help.clone(),
+            ))
+        });
+        errors
+            .iter_mut()
+            .for_each(|error| error.path = masked(&error.path));
+        Self {
+            file: file.to_owned(),
+            text: masked(text),
+            errors,
+        }
     }
 
     /// The errors, in file order.
@@ -56,7 +76,13 @@ impl Report {
         let mut out = String::new();
         for error in &self.errors {
             let _ = match error.place {
-                Some(place) => write!(out, "{}:{}:{}: ", self.file.display(), place.line, place.column),
+                Some(place) => write!(
+                    out,
+                    "{}:{}:{}: ",
+                    self.file.display(),
+                    place.line,
+                    place.column
+                ),
                 None => write!(out, "{}: ", self.file.display()),
             };
             let _ = writeln!(out, "error[{}]: {}", error.code, error.message);
@@ -69,10 +95,20 @@ impl Report {
     /// Formats the errors for a terminal, with marked excerpts of the file.
     pub fn fancy(&self) -> String {
         let handler = GraphicalReportHandler::new();
-        let source = NamedSource::new(self.file.display().to_string(), self.text.clone()).with_language("yaml");
+        let source = NamedSource::new(self.file.display().to_string(), self.text.clone())
+            .with_language("yaml");
         let mut out = String::new();
         for error in &self.errors {
-            if handler.render_report(&mut out, &Shown { error, source: &source }).is_err() {
+            if handler
+                .render_report(
+                    &mut out,
+                    &Shown {
+                        error,
+                        source: &source,
+                    },
+                )
+                .is_err()
+            {
                 // Rendering into a string fails only if a span lies outside the text; the plain
                 // form needs no span.
                 return self.plain();
@@ -90,7 +126,11 @@ impl Report {
 
     fn summary(&self) -> String {
         let count = self.errors.len();
-        let errors = if count == 1 { "1 error" } else { &format!("{count} errors") };
+        let errors = if count == 1 {
+            "1 error"
+        } else {
+            &format!("{count} errors")
+        };
         format!("{errors}. Nothing was opened. `weir explain CODE` says more about an error.")
     }
 }
@@ -129,6 +169,9 @@ impl Diagnostic for Shown<'_> {
 
     fn labels(&self) -> Option<Box<dyn Iterator<Item = LabeledSpan> + '_>> {
         let place = self.error.place?;
-        Some(Box::new(std::iter::once(LabeledSpan::underline((place.offset, place.length)))))
+        Some(Box::new(std::iter::once(LabeledSpan::underline((
+            place.offset,
+            place.length,
+        )))))
     }
 }

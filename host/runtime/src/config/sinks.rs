@@ -26,10 +26,23 @@ pub(crate) const MIN_MEMORY_BYTES: u64 = 1024 * 1024;
 const MAX_CALL_MS: u128 = u32::MAX as u128;
 
 /// Reads one sink. `delivery` is `None` if it was invalid.
-pub(super) fn read(draft: &mut Draft, at: &[Segment], delivery: Option<Delivery>, catalog: &dyn Catalog) -> Option<SinkConfig> {
+pub(super) fn read(
+    draft: &mut Draft,
+    at: &[Segment],
+    delivery: Option<Delivery>,
+    catalog: &dyn Catalog,
+) -> Option<SinkConfig> {
     let at_plugin = under(at, "plugin");
     let plugin: Option<String> = draft.section(&at_plugin);
-    let facts = plugin.as_ref().and_then(|plugin| usable(draft, &at_plugin, plugin, catalog.facts(plugin), &catalog.names()));
+    let facts = plugin.as_ref().and_then(|plugin| {
+        usable(
+            draft,
+            &at_plugin,
+            plugin,
+            catalog.facts(plugin),
+            &catalog.names(),
+        )
+    });
     if let (Some(plugin), Some(facts)) = (&plugin, facts) {
         pin::check(draft, at, plugin, facts.digest());
         refuse_guarantee(draft, &at_plugin, plugin, facts, delivery);
@@ -39,18 +52,35 @@ pub(super) fn read(draft: &mut Draft, at: &[Segment], delivery: Option<Delivery>
 
 /// Reads a sink's keys other than `plugin`. Checks the grants and limits even if the plugin was
 /// invalid (`None`).
-pub(super) fn read_entry(draft: &mut Draft, at: &[Segment], plugin: Option<(&str, &dyn PluginFacts)>) -> Option<SinkConfig> {
+pub(super) fn read_entry(
+    draft: &mut Draft,
+    at: &[Segment],
+    plugin: Option<(&str, &dyn PluginFacts)>,
+) -> Option<SinkConfig> {
     let limits = read_limits(draft, &under(at, "limits"));
     let grants = read_grants(draft, &under(at, "grant"));
     let (plugin, facts) = plugin?;
     let (at_config, reach) = (under(at, "config"), Reach::of(facts).unwrap_or_default());
-    let named = reach.named(&draft.node(&at_config).map(Node::to_json).unwrap_or_default());
+    let named = reach.named(
+        &draft
+            .node(&at_config)
+            .map(Node::to_json)
+            .unwrap_or_default(),
+    );
     let is_implied = facts.is_built_in() && draft.node(&under(at, "grant")).is_none();
-    let mut grants = if is_implied { Some(named.implied(&draft.folder)) } else { grants };
+    let mut grants = if is_implied {
+        Some(named.implied(&draft.folder))
+    } else {
+        grants
+    };
     if let Some(grants) = grants.as_ref().filter(|_| !is_implied) {
         refuse_missing_grants(draft, at, (plugin, facts), grants, &named);
     }
-    let config_json = match reach.folder.zip(named.folder.clone()).filter(|_| is_implied) {
+    let config_json = match reach
+        .folder
+        .zip(named.folder.clone())
+        .filter(|_| is_implied)
+    {
         None => read_config(draft, &at_config, plugin, facts.config_schema()),
         Some((key, (guest, written))) => {
             // The plugin gets its own path, while reloads compare the written one.
@@ -58,13 +88,25 @@ pub(super) fn read_entry(draft: &mut Draft, at: &[Segment], plugin: Option<(&str
             draft.root.set_text(&at_folder, &guest);
             let config_json = read_config(draft, &at_config, plugin, facts.config_schema());
             draft.root.set_text(&at_folder, &written);
-            let folder = draft.clean(&at_folder).then(|| read_folder(draft, &at_folder, guest, raw::FolderGrant::Path(written)));
+            let folder = draft
+                .clean(&at_folder)
+                .then(|| read_folder(draft, &at_folder, guest, raw::FolderGrant::Path(written)));
             grants.as_mut()?.folders.extend(folder.flatten());
             config_json
         }
     };
-    let (set_aside, implied_grant) = (draft.read_set_aside(at, plugin, facts), named.shown().filter(|_| is_implied));
-    Some(SinkConfig { plugin: plugin.to_owned(), config_json: config_json?, grants: grants?, implied_grant, limits: limits?, set_aside })
+    let (set_aside, implied_grant) = (
+        draft.read_set_aside(at, plugin, facts),
+        named.shown().filter(|_| is_implied),
+    );
+    Some(SinkConfig {
+        plugin: plugin.to_owned(),
+        config_json: config_json?,
+        grants: grants?,
+        implied_grant,
+        limits: limits?,
+        set_aside,
+    })
 }
 
 /// Reads the optional dead-letter sink and its limits. The outer `None` means an error.
@@ -76,8 +118,10 @@ pub(super) fn read_dead_letter(
 ) -> Option<Option<(SinkConfig, dead_letters::Limits)>> {
     let at_taken = under(&under(at_pipeline, "sinks"), DEAD_LETTER_SINK);
     if draft.node(&at_taken).is_some() {
-        let message = format!("`{DEAD_LETTER_SINK}` is reserved for the sink of the pipeline's dead letters");
-        let help = "rename this sink, or, if it is for dead letters, move `dead_letter:` up beside `sinks:`";
+        let message =
+            format!("`{DEAD_LETTER_SINK}` is reserved for the sink of the pipeline's dead letters");
+        let help = "rename this sink, or, if it is for dead letters, move `dead_letter:` up \
+                    beside `sinks:`";
         draft.refuse::<()>(&at_taken, code::CONFIG_BAD_NAME, message, help);
     }
     let at = under(at_pipeline, "dead_letter");
@@ -90,7 +134,12 @@ pub(super) fn read_dead_letter(
     let narrow_at_most = draft.field(&at, "narrow_at_most", raw::default_narrow_at_most());
     if window.is_some_and(|window| window.0.is_zero()) {
         let help = "write how far to look back, such as `1h`";
-        draft.refuse::<()>(&under(&at, "window"), code::CONFIG_BAD_VALUE, "`window` must be more than zero".to_owned(), help);
+        draft.refuse::<()>(
+            &under(&at, "window"),
+            code::CONFIG_BAD_VALUE,
+            "`window` must be more than zero".to_owned(),
+            help,
+        );
     }
     let sink = read(draft, &at, delivery, catalog);
     let limits = dead_letters::Limits {
@@ -113,28 +162,51 @@ pub(super) fn usable<P>(
 ) -> Option<P> {
     match found {
         Some(Ok(facts)) => Some(facts),
-        Some(Err(unusable)) => {
-            draft.refuse(at, unusable.code, format!("plugin {plugin} cannot be used: {}", unusable.message), &unusable.remedy)
-        }
+        Some(Err(unusable)) => draft.refuse(
+            at,
+            unusable.code,
+            format!("plugin {plugin} cannot be used: {}", unusable.message),
+            &unusable.remedy,
+        ),
         None => {
-            let shown = draft.node(at).map(|node| node.shown(&draft.text)).unwrap_or_default();
+            let shown = draft
+                .node(at)
+                .map(|node| node.shown(&draft.text))
+                .unwrap_or_default();
             let help = match nearest(plugin, names.iter().map(String::as_str)) {
                 Some(near) => format!("write `{near}`"),
-                None if names.is_empty() => "put its `.wasm` file into the plugin folder".to_owned(),
-                None => format!("put its `.wasm` file into the plugin folder, or use {}", list(names.iter().map(String::as_str))),
+                None if names.is_empty() => {
+                    "put its `.wasm` file into the plugin folder".to_owned()
+                }
+                None => format!(
+                    "put its `.wasm` file into the plugin folder, or use {}",
+                    list(names.iter().map(String::as_str))
+                ),
             };
-            draft.refuse(at, code::CONFIG_PLUGIN_MISSING, format!("there is no plugin {shown}, built in or in the plugin folder"), &help)
+            draft.refuse(
+                at,
+                code::CONFIG_PLUGIN_MISSING,
+                format!("there is no plugin {shown}, built in or in the plugin folder"),
+                &help,
+            )
         }
     }
 }
 
 /// The plugin's config as JSON, if its schema accepts it.
-pub(super) fn read_config(draft: &mut Draft, at: &[Segment], plugin: &str, schema: &serde_json::Value) -> Option<String> {
+pub(super) fn read_config(
+    draft: &mut Draft,
+    at: &[Segment],
+    plugin: &str,
+    schema: &serde_json::Value,
+) -> Option<String> {
     if !draft.node(at).is_none_or(Node::is_map) {
         return None; // reported by the file's own schema
     }
     for entry in draft.node(at).map(Node::entries).unwrap_or_default() {
-        let is_secret = schema.pointer(&format!("/properties/{}/writeOnly", entry.key)).is_some_and(|mark| *mark == true);
+        let is_secret = schema
+            .pointer(&format!("/properties/{}/writeOnly", entry.key))
+            .is_some_and(|mark| *mark == true);
         if is_secret
             && !weir_records::secrets::is_secret_name(&entry.key)
             && let Some(text) = entry.node.text()
@@ -145,22 +217,43 @@ pub(super) fn read_config(draft: &mut Draft, at: &[Segment], plugin: &str, schem
     let schema = match Schema::new(schema) {
         Ok(schema) => schema,
         Err(error) => {
-            let message = format!("the config schema of plugin {plugin} is not a JSON Schema: {error}");
-            let at_plugin = under(at.get(..at.len().saturating_sub(1)).unwrap_or_default(), "plugin");
-            return draft.refuse(&at_plugin, code::CONFIG_PLUGIN_BROKEN, message, "report it to the plugin's author");
+            let message =
+                format!("the config schema of plugin {plugin} is not a JSON Schema: {error}");
+            let at_plugin = under(
+                at.get(..at.len().saturating_sub(1)).unwrap_or_default(),
+                "plugin",
+            );
+            return draft.refuse(
+                &at_plugin,
+                code::CONFIG_PLUGIN_BROKEN,
+                message,
+                "report it to the plugin's author",
+            );
         }
     };
     if draft.node(at).is_none() {
-        let reasons: Vec<_> = schema.check_empty().into_iter().map(|explained| explained.message).collect();
+        let reasons: Vec<_> = schema
+            .check_empty()
+            .into_iter()
+            .map(|explained| explained.message)
+            .collect();
         if reasons.is_empty() {
             return Some("{}".to_owned());
         }
         let message = format!("plugin {plugin} needs a `config`: {}", reasons.join(", "));
-        return draft.refuse(at, code::CONFIG_PLUGIN_REFUSES, message, "add `config`; `weir plugins inspect` prints the schema");
+        return draft.refuse(
+            at,
+            code::CONFIG_PLUGIN_REFUSES,
+            message,
+            "add `config`; `weir plugins inspect` prints the schema",
+        );
     }
     let found = schema.check(Owner::Plugin(plugin), &draft.text, &mut draft.root, at);
     draft.errors.extend(found);
-    draft.node(at).filter(|_| draft.clean(at)).map(|node| node.to_json().to_string())
+    draft
+        .node(at)
+        .filter(|_| draft.clean(at))
+        .map(|node| node.to_json().to_string())
 }
 
 pub(super) fn read_limits(draft: &mut Draft, at: &[Segment]) -> Option<Limits> {
@@ -168,18 +261,31 @@ pub(super) fn read_limits(draft: &mut Draft, at: &[Segment]) -> Option<Limits> {
     let memory: Option<Option<Size>> = draft.field(at, "memory", None);
     let call: Option<Option<Time>> = draft.field(at, "call", None);
     if let Some(Some(Size(bytes))) = memory {
-        match usize::try_from(bytes).ok().filter(|_| bytes >= MIN_MEMORY_BYTES) {
+        match usize::try_from(bytes)
+            .ok()
+            .filter(|_| bytes >= MIN_MEMORY_BYTES)
+        {
             Some(bytes) => limits.memory_bytes = bytes,
             None => {
                 let message = "`memory` is too small for a plugin".to_owned();
-                draft.refuse::<()>(&under(at, "memory"), code::CONFIG_BAD_VALUE, message, "write at least `1MiB`");
+                draft.refuse::<()>(
+                    &under(at, "memory"),
+                    code::CONFIG_BAD_VALUE,
+                    message,
+                    "write at least `1MiB`",
+                );
             }
         }
     }
     if let Some(Some(Time(time))) = call {
         if time.is_zero() || time.as_millis() > MAX_CALL_MS {
             let message = "`call` is out of range".to_owned();
-            draft.refuse::<()>(&under(at, "call"), code::CONFIG_BAD_VALUE, message, "write a time from `1ms` to `49d`");
+            draft.refuse::<()>(
+                &under(at, "call"),
+                code::CONFIG_BAD_VALUE,
+                message,
+                "write a time from `1ms` to `49d`",
+            );
         } else {
             limits.call = time;
         }
@@ -190,7 +296,11 @@ pub(super) fn read_limits(draft: &mut Draft, at: &[Segment]) -> Option<Limits> {
 fn read_grants(draft: &mut Draft, at: &[Segment]) -> Option<Grants> {
     let grants = Grants {
         http: read_hosts(draft, &under(at, "http"), "`127.0.0.1:8030`"),
-        tcp: read_hosts(draft, &under(at, "tcp"), "`kafka1:9092`, `*.kafka.example:9092` or `10.0.3.0/24:9092`"),
+        tcp: read_hosts(
+            draft,
+            &under(at, "tcp"),
+            "`kafka1:9092`, `*.kafka.example:9092` or `10.0.3.0/24:9092`",
+        ),
         folders: read_folders(draft, &under(at, "folders")),
         env: read_env(draft, &under(at, "env")),
         ca_file: read_pem_file(draft, at, "ca_file", "certificates"),
@@ -204,11 +314,16 @@ fn read_grants(draft: &mut Draft, at: &[Segment]) -> Option<Grants> {
 fn read_hosts<T: FromStr>(draft: &mut Draft, at: &[Segment], examples: &str) -> Vec<T> {
     let mut hosts = Vec::new();
     for at in draft.items(at) {
-        let Some(text) = draft.section::<String>(&at) else { continue };
+        let Some(text) = draft.section::<String>(&at) else {
+            continue;
+        };
         match text.parse() {
             Ok(host) => hosts.push(host),
             Err(_) => {
-                let shown = draft.node(&at).map(|node| node.shown(&draft.text)).unwrap_or_default();
+                let shown = draft
+                    .node(&at)
+                    .map(|node| node.shown(&draft.text))
+                    .unwrap_or_default();
                 let message = format!("{shown} is not a host and a port");
                 let help = format!("write `host:port` without scheme and path, such as {examples}");
                 draft.refuse::<()>(&at, code::CONFIG_BAD_GRANT, message, &help);
@@ -234,7 +349,12 @@ fn read_env(draft: &mut Draft, at: &[Segment]) -> BTreeMap<String, String> {
     for name in keys(draft.node(at)) {
         let at = under(at, &name);
         if name.is_empty() || name.contains(['=', '\0']) {
-            draft.refuse::<()>(&at, code::CONFIG_BAD_GRANT, format!("`{name}` is not a valid variable name"), "write `NAME: value`");
+            draft.refuse::<()>(
+                &at,
+                code::CONFIG_BAD_GRANT,
+                format!("`{name}` is not a valid variable name"),
+                "write `NAME: value`",
+            );
         } else if let Some(value) = draft.section(&at) {
             env.insert(name, value);
         }
@@ -248,13 +368,23 @@ fn read_pem_file(draft: &mut Draft, at: &[Segment], key: &str, holds: &str) -> O
     if !path.is_file() {
         let at = under(at, key);
         let message = format!("the file {} does not exist", draft.shown_path(&at, &path));
-        return draft.refuse(&at, code::CONFIG_PATH_MISSING, message, &format!("name a file of {holds} in PEM form"));
+        return draft.refuse(
+            &at,
+            code::CONFIG_PATH_MISSING,
+            message,
+            &format!("name a file of {holds} in PEM form"),
+        );
     }
     Some(path)
 }
 
 /// Checks that the folder exists and that the guest path is valid.
-fn read_folder(draft: &mut Draft, at: &[Segment], guest: String, folder: raw::FolderGrant) -> Option<Folder> {
+fn read_folder(
+    draft: &mut Draft,
+    at: &[Segment],
+    guest: String,
+    folder: raw::FolderGrant,
+) -> Option<Folder> {
     let (path, write, at_path) = match folder {
         raw::FolderGrant::Path(path) => (path, true, at.to_vec()),
         raw::FolderGrant::Full(access) => (access.path, access.write, under(at, "path")),
@@ -276,39 +406,85 @@ fn read_folder(draft: &mut Draft, at: &[Segment], guest: String, folder: raw::Fo
 }
 
 /// Reports one error per missing line, even if that line grants several interfaces.
-fn refuse_missing_grants(draft: &mut Draft, at: &[Segment], (plugin, facts): (&str, &dyn PluginFacts), grants: &Grants, named: &Named) {
+fn refuse_missing_grants(
+    draft: &mut Draft,
+    at: &[Segment],
+    (plugin, facts): (&str, &dyn PluginFacts),
+    grants: &Grants,
+    named: &Named,
+) {
     let mut by_remedy: BTreeMap<String, Vec<String>> = BTreeMap::new();
-    for missing in facts.missing_grants(grants).into_iter().filter(|missing| missing.declared) {
-        let why = missing.why.filter(|why| !why.is_empty()).map(|why| format!(" ({why})")).unwrap_or_default();
+    for missing in facts
+        .missing_grants(grants)
+        .into_iter()
+        .filter(|missing| missing.declared)
+    {
+        let why = missing
+            .why
+            .filter(|why| !why.is_empty())
+            .map(|why| format!(" ({why})"))
+            .unwrap_or_default();
         let help = match missing.remedy {
             Remedy::Add(line) => format!("add `{}`", named.line().unwrap_or(line)),
-            Remedy::NotSupported => "this version cannot grant it; use another version of the plugin".to_owned(),
+            Remedy::NotSupported => {
+                "this version cannot grant it; use another version of the plugin".to_owned()
+            }
         };
-        by_remedy.entry(help).or_default().push(format!("{}{why}", missing.interface));
+        by_remedy
+            .entry(help)
+            .or_default()
+            .push(format!("{}{why}", missing.interface));
     }
-    let at = if draft.node(&under(at, "grant")).is_some() { under(at, "grant") } else { at.to_vec() };
+    let at = if draft.node(&under(at, "grant")).is_some() {
+        under(at, "grant")
+    } else {
+        at.to_vec()
+    };
     for (help, interfaces) in by_remedy {
-        let message = format!("plugin {plugin} needs {}, which this sink does not grant", interfaces.join(" and "));
+        let message = format!(
+            "plugin {plugin} needs {}, which this sink does not grant",
+            interfaces.join(" and ")
+        );
         draft.refuse::<()>(&at, code::CONFIG_GRANT_MISSING, message, &help);
     }
 }
 
 /// Refuses a delivery that the plugin does not support. A target that shows records before the
 /// commit can duplicate them, so it supports only at-least-once.
-fn refuse_guarantee(draft: &mut Draft, at: &[Segment], plugin: &str, facts: &dyn PluginFacts, delivery: Option<Delivery>) {
+fn refuse_guarantee(
+    draft: &mut Draft,
+    at: &[Segment],
+    plugin: &str,
+    facts: &dyn PluginFacts,
+    delivery: Option<Delivery>,
+) {
     let (delivery, promise) = match (delivery, facts.guarantee()) {
         (None | Some(Delivery::AtLeastOnce), _) => return,
-        (Some(_), Guarantee::ExactlyOnce | Guarantee::Idempotent) | (Some(Delivery::ExactlyOnce), Guarantee::Deferred) => return,
+        (Some(_), Guarantee::ExactlyOnce | Guarantee::Idempotent)
+        | (Some(Delivery::ExactlyOnce), Guarantee::Deferred) => return,
         (Some(Delivery::AtMostOnce), Guarantee::Deferred) => {
-            let message = format!("plugin {plugin} is deferred, and at-most-once needs an abort, which cannot take back a sent part");
-            draft.refuse::<()>(at, code::CONFIG_GUARANTEE, message, "remove `delivery`, or write `delivery: at-least-once`");
+            let message = format!(
+                "plugin {plugin} is deferred, and at-most-once needs an abort, which cannot take \
+                 back a sent part"
+            );
+            draft.refuse::<()>(
+                at,
+                code::CONFIG_GUARANTEE,
+                message,
+                "remove `delivery`, or write `delivery: at-least-once`",
+            );
             return;
         }
-        (Some(delivery @ Delivery::ExactlyOnce), Guarantee::AtLeastOnce) => (delivery, "so each record must appear once"),
-        (Some(delivery @ Delivery::AtMostOnce), Guarantee::AtLeastOnce) => (delivery, "so duplicates are not allowed"),
+        (Some(delivery @ Delivery::ExactlyOnce), Guarantee::AtLeastOnce) => {
+            (delivery, "so each record must appear once")
+        }
+        (Some(delivery @ Delivery::AtMostOnce), Guarantee::AtLeastOnce) => {
+            (delivery, "so duplicates are not allowed")
+        }
     };
     let message = format!(
-        "plugin {plugin} shows records before they are committed, which gives at-least-once; the pipeline promises {delivery}, {promise}"
+        "plugin {plugin} shows records before they are committed, which gives at-least-once; the \
+         pipeline promises {delivery}, {promise}"
     );
     let help = format!("write `delivery: at-least-once`, or use a plugin that can give {delivery}");
     draft.refuse::<()>(at, code::CONFIG_GUARANTEE, message, &help);
@@ -318,22 +494,42 @@ fn refuse_guarantee(draft: &mut Draft, at: &[Segment], plugin: &str, facts: &dyn
 /// letters mixed with records.
 pub(super) fn refuse_twins(draft: &mut Draft, at_pipeline: &[Segment]) {
     let nothing = || serde_json::json!({});
-    let identity = |sink: &Node| ["plugin", "config", "grant"].map(|key| sink.get(key).map_or_else(nothing, Node::to_json));
+    let identity = |sink: &Node| {
+        ["plugin", "config", "grant"].map(|key| sink.get(key).map_or_else(nothing, Node::to_json))
+    };
     let at_sinks = under(at_pipeline, "sinks");
-    let sinks = keys(draft.node(&at_sinks)).into_iter().map(|name| (under(&at_sinks, &name), name));
-    let letters = (under(at_pipeline, DEAD_LETTER_SINK), DEAD_LETTER_SINK.to_owned());
+    let sinks = keys(draft.node(&at_sinks))
+        .into_iter()
+        .map(|name| (under(&at_sinks, &name), name));
+    let letters = (
+        under(at_pipeline, DEAD_LETTER_SINK),
+        DEAD_LETTER_SINK.to_owned(),
+    );
     let all: Vec<_> = sinks.chain([letters]).collect();
     let mut seen: Vec<([serde_json::Value; 3], String)> = Vec::new();
     for (at_sink, name) in all {
-        let Some(identity) = draft.node(&at_sink).filter(|sink| sink.get("plugin").is_some()).map(identity) else { continue };
+        let Some(identity) = draft
+            .node(&at_sink)
+            .filter(|sink| sink.get("plugin").is_some())
+            .map(identity)
+        else {
+            continue;
+        };
         if let Some((_, twin)) = seen.iter().find(|(other, _)| *other == identity) {
             let harm = if name == DEAD_LETTER_SINK {
                 "dead letters would be mixed with its records"
             } else {
                 "each record would be written twice"
             };
-            let message = format!("sink {name} has the same plugin, config and grants as sink {twin}, so {harm}");
-            draft.refuse::<()>(&at_sink, code::CONFIG_SAME_SINK, message, "remove one of the two, or let them write to different places");
+            let message = format!(
+                "sink {name} has the same plugin, config and grants as sink {twin}, so {harm}"
+            );
+            draft.refuse::<()>(
+                &at_sink,
+                code::CONFIG_SAME_SINK,
+                message,
+                "remove one of the two, or let them write to different places",
+            );
         } else {
             seen.push((identity, name));
         }

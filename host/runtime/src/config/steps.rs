@@ -47,7 +47,12 @@ impl StepsReader<'_> {
                 None => None,
                 Some("window") if has_window => {
                     let help = "remove this one, or give it a pipeline of its own";
-                    self.draft.refuse(&under(&at, "window"), code::CONFIG_BAD_VALUE, "a pipeline can have only one window".to_owned(), help)
+                    self.draft.refuse(
+                        &under(&at, "window"),
+                        code::CONFIG_BAD_VALUE,
+                        "a pipeline can have only one window".to_owned(),
+                        help,
+                    )
                 }
                 Some("window") => {
                     has_window = true;
@@ -55,12 +60,19 @@ impl StepsReader<'_> {
                     None
                 }
                 Some("format") => self.format(&under(&at, "format"), number, input).await,
-                Some(kind) => self.plugin(&at, kind, number, input).await.map(|(step, digest)| {
-                    digests.push(digest);
-                    step
-                }),
+                Some(kind) => self
+                    .plugin(&at, kind, number, input)
+                    .await
+                    .map(|(step, digest)| {
+                        digests.push(digest);
+                        step
+                    }),
             };
-            steps.window.as_mut().map_or(&mut steps.before, |window| &mut window.after).extend(step);
+            steps
+                .window
+                .as_mut()
+                .map_or(&mut steps.before, |window| &mut window.after)
+                .extend(step);
         }
         // A step with an error may be a misspelled window.
         if !has_window && self.draft.clean(&under(self.at, "steps")) {
@@ -77,7 +89,10 @@ impl StepsReader<'_> {
 
     fn kind(&mut self, at: &[Segment]) -> Option<&'static str> {
         let written = keys(self.draft.node(at));
-        let kinds: Vec<_> = KINDS.into_iter().filter(|kind| written.iter().any(|key| key == kind)).collect();
+        let kinds: Vec<_> = KINDS
+            .into_iter()
+            .filter(|kind| written.iter().any(|key| key == kind))
+            .collect();
         match *kinds.as_slice() {
             [kind] => {
                 if kind != "plugin" {
@@ -90,12 +105,20 @@ impl StepsReader<'_> {
                 Some(kind)
             }
             [] if !self.draft.clean(at) => None,
-            [] => {
-                self.draft.refuse(at, code::CONFIG_MISSING_KEY, "this step does nothing".to_owned(), &format!("add one of {}", list(KINDS)))
-            }
+            [] => self.draft.refuse(
+                at,
+                code::CONFIG_MISSING_KEY,
+                "this step does nothing".to_owned(),
+                &format!("add one of {}", list(KINDS)),
+            ),
             _ => {
                 let message = format!("{} are in one step", list(kinds));
-                self.draft.refuse(at, code::CONFIG_BAD_VALUE, message, "begin each step with its own `- `")
+                self.draft.refuse(
+                    at,
+                    code::CONFIG_BAD_VALUE,
+                    message,
+                    "begin each step with its own `- `",
+                )
             }
         }
     }
@@ -103,18 +126,38 @@ impl StepsReader<'_> {
     fn refuse_unused(&mut self, at: &[Segment], key: &str, place: &str) {
         let at = under(at, key);
         if self.draft.node(&at).is_some() {
-            self.draft.refuse::<()>(&at, code::CONFIG_UNKNOWN_KEY, format!("`{key}` has no effect {place}"), "remove it");
+            self.draft.refuse::<()>(
+                &at,
+                code::CONFIG_UNKNOWN_KEY,
+                format!("`{key}` has no effect {place}"),
+                "remove it",
+            );
         }
     }
 
     /// Reports an error of `weir-steps`. Advice after its first sentence takes the place of `help`.
-    fn refuse_with_advice<T>(&mut self, at: &[Segment], code: Code, text: &str, help: &str) -> Option<T> {
+    fn refuse_with_advice<T>(
+        &mut self,
+        at: &[Segment],
+        code: Code,
+        text: &str,
+        help: &str,
+    ) -> Option<T> {
         let is_secret = self.draft.node(at).is_some_and(Node::holds_variables);
-        let (message, help) = text.split_once(". ").filter(|_| !is_secret).unwrap_or((text, help));
-        self.draft.refuse_quoting(at, code, message.to_owned(), help)
+        let (message, help) = text
+            .split_once(". ")
+            .filter(|_| !is_secret)
+            .unwrap_or((text, help));
+        self.draft
+            .refuse_quoting(at, code, message.to_owned(), help)
     }
 
-    async fn format(&mut self, at: &[Segment], number: usize, input: Option<Input>) -> Option<Arc<dyn Step>> {
+    async fn format(
+        &mut self,
+        at: &[Segment],
+        number: usize,
+        input: Option<Input>,
+    ) -> Option<Arc<dyn Step>> {
         let (to, columns) = match self.draft.section(at)? {
             raw::Format::Name(to) => (to, Vec::new()),
             raw::Format::Full { to, columns } => (to, columns),
@@ -123,7 +166,8 @@ impl StepsReader<'_> {
         match step.open(&input?).await {
             Ok(instance) => self.input = Some(instance.output().clone()),
             Err(error) => {
-                let help = "write `format: json`, `format: lines` or `format: { to: csv, columns: [id, price] }`";
+                let help = "write `format: json`, `format: lines` or `format: { to: csv, columns: \
+                            [id, price] }`";
                 return self.refuse_with_advice(at, error.code, &error.message, help);
             }
         }
@@ -132,18 +176,34 @@ impl StepsReader<'_> {
 }
 
 fn json_records() -> Input {
-    Input { format: Format::Json, columns: Vec::new() }
+    Input {
+        format: Format::Json,
+        columns: Vec::new(),
+    }
 }
 
 impl Draft {
     /// The key `types` of a mapping.
     pub(super) fn types(&mut self, at: &[Segment]) -> Schema {
         let at = under(at, "types");
-        keys(self.node(&at)).iter().filter_map(|name| self.declared(&under(&at, name), name)).collect()
+        keys(self.node(&at))
+            .iter()
+            .filter_map(|name| self.declared(&under(&at, name), name))
+            .collect()
     }
 
     fn declared(&mut self, at: &[Segment], name: &str) -> Option<Column> {
         let declared = Column::declare(name, &self.section::<String>(at)?);
-        declared.map_or_else(|help| self.refuse(at, code::CONFIG_BAD_VALUE, "this is not a type".to_owned(), &help), Some)
+        declared.map_or_else(
+            |help| {
+                self.refuse(
+                    at,
+                    code::CONFIG_BAD_VALUE,
+                    "this is not a type".to_owned(),
+                    &help,
+                )
+            },
+            Some,
+        )
     }
 }

@@ -70,8 +70,17 @@ fn edited(edits: &[Edit]) -> String {
 
 fn check(text: &str) -> Result<(), Report> {
     let variables = BTreeMap::from([("A".to_owned(), "secret-value".to_owned())]);
-    let draft = Draft::from_text(Path::new("weir.yaml"), PathBuf::from("/"), text.to_owned(), &variables)?;
-    draft.check(&LoadedPlugins::default()).now_or_never().unwrap().map(|_| ())
+    let draft = Draft::from_text(
+        Path::new("weir.yaml"),
+        PathBuf::from("/"),
+        text.to_owned(),
+        &variables,
+    )?;
+    draft
+        .check(&LoadedPlugins::default())
+        .now_or_never()
+        .unwrap()
+        .map(|_| ())
 }
 
 proptest! {
@@ -97,7 +106,16 @@ proptest! {
 #[test]
 fn a_mistyped_ledger_url_is_not_repeated_with_its_password() {
     let text = "ledger: postgre://weir:hunter2@db/weir".to_owned();
-    let draft = Draft::from_text(Path::new("weir.yaml"), PathBuf::from("/"), text, &super::ProcessVariables).unwrap();
+    let draft = Draft::from_text(
+        Path::new("weir.yaml"),
+        PathBuf::from("/"),
+        text,
+        &super::ProcessVariables,
+    )
+    .unwrap();
     let report = draft.ledger().unwrap_err().plain();
-    assert!(report.contains("is not a ledger") && !report.contains("hunter2"), "{report}");
+    assert!(
+        report.contains("is not a ledger") && !report.contains("hunter2"),
+        "{report}"
+    );
 }

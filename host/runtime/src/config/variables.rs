@@ -1,5 +1,5 @@
-//! `${NAME}` and `${file:PATH}` in strings. The result is a string, unless the schema takes only a number
-//! or a boolean there. A variable's value is never shown.
+//! `${NAME}` and `${file:PATH}` in strings. The result is a string, unless the schema takes only a
+//! number or a boolean there. A variable's value is never shown.
 
 mod secret;
 
@@ -31,13 +31,21 @@ impl Variables for ProcessVariables {
     }
 
     fn names(&self) -> Vec<String> {
-        std::env::vars_os().filter_map(|(name, _)| name.into_string().ok()).collect()
+        std::env::vars_os()
+            .filter_map(|(name, _)| name.into_string().ok())
+            .collect()
     }
 }
 
 /// Replaces the variables in every string value. Keys are left alone. Relative paths of files start
 /// at `folder`.
-pub(crate) fn resolve(node: &mut Node, variables: &dyn Variables, folder: &Path, path: &mut Vec<Segment>, errors: &mut Vec<ConfigError>) {
+pub(crate) fn resolve(
+    node: &mut Node,
+    variables: &dyn Variables,
+    folder: &Path,
+    path: &mut Vec<Segment>,
+    errors: &mut Vec<ConfigError>,
+) {
     match &mut node.value {
         Value::Text(text) if text.text.contains("${") => {
             let found = expand(&text.text, variables, folder);
@@ -76,12 +84,20 @@ pub(crate) fn resolve(node: &mut Node, variables: &dyn Variables, folder: &Path,
 pub(crate) fn secret_files(node: &Node) -> Vec<&str> {
     match &node.value {
         Value::Text(text) => {
-            let starts = text.text.match_indices("${").filter_map(|(at, _)| text.text.split_at_checked(at));
+            let starts = text
+                .text
+                .match_indices("${")
+                .filter_map(|(at, _)| text.text.split_at_checked(at));
             let unescaped = starts.filter(|(before, _)| !before.ends_with('$'));
-            unescaped.filter_map(|(_, rest)| file_path(rest.get(2..)?.split_once('}')?.0)).collect()
+            unescaped
+                .filter_map(|(_, rest)| file_path(rest.get(2..)?.split_once('}')?.0))
+                .collect()
         }
         Value::List(items) => items.iter().flat_map(secret_files).collect(),
-        Value::Map(entries) => entries.iter().flat_map(|entry| secret_files(&entry.node)).collect(),
+        Value::Map(entries) => entries
+            .iter()
+            .flat_map(|entry| secret_files(&entry.node))
+            .collect(),
         Value::Null | Value::Bool(_) | Value::Number(_) => Vec::new(),
     }
 }
@@ -94,15 +110,26 @@ struct Expanded {
 
 impl Expanded {
     fn replace(&mut self, written: String, value: &str) {
-        self.replaced.push(Replaced { written, value: self.text.len()..self.text.len() + value.len() });
+        self.replaced.push(Replaced {
+            written,
+            value: self.text.len()..self.text.len() + value.len(),
+        });
         self.text.push_str(value);
     }
 }
 
 enum Problem {
-    Missing { name: String, near: Option<String> },
-    Malformed { written: String },
-    Secret { file: PathBuf, why: secret::Unusable },
+    Missing {
+        name: String,
+        near: Option<String>,
+    },
+    Malformed {
+        written: String,
+    },
+    Secret {
+        file: PathBuf,
+        why: secret::Unusable,
+    },
 }
 
 impl Problem {
@@ -112,16 +139,29 @@ impl Problem {
                 code::CONFIG_MISSING_VARIABLE,
                 format!("the environment variable `{name}` is not set"),
                 match near {
-                    Some(near) => format!("`{near}` is set; did you mean it? Otherwise start with `{name}=… weir …`"),
-                    None => format!("start with `{name}=… weir …`, or write the value here; write `$${{` for a literal `${{`"),
+                    Some(near) => format!(
+                        "`{near}` is set; did you mean it? Otherwise start with `{name}=… weir …`"
+                    ),
+                    None => format!(
+                        "start with `{name}=… weir …`, or write the value here; write `$${{` for \
+                         a literal `${{`"
+                    ),
                 },
             ),
-            Self::Secret { file, why } => (code::CONFIG_SECRET_FILE, format!("{} {why}", file.display()), why.help().to_owned()),
-            Self::Malformed { .. } if matches!(path.last(), Some(Segment::Key(key)) if is_secret_name(key)) => (
-                code::CONFIG_BAD_VARIABLE,
-                "a `${` in this password begins no variable".to_owned(),
-                "write `${NAME}` or `${file:PATH}`; there are no defaults. Write `$${` for a literal `${`".to_owned(),
+            Self::Secret { file, why } => (
+                code::CONFIG_SECRET_FILE,
+                format!("{} {why}", file.display()),
+                why.help().to_owned(),
             ),
+            Self::Malformed { .. } if matches!(path.last(), Some(Segment::Key(key)) if is_secret_name(key)) => {
+                (
+                    code::CONFIG_BAD_VARIABLE,
+                    "a `${` in this password begins no variable".to_owned(),
+                    "write `${NAME}` or `${file:PATH}`; there are no defaults. Write `$${` for a \
+                     literal `${`"
+                        .to_owned(),
+                )
+            }
             Self::Malformed { written } if written.contains(FILE_PREFIX) => (
                 code::CONFIG_BAD_VARIABLE,
                 format!("`{written}` does not name a file"),
@@ -130,15 +170,27 @@ impl Problem {
             Self::Malformed { written } => (
                 code::CONFIG_BAD_VARIABLE,
                 format!("`{written}` is not a variable"),
-                "write `${NAME}` with letters, digits and underscores; there are no defaults. Write `$${` for a literal `${`".to_owned(),
+                "write `${NAME}` with letters, digits and underscores; there are no defaults. \
+                 Write `$${` for a literal `${`"
+                    .to_owned(),
             ),
         };
-        ConfigError { code, message, help, place: Some(node.place), path: path_text(path) }
+        ConfigError {
+            code,
+            message,
+            help,
+            place: Some(node.place),
+            path: path_text(path),
+        }
     }
 }
 
 fn expand(text: &str, variables: &dyn Variables, folder: &Path) -> Expanded {
-    let mut out = Expanded { text: String::with_capacity(text.len()), replaced: Vec::new(), problems: Vec::new() };
+    let mut out = Expanded {
+        text: String::with_capacity(text.len()),
+        replaced: Vec::new(),
+        problems: Vec::new(),
+    };
     let mut rest = text;
     while let Some(at) = rest.find("${") {
         let (before, tail) = rest.split_at(at);
@@ -150,10 +202,15 @@ fn expand(text: &str, variables: &dyn Variables, folder: &Path) -> Expanded {
         }
         out.text.push_str(before);
         let inside = tail.get(2..).unwrap_or_default();
-        let Some((name, after)) = inside.split_once('}').filter(|(name, _)| is_name(name) || file_path(name).is_some()) else {
+        let Some((name, after)) = inside
+            .split_once('}')
+            .filter(|(name, _)| is_name(name) || file_path(name).is_some())
+        else {
             let end = inside.find('}').map_or(tail.len(), |end| end + 3);
             let written = tail.get(..end).unwrap_or(tail);
-            out.problems.push(Problem::Malformed { written: written.to_owned() });
+            out.problems.push(Problem::Malformed {
+                written: written.to_owned(),
+            });
             rest = tail.get(end..).unwrap_or_default();
             continue;
         };
@@ -175,16 +232,21 @@ fn look_up(name: &str, variables: &dyn Variables, folder: &Path) -> Result<Strin
     variables.get(name).ok_or_else(|| {
         let names = variables.names();
         let near = nearest(name, names.iter().map(String::as_str)).map(str::to_owned);
-        Problem::Missing { name: name.to_owned(), near }
+        Problem::Missing {
+            name: name.to_owned(),
+            near,
+        }
     })
 }
 
 fn file_path(name: &str) -> Option<&str> {
-    name.strip_prefix(FILE_PREFIX).filter(|path| !path.is_empty() && !path.contains("${"))
+    name.strip_prefix(FILE_PREFIX)
+        .filter(|path| !path.is_empty() && !path.contains("${"))
 }
 
 fn is_name(name: &str) -> bool {
-    name.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_') && name.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'_')
+    name.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')
+        && name.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'_')
 }
 
 #[cfg(test)]
@@ -205,12 +267,22 @@ mod tests {
     }
 
     fn check(text: &str, expected: &str, problems: usize) {
-        let variables: BTreeMap<String, String> =
-            [("A", "1"), ("NESTED", "${A}"), ("EMPTY", ""), ("file", "${file:a}")].map(|(k, v)| (k.to_owned(), v.to_owned())).into();
+        let variables: BTreeMap<String, String> = [
+            ("A", "1"),
+            ("NESTED", "${A}"),
+            ("EMPTY", ""),
+            ("file", "${file:a}"),
+        ]
+        .map(|(k, v)| (k.to_owned(), v.to_owned()))
+        .into();
         let folder = tempfile::tempdir().unwrap();
         std::fs::write(folder.path().join("a"), "<${A}>").unwrap();
         let found = expand(text, &variables, folder.path());
-        assert_eq!((found.text.as_str(), found.problems.len()), (expected, problems), "{text}");
+        assert_eq!(
+            (found.text.as_str(), found.problems.len()),
+            (expected, problems),
+            "{text}"
+        );
     }
 
     #[test]

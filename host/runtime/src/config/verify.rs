@@ -186,46 +186,93 @@ impl From<FormatName> for Format {
 }
 
 /// Reads the file for one plugin. Opens nothing but the file of sample records.
-pub fn read(file: &Path, variables: &dyn Variables, plugin: &str, facts: &dyn PluginFacts) -> Result<VerifyConfig, Report> {
+pub fn read(
+    file: &Path,
+    variables: &dyn Variables,
+    plugin: &str,
+    facts: &dyn PluginFacts,
+) -> Result<VerifyConfig, Report> {
     let (folder, mut draft) = draft::<File>(file, variables)?;
     let sink = sinks::read_entry(&mut draft, &[], Some((plugin, facts)));
     let input = read_input(&mut draft);
-    let table = input.as_ref().and_then(|(input, samples)| table::read(&mut draft, input.format, samples));
-    let refused = input.as_ref().and_then(|(input, _)| read_refused(&mut draft, input.format));
+    let table = input
+        .as_ref()
+        .and_then(|(input, samples)| table::read(&mut draft, input.format, samples));
+    let refused = input
+        .as_ref()
+        .and_then(|(input, _)| read_refused(&mut draft, input.format));
     let count: Option<Vec<String>> = draft.field(&[], "count", Vec::new());
     let read: Option<Vec<String>> = draft.field(&[], "read", Vec::new());
     match (sink, input, count, read) {
-        (Some(sink), Some((Input { format, columns }, samples)), Some(count), Some(read)) if draft.errors.is_empty() => {
-            Ok(VerifyConfig { sink, format, columns, samples, table, refused, count, read, folder })
+        (Some(sink), Some((Input { format, columns }, samples)), Some(count), Some(read))
+            if draft.errors.is_empty() =>
+        {
+            Ok(VerifyConfig {
+                sink,
+                format,
+                columns,
+                samples,
+                table,
+                refused,
+                count,
+                read,
+                folder,
+            })
         }
         _ => Err(draft.report()),
     }
 }
 
 /// Like [`read`], for a step.
-pub fn read_step(file: &Path, variables: &dyn Variables, plugin: &StepPlugin) -> Result<VerifyStepConfig, Report> {
+pub fn read_step(
+    file: &Path,
+    variables: &dyn Variables,
+    plugin: &StepPlugin,
+) -> Result<VerifyStepConfig, Report> {
     let (_, mut draft) = draft::<StepFile>(file, variables)?;
-    let config_json = sinks::read_config(&mut draft, &under(&[], "config"), plugin.name(), &plugin.description().config_schema);
+    let config_json = sinks::read_config(
+        &mut draft,
+        &under(&[], "config"),
+        plugin.name(),
+        &plugin.description().config_schema,
+    );
     let limits = sinks::read_limits(&mut draft, &under(&[], "limits"));
     match (config_json, limits, read_input(&mut draft)) {
         (Some(config_json), Some(limits), Some((input, samples))) if draft.errors.is_empty() => {
-            Ok(VerifyStepConfig { config_json, limits, input, samples })
+            Ok(VerifyStepConfig {
+                config_json,
+                limits,
+                input,
+                samples,
+            })
         }
         _ => Err(draft.report()),
     }
 }
 
 /// The file's folder, and its contents checked against the schema of `F`.
-fn draft<F: JsonSchema>(file: &Path, variables: &dyn Variables) -> Result<(PathBuf, Draft), Report> {
+fn draft<F: JsonSchema>(
+    file: &Path,
+    variables: &dyn Variables,
+) -> Result<(PathBuf, Draft), Report> {
     let (folder, text) = read_text(file, "docs/verify.md has")?;
     let schema = schemars::schema_for!(F).to_value();
-    Ok((folder.clone(), Draft::by_schema(file, folder, text, variables, &schema)?))
+    Ok((
+        folder.clone(),
+        Draft::by_schema(file, folder, text, variables, &schema)?,
+    ))
 }
 
 fn read_input(draft: &mut Draft) -> Option<(Input, Vec<Bytes>)> {
     let input: InputKeys = draft.field(&[], "input", InputKeys::default())?;
     let samples = read_samples(draft, &input)?;
-    Some((Input { format: input.format.into(), columns: input.columns }, samples))
+    Some((
+        Input {
+            format: input.format.into(),
+            columns: input.columns,
+        },
+        samples,
+    ))
 }
 
 fn read_refused(draft: &mut Draft, format: Format) -> Option<Refused> {
@@ -233,7 +280,12 @@ fn read_refused(draft: &mut Draft, format: Format) -> Option<Refused> {
     match draft.section::<Json>(&at)? {
         record @ Json::String(_) => Some(Refused::Record(as_bytes(&record))),
         fields if format == Format::Json => Some(Refused::Fields(as_bytes(&fields))),
-        _ => draft.refuse(&at, code::CONFIG_BAD_VALUE, "only JSON records have fields".to_owned(), "write the whole record as a string"),
+        _ => draft.refuse(
+            &at,
+            code::CONFIG_BAD_VALUE,
+            "only JSON records have fields".to_owned(),
+            "write the whole record as a string",
+        ),
     }
 }
 
@@ -243,14 +295,30 @@ fn read_samples(draft: &mut Draft, input: &InputKeys) -> Option<Vec<Bytes>> {
     let (samples, at_samples) = match (&input.records, &input.file) {
         (Some(_), Some(_)) => {
             let message = "both `records` and `file` are set".to_owned();
-            return draft.refuse(&under(&at, "file"), code::CONFIG_BAD_VALUE, message, "write either `records` or `file`");
+            return draft.refuse(
+                &under(&at, "file"),
+                code::CONFIG_BAD_VALUE,
+                message,
+                "write either `records` or `file`",
+            );
         }
-        (Some(records), None) => (records.iter().map(as_bytes).collect(), under(&at, "records")),
-        (None, Some(path)) => (read_file(draft, &under(&at, "file"), path)?, under(&at, "file")),
+        (Some(records), None) => (
+            records.iter().map(as_bytes).collect(),
+            under(&at, "records"),
+        ),
+        (None, Some(path)) => (
+            read_file(draft, &under(&at, "file"), path)?,
+            under(&at, "file"),
+        ),
         (None, None) if input.columns.is_empty() => return Some(Vec::new()),
         (None, None) => {
             let message = "`columns` needs `records`".to_owned();
-            return draft.refuse(&under(&at, "columns"), code::CONFIG_BAD_VALUE, message, "add `records` or `file`, or remove the columns");
+            return draft.refuse(
+                &under(&at, "columns"),
+                code::CONFIG_BAD_VALUE,
+                message,
+                "add `records` or `file`, or remove the columns",
+            );
         }
     };
     check_columns(draft, &at, input.format, &input.columns)?;
@@ -272,39 +340,78 @@ fn read_file(draft: &mut Draft, at: &[Segment], path: &str) -> Option<Vec<Bytes>
         Ok(bytes) => bytes,
         Err(error) => {
             let message = format!("the file of records {shown} cannot be read: {error}");
-            return draft.refuse(at, code::CONFIG_PATH_MISSING, message, "write the path of a file of records, one per line");
+            return draft.refuse(
+                at,
+                code::CONFIG_PATH_MISSING,
+                message,
+                "write the path of a file of records, one per line",
+            );
         }
     };
     if bytes.len() as u64 > MAX_SAMPLES_BYTES {
-        let message = format!("the file of records {shown} has more than {MAX_SAMPLES_BYTES} bytes");
-        return draft.refuse(at, code::CONFIG_BAD_VALUE, message, "use fewer records; the suite repeats them as needed");
+        let message =
+            format!("the file of records {shown} has more than {MAX_SAMPLES_BYTES} bytes");
+        return draft.refuse(
+            at,
+            code::CONFIG_BAD_VALUE,
+            message,
+            "use fewer records; the suite repeats them as needed",
+        );
     }
     let text = Bytes::from(bytes);
-    let lines = text.strip_suffix(b"\n").unwrap_or(&text).split(|byte| *byte == b'\n');
+    let lines = text
+        .strip_suffix(b"\n")
+        .unwrap_or(&text)
+        .split(|byte| *byte == b'\n');
     Some(lines.map(|line| text.slice_ref(line)).collect())
 }
 
-pub(super) fn check_columns(draft: &mut Draft, at: &[Segment], format: FormatName, columns: &[String]) -> Option<()> {
+pub(super) fn check_columns(
+    draft: &mut Draft,
+    at: &[Segment],
+    format: FormatName,
+    columns: &[String],
+) -> Option<()> {
     match (format, columns.is_empty()) {
-        (FormatName::Csv, false) | (FormatName::Opaque | FormatName::Lines | FormatName::Json, true) => Some(()),
+        (FormatName::Csv, false)
+        | (FormatName::Opaque | FormatName::Lines | FormatName::Json, true) => Some(()),
         (FormatName::Csv, true) => {
             let message = "CSV records without column names are not allowed".to_owned();
-            draft.refuse(at, code::CONFIG_MISSING_KEY, message, "add `columns: [name, …]`, as in the header of a file")
+            draft.refuse(
+                at,
+                code::CONFIG_MISSING_KEY,
+                message,
+                "add `columns: [name, …]`, as in the header of a file",
+            )
         }
         (FormatName::Opaque | FormatName::Lines | FormatName::Json, false) => {
             let message = "only CSV records have columns".to_owned();
-            draft.refuse(&under(at, "columns"), code::CONFIG_BAD_VALUE, message, "write `format: csv`, or remove the columns")
+            draft.refuse(
+                &under(at, "columns"),
+                code::CONFIG_BAD_VALUE,
+                message,
+                "write `format: csv`, or remove the columns",
+            )
         }
     }
 }
 
 /// Whether each sample is a record of its format.
-fn check_records(draft: &mut Draft, at: &[Segment], format: FormatName, samples: &[Bytes]) -> Option<()> {
+fn check_records(
+    draft: &mut Draft,
+    at: &[Segment],
+    format: FormatName,
+    samples: &[Bytes],
+) -> Option<()> {
     for (index, sample) in samples.iter().enumerate() {
         let problem = match format {
-            FormatName::Json => serde_json::from_slice::<serde::de::IgnoredAny>(sample).err().map(|_| "is not JSON"),
+            FormatName::Json => serde_json::from_slice::<serde::de::IgnoredAny>(sample)
+                .err()
+                .map(|_| "is not JSON"),
             FormatName::Lines => sample.contains(&b'\n').then_some("has a line feed in it"),
-            FormatName::Csv => sample.is_empty().then_some("is empty, so it is not a CSV row"),
+            FormatName::Csv => sample
+                .is_empty()
+                .then_some("is empty, so it is not a CSV row"),
             FormatName::Opaque => None,
         };
         if let Some(problem) = problem {
@@ -313,7 +420,12 @@ fn check_records(draft: &mut Draft, at: &[Segment], format: FormatName, samples:
                 at.push(Segment::Item(index));
             }
             let message = format!("record {} {problem}", index + 1);
-            return draft.refuse(&at, code::CONFIG_BAD_VALUE, message, "write one record of the format, without its line feed");
+            return draft.refuse(
+                &at,
+                code::CONFIG_BAD_VALUE,
+                message,
+                "write one record of the format, without its line feed",
+            );
         }
     }
     Some(())

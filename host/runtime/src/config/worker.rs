@@ -1,5 +1,5 @@
-//! The options of `weir worker`: one sink, its dead-letter sink and its steps. They are checked like
-//! `weir.yaml`.
+//! The options of `weir worker`: one sink, its dead-letter sink and its steps. They are checked
+//! like `weir.yaml`.
 
 mod options;
 
@@ -111,12 +111,31 @@ pub(crate) async fn check(
     catalog: &dyn Catalog,
 ) -> Result<WorkerConfig, Report> {
     options.convert_configs(catalog);
-    let mut draft = Draft::by_schema(Path::new("options"), options.folder(), options.text(), variables, &schema())?;
+    let mut draft = Draft::by_schema(
+        Path::new("options"),
+        options.folder(),
+        options.text(),
+        variables,
+        &schema(),
+    )?;
     draft.refuse_for_worker(&[]);
-    let delivery = draft.field(&[], "delivery", raw::DeliveryName::default()).map(Delivery::from);
+    let delivery = draft
+        .field(&[], "delivery", raw::DeliveryName::default())
+        .map(Delivery::from);
     let source: Option<KafkaSourceConfig> = draft.section(&under(&[], "kafka"));
-    let input = source.as_ref().map(KafkaSourceConfig::decoded_input).or_else(|| read_input(&mut draft));
-    let (steps, _) = StepsReader { draft: &mut draft, catalog, pipeline: pipeline.as_str(), at: &[], input: input.clone() }.read().await;
+    let input = source
+        .as_ref()
+        .map(KafkaSourceConfig::decoded_input)
+        .or_else(|| read_input(&mut draft));
+    let (steps, _) = StepsReader {
+        draft: &mut draft,
+        catalog,
+        pipeline: pipeline.as_str(),
+        at: &[],
+        input: input.clone(),
+    }
+    .read()
+    .await;
     let sink = sinks::read(&mut draft, &[], delivery, catalog);
     let updates = draft.field(&[], "updates", false).unwrap_or_default();
     let dead_letter = sinks::read_dead_letter(&mut draft, &[], delivery, catalog);
@@ -127,17 +146,22 @@ pub(crate) async fn check(
     }
     let unstable = match (steps.before.is_empty(), has_ids) {
         (false, _) => Some(("steps renumber the records", "remove the steps")),
-        (true, false) if delivery == Some(Delivery::ExactlyOnce) => {
-            Some(("a replay gives them new ids", "let the serializer supply split and number, or set `delivery` to `at-least-once`"))
-        }
+        (true, false) if delivery == Some(Delivery::ExactlyOnce) => Some((
+            "a replay gives them new ids",
+            "let the serializer supply split and number, or set `delivery` to `at-least-once`",
+        )),
         (true, _) => None,
     };
     if let Some((why, help)) = unstable {
         refuse_idempotent(&mut draft, catalog, why, help);
     }
-    let (Some(sink), Some(dead_letter), Some(input), Some(drops_unreadable), true) =
-        (sink, dead_letter, input, drops_unreadable, draft.errors.is_empty())
-    else {
+    let (Some(sink), Some(dead_letter), Some(input), Some(drops_unreadable), true) = (
+        sink,
+        dead_letter,
+        input,
+        drops_unreadable,
+        draft.errors.is_empty(),
+    ) else {
         return Err(draft.report());
     };
     match steps.inputs(&input).await {
@@ -151,7 +175,12 @@ pub(crate) async fn check(
             updates,
         }),
         Err(error) => {
-            draft.refuse::<()>(&under(&[], "steps"), error.code, error.message, error.code.remedy);
+            draft.refuse::<()>(
+                &under(&[], "steps"),
+                error.code,
+                error.message,
+                error.code.remedy,
+            );
             Err(draft.report())
         }
     }
@@ -166,31 +195,78 @@ pub(crate) struct Connection {
 }
 
 impl Connection {
-    pub(crate) fn read(folder: PathBuf, yaml: String, variables: &dyn Variables) -> Result<Self, Report> {
+    pub(crate) fn read(
+        folder: PathBuf,
+        yaml: String,
+        variables: &dyn Variables,
+    ) -> Result<Self, Report> {
         let schema = schemars::schema_for!(KafkaSourceConfig).to_value();
-        let mut draft = Draft::by_schema(Path::new("options"), folder.clone(), yaml, variables, &schema)?;
-        let Some(source) = draft.section(&[]).filter(|_| draft.errors.is_empty()) else { return Err(draft.report()) };
-        let (at, text) = (under(&[], "sasl"), |node: &Node| Some(node.text()?.text.clone()));
-        let own = ["mechanism", "user"].into_iter().filter_map(|key| Some((format!("weir.{key}"), text(draft.node(&under(&at, key))?)?)));
-        let extensions = draft.node(&under(&at, "extensions")).into_iter().flat_map(Node::entries);
-        let login = own.chain(extensions.filter_map(|entry| Some((format!("weir.extension.{}", entry.key), text(&entry.node)?)))).collect();
-        Ok(Self { source, folder, login })
+        let mut draft = Draft::by_schema(
+            Path::new("options"),
+            folder.clone(),
+            yaml,
+            variables,
+            &schema,
+        )?;
+        let Some(source) = draft.section(&[]).filter(|_| draft.errors.is_empty()) else {
+            return Err(draft.report());
+        };
+        let (at, text) = (under(&[], "sasl"), |node: &Node| {
+            Some(node.text()?.text.clone())
+        });
+        let own = ["mechanism", "user"]
+            .into_iter()
+            .filter_map(|key| Some((format!("weir.{key}"), text(draft.node(&under(&at, key))?)?)));
+        let extensions = draft
+            .node(&under(&at, "extensions"))
+            .into_iter()
+            .flat_map(Node::entries);
+        let login = own
+            .chain(extensions.filter_map(|entry| {
+                Some((format!("weir.extension.{}", entry.key), text(&entry.node)?))
+            }))
+            .collect();
+        Ok(Self {
+            source,
+            folder,
+            login,
+        })
     }
 }
 
 fn read_input(draft: &mut Draft) -> Option<Input> {
-    let (format, columns) = (draft.field(&[], "format", FormatName::Opaque), draft.field(&[], "columns", Vec::new()));
+    let (format, columns) = (
+        draft.field(&[], "format", FormatName::Opaque),
+        draft.field(&[], "columns", Vec::new()),
+    );
     let (format, columns) = (format?, columns?);
     super::verify::check_columns(draft, &[], format, &columns)?;
-    Some(Input { format: format.into(), columns })
+    Some(Input {
+        format: format.into(),
+        columns,
+    })
 }
 
 fn refuse_idempotent(draft: &mut Draft, catalog: &dyn Catalog, why: &str, help: &str) {
-    for at in [under(&[], "plugin"), under(&under(&[], "dead_letter"), "plugin")] {
-        let Some(plugin) = draft.section::<String>(&at) else { continue };
-        if catalog.facts(&plugin).and_then(Result::ok).is_some_and(|facts| facts.guarantee() == Guarantee::Idempotent) {
+    for at in [
+        under(&[], "plugin"),
+        under(&under(&[], "dead_letter"), "plugin"),
+    ] {
+        let Some(plugin) = draft.section::<String>(&at) else {
+            continue;
+        };
+        if catalog
+            .facts(&plugin)
+            .and_then(Result::ok)
+            .is_some_and(|facts| facts.guarantee() == Guarantee::Idempotent)
+        {
             let message = format!("plugin {plugin} stores records under their ids, but {why}");
-            draft.refuse::<()>(&at, code::CONFIG_GUARANTEE, message, &format!("{help}, or use a transactional sink"));
+            draft.refuse::<()>(
+                &at,
+                code::CONFIG_GUARANTEE,
+                message,
+                &format!("{help}, or use a transactional sink"),
+            );
         }
     }
 }

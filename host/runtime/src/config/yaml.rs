@@ -17,11 +17,18 @@ pub(crate) const MAX_VALUES: usize = 100_000;
 /// Deepest nesting of mappings and lists.
 pub(crate) const MAX_DEPTH: usize = 64;
 
-const QUOTE_PROGRAM: &str = "put the program in single quotes, or write `|` here and the program on the next lines";
+const QUOTE_PROGRAM: &str =
+    "put the program in single quotes, or write `|` here and the program on the next lines";
 
 /// Reads one document. `None` where the text is not YAML, or empty; then `errors` says why.
 pub(crate) fn parse(text: &str, errors: &mut Vec<ConfigError>) -> Option<Node> {
-    let mut reader = Reader { parser: Parser::new_from_str(text), text, anchors: HashMap::new(), values: 0, errors };
+    let mut reader = Reader {
+        parser: Parser::new_from_str(text),
+        text,
+        anchors: HashMap::new(),
+        values: 0,
+        errors,
+    };
     match reader.document() {
         Ok(node) => node,
         Err(Stop(error)) => {
@@ -51,7 +58,11 @@ impl<'t> Reader<'t, '_> {
                 Event::StreamStart | Event::DocumentEnd => {}
                 Event::DocumentStart(..) if root.is_none() => {}
                 Event::DocumentStart(..) => {
-                    return Err(stop(place(&span), "a second document begins here", "write one document, without `---` in its middle"));
+                    return Err(stop(
+                        place(&span),
+                        "a second document begins here",
+                        "write one document, without `---` in its middle",
+                    ));
                 }
                 Event::StreamEnd => break,
                 other => root = Some(self.node(other, &span, &mut Vec::new())?),
@@ -61,7 +72,9 @@ impl<'t> Reader<'t, '_> {
             self.errors.push(ConfigError {
                 code: code::CONFIG_SYNTAX,
                 message: "the file is empty".to_owned(),
-                help: "begin with `ledger: sqlite://weir.db`; docs/configuration.md lists every key".to_owned(),
+                help: "begin with `ledger: sqlite://weir.db`; docs/configuration.md lists every \
+                       key"
+                .to_owned(),
                 place: None,
                 path: String::new(),
             });
@@ -81,16 +94,32 @@ impl<'t> Reader<'t, '_> {
         }
     }
 
-    fn node(&mut self, event: Event<'t>, span: &Span, path: &mut Vec<Segment>) -> Result<Node, Stop> {
+    fn node(
+        &mut self,
+        event: Event<'t>,
+        span: &Span,
+        path: &mut Vec<Segment>,
+    ) -> Result<Node, Stop> {
         self.values += 1;
         if self.values > MAX_VALUES {
-            return Err(stop(place(span), format!("more than {MAX_VALUES} values, aliases counted in full"), "make the file smaller"));
+            return Err(stop(
+                place(span),
+                format!("more than {MAX_VALUES} values, aliases counted in full"),
+                "make the file smaller",
+            ));
         }
         if path.len() > MAX_DEPTH {
-            return Err(stop(place(span), format!("nested deeper than {MAX_DEPTH} levels"), "make the file flatter"));
+            return Err(stop(
+                place(span),
+                format!("nested deeper than {MAX_DEPTH} levels"),
+                "make the file flatter",
+            ));
         }
         let (value, anchor) = match event {
-            Event::Scalar(text, style, anchor, tag) => (self.scalar(&text, style, tag.as_deref(), span, path), anchor),
+            Event::Scalar(text, style, anchor, tag) => (
+                self.scalar(&text, style, tag.as_deref(), span, path),
+                anchor,
+            ),
             Event::SequenceStart(_, anchor, tag) => {
                 self.refuse_tag(tag.as_deref(), span, path);
                 (self.list(path)?, anchor)
@@ -100,9 +129,18 @@ impl<'t> Reader<'t, '_> {
                 (self.map(path)?, anchor)
             }
             Event::Alias(id) => return self.alias(id, span),
-            _ => return Err(stop(place(span), "a value was expected here", "check the indentation of this line and of the one before it")),
+            _ => {
+                return Err(stop(
+                    place(span),
+                    "a value was expected here",
+                    "check the indentation of this line and of the one before it",
+                ));
+            }
         };
-        let node = Node { place: trimmed(place(span), self.text), value };
+        let node = Node {
+            place: trimmed(place(span), self.text),
+            value,
+        };
         if anchor != 0 {
             self.anchors.insert(anchor, node.clone());
         }
@@ -129,7 +167,13 @@ impl<'t> Reader<'t, '_> {
             let key = match event {
                 Event::MappingEnd => return Ok(Value::Map(entries)),
                 Event::Scalar(text, ..) => text.into_owned(),
-                _ => return Err(stop(place(&span), "a key must be a plain word or a quoted string", "write `key: value`")),
+                _ => {
+                    return Err(stop(
+                        place(&span),
+                        "a key must be a plain word or a quoted string",
+                        "write `key: value`",
+                    ));
+                }
             };
             let key_place = trimmed(place(&span), self.text);
             path.push(Segment::Key(key.clone()));
@@ -140,13 +184,20 @@ impl<'t> Reader<'t, '_> {
             if let Some(first) = entries.iter().find(|entry| entry.key == key) {
                 self.errors.push(ConfigError {
                     code: code::CONFIG_DUPLICATE_KEY,
-                    message: format!("`{key}` appears twice; the first is on line {}", first.key_place.line),
+                    message: format!(
+                        "`{key}` appears twice; the first is on line {}",
+                        first.key_place.line
+                    ),
                     help: "remove one of them, or give it another name".to_owned(),
                     place: Some(key_place),
                     path: path_of_key,
                 });
             } else {
-                entries.push(Entry { key, key_place, node });
+                entries.push(Entry {
+                    key,
+                    key_place,
+                    node,
+                });
             }
         }
     }
@@ -154,7 +205,11 @@ impl<'t> Reader<'t, '_> {
     /// The anchor's value, with the location of the alias.
     fn alias(&mut self, id: usize, span: &Span) -> Result<Node, Stop> {
         let Some(named) = self.anchors.get(&id) else {
-            return Err(stop(place(span), "this alias refers to a value that contains it", "write the value out"));
+            return Err(stop(
+                place(span),
+                "this alias refers to a value that contains it",
+                "write the value out",
+            ));
         };
         let mut node = named.clone();
         self.values += count(&node);
@@ -162,12 +217,27 @@ impl<'t> Reader<'t, '_> {
         Ok(node)
     }
 
-    fn scalar(&mut self, text: &str, style: ScalarStyle, tag: Option<&Tag>, span: &Span, path: &[Segment]) -> Value {
-        let string = || Value::Text(Text { text: text.to_owned(), origin: Origin::File, replaced: Vec::new() });
+    fn scalar(
+        &mut self,
+        text: &str,
+        style: ScalarStyle,
+        tag: Option<&Tag>,
+        span: &Span,
+        path: &[Segment],
+    ) -> Value {
+        let string = || {
+            Value::Text(Text {
+                text: text.to_owned(),
+                origin: Origin::File,
+                replaced: Vec::new(),
+            })
+        };
         if tag.is_some_and(|tag| tag.core_suffix() == Some("str")) {
             return string();
         }
-        if tag.is_some() && matches!(path.last(), Some(Segment::Key(key)) if PROGRAMS.contains(&key.as_str())) {
+        if tag.is_some()
+            && matches!(path.last(), Some(Segment::Key(key)) if PROGRAMS.contains(&key.as_str()))
+        {
             let start = span.tag_start.unwrap_or(span.start);
             self.errors.push(ConfigError {
                 code: code::CONFIG_SYNTAX,
@@ -179,7 +249,11 @@ impl<'t> Reader<'t, '_> {
             return string();
         }
         self.refuse_tag(tag, span, path);
-        if style == ScalarStyle::Plain { plain(text).unwrap_or_else(string) } else { string() }
+        if style == ScalarStyle::Plain {
+            plain(text).unwrap_or_else(string)
+        } else {
+            string()
+        }
     }
 
     fn refuse_tag(&mut self, tag: Option<&Tag>, span: &Span, path: &[Segment]) {
@@ -196,15 +270,31 @@ impl<'t> Reader<'t, '_> {
 
     fn scan_error(&self, error: &ScanError) -> Stop {
         let mark = error.marker();
-        let offset = mark.byte_offset().unwrap_or(self.text.len()).min(self.text.len());
-        let place = Place { line: mark.line(), column: mark.col() + 1, offset, length: 0 };
-        let line = self.text.lines().nth(mark.line().saturating_sub(1)).unwrap_or_default();
+        let offset = mark
+            .byte_offset()
+            .unwrap_or(self.text.len())
+            .min(self.text.len());
+        let place = Place {
+            line: mark.line(),
+            column: mark.col() + 1,
+            offset,
+            length: 0,
+        };
+        let line = self
+            .text
+            .lines()
+            .nth(mark.line().saturating_sub(1))
+            .unwrap_or_default();
         let entry = line.trim_start_matches([' ', '-', '{']).split_once(": ");
         // YAML takes `!`, `: ` and a leading quote in a program for its own syntax.
         let confuses = |program: &str| program.starts_with(['!', '"']) || program.contains(": ");
-        let help = match entry.is_some_and(|(key, value)| PROGRAMS.contains(&key) && confuses(value)) {
+        let help = match entry
+            .is_some_and(|(key, value)| PROGRAMS.contains(&key) && confuses(value))
+        {
             true => QUOTE_PROGRAM,
-            false => "check the indentation, quotes and brackets of this line and of the one before it",
+            false => {
+                "check the indentation, quotes and brackets of this line and of the one before it"
+            }
         };
         stop(place, format!("this is not YAML: {}", error.info()), help)
     }
@@ -223,13 +313,23 @@ fn stop(place: Place, message: impl Into<String>, help: &str) -> Stop {
 fn place(span: &Span) -> Place {
     let start = span.start.byte_offset().unwrap_or_default();
     let end = span.end.byte_offset().unwrap_or(start);
-    Place { line: span.start.line(), column: span.start.col() + 1, offset: start, length: end.saturating_sub(start) }
+    Place {
+        line: span.start.line(),
+        column: span.start.col() + 1,
+        offset: start,
+        length: end.saturating_sub(start),
+    }
 }
 
 /// Without the white space at its end, which block values carry.
 fn trimmed(place: Place, text: &str) -> Place {
-    let written = text.get(place.offset..place.offset.saturating_add(place.length)).unwrap_or_default();
-    Place { length: written.trim_end().len(), ..place }
+    let written = text
+        .get(place.offset..place.offset.saturating_add(place.length))
+        .unwrap_or_default();
+    Place {
+        length: written.trim_end().len(),
+        ..place
+    }
 }
 
 fn count(node: &Node) -> usize {
@@ -265,10 +365,21 @@ fn number(word: &str) -> Option<Number> {
     }
     if unsigned.bytes().all(|b| b.is_ascii_digit() || b == b'_') && !unsigned.ends_with('_') {
         let digits = word.trim_start_matches('+').replace('_', "");
-        return digits.parse::<u64>().map(Number::from).or_else(|_| digits.parse::<i64>().map(Number::from)).ok();
+        return digits
+            .parse::<u64>()
+            .map(Number::from)
+            .or_else(|_| digits.parse::<i64>().map(Number::from))
+            .ok();
     }
-    if unsigned.bytes().all(|b| b.is_ascii_digit() || matches!(b, b'.' | b'e' | b'E' | b'+' | b'-')) {
-        return word.trim_start_matches('+').parse::<f64>().ok().and_then(Number::from_f64);
+    if unsigned
+        .bytes()
+        .all(|b| b.is_ascii_digit() || matches!(b, b'.' | b'e' | b'E' | b'+' | b'-'))
+    {
+        return word
+            .trim_start_matches('+')
+            .parse::<f64>()
+            .ok()
+            .and_then(Number::from_f64);
     }
     None
 }
@@ -285,13 +396,18 @@ mod tests {
     fn read(text: &str) -> (Option<serde_json::Value>, Vec<Code>) {
         let mut errors = Vec::new();
         let node = parse(text, &mut errors);
-        (node.map(|n| n.to_json()), errors.iter().map(|e| e.code).collect())
+        (
+            node.map(|n| n.to_json()),
+            errors.iter().map(|e| e.code).collect(),
+        )
     }
 
     #[test]
     fn plain_words_become_what_yaml_1_2_says_and_quoted_ones_stay_strings() {
-        let (value, errors) =
-            read("a: [1, -2, 500_000, 1.5, 1e3, 0x10, 0o7, yes, no, ~, true, '1', \"true\", 5s, 1_, 12:30, .5, 2024-01-01, !!str 7]");
+        let (value, errors) = read(
+            "a: [1, -2, 500_000, 1.5, 1e3, 0x10, 0o7, yes, no, ~, true, '1', \"true\", 5s, 1_, \
+             12:30, .5, 2024-01-01, !!str 7]",
+        );
         assert_eq!(
             value.unwrap(),
             json!({ "a": [1, -2, 500_000, 1.5, 1000.0, 16, 7, "yes", "no", null, true, "1", "true", "5s", "1_", "12:30", 0.5, "2024-01-01", "7"] })
@@ -319,7 +435,10 @@ mod tests {
 
     #[test]
     fn nesting_has_a_limit() {
-        assert_eq!(read(&format!("a: {}1{}", "[".repeat(100), "]".repeat(100))).1, [code::CONFIG_SYNTAX]);
+        assert_eq!(
+            read(&format!("a: {}1{}", "[".repeat(100), "]".repeat(100))).1,
+            [code::CONFIG_SYNTAX]
+        );
     }
 
     #[test]
@@ -328,7 +447,23 @@ mod tests {
         let node = parse("é: ü\nb: { cé: 12 }\n", &mut errors).unwrap();
         let b = node.get("b").unwrap();
         let entry = b.entry("cé").unwrap();
-        assert_eq!((entry.key_place.line, entry.key_place.column, entry.key_place.offset, entry.key_place.length), (2, 6, 12, 3));
-        assert_eq!((entry.node.place.line, entry.node.place.column, entry.node.place.offset, entry.node.place.length), (2, 10, 17, 2));
+        assert_eq!(
+            (
+                entry.key_place.line,
+                entry.key_place.column,
+                entry.key_place.offset,
+                entry.key_place.length
+            ),
+            (2, 6, 12, 3)
+        );
+        assert_eq!(
+            (
+                entry.node.place.line,
+                entry.node.place.column,
+                entry.node.place.offset,
+                entry.node.place.length
+            ),
+            (2, 10, 17, 2)
+        );
     }
 }

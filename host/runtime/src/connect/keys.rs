@@ -1,5 +1,5 @@
-//! The keys of the first JSON records that sinks would get, so that a probe can compare them with its
-//! target.
+//! The keys of the first JSON records that sinks would get, so that a probe can compare them with
+//! its target.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,12 +13,26 @@ use crate::sample::{Sample, Wanted};
 
 /// Sets them as the columns of JSON inputs, and returns the steps' warnings about these records.
 /// Invalid records are left for `weir run` to report.
-pub(super) async fn add(inputs: &mut Inputs, source: &mut dyn Source, steps: &Steps) -> Vec<String> {
+pub(super) async fn add(
+    inputs: &mut Inputs,
+    source: &mut dyn Source,
+    steps: &Steps,
+) -> Vec<String> {
     if !has_json(inputs, steps).await {
         return Vec::new();
     }
-    let sample = Sample::read(source, &Wanted { records: 1..=100, waits: false }).await.unwrap_or_default();
-    let Ok(evaluation) = evaluate(steps, &inputs.source, &sample.decoded()).await else { return Vec::new() };
+    let sample = Sample::read(
+        source,
+        &Wanted {
+            records: 1..=100,
+            waits: false,
+        },
+    )
+    .await
+    .unwrap_or_default();
+    let Ok(evaluation) = evaluate(steps, &inputs.source, &sample.decoded()).await else {
+        return Vec::new();
+    };
     if inputs.window.format == Format::Json {
         inputs.window.columns = keys(evaluation.records.iter().flat_map(|trace| &trace.output));
     }
@@ -28,14 +42,23 @@ pub(super) async fn add(inputs: &mut Inputs, source: &mut dyn Source, steps: &St
     evaluation.warnings
 }
 
-/// Whether records are JSON anywhere on their way, as a window's rows are. A header names all other fields.
+/// Whether records are JSON anywhere on their way, as a window's rows are. A header names all other
+/// fields.
 async fn has_json(inputs: &Inputs, steps: &Steps) -> bool {
     let mut input = inputs.source.clone();
-    if steps.window.is_some() || [&input, &inputs.sinks].iter().any(|end| end.format == Format::Json) {
+    if steps.window.is_some()
+        || [&input, &inputs.sinks]
+            .iter()
+            .any(|end| end.format == Format::Json)
+    {
         return true;
     }
     // The last step's output is what the sinks get.
-    for step in steps.before.split_last().map_or(&[][..], |(_, others)| others) {
+    for step in steps
+        .before
+        .split_last()
+        .map_or(&[][..], |(_, others)| others)
+    {
         match step.open(&input).await {
             Ok(open) if open.output().format != Format::Json => input = open.output().clone(),
             _ => return true,
@@ -45,6 +68,12 @@ async fn has_json(inputs: &Inputs, steps: &Steps) -> bool {
 }
 
 fn keys<'a>(records: impl Iterator<Item = &'a Record>) -> Vec<String> {
-    let objects = records.flatten().filter_map(|record| serde_json::from_slice::<BTreeMap<String, IgnoredAny>>(record).ok());
-    objects.flat_map(BTreeMap::into_keys).collect::<BTreeSet<_>>().into_iter().collect()
+    let objects = records
+        .flatten()
+        .filter_map(|record| serde_json::from_slice::<BTreeMap<String, IgnoredAny>>(record).ok());
+    objects
+        .flat_map(BTreeMap::into_keys)
+        .collect::<BTreeSet<_>>()
+        .into_iter()
+        .collect()
 }

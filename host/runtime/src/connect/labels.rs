@@ -1,5 +1,5 @@
-//! Adds up the transactions of all sinks that share one store of labels. If a target remembers only its
-//! newest labels, busy pipelines push out those that a stopped one still has to ask about.
+//! Adds up the transactions of all sinks that share one store of labels. If a target remembers only
+//! its newest labels, busy pipelines push out those that a stopped one still has to ask about.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -46,29 +46,55 @@ struct Loads {
 impl Labels {
     /// Counts a sink, if its plugin has the hint. Each lane takes a label in each epoch.
     pub(super) fn add(&mut self, plugin: Option<&Plugin>, profile: &Profile, settings: &Settings) {
-        let Some(hint) = plugin.and_then(|plugin| SharedLabels::of(plugin)) else { return };
-        let Some(groups) = Regex::new(&hint.scope).ok().and_then(|scope| scope.captures(&profile.target)) else { return };
-        let scope = groups.iter().skip(1).flatten().map(|group| group.as_str().to_owned()).collect();
+        let Some(hint) = plugin.and_then(|plugin| SharedLabels::of(plugin)) else {
+            return;
+        };
+        let Some(groups) = Regex::new(&hint.scope)
+            .ok()
+            .and_then(|scope| scope.captures(&profile.target))
+        else {
+            return;
+        };
+        let scope = groups
+            .iter()
+            .skip(1)
+            .flatten()
+            .map(|group| group.as_str().to_owned())
+            .collect();
         let loads = self.0.entry((scope, hint)).or_default();
         loads.sinks += 1;
         loads.per_second += f64::from(settings.lanes) / settings.checkpoint.interval.as_secs_f64();
-        loads.lifetime = loads.lifetime.max(profile.prepared_lifetime.unwrap_or_default());
+        loads.lifetime = loads
+            .lifetime
+            .max(profile.prepared_lifetime.unwrap_or_default());
     }
 
     pub(super) fn warnings(&self) -> impl Iterator<Item = String> {
-        self.0.iter().filter_map(|((scope, hint), Loads { sinks, per_second, lifetime })| {
-            let used_up = Duration::from_secs((f64::from(hint.count) / per_second).round() as u64);
-            (*sinks > 1 && used_up < *lifetime).then(|| {
-                let needed = (per_second * f64::from(hint.kept_s)).round();
-                format!(
-                    "{sinks} sinks can use the {} labels that {} in {}. A pipeline that is stopped for longer may not learn whether its \
-                     last commit worked. {}, or raise `checkpoint.interval`",
-                    grouped(hint.count.into()),
-                    clean_line(&hint.keeper, MAX_TEXT).replace("{scope}", scope.first().map_or("", String::as_str)),
-                    time(used_up),
-                    clean_line(&hint.advice, MAX_TEXT).replace("{count}", &needed.to_string()),
-                )
-            })
-        })
+        self.0.iter().filter_map(
+            |(
+                (scope, hint),
+                Loads {
+                    sinks,
+                    per_second,
+                    lifetime,
+                },
+            )| {
+                let used_up =
+                    Duration::from_secs((f64::from(hint.count) / per_second).round() as u64);
+                (*sinks > 1 && used_up < *lifetime).then(|| {
+                    let needed = (per_second * f64::from(hint.kept_s)).round();
+                    format!(
+                        "{sinks} sinks can use the {} labels that {} in {}. A pipeline that is \
+                         stopped for longer may not learn whether its last commit worked. {}, or \
+                         raise `checkpoint.interval`",
+                        grouped(hint.count.into()),
+                        clean_line(&hint.keeper, MAX_TEXT)
+                            .replace("{scope}", scope.first().map_or("", String::as_str)),
+                        time(used_up),
+                        clean_line(&hint.advice, MAX_TEXT).replace("{count}", &needed.to_string()),
+                    )
+                })
+            },
+        )
     }
 }

@@ -32,7 +32,8 @@ pub(super) struct Look<'a> {
 }
 
 impl Look<'_> {
-    /// Leaves out the sinks that do not ask for schemas. Also returns the most that one of them asks.
+    /// Leaves out the sinks that do not ask for schemas. Also returns the most that one of them
+    /// asks.
     pub(super) async fn by_sink(
         &self,
         decided: &Positions,
@@ -40,15 +41,25 @@ impl Look<'_> {
     ) -> Result<(BTreeMap<SinkId, Schemas>, Wanted), SourceError> {
         let (asking, takes_headers) = self.asking().await;
         let has_schemas = self.ends.config.source.kind().has_schemas();
-        let (mut own, most) = (Found::default(), asking.values().max().copied().unwrap_or_default());
-        if let Some(wanted) = asking.values().max().filter(|_| has_schemas || takes_headers) {
-            match tokio::time::timeout(sample::TIME_LIMIT, self.read(*wanted, decided, &mut own)).await {
+        let (mut own, most) = (
+            Found::default(),
+            asking.values().max().copied().unwrap_or_default(),
+        );
+        if let Some(wanted) = asking
+            .values()
+            .max()
+            .filter(|_| has_schemas || takes_headers)
+        {
+            match tokio::time::timeout(sample::TIME_LIMIT, self.read(*wanted, decided, &mut own))
+                .await
+            {
                 // A run reports the record at which it cannot go on.
                 Ok(Err(_)) if *wanted == Wanted::Values || !has_schemas => {}
                 Ok(read) => read?,
-                Err(_) => {
-                    notes.push(format!("pipeline {}: not all records were read, and later ones may bring more columns", self.ends.id))
-                }
+                Err(_) => notes.push(format!(
+                    "pipeline {}: not all records were read, and later ones may bring more columns",
+                    self.ends.id
+                )),
             }
             if has_schemas && own.schemas.is_empty() {
                 return Ok((BTreeMap::new(), most));
@@ -63,9 +74,18 @@ impl Look<'_> {
 
     /// Also whether CSV headers may change. The probe reports a sink that does not open.
     async fn asking(&self) -> (BTreeMap<SinkId, Wanted>, bool) {
-        let mut takes_headers = self.inputs.source.format == Format::Csv && self.ends.config.settings.steps.is_empty();
-        let (mut asking, sinks) = (BTreeMap::new(), self.ends.config.sinks.iter().filter(|_| self.ends.has_types()));
-        for sink in sinks.filter_map(|(id, config)| self.ends.sink(id.clone(), config, self.inputs)) {
+        let mut takes_headers =
+            self.inputs.source.format == Format::Csv && self.ends.config.settings.steps.is_empty();
+        let (mut asking, sinks) = (
+            BTreeMap::new(),
+            self.ends
+                .config
+                .sinks
+                .iter()
+                .filter(|_| self.ends.has_types()),
+        );
+        for sink in sinks.filter_map(|(id, config)| self.ends.sink(id.clone(), config, self.inputs))
+        {
             if let Ok(committer) = sink.open_committer().await {
                 asking.insert(sink.id, committer.profile().schemas);
                 takes_headers &= committer.profile().table.headers;
@@ -76,7 +96,12 @@ impl Look<'_> {
         (asking, takes_headers)
     }
 
-    async fn read(&self, wanted: Wanted, decided: &Positions, found: &mut Found) -> Result<(), SourceError> {
+    async fn read(
+        &self,
+        wanted: Wanted,
+        decided: &Positions,
+        found: &mut Found,
+    ) -> Result<(), SourceError> {
         let mut source = self.ends.source()?;
         source.prepare().await?;
         source.describe_records(wanted);
@@ -87,8 +112,12 @@ impl Look<'_> {
             loop {
                 match reader.read(&sample::LIMITS).await? {
                     Read::Batch(batch) => {
-                        found.schemas.extend(batch.schema.filter(|new| found.schemas.iter().all(|known| known.id() != new.id())));
-                        found.headers.extend(batch.header.filter(|new| !found.headers.contains(new)));
+                        found.schemas.extend(batch.schema.filter(|new| {
+                            found.schemas.iter().all(|known| known.id() != new.id())
+                        }));
+                        found
+                            .headers
+                            .extend(batch.header.filter(|new| !found.headers.contains(new)));
                     }
                     Read::Undecodable(_) | Read::Skipped => continue,
                     Read::Idle | Read::End => break,
@@ -104,16 +133,36 @@ impl Look<'_> {
     async fn for_sink(&self, sink: &SinkId, own: &Found) -> Result<Schemas, SourceError> {
         let steps = &self.ends.config.settings.steps;
         let mut before = steps.open_before(&self.inputs.source).await?;
-        let mut all: Schemas = own.schemas.iter().filter_map(|schema| before.schema(Some(schema))).collect();
-        if let Some(step) = steps.window.as_ref().filter(|step| step.late.as_ref() != Some(sink)) {
-            let input = all.iter().fold(Schema::default(), |older, newer| older.merged(newer)).with_declared(&steps.types);
-            all = Vec::from_iter(step.open_after().await?.schema(Some(&step.window.schema(&input))));
+        let mut all: Schemas = own
+            .schemas
+            .iter()
+            .filter_map(|schema| before.schema(Some(schema)))
+            .collect();
+        if let Some(step) = steps
+            .window
+            .as_ref()
+            .filter(|step| step.late.as_ref() != Some(sink))
+        {
+            let input = all
+                .iter()
+                .fold(Schema::default(), |older, newer| older.merged(newer))
+                .with_declared(&steps.types);
+            all = Vec::from_iter(
+                step.open_after()
+                    .await?
+                    .schema(Some(&step.window.schema(&input))),
+            );
         }
         Ok(match Declared::new(steps, self.inputs, sink) {
-            Some(declared) if all.is_empty() => {
-                declared.over(None).into_iter().chain(own.headers.iter().map(|header| declared.under(header))).collect()
-            }
-            Some(declared) => all.iter().filter_map(|own| declared.over(Some(own))).collect(),
+            Some(declared) if all.is_empty() => declared
+                .over(None)
+                .into_iter()
+                .chain(own.headers.iter().map(|header| declared.under(header)))
+                .collect(),
+            Some(declared) => all
+                .iter()
+                .filter_map(|own| declared.over(Some(own)))
+                .collect(),
             None => all,
         })
     }

@@ -1,4 +1,5 @@
-//! Tries the records that a run would read first, against the source's keys, the steps and the tables.
+//! Tries the records that a run would read first, against the source's keys, the steps and the
+//! tables.
 
 use std::collections::BTreeMap;
 
@@ -35,16 +36,39 @@ pub(super) struct Trial {
 
 impl Trial {
     /// The other checks report a source or a step that fails as a whole.
-    pub(super) async fn of(ends: &Configured, inputs: &Inputs, decided: &Positions, wanted: Wanted) -> Self {
+    pub(super) async fn of(
+        ends: &Configured,
+        inputs: &Inputs,
+        decided: &Positions,
+        wanted: Wanted,
+    ) -> Self {
         let mut trial = Self::default();
         let _ = tokio::time::timeout(sample::TIME_LIMIT, trial.read(ends, decided, wanted)).await;
-        let values: Column = trial.read.iter().map(|(_, value)| value.as_deref()).collect();
-        let Ok(evaluation) = evaluate(&ends.config.settings.steps, &inputs.source, &values).await else { return trial };
+        let values: Column = trial
+            .read
+            .iter()
+            .map(|(_, value)| value.as_deref())
+            .collect();
+        let Ok(evaluation) = evaluate(&ends.config.settings.steps, &inputs.source, &values).await
+        else {
+            return trial;
+        };
         for ((number, _), trace) in trial.read.iter().zip(evaluation.records) {
-            trial.refusals.extend(trace.rejected.iter().map(|why| (STEP_REJECTED, format!("record {number} of {}: {why}", trial.place))));
+            trial.refusals.extend(trace.rejected.iter().map(|why| {
+                (
+                    STEP_REJECTED,
+                    format!("record {number} of {}: {why}", trial.place),
+                )
+            }));
             // The rows of a window are not complete yet.
             if evaluation.rows.is_none() {
-                trial.passed.extend(trace.output.into_iter().flatten().map(|value| (*number, value)));
+                trial.passed.extend(
+                    trace
+                        .output
+                        .into_iter()
+                        .flatten()
+                        .map(|value| (*number, value)),
+                );
             }
         }
         trial
@@ -59,21 +83,44 @@ impl Trial {
     pub(super) fn report_source(&self, ends: &Configured, found: &mut Findings) {
         if let Some((code, first)) = self.refusals.first() {
             let records = counted(self.refusals.len() as u64, "record");
-            let message = format!("{records} at the beginning of the input would reach no sink. The first: {first}");
-            report(ends, ends.config.dead_letter.is_some(), *code, message, found);
+            let message = format!(
+                "{records} at the beginning of the input would reach no sink. The first: {first}"
+            );
+            report(
+                ends,
+                ends.config.dead_letter.is_some(),
+                *code,
+                message,
+                found,
+            );
         }
     }
 
     /// Reports the records that a probe has rejected.
-    pub(super) fn report_sink(&self, ends: &Configured, sink: &SinkId, rejected: &BTreeMap<u32, String>, found: &mut Findings) {
-        let Some(((number, _), why)) = rejected.first_key_value().and_then(|(index, why)| Some((self.passed.get(*index as usize)?, why)))
+    pub(super) fn report_sink(
+        &self,
+        ends: &Configured,
+        sink: &SinkId,
+        rejected: &BTreeMap<u32, String>,
+        found: &mut Findings,
+    ) {
+        let Some(((number, _), why)) = rejected
+            .first_key_value()
+            .and_then(|(index, why)| Some((self.passed.get(*index as usize)?, why)))
         else {
             return;
         };
         let (count, tried) = (rejected.len(), counted(self.passed.len() as u64, "record"));
-        let message =
-            format!("sink {sink} would reject {count} of the next {tried}. The first is record {number} of {}: {why}", self.place);
-        let is_deferred = |config: &crate::config::SinkConfig| ends.plugins.get(&config.plugin).is_some_and(|plugin| plugin.is_deferred());
+        let message = format!(
+            "sink {sink} would reject {count} of the next {tried}. The first is record {number} \
+             of {}: {why}",
+            self.place
+        );
+        let is_deferred = |config: &crate::config::SinkConfig| {
+            ends.plugins
+                .get(&config.plugin)
+                .is_some_and(|plugin| plugin.is_deferred())
+        };
         let goes_on = match ends.config.sinks.get(sink) {
             Some(config) if is_deferred(config) => config.set_aside.is_some(),
             _ => ends.config.dead_letter.is_some(),
@@ -81,18 +128,37 @@ impl Trial {
         report(ends, goes_on, RECORD_REJECTED, message, found);
     }
 
-    async fn read(&mut self, ends: &Configured, decided: &Positions, wanted: Wanted) -> Result<(), SourceError> {
+    async fn read(
+        &mut self,
+        ends: &Configured,
+        decided: &Positions,
+        wanted: Wanted,
+    ) -> Result<(), SourceError> {
         let mut source = ends.source()?;
         source.prepare().await?;
         source.describe_records(wanted);
         let unread = Unread::of(&mut *source, decided).await?;
         for split in &unread.splits {
-            let (mut reader, mut schema) = (source.open(split, unread.positions.get(split)).await?, None);
+            let (mut reader, mut schema) =
+                (source.open(split, unread.positions.get(split)).await?, None);
             self.place = source.describe(split, None);
-            while let Some(left) = RECORDS.checked_sub(self.read.len() + self.refusals.len()).filter(|left| *left > 0) {
-                match reader.read(&BatchLimits { records: left as u32, ..sample::LIMITS }).await? {
-                    Read::Batch(batch) if *schema.get_or_insert(batch.schema_id()) == batch.schema_id() && self.take(&batch) => {}
-                    Read::Undecodable(bad) => self.refusals.push((bad.error.code, bad.error.message)),
+            while let Some(left) = RECORDS
+                .checked_sub(self.read.len() + self.refusals.len())
+                .filter(|left| *left > 0)
+            {
+                match reader
+                    .read(&BatchLimits {
+                        records: left as u32,
+                        ..sample::LIMITS
+                    })
+                    .await?
+                {
+                    Read::Batch(batch)
+                        if *schema.get_or_insert(batch.schema_id()) == batch.schema_id()
+                            && self.take(&batch) => {}
+                    Read::Undecodable(bad) => {
+                        self.refusals.push((bad.error.code, bad.error.message))
+                    }
                     Read::Skipped => {}
                     Read::Batch(_) | Read::Idle | Read::End => break,
                 }
@@ -106,8 +172,15 @@ impl Trial {
 
     /// Returns whether there is room for more.
     fn take(&mut self, batch: &Batch) -> bool {
-        self.read.extend((0..batch.count).map(|index| (batch.number(index), batch.value(index).map(Vec::from))));
-        self.read.iter().filter_map(|(_, value)| value.as_ref()).map(Vec::len).sum::<usize>() < sample::LIMITS.bytes
+        self.read.extend(
+            (0..batch.count).map(|index| (batch.number(index), batch.value(index).map(Vec::from))),
+        );
+        self.read
+            .iter()
+            .filter_map(|(_, value)| value.as_ref())
+            .map(Vec::len)
+            .sum::<usize>()
+            < sample::LIMITS.bytes
     }
 }
 
@@ -115,6 +188,10 @@ impl Trial {
 fn report(ends: &Configured, goes_on: bool, code: Code, message: String, found: &mut Findings) {
     match goes_on {
         true => found.notes.push(format!("pipeline {}: {message}", ends.id)),
-        false => found.problems.push(Problem { pipeline: Some(ends.id.clone()), code, message }),
+        false => found.problems.push(Problem {
+            pipeline: Some(ends.id.clone()),
+            code,
+            message,
+        }),
     }
 }

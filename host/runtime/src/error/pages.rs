@@ -7,13 +7,24 @@ static FILES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/error_pages.
 
 /// Everything that the manual says about a code, as Markdown.
 pub fn page(code: Code) -> String {
-    let details = file(code.text).and_then(|page| page.split_once('\n')).map(|(_title, details)| details);
-    format!("# {code}\n\n{}\n{}", section(code).unwrap_or(code.meaning), details.unwrap_or_default()).trim_end().to_owned()
+    let details = file(code.text)
+        .and_then(|page| page.split_once('\n'))
+        .map(|(_title, details)| details);
+    format!(
+        "# {code}\n\n{}\n{}",
+        section(code).unwrap_or(code.meaning),
+        details.unwrap_or_default()
+    )
+    .trim_end()
+    .to_owned()
 }
 
 /// The paragraph that says what to do. A test checks that every code has one.
 pub fn remedy(code: Code) -> Option<&'static str> {
-    section(code)?.split("\n\n").find_map(|paragraph| paragraph.strip_prefix("**What to do:**")).map(str::trim)
+    section(code)?
+        .split("\n\n")
+        .find_map(|paragraph| paragraph.strip_prefix("**What to do:**"))
+        .map(str::trim)
 }
 
 fn section(code: Code) -> Option<&'static str> {
@@ -22,5 +33,8 @@ fn section(code: Code) -> Option<&'static str> {
 }
 
 fn file(name: &str) -> Option<&'static str> {
-    FILES.iter().find(|(file, _)| *file == name).map(|(_, text)| *text)
+    FILES
+        .iter()
+        .find(|(file, _)| *file == name)
+        .map(|(_, text)| *text)
 }

@@ -1,5 +1,5 @@
-//! The logins that `docker login` and `oras login` have stored: in Docker's `config.json`, or with a
-//! credential helper.
+//! The logins that `docker login` and `oras login` have stored: in Docker's `config.json`, or with
+//! a credential helper.
 
 use std::collections::BTreeMap;
 use std::io::{ErrorKind, Write as _};
@@ -41,14 +41,21 @@ impl Login {
     /// The header `Authorization`.
     pub(super) fn authorization(&self) -> Option<String> {
         match self {
-            Self::Password { user, password } => Some(format!("Basic {}", BASE64.encode(format!("{user}:{password}").as_bytes()))),
+            Self::Password { user, password } => Some(format!(
+                "Basic {}",
+                BASE64.encode(format!("{user}:{password}").as_bytes())
+            )),
             Self::Bearer(token) => Some(format!("Bearer {token}")),
             Self::Refresh(_) => None,
         }
     }
 
     pub(super) fn secret(&self) -> &str {
-        let (Self::Password { password: secret, .. } | Self::Bearer(secret) | Self::Refresh(secret)) = self;
+        let (Self::Password {
+            password: secret, ..
+        }
+        | Self::Bearer(secret)
+        | Self::Refresh(secret)) = self;
         secret
     }
 }
@@ -78,12 +85,23 @@ struct HelperAnswer {
     secret: String,
 }
 
-/// The login for exactly this host and port. An error says why there may be one that cannot be read.
+/// The login for exactly this host and port. An error says why there may be one that cannot be
+/// read.
 pub(super) fn stored(host: &str) -> Result<Option<Login>, String> {
-    let variable = |name| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
-    let Some(folder) = variable("DOCKER_CONFIG").or_else(|| Some(variable("HOME")?.join(".docker"))) else { return Ok(None) };
+    let variable = |name| {
+        std::env::var_os(name)
+            .filter(|value| !value.is_empty())
+            .map(PathBuf::from)
+    };
+    let Some(folder) =
+        variable("DOCKER_CONFIG").or_else(|| Some(variable("HOME")?.join(".docker")))
+    else {
+        return Ok(None);
+    };
     let config = DockerConfig::read(&folder.join("config.json"))?;
-    let from_helper = config.helper(host).map(|(helper, key)| ask_helper(helper, key));
+    let from_helper = config
+        .helper(host)
+        .map(|(helper, key)| ask_helper(helper, key));
     match (from_helper, config.login(host)) {
         (Some(Ok(login)), _) | (_, Some(login)) => Ok(Some(login)),
         (Some(Err(why)), None) => Err(why),
@@ -98,7 +116,8 @@ impl DockerConfig {
             Err(error) => Err(format!("{} cannot be read: {error}", file.display())),
             Ok(bytes) if bytes.trim_ascii().is_empty() => Ok(Self::default()),
             // The parser's message may quote a password.
-            Ok(bytes) => serde_json::from_slice(&bytes).map_err(|error| format!("{} is invalid in line {}", file.display(), error.line())),
+            Ok(bytes) => serde_json::from_slice(&bytes)
+                .map_err(|error| format!("{} is invalid in line {}", file.display(), error.line())),
         }
     }
 
@@ -106,54 +125,114 @@ impl DockerConfig {
     fn helper<'a>(&'a self, host: &'a str) -> Option<(&'a str, &'a str)> {
         if let Some((key, helper)) = find(self.cred_helpers.as_ref(), host) {
             // An empty name takes the host out of the general store.
-            return (!helper.is_empty()).then_some((helper, if HUB_HOSTS.contains(&host) { HUB_KEY } else { key }));
+            return (!helper.is_empty()).then_some((
+                helper,
+                if HUB_HOSTS.contains(&host) {
+                    HUB_KEY
+                } else {
+                    key
+                },
+            ));
         }
-        let key = if HUB_HOSTS.contains(&host) { HUB_KEY } else { find(self.auths.as_ref(), host).map_or(host, |(key, _)| key) };
-        Some((self.creds_store.as_deref().filter(|store| !store.is_empty())?, key))
+        let key = if HUB_HOSTS.contains(&host) {
+            HUB_KEY
+        } else {
+            find(self.auths.as_ref(), host).map_or(host, |(key, _)| key)
+        };
+        Some((
+            self.creds_store
+                .as_deref()
+                .filter(|store| !store.is_empty())?,
+            key,
+        ))
     }
 
     fn login(&self, host: &str) -> Option<Login> {
         let (_, entry) = find(self.auths.as_ref(), host)?;
         let filled = |text: &str| (!text.is_empty()).then(|| text.to_owned());
-        let decoded = BASE64.decode(entry.auth.trim().as_bytes()).ok().and_then(|bytes| String::from_utf8(bytes).ok()).unwrap_or_default();
-        let (user, password) = decoded.split_once(':').unwrap_or((&entry.username, &entry.password));
-        let token = filled(&entry.registrytoken).map(Login::Bearer).or(filled(&entry.identitytoken).map(Login::Refresh));
-        token.or(filled(password).map(|password| Login::Password { user: user.to_owned(), password }))
+        let decoded = BASE64
+            .decode(entry.auth.trim().as_bytes())
+            .ok()
+            .and_then(|bytes| String::from_utf8(bytes).ok())
+            .unwrap_or_default();
+        let (user, password) = decoded
+            .split_once(':')
+            .unwrap_or((&entry.username, &entry.password));
+        let token = filled(&entry.registrytoken)
+            .map(Login::Bearer)
+            .or(filled(&entry.identitytoken).map(Login::Refresh));
+        token.or(filled(password).map(|password| Login::Password {
+            user: user.to_owned(),
+            password,
+        }))
     }
 }
 
 /// A key is a host, or a URL from an older Docker. The plain host comes first.
 fn find<'a, T>(entries: Option<&'a BTreeMap<String, T>>, host: &str) -> Option<(&'a str, &'a T)> {
     let names_host = |key: &str| {
-        let named = key.split_once("://").map_or(key, |(_, rest)| rest.split('/').next().unwrap_or(rest));
-        named.eq_ignore_ascii_case(host) || (HUB_HOSTS.contains(&named) && HUB_HOSTS.contains(&host))
+        let named = key
+            .split_once("://")
+            .map_or(key, |(_, rest)| rest.split('/').next().unwrap_or(rest));
+        named.eq_ignore_ascii_case(host)
+            || (HUB_HOSTS.contains(&named) && HUB_HOSTS.contains(&host))
     };
-    let (key, entry) = entries?.get_key_value(host).or_else(|| entries?.iter().find(|(key, _)| names_host(key)))?;
+    let (key, entry) = entries?
+        .get_key_value(host)
+        .or_else(|| entries?.iter().find(|(key, _)| names_host(key)))?;
     Some((key, entry))
 }
 
 /// A helper fails in the same way if it has no login, so the caller goes on without one.
 fn ask_helper(name: &str, key: &str) -> Result<Login, String> {
     let program = format!("docker-credential-{name}");
-    let failed = |what: &str| format!("the credential helper `{}` {what}", clean_line(&program, 100));
+    let failed = |what: &str| {
+        format!(
+            "the credential helper `{}` {what}",
+            clean_line(&program, 100)
+        )
+    };
     if name.contains('/') {
         return Err(failed("has a path in its name"));
     }
-    let started = Command::new(&program).arg("get").stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn();
+    let started = Command::new(&program)
+        .arg("get")
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::null())
+        .spawn();
     let mut helper = started.map_err(|error| failed(&format!("cannot be started: {error}")))?;
     // A helper that does not read its input still answers.
-    let _ = helper.stdin.take().map(|mut input| input.write_all(key.as_bytes()));
+    let _ = helper
+        .stdin
+        .take()
+        .map(|mut input| input.write_all(key.as_bytes()));
     let ((sender, answers), output) = (mpsc::channel(), helper.stdout.take());
-    std::thread::spawn(move || sender.send(output.and_then(|output| read_limited(output, MAX_ANSWER_BYTES).ok())));
+    std::thread::spawn(move || {
+        sender.send(output.and_then(|output| read_limited(output, MAX_ANSWER_BYTES).ok()))
+    });
     let answer = answers.recv_timeout(HELPER_LIMIT);
     if !matches!(answer, Ok(Some(_))) {
         let _ = helper.kill();
     }
     let has_succeeded = helper.wait().is_ok_and(|status| status.success());
-    let answer = answer.map_err(|_| failed(&format!("does not answer within {} s", HELPER_LIMIT.as_secs())))?;
-    match answer.filter(|_| has_succeeded).and_then(|bytes| serde_json::from_slice(&bytes).ok()) {
-        Some(HelperAnswer { username, secret }) if username == TOKEN_USER => Ok(Login::Refresh(secret)),
-        Some(HelperAnswer { username, secret }) if !secret.is_empty() => Ok(Login::Password { user: username, password: secret }),
+    let answer = answer.map_err(|_| {
+        failed(&format!(
+            "does not answer within {} s",
+            HELPER_LIMIT.as_secs()
+        ))
+    })?;
+    match answer
+        .filter(|_| has_succeeded)
+        .and_then(|bytes| serde_json::from_slice(&bytes).ok())
+    {
+        Some(HelperAnswer { username, secret }) if username == TOKEN_USER => {
+            Ok(Login::Refresh(secret))
+        }
+        Some(HelperAnswer { username, secret }) if !secret.is_empty() => Ok(Login::Password {
+            user: username,
+            password: secret,
+        }),
         _ => Err(failed("gives no login for this registry")),
     }
 }
@@ -179,9 +258,25 @@ mod tests {
             "e.example": {},
             HUB_KEY: { "auth": BASE64.encode(b"me:six") },
         } }));
-        let secret = |host| config.login(host).map(|login| login.secret().to_owned()).unwrap_or_default();
-        assert_eq!(["a.example", "B.example:5000", "c.example", HUB_HOSTS[0]].map(secret), ["one:two", "three", "four", "six"]);
-        for other in ["a.example:5000", "b.example", "x.a.example", "a.example.org", "d.example", "e.example", "docker.io.example"] {
+        let secret = |host| {
+            config
+                .login(host)
+                .map(|login| login.secret().to_owned())
+                .unwrap_or_default()
+        };
+        assert_eq!(
+            ["a.example", "B.example:5000", "c.example", HUB_HOSTS[0]].map(secret),
+            ["one:two", "three", "four", "six"]
+        );
+        for other in [
+            "a.example:5000",
+            "b.example",
+            "x.a.example",
+            "a.example.org",
+            "d.example",
+            "e.example",
+            "docker.io.example",
+        ] {
             assert_eq!(secret(other), "", "{other}");
         }
         assert!(config.login("c.example") == Some(Login::Refresh("four".to_owned())));
@@ -190,9 +285,18 @@ mod tests {
     #[test]
     fn the_helper_of_a_host_comes_before_the_general_one() {
         let helpers = json!({ "a.example": "ecr-login", "b.example": "" });
-        let config = config(json!({ "credsStore": "desktop", "credHelpers": helpers, "auths": { "https://c.example": {} } }));
+        let config = config(
+            json!({ "credsStore": "desktop", "credHelpers": helpers, "auths": { "https://c.example": {} } }),
+        );
         assert_eq!(
-            ["a.example", "b.example", "c.example", "d.example", HUB_HOSTS[0]].map(|host| config.helper(host)),
+            [
+                "a.example",
+                "b.example",
+                "c.example",
+                "d.example",
+                HUB_HOSTS[0]
+            ]
+            .map(|host| config.helper(host)),
             [
                 Some(("ecr-login", "a.example")),
                 None,

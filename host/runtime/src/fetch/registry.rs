@@ -14,8 +14,11 @@ use crate::config::pin;
 
 /// The size that the distribution specification asks clients to take.
 const MAX_MANIFEST_BYTES: u64 = 4 << 20;
-const ACCEPTED: &str = "application/vnd.oci.image.manifest.v1+json, application/vnd.oci.image.index.v1+json, application/vnd.docker.distribution.manifest.v2+json, */*";
-const REFERENCE: &str = r"^([^/@?#\\]+)/([a-z0-9][a-z0-9._/-]*)(?::(\w[\w.-]*))?(?:@(sha256:[0-9a-f]{64}))?$";
+const ACCEPTED: &str = "application/vnd.oci.image.manifest.v1+json, \
+                        application/vnd.oci.image.index.v1+json, \
+                        application/vnd.docker.distribution.manifest.v2+json, */*";
+const REFERENCE: &str =
+    r"^([^/@?#\\]+)/([a-z0-9][a-z0-9._/-]*)(?::(\w[\w.-]*))?(?:@(sha256:[0-9a-f]{64}))?$";
 
 /// A manifest, or an index of manifests.
 #[derive(Deserialize)]
@@ -52,7 +55,8 @@ struct Repository<'a> {
     host: &'a str,
     name: &'a str,
     authorization: Option<String>,
-    /// `None` until the registry asks for a login, because a credential helper may ask for a passphrase.
+    /// `None` until the registry asks for a login, because a credential helper may ask for a
+    /// passphrase.
     identity: Option<Identity>,
 }
 
@@ -67,19 +71,35 @@ struct Identity {
 
 /// `reference` is `HOST/NAME`, perhaps with `:TAG` and `@DIGEST`.
 pub(super) fn pull(reference: &str, access: &Access) -> Result<Vec<u8>, String> {
-    let (host, name, version) = parse(reference).ok_or("the reference is invalid. Write `oci://HOST/NAME:TAG`, with NAME in lower case")?;
+    let (host, name, version) = parse(reference)
+        .ok_or("the reference is invalid. Write `oci://HOST/NAME:TAG`, with NAME in lower case")?;
     let (host, name) = locate(host, name);
-    let mut repository = Repository { client: Client::new(access)?, access, host, name: &name, authorization: None, identity: None };
+    let mut repository = Repository {
+        client: Client::new(access)?,
+        access,
+        host,
+        name: &name,
+        authorization: None,
+        identity: None,
+    };
     let mut manifest = repository.first_manifest(version)?;
-    let is_for_wasm = |entry: &&Descriptor| entry.platform.as_ref().is_none_or(|platform| platform.architecture.starts_with("wasm"));
+    let is_for_wasm = |entry: &&Descriptor| {
+        entry
+            .platform
+            .as_ref()
+            .is_none_or(|platform| platform.architecture.starts_with("wasm"))
+    };
     if let Some(entry) = manifest.manifests.iter().find(is_for_wasm) {
         manifest = repository.manifest(&entry.reference()?)?;
     }
-    manifest.layers.retain(|layer| layer.media_type == "application/wasm" || layer.media_type.ends_with("+wasm"));
+    manifest.layers.retain(|layer| {
+        layer.media_type == "application/wasm" || layer.media_type.ends_with("+wasm")
+    });
     let [layer] = manifest.layers.as_slice() else {
         let found = manifest.layers.len();
         return Err(format!(
-            "{name} has {found} layers of the type `application/wasm`, and a plugin has one. Push it as docs/sharing.md says"
+            "{name} has {found} layers of the type `application/wasm`, and a plugin has one. Push \
+             it as docs/sharing.md says"
         ));
     };
     check_size(layer.size, MAX_COMPONENT_BYTES)?;
@@ -105,23 +125,52 @@ fn locate<'a>(host: &'a str, name: &str) -> (&'a str, String) {
 impl Identity {
     /// The command line comes before a stored login.
     fn at(host: &str, access: &Access) -> Self {
-        let log_in = format!("`docker login{}`", if HUB_HOSTS.contains(&host) { String::new() } else { format!(" {host}") });
-        let needed = format!("Check the name. A private plugin needs {log_in}, or `--user` and a password in WEIR_PLUGIN_TOKEN");
+        let log_in = format!(
+            "`docker login{}`",
+            if HUB_HOSTS.contains(&host) {
+                String::new()
+            } else {
+                format!(" {host}")
+            }
+        );
+        let needed = format!(
+            "Check the name. A private plugin needs {log_in}, or `--user` and a password in \
+             WEIR_PLUGIN_TOKEN"
+        );
         if access.token.is_some() || access.user.is_some() {
-            let advice = "Check the name, and WEIR_PLUGIN_TOKEN. A password or an access token also needs `--user`".to_owned();
-            return Self { login: access.login(), is_stored: false, advice };
+            let advice = "Check the name, and WEIR_PLUGIN_TOKEN. A password or an access token \
+                          also needs `--user`"
+                .to_owned();
+            return Self {
+                login: access.login(),
+                is_stored: false,
+                advice,
+            };
         }
         match logins::stored(host) {
-            Ok(None) => Self { advice: needed, ..Self::default() },
-            Ok(login) => Self { login, is_stored: true, advice: format!("Check the name, and renew the stored login with {log_in}") },
-            Err(why) => Self { advice: format!("{needed}; {why}"), ..Self::default() },
+            Ok(None) => Self {
+                advice: needed,
+                ..Self::default()
+            },
+            Ok(login) => Self {
+                login,
+                is_stored: true,
+                advice: format!("Check the name, and renew the stored login with {log_in}"),
+            },
+            Err(why) => Self {
+                advice: format!("{needed}; {why}"),
+                ..Self::default()
+            },
         }
     }
 }
 
 impl Descriptor {
     fn reference(&self) -> Result<String, String> {
-        Ok(format!("sha256:{}", pin::parse(&self.digest).map_err(|_| "the manifest has a digest that is no SHA-256")?))
+        Ok(format!(
+            "sha256:{}",
+            pin::parse(&self.digest).map_err(|_| "the manifest has a digest that is no SHA-256")?
+        ))
     }
 }
 
@@ -129,63 +178,116 @@ impl Repository<'_> {
     /// A stored login that has expired must not keep a user from a public plugin.
     fn first_manifest(&mut self, version: &str) -> Result<Manifest, String> {
         self.manifest(version).or_else(|error| {
-            let Some(stored) = self.identity.take().filter(|identity| identity.is_stored) else { return Err(error) };
-            (self.identity, self.authorization) = (Some(Identity { advice: stored.advice, ..Identity::default() }), None);
+            let Some(stored) = self.identity.take().filter(|identity| identity.is_stored) else {
+                return Err(error);
+            };
+            (self.identity, self.authorization) = (
+                Some(Identity {
+                    advice: stored.advice,
+                    ..Identity::default()
+                }),
+                None,
+            );
             self.manifest(version).map_err(|_| error)
         })
     }
 
     fn manifest(&mut self, version: &str) -> Result<Manifest, String> {
         let bytes = self.get("manifests", version, MAX_MANIFEST_BYTES)?;
-        serde_json::from_slice(&bytes).map_err(|_| format!("{} sends no OCI manifest. Check that it is a registry", self.host))
+        serde_json::from_slice(&bytes).map_err(|_| {
+            format!(
+                "{} sends no OCI manifest. Check that it is a registry",
+                self.host
+            )
+        })
     }
 
     /// Logs in if the registry asks for that. If `version` is a digest, the bytes must have it.
     fn get(&mut self, kind: &str, version: &str, limit: u64) -> Result<Vec<u8>, String> {
         let Self { host, name, .. } = *self;
-        let scheme = if self.access.plain_http { "http" } else { "https" };
+        let scheme = if self.access.plain_http {
+            "http"
+        } else {
+            "https"
+        };
         let url = Url::parse(&format!("{scheme}://{host}/v2/{name}/{kind}/{version}"))
             .map_err(|error| format!("the host is invalid: {error}"))?;
-        let mut answer = self.client.get(&url, ACCEPTED, self.authorization.as_deref())?;
+        let mut answer = self
+            .client
+            .get(&url, ACCEPTED, self.authorization.as_deref())?;
         if let Some(challenge) = answer.challenge() {
-            self.identity.get_or_insert_with(|| Identity::at(host, self.access));
+            self.identity
+                .get_or_insert_with(|| Identity::at(host, self.access));
             self.authorization = self.log_in(challenge)?;
-            answer = self.client.get(&url, ACCEPTED, self.authorization.as_deref())?;
+            answer = self
+                .client
+                .get(&url, ACCEPTED, self.authorization.as_deref())?;
         }
         let bytes = answer.bytes_of_registry(limit, &self.secrets(), self.advice())?;
-        if version.strip_prefix("sha256:").is_some_and(|digest| digest != Hash::of(&bytes).to_string()) {
-            return Err(format!("{host} sends other bytes than those of {version}. Ask the author to push the plugin again"));
+        if version
+            .strip_prefix("sha256:")
+            .is_some_and(|digest| digest != Hash::of(&bytes).to_string())
+        {
+            return Err(format!(
+                "{host} sends other bytes than those of {version}. Ask the author to push the \
+                 plugin again"
+            ));
         }
         Ok(bytes)
     }
 
-    /// Most registries name a service that gives a short-lived token, also to anonymous users. A token
-    /// without a user is such a token already.
+    /// Most registries name a service that gives a short-lived token, also to anonymous users. A
+    /// token without a user is such a token already.
     fn log_in(&self, challenge: &str) -> Result<Option<String>, String> {
         let login = self.login();
         let own = login.and_then(Login::authorization);
-        if !challenge.to_ascii_lowercase().starts_with("bearer ") || matches!(login, Some(Login::Bearer(_))) {
+        if !challenge.to_ascii_lowercase().starts_with("bearer ")
+            || matches!(login, Some(Login::Bearer(_)))
+        {
             return Ok(own);
         }
-        let unusable = || format!("{} asks for a login, but its service gives no token", self.host);
-        let mut service = parameter(challenge, "realm").and_then(|realm| Url::parse(realm).ok()).ok_or_else(unusable)?;
-        let scope = parameter(challenge, "scope").map_or_else(|| format!("repository:{}:pull", self.name), str::to_owned);
-        let mut fields = Vec::from_iter(parameter(challenge, "service").map(|name| ("service", name)));
+        let unusable = || {
+            format!(
+                "{} asks for a login, but its service gives no token",
+                self.host
+            )
+        };
+        let mut service = parameter(challenge, "realm")
+            .and_then(|realm| Url::parse(realm).ok())
+            .ok_or_else(unusable)?;
+        let scope = parameter(challenge, "scope")
+            .map_or_else(|| format!("repository:{}:pull", self.name), str::to_owned);
+        let mut fields =
+            Vec::from_iter(parameter(challenge, "service").map(|name| ("service", name)));
         fields.push(("scope", &scope));
         let answer = if let Some(Login::Refresh(token)) = login {
-            fields.extend([("grant_type", "refresh_token"), ("client_id", "weir"), ("refresh_token", token)]);
+            fields.extend([
+                ("grant_type", "refresh_token"),
+                ("client_id", "weir"),
+                ("refresh_token", token),
+            ]);
             self.client.post(&service, &fields)?
         } else {
             service.query_pairs_mut().extend_pairs(fields);
-            self.client.get(&service, "application/json", own.as_deref())?
+            self.client
+                .get(&service, "application/json", own.as_deref())?
         };
-        let answer = answer.bytes_of_registry(MAX_MANIFEST_BYTES, &self.secrets(), self.advice())?;
-        let token = serde_json::from_slice(&answer).ok().and_then(|Token { token, access_token }| token.or(access_token));
+        let answer =
+            answer.bytes_of_registry(MAX_MANIFEST_BYTES, &self.secrets(), self.advice())?;
+        let token = serde_json::from_slice(&answer).ok().and_then(
+            |Token {
+                 token,
+                 access_token,
+             }| token.or(access_token),
+        );
         Ok(Some(format!("Bearer {}", token.ok_or_else(unusable)?)))
     }
 
     fn advice(&self) -> &str {
-        self.identity.as_ref().map_or("Check the name, and that this machine may use the registry", |identity| &identity.advice)
+        self.identity.as_ref().map_or(
+            "Check the name, and that this machine may use the registry",
+            |identity| &identity.advice,
+        )
     }
 
     fn login(&self) -> Option<&Login> {
@@ -194,14 +296,26 @@ impl Repository<'_> {
 
     /// A registry's error may quote what it was sent.
     fn secrets(&self) -> Vec<String> {
-        let headers = [self.authorization.clone(), self.login().and_then(Login::authorization)];
-        let tokens = headers.iter().flatten().filter_map(|header| Some(header.split_once(' ')?.1));
-        tokens.chain(self.login().map(Login::secret)).filter(|secret| !secret.is_empty()).map(str::to_owned).collect()
+        let headers = [
+            self.authorization.clone(),
+            self.login().and_then(Login::authorization),
+        ];
+        let tokens = headers
+            .iter()
+            .flatten()
+            .filter_map(|header| Some(header.split_once(' ')?.1));
+        tokens
+            .chain(self.login().map(Login::secret))
+            .filter(|secret| !secret.is_empty())
+            .map(str::to_owned)
+            .collect()
     }
 }
 
 fn parameter<'c>(challenge: &'c str, name: &str) -> Option<&'c str> {
-    let found = Regex::new(&format!(r#"(?i)[ ,]{name}=(?:"([^"]*)"|([^, ]+))"#)).ok()?.captures(challenge)?;
+    let found = Regex::new(&format!(r#"(?i)[ ,]{name}=(?:"([^"]*)"|([^, ]+))"#))
+        .ok()?
+        .captures(challenge)?;
     Some(found.get(1).or(found.get(2))?.as_str())
 }
 
@@ -212,16 +326,36 @@ mod tests {
     #[test]
     fn a_reference_has_a_tag_or_a_digest() {
         let digest = format!("sha256:{}", Hash::GENESIS);
-        assert_eq!(parse("localhost:5000/a/b-c"), Some(("localhost:5000", "a/b-c", "latest")));
-        assert_eq!(parse("[::1]:5000/a:1.0_RC-1"), Some(("[::1]:5000", "a", "1.0_RC-1")));
-        assert_eq!(parse(&format!("r.example/a:1@{digest}")), Some(("r.example", "a", digest.as_str())));
-        assert_eq!(["a:1", "r/A", "me:word@r/a", "r/a@sha256:12"].map(parse), [None; 4]);
+        assert_eq!(
+            parse("localhost:5000/a/b-c"),
+            Some(("localhost:5000", "a/b-c", "latest"))
+        );
+        assert_eq!(
+            parse("[::1]:5000/a:1.0_RC-1"),
+            Some(("[::1]:5000", "a", "1.0_RC-1"))
+        );
+        assert_eq!(
+            parse(&format!("r.example/a:1@{digest}")),
+            Some(("r.example", "a", digest.as_str()))
+        );
+        assert_eq!(
+            ["a:1", "r/A", "me:word@r/a", "r/a@sha256:12"].map(parse),
+            [None; 4]
+        );
     }
 
     #[test]
     fn docker_hub_has_another_host_for_its_api() {
-        for host in ["docker.io", "Docker.io", "index.docker.io", "registry-1.docker.io"] {
-            assert_eq!(locate(host, "team/orders"), ("registry-1.docker.io", "team/orders".to_owned()));
+        for host in [
+            "docker.io",
+            "Docker.io",
+            "index.docker.io",
+            "registry-1.docker.io",
+        ] {
+            assert_eq!(
+                locate(host, "team/orders"),
+                ("registry-1.docker.io", "team/orders".to_owned())
+            );
             assert_eq!(locate(host, "orders").1, "library/orders");
         }
         for host in ["docker.io:5000", "my.docker.io", "docker.io.example"] {
@@ -233,6 +367,14 @@ mod tests {
     fn a_challenge_may_have_commas_in_its_values() {
         let challenge = r#"Bearer Realm="https://a.example/t?service=x",scope="repository:a:pull,push", service=b"#;
         let found = ["realm", "scope", "service", "error"].map(|name| parameter(challenge, name));
-        assert_eq!(found, [Some("https://a.example/t?service=x"), Some("repository:a:pull,push"), Some("b"), None]);
+        assert_eq!(
+            found,
+            [
+                Some("https://a.example/t?service=x"),
+                Some("repository:a:pull,push"),
+                Some("b"),
+                None
+            ]
+        );
     }
 }

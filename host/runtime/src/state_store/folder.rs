@@ -18,7 +18,8 @@ const LEVELS: usize = 3;
 #[derive(Clone)]
 pub(crate) struct StateFolder {
     pub(crate) path: PathBuf,
-    /// Whether the folder's own name is synced. An earlier host may have died before it got that far.
+    /// Whether the folder's own name is synced. An earlier host may have died before it got that
+    /// far.
     is_durable: Arc<AtomicBool>,
 }
 
@@ -29,7 +30,10 @@ impl StateFolder {
     }
 
     pub(crate) fn at(path: PathBuf) -> Self {
-        Self { path, is_durable: Arc::default() }
+        Self {
+            path,
+            is_durable: Arc::default(),
+        }
     }
 
     pub(crate) fn file(&self, name: &str) -> PathBuf {
@@ -41,7 +45,9 @@ impl StateFolder {
         self.create_folder()?;
         let path = self.file(name);
         let mut file = File::create_new(&path)?;
-        let written = io::copy(&mut contents, &mut file).and_then(|_| file.sync_all()).and_then(|()| sync(&self.path));
+        let written = io::copy(&mut contents, &mut file)
+            .and_then(|_| file.sync_all())
+            .and_then(|()| sync(&self.path));
         if written.is_err()
             && let Err(error) = fs::remove_file(&path)
         {
@@ -62,7 +68,9 @@ impl StateFolder {
                     if level == LEVELS
                         && matches!(
                             error.kind(),
-                            ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem | ErrorKind::InvalidInput
+                            ErrorKind::PermissionDenied
+                                | ErrorKind::ReadOnlyFilesystem
+                                | ErrorKind::InvalidInput
                         ) => {}
                 synced => synced?,
             }
@@ -89,8 +97,16 @@ impl StateStore for StateFolder {
 
     async fn list(&self) -> io::Result<Vec<String>> {
         let path = self.path.clone();
-        let name = |entry: io::Result<fs::DirEntry>| Ok(entry?.file_name().to_string_lossy().into_owned());
-        tokio::task::spawn_blocking(move || if_found(fs::read_dir(path))?.into_iter().flatten().map(name).collect()).await?
+        let name =
+            |entry: io::Result<fs::DirEntry>| Ok(entry?.file_name().to_string_lossy().into_owned());
+        tokio::task::spawn_blocking(move || {
+            if_found(fs::read_dir(path))?
+                .into_iter()
+                .flatten()
+                .map(name)
+                .collect()
+        })
+        .await?
     }
 
     async fn remove(&self, name: &str) -> io::Result<()> {
@@ -117,10 +133,20 @@ mod tests {
     #[tokio::test]
     async fn a_file_is_whole_or_absent_and_is_never_replaced() {
         let root = tempfile::tempdir().unwrap();
-        let folder = StateFolder { path: root.path().join("state/ledger/orders"), is_durable: Arc::default() };
+        let folder = StateFolder {
+            path: root.path().join("state/ledger/orders"),
+            is_durable: Arc::default(),
+        };
         assert!(folder.list().await.unwrap().is_empty());
         folder.create("a", "first".into()).await.unwrap();
-        assert_eq!(folder.create("a", "second".into()).await.unwrap_err().kind(), ErrorKind::AlreadyExists);
+        assert_eq!(
+            folder
+                .create("a", "second".into())
+                .await
+                .unwrap_err()
+                .kind(),
+            ErrorKind::AlreadyExists
+        );
         assert_eq!(folder.read("a").await.unwrap().unwrap(), b"first");
 
         let unreadable = File::open(root.path()).unwrap();

@@ -21,7 +21,10 @@ pub(super) struct Connection {
 
 impl Connection {
     pub(super) fn new(url: &PostgresUrl, ledger: LedgerId) -> Self {
-        Self { files: PostgresFiles::new(url, ledger), warning: Once::new() }
+        Self {
+            files: PostgresFiles::new(url, ledger),
+            warning: Once::new(),
+        }
     }
 }
 
@@ -47,18 +50,34 @@ impl StateStore for LedgerStore {
                 );
             });
         }
-        self.connection.files.create(&self.pipeline, name, &contents).await.map_err(io::Error::other)
+        self.connection
+            .files
+            .create(&self.pipeline, name, &contents)
+            .await
+            .map_err(io::Error::other)
     }
 
     async fn read(&self, name: &str) -> io::Result<Option<Vec<u8>>> {
-        self.connection.files.read(&self.pipeline, name).await.map_err(io::Error::other)
+        self.connection
+            .files
+            .read(&self.pipeline, name)
+            .await
+            .map_err(io::Error::other)
     }
 
     async fn list(&self) -> io::Result<Vec<String>> {
-        self.connection.files.list(&self.pipeline).await.map_err(io::Error::other)
+        self.connection
+            .files
+            .list(&self.pipeline)
+            .await
+            .map_err(io::Error::other)
     }
 
     async fn remove(&self, name: &str) -> io::Result<()> {
-        self.connection.files.remove(&self.pipeline, name).await.map_err(io::Error::other)
+        self.connection
+            .files
+            .remove(&self.pipeline, name)
+            .await
+            .map_err(io::Error::other)
     }
 }

@@ -44,11 +44,14 @@ impl StateBucket {
     /// Tries the address, the credentials, and the rights to list and to read. It writes nothing.
     pub(crate) async fn probe(&self) -> io::Result<()> {
         self.run(Call::list(UNUSED_FOLDER, None)).await?;
-        self.run(Call::get(&format!("{UNUSED_FOLDER}nothing"))).await.map(drop)
+        self.run(Call::get(&format!("{UNUSED_FOLDER}nothing")))
+            .await
+            .map(drop)
     }
 
     async fn run<T: Send + 'static>(&self, call: Call<T>) -> io::Result<T> {
-        self.blocking(|client, transport| client.run(transport, call)).await
+        self.blocking(|client, transport| client.run(transport, call))
+            .await
     }
 
     async fn blocking<T: Send + 'static>(
@@ -56,9 +59,12 @@ impl StateBucket {
         work: impl FnOnce(&Client, &S3Transport) -> Result<T, Error> + Send + 'static,
     ) -> io::Result<T> {
         let shared = self.0.clone();
-        let outcome = tokio::task::spawn_blocking(move || work(&shared.client, &shared.transport)).await?;
+        let outcome =
+            tokio::task::spawn_blocking(move || work(&shared.client, &shared.transport)).await?;
         if let Some(warning) = self.0.client.store_warning() {
-            self.0.store_warning.call_once(|| tracing::warn!(state = %self.bucket(), "{warning}"));
+            self.0
+                .store_warning
+                .call_once(|| tracing::warn!(state = %self.bucket(), "{warning}"));
         }
         outcome.map_err(io::Error::other)
     }
@@ -87,7 +93,11 @@ pub(super) struct BucketStore {
 
 impl BucketStore {
     pub(super) fn new(place: &StateBucket, ledger: LedgerId, pipeline: &PipelineId) -> Self {
-        Self { place: place.clone(), pipeline: pipeline.clone(), folder: format!("{ledger}/{pipeline}/") }
+        Self {
+            place: place.clone(),
+            pipeline: pipeline.clone(),
+            folder: format!("{ledger}/{pipeline}/"),
+        }
     }
 
     fn file(&self, name: &str) -> String {
@@ -127,24 +137,42 @@ impl StateStore for BucketStore {
     /// Names never repeat, so the write needs no condition.
     async fn create(&self, name: &str, contents: Bytes) -> io::Result<()> {
         if contents.len() as u64 > MAX_FILE_BYTES {
-            return Err(io::Error::other("the file is larger than the 5 GiB that S3 takes at once; use fewer keys, or `state.folder`"));
+            return Err(io::Error::other(
+                "the file is larger than the 5 GiB that S3 takes at once; use fewer keys, or \
+                 `state.folder`",
+            ));
         }
         let file = self.file(name);
         // The checksum of a large file takes time, too.
-        let stored = self.place.blocking(move |client, transport| client.run(transport, Call::put(&file, contents))).await?;
+        let stored = self
+            .place
+            .blocking(move |client, transport| client.run(transport, Call::put(&file, contents)))
+            .await?;
         self.warn_about_rules(&stored);
         Ok(())
     }
 
     async fn read(&self, name: &str) -> io::Result<Option<Vec<u8>>> {
-        Ok(self.place.run(Call::get(&self.file(name))).await?.map(|object| object.body))
+        Ok(self
+            .place
+            .run(Call::get(&self.file(name)))
+            .await?
+            .map(|object| object.body))
     }
 
-    /// A missing bucket is an error. An empty list would hide that the ledger is older than its state.
+    /// A missing bucket is an error. An empty list would hide that the ledger is older than its
+    /// state.
     async fn list(&self) -> io::Result<Vec<String>> {
         let folder = self.folder.clone();
-        let files = self.place.blocking(move |client, transport| client.list(transport, &folder)).await?;
-        Ok(files.iter().filter_map(|file| file.strip_prefix(&self.folder)).map(str::to_owned).collect())
+        let files = self
+            .place
+            .blocking(move |client, transport| client.list(transport, &folder))
+            .await?;
+        Ok(files
+            .iter()
+            .filter_map(|file| file.strip_prefix(&self.folder))
+            .map(str::to_owned)
+            .collect())
     }
 
     async fn remove(&self, name: &str) -> io::Result<()> {

@@ -46,7 +46,10 @@ pub(crate) type Checked<T = ()> = Result<T, Halt>;
 /// The suite's private ledger fails only through a bug.
 impl From<weir_ledger::LedgerError> for Trouble {
     fn from(error: weir_ledger::LedgerError) -> Self {
-        Self { code: crate::error::code::INTERNAL, message: format!("{error}; this is a bug in the suite, please report it") }
+        Self {
+            code: crate::error::code::INTERNAL,
+            message: format!("{error}; this is a bug in the suite, please report it"),
+        }
     }
 }
 
@@ -58,7 +61,11 @@ impl<T: Into<Trouble>> From<T> for Halt {
 
 impl Halt {
     /// A breach found by inspection.
-    pub(crate) fn found(looked_at: impl Into<String>, expected: impl Into<String>, found: impl Into<String>) -> Self {
+    pub(crate) fn found(
+        looked_at: impl Into<String>,
+        expected: impl Into<String>,
+        found: impl Into<String>,
+    ) -> Self {
         breach(looked_at.into(), &expected.into(), found.into(), Vec::new())
     }
 
@@ -120,26 +127,54 @@ pub(crate) struct Said<T> {
 impl<T: Shown> Said<T> {
     /// Requires a success.
     pub(crate) fn ok(self, expected: &str) -> Checked<T> {
-        let Self { called, answer, log } = self;
+        let Self {
+            called,
+            answer,
+            log,
+        } = self;
         answer.map_err(|error| breach(called, expected, error_text(&error), log))
     }
 
     /// Requires an answer that satisfies `holds`.
-    pub(crate) fn is(self, expected: &str, holds: impl FnOnce(&Result<T, Kind>) -> bool) -> Checked<Result<T, Kind>> {
-        let Self { called, answer, log } = self;
+    pub(crate) fn is(
+        self,
+        expected: &str,
+        holds: impl FnOnce(&Result<T, Kind>) -> bool,
+    ) -> Checked<Result<T, Kind>> {
+        let Self {
+            called,
+            answer,
+            log,
+        } = self;
         let shown = match &answer {
             Ok(value) => value.shown(),
             Err(error) => error_text(error),
         };
-        if answer.as_ref().is_err_and(|error| error.code() == codes::DATA_LOST) {
-            return Err(breach(called, "no report of lost data: that stops a pipeline, and the suite has deleted nothing", shown, log));
+        if answer
+            .as_ref()
+            .is_err_and(|error| error.code() == codes::DATA_LOST)
+        {
+            return Err(breach(
+                called,
+                "no report of lost data: that stops a pipeline, and the suite has deleted nothing",
+                shown,
+                log,
+            ));
         }
         let answer = answer.map_err(|error| kind(&error));
-        if holds(&answer) { Ok(answer) } else { Err(breach(called, expected, shown, log)) }
+        if holds(&answer) {
+            Ok(answer)
+        } else {
+            Err(breach(called, expected, shown, log))
+        }
     }
 
     /// Like `is`, but drops the answer.
-    pub(crate) fn must(self, expected: &str, holds: impl FnOnce(&Result<T, Kind>) -> bool) -> Checked {
+    pub(crate) fn must(
+        self,
+        expected: &str,
+        holds: impl FnOnce(&Result<T, Kind>) -> bool,
+    ) -> Checked {
         self.is(expected, holds).map(drop)
     }
 
@@ -150,15 +185,29 @@ impl<T: Shown> Said<T> {
     }
 
     /// Like `is`, but never accepts a timeout.
-    pub(crate) fn in_time_and(self, expected: &str, holds: impl FnOnce(&Result<T, Kind>) -> bool) -> Checked<Result<T, Kind>> {
+    pub(crate) fn in_time_and(
+        self,
+        expected: &str,
+        holds: impl FnOnce(&Result<T, Kind>) -> bool,
+    ) -> Checked<Result<T, Kind>> {
         let timed_out = matches!(&self.answer, Err(error) if error.code() == codes::PLUGIN_TIMEOUT);
         self.is(expected, |answer| !timed_out && holds(answer))
     }
 
     /// The success, or the call with its error.
     pub(crate) fn or_failed(self) -> Result<T, Box<Said<()>>> {
-        let Self { called, answer, log } = self;
-        answer.map_err(|error| Box::new(Said { called, answer: Err(error), log }))
+        let Self {
+            called,
+            answer,
+            log,
+        } = self;
+        answer.map_err(|error| {
+            Box::new(Said {
+                called,
+                answer: Err(error),
+                log,
+            })
+        })
     }
 
     /// Whether trying again may help.
@@ -168,7 +217,13 @@ impl<T: Shown> Said<T> {
 }
 
 fn breach(called: String, expected: &str, answered: String, log: Vec<String>) -> Halt {
-    Halt::Breach(Box::new(Breach { called, expected: expected.to_owned(), answered, after: None, log }))
+    Halt::Breach(Box::new(Breach {
+        called,
+        expected: expected.to_owned(),
+        answered,
+        after: None,
+        log,
+    }))
 }
 
 fn error_text(error: &PluginError) -> String {
@@ -179,7 +234,11 @@ fn error_text(error: &PluginError) -> String {
         Kind::Conflict => format!("the error conflict: {}", error.message()),
         Kind::Broken => format!("the error broken: {}", error.message()),
         Kind::Unknown => format!("an error with the cause unknown: {}", error.message()),
-        Kind::Ended => format!("a failure outside the contract, {}: {}", error.code(), error.message()),
+        Kind::Ended => format!(
+            "a failure outside the contract, {}: {}",
+            error.code(),
+            error.message()
+        ),
     }
 }
 
@@ -216,14 +275,22 @@ impl Shown for Vec<Rejection> {
     fn shown(&self) -> String {
         match self.first() {
             None => "success".to_owned(),
-            Some(first) => format!("success, with {} rejected; record {}: {}", self.len(), first.index, first.reason),
+            Some(first) => format!(
+                "success, with {} rejected; record {}: {}",
+                self.len(),
+                first.index,
+                first.reason
+            ),
         }
     }
 }
 
 impl Shown for Prepared {
     fn shown(&self) -> String {
-        let records = self.records.map_or_else(|| "an unreported number of records".to_owned(), |count| format!("{count} records"));
+        let records = self.records.map_or_else(
+            || "an unreported number of records".to_owned(),
+            |count| format!("{count} records"),
+        );
         format!("a handle of {} bytes for {records}", self.handle.len())
     }
 }

@@ -50,39 +50,72 @@ impl Bench {
     pub(crate) async fn new(plugin: Plugin, config: VerifyConfig) -> Result<Self, Trouble> {
         let samples = Samples::new(&config).await?;
         let target = Target::new(&config, Spelling::new(&samples, config.refused.as_ref()));
-        let internal = |error: weir_protocol::ProtocolError| Trouble { code: code::INTERNAL, message: error.to_string() };
+        let internal = |error: weir_protocol::ProtocolError| Trouble {
+            code: code::INTERNAL,
+            message: error.to_string(),
+        };
         let id: SinkId = "sink".parse().map_err(internal)?;
         let pipeline: PipelineId = "verify".parse().map_err(internal)?;
         let asked = request(&pipeline, &id, Lane(0), &samples, &config.sink);
         let (prober, plugin) = match samples.schema() {
             Some(schema) => {
-                let declared = samples.table().map_or_else(|| Schema::clone(schema), |table| table.declared());
-                let plugin = plugin.with_table(TableFacts { declared, ..TableFacts::default() });
-                (plugin.with_schemas(vec![schema.clone()]), plugin.with_schemas(Vec::new()))
+                let declared = samples
+                    .table()
+                    .map_or_else(|| Schema::clone(schema), |table| table.declared());
+                let plugin = plugin.with_table(TableFacts {
+                    declared,
+                    ..TableFacts::default()
+                });
+                (
+                    plugin.with_schemas(vec![schema.clone()]),
+                    plugin.with_schemas(Vec::new()),
+                )
             }
             None => (plugin.clone(), plugin),
         };
-        let probed = prober.probe(&asked, &config.sink.grants, &config.sink.limits).await;
+        let probed = prober
+            .probe(&asked, &config.sink.grants, &config.sink.limits)
+            .await;
         let profile = probed.map_err(|error| not_accepted(&error))?;
         if samples.largest() > Room::of(&profile).bytes {
             return Err(Trouble {
                 code: code::VERIFY_SAMPLE,
                 message: format!(
-                    "the largest record has {} bytes, and the plugin takes batches of at most {}; give smaller records under `input`",
+                    "the largest record has {} bytes, and the plugin takes batches of at most {}; \
+                     give smaller records under `input`",
                     samples.largest(),
                     Room::of(&profile).bytes
                 ),
             });
         }
         let (VerifyConfig { sink, refused, .. }, rejection) = (config, OnceLock::new());
-        Ok(Self { plugin, sink, id, profile, samples, target, refused, rejection, calls: Mutex::default(), skipped: Mutex::default() })
+        Ok(Self {
+            plugin,
+            sink,
+            id,
+            profile,
+            samples,
+            target,
+            refused,
+            rejection,
+            calls: Mutex::default(),
+            skipped: Mutex::default(),
+        })
     }
 
     /// Opens an instance as a host would.
-    pub(crate) async fn open(&self, pipeline: &PipelineId, role: Role, lane: Lane) -> Result<Unordered, PluginError> {
+    pub(crate) async fn open(
+        &self,
+        pipeline: &PipelineId,
+        role: Role,
+        lane: Lane,
+    ) -> Result<Unordered, PluginError> {
         let asked = request(pipeline, &self.id, lane, &self.samples, &self.sink);
-        let opening = self.plugin.open_unordered(&asked, role, &self.sink.grants, &self.sink.limits);
-        self.timed(Call::Open, &format!("open of a {}", role.as_str()), opening).await
+        let opening =
+            self.plugin
+                .open_unordered(&asked, role, &self.sink.grants, &self.sink.limits);
+        self.timed(Call::Open, &format!("open of a {}", role.as_str()), opening)
+            .await
     }
 
     pub(crate) fn manifest(&self) -> Manifest {
@@ -90,7 +123,12 @@ impl Bench {
             lanes: LANES,
             source: "verify".to_owned(),
             delivery: Delivery::ExactlyOnce,
-            sinks: vec![endpoints::manifest(&self.id, &self.plugin, &self.sink, &self.profile)],
+            sinks: vec![endpoints::manifest(
+                &self.id,
+                &self.plugin,
+                &self.sink,
+                &self.profile,
+            )],
             after_silence: false,
             window: None,
             past: Default::default(),
@@ -118,7 +156,10 @@ impl Bench {
 
     /// Notes what a case left out, for the last lines of the report.
     pub(crate) fn skip(&self, what: impl Into<String>, why: impl Into<String>) {
-        self.skipped.lock().unwrap_or_else(PoisonError::into_inner).push(Unchecked::new(what, why));
+        self.skipped
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .push(Unchecked::new(what, why));
     }
 
     pub(crate) fn note_rejection(&self, reason: &str) {
@@ -126,21 +167,39 @@ impl Bench {
     }
 
     pub(crate) fn skipped(&self) -> Vec<Unchecked> {
-        self.skipped.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.skipped
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone()
     }
 
     /// The first call that did not return in its time, if any.
     pub(crate) fn timed_out(&self) -> Option<String> {
-        self.calls.lock().unwrap_or_else(PoisonError::into_inner).timed_out.first().cloned()
+        self.calls
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .timed_out
+            .first()
+            .cloned()
     }
 
     /// The slowest call of each function so far.
     pub(crate) fn slowest(&self) -> BTreeMap<&'static str, Duration> {
-        self.calls.lock().unwrap_or_else(PoisonError::into_inner).slowest.clone()
+        self.calls
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .slowest
+            .clone()
     }
 }
 
-fn request(pipeline: &PipelineId, sink: &SinkId, lane: Lane, samples: &Samples, config: &SinkConfig) -> OpenRequest {
+fn request(
+    pipeline: &PipelineId,
+    sink: &SinkId,
+    lane: Lane,
+    samples: &Samples,
+    config: &SinkConfig,
+) -> OpenRequest {
     OpenRequest {
         pipeline: pipeline.clone(),
         sink: sink.clone(),
@@ -153,6 +212,16 @@ fn request(pipeline: &PipelineId, sink: &SinkId, lane: Lane, samples: &Samples, 
 }
 
 fn not_accepted(error: &PluginError) -> Trouble {
-    let log: String = error.log().iter().map(|line| format!("\n    {line}")).collect();
-    Trouble { code: code::VERIFY_TARGET, message: format!("the probe failed, so the suite cannot run: {error} [{}]{log}", error.code()) }
+    let log: String = error
+        .log()
+        .iter()
+        .map(|line| format!("\n    {line}"))
+        .collect();
+    Trouble {
+        code: code::VERIFY_TARGET,
+        message: format!(
+            "the probe failed, so the suite cannot run: {error} [{}]{log}",
+            error.code()
+        ),
+    }
 }

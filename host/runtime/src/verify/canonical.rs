@@ -24,26 +24,44 @@ pub(crate) struct Spelling {
 
 impl Spelling {
     pub(crate) fn new(samples: &Samples, refused: Option<&Refused>) -> Self {
-        let refused = refused.map(|(Refused::Record(record) | Refused::Fields(record))| Row::read(record)).unwrap_or_default();
+        let refused = refused
+            .map(|(Refused::Record(record) | Refused::Fields(record))| Row::read(record))
+            .unwrap_or_default();
         let columns = samples.table().map(|table| table.compared(&refused));
-        Self { input: samples.input().clone(), columns }
+        Self {
+            input: samples.input().clone(),
+            columns,
+        }
     }
 
     #[cfg(test)]
     pub(crate) fn plain(format: Format) -> Self {
-        Self { input: Input { format, columns: Vec::new() }, columns: None }
+        Self {
+            input: Input {
+                format,
+                columns: Vec::new(),
+            },
+            columns: None,
+        }
     }
 
     /// The form in which a line is compared. `None` for a line that is no record.
     pub(crate) fn form(&self, line: &[u8]) -> Option<Vec<u8>> {
-        let row = self.columns.as_ref().and_then(|columns| typed::row(columns, line));
-        row.map(String::into_bytes).or_else(|| form(&self.input, line))
+        let row = self
+            .columns
+            .as_ref()
+            .and_then(|columns| typed::row(columns, line));
+        row.map(String::into_bytes)
+            .or_else(|| form(&self.input, line))
     }
 }
 
 /// The form of a JSON value without a type.
 pub(crate) fn of_json(written: &str) -> String {
-    serde_json::from_str(written).ok().and_then(|value| json(value, MAX_DEPTH)).unwrap_or_else(|| written.to_owned())
+    serde_json::from_str(written)
+        .ok()
+        .and_then(|value| json(value, MAX_DEPTH))
+        .unwrap_or_else(|| written.to_owned())
 }
 
 /// An empty line is no record, and neither is the header of CSV.
@@ -53,10 +71,26 @@ fn form(input: &Input, line: &[u8]) -> Option<Vec<u8>> {
     }
     let changed = match input.format {
         Format::Opaque | Format::Lines => None,
-        Format::Json => serde_json::from_slice(line).ok().and_then(|value| json(value, MAX_DEPTH)).map(String::into_bytes),
+        Format::Json => serde_json::from_slice(line)
+            .ok()
+            .and_then(|value| json(value, MAX_DEPTH))
+            .map(String::into_bytes),
         Format::Csv => match fields(line.strip_suffix(b"\r").unwrap_or(line)) {
-            Some(fields) if fields.iter().map(Vec::as_slice).eq(input.columns.iter().map(String::as_bytes)) => return None,
-            fields => fields.map(|fields| fields.iter().map(|field| quoted(field)).collect::<Vec<_>>().join(&b',')),
+            Some(fields)
+                if fields
+                    .iter()
+                    .map(Vec::as_slice)
+                    .eq(input.columns.iter().map(String::as_bytes)) =>
+            {
+                return None;
+            }
+            fields => fields.map(|fields| {
+                fields
+                    .iter()
+                    .map(|field| quoted(field))
+                    .collect::<Vec<_>>()
+                    .join(&b',')
+            }),
         },
     };
     Some(changed.unwrap_or_else(|| line.to_vec()))
@@ -68,15 +102,35 @@ fn json(value: &RawValue, depth: usize) -> Option<String> {
     match text.bytes().next()? {
         b'{' => {
             let members: BTreeMap<String, &RawValue> = serde_json::from_str(text).ok()?;
-            let members = members.into_iter().filter(|(_, value)| value.get() != "null");
-            let members = members.map(|(key, value)| Some(format!("{}:{}", serde_json::Value::from(key), json(value, depth)?)));
-            Some(format!("{{{}}}", members.collect::<Option<Vec<_>>>()?.join(",")))
+            let members = members
+                .into_iter()
+                .filter(|(_, value)| value.get() != "null");
+            let members = members.map(|(key, value)| {
+                Some(format!(
+                    "{}:{}",
+                    serde_json::Value::from(key),
+                    json(value, depth)?
+                ))
+            });
+            Some(format!(
+                "{{{}}}",
+                members.collect::<Option<Vec<_>>>()?.join(",")
+            ))
         }
         b'[' => {
             let items: Vec<&RawValue> = serde_json::from_str(text).ok()?;
-            Some(format!("[{}]", items.into_iter().map(|item| json(item, depth)).collect::<Option<Vec<_>>>()?.join(",")))
+            Some(format!(
+                "[{}]",
+                items
+                    .into_iter()
+                    .map(|item| json(item, depth))
+                    .collect::<Option<Vec<_>>>()?
+                    .join(",")
+            ))
         }
-        b'"' => serde_json::from_str::<serde_json::Value>(text).ok().map(|string| string.to_string()),
+        b'"' => serde_json::from_str::<serde_json::Value>(text)
+            .ok()
+            .map(|string| string.to_string()),
         b'-' | b'0'..=b'9' => number(text),
         _ => Some(text.to_owned()),
     }
@@ -92,8 +146,12 @@ pub(crate) fn number(text: &str) -> Option<String> {
         return Some("0".to_owned());
     }
     let zeros = digits.len() - digits.trim_end_matches('0').len();
-    let exponent = i128::from(exponent.parse::<i64>().ok()?) + zeros as i128 - fraction.len() as i128;
-    Some(format!("{}{significant}e{exponent}", if whole.starts_with('-') { "-" } else { "" }))
+    let exponent =
+        i128::from(exponent.parse::<i64>().ok()?) + zeros as i128 - fraction.len() as i128;
+    Some(format!(
+        "{}{significant}e{exponent}",
+        if whole.starts_with('-') { "-" } else { "" }
+    ))
 }
 
 /// The values of a row, without their quotes. `None` if a quote is not closed.
@@ -115,9 +173,15 @@ fn fields(row: &[u8]) -> Option<Vec<Vec<u8>>> {
 /// A decimal fraction loses the zeros at its end. Those at its start may be part of a code.
 fn quoted(field: &[u8]) -> Vec<u8> {
     let is_digits = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
-    let is_decimal =
-        |text: &&str| text.split_once('.').is_some_and(|(whole, rest)| is_digits(whole.trim_start_matches('-')) && is_digits(rest));
-    let short = std::str::from_utf8(field).ok().filter(is_decimal).map(|text| text.trim_end_matches('0').trim_end_matches('.'));
+    let is_decimal = |text: &&str| {
+        text.split_once('.').is_some_and(|(whole, rest)| {
+            is_digits(whole.trim_start_matches('-')) && is_digits(rest)
+        })
+    };
+    let short = std::str::from_utf8(field)
+        .ok()
+        .filter(is_decimal)
+        .map(|text| text.trim_end_matches('0').trim_end_matches('.'));
     format!("\"{}\"", short.map_or(field, str::as_bytes).escape_ascii()).into_bytes()
 }
 
@@ -126,16 +190,34 @@ mod tests {
     use super::*;
 
     fn of(format: Format, line: &str) -> Option<Vec<u8>> {
-        form(&Input { format, columns: vec!["id".to_owned(), "note".to_owned()] }, line.as_bytes())
+        form(
+            &Input {
+                format,
+                columns: vec!["id".to_owned(), "note".to_owned()],
+            },
+            line.as_bytes(),
+        )
     }
 
     #[test]
     fn other_spellings_of_a_record_are_equal() {
         for (format, one, other) in [
-            (Format::Json, r#"{"a":1,"b":[{"c":true,"d":"é/"}]}"#, r#" { "b": [ {"d": "\u00e9\/", "c": true} ], "a": 1 }"#),
-            (Format::Json, "[347.70, 1e3, -0.0, 0.05]", "[347.7, 1000.00, 0, 5E-2]"),
+            (
+                Format::Json,
+                r#"{"a":1,"b":[{"c":true,"d":"é/"}]}"#,
+                r#" { "b": [ {"d": "\u00e9\/", "c": true} ], "a": 1 }"#,
+            ),
+            (
+                Format::Json,
+                "[347.70, 1e3, -0.0, 0.05]",
+                "[347.7, 1000.00, 0, 5E-2]",
+            ),
             (Format::Json, r#"{"a":1}"#, r#"{"a": 1, "b": null}"#),
-            (Format::Csv, "1,one,,2.50,10.0", "\"1\",\"one\",\"\",2.5,10\r"),
+            (
+                Format::Csv,
+                "1,one,,2.50,10.0",
+                "\"1\",\"one\",\"\",2.5,10\r",
+            ),
             (Format::Csv, r#"1,5" nail"#, r#"1,"5"" nail""#),
         ] {
             assert_eq!(of(format, one), of(format, other), "{one} and {other}");
@@ -167,7 +249,10 @@ mod tests {
 
     #[test]
     fn empty_lines_and_headers_are_no_records() {
-        assert_eq!([of(Format::Lines, ""), of(Format::Csv, "id,\"note\"")], [None, None]);
+        assert_eq!(
+            [of(Format::Lines, ""), of(Format::Csv, "id,\"note\"")],
+            [None, None]
+        );
         assert!(of(Format::Lines, "id,note").is_some());
     }
 

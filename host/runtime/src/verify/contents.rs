@@ -63,7 +63,9 @@ impl Lines {
             if format == Format::Json || !record.contains(&b'\n') {
                 lines.add(record);
             } else {
-                record.split(|byte| *byte == b'\n').for_each(|line| lines.add(line));
+                record
+                    .split(|byte| *byte == b'\n')
+                    .for_each(|line| lines.add(line));
             }
         }
         lines
@@ -71,26 +73,58 @@ impl Lines {
 
     /// The lines whose number has changed, and by how much.
     fn since<'l>(&'l self, before: &'l Self) -> impl Iterator<Item = (&'l Vec<u8>, i64)> {
-        let changed = self.0.iter().map(|(line, times)| (line, times - before.0.get(line).unwrap_or(&0)));
-        let gone = before.0.iter().filter(|(line, _)| !self.0.contains_key(*line)).map(|(line, times)| (line, -times));
+        let changed = self
+            .0
+            .iter()
+            .map(|(line, times)| (line, times - before.0.get(line).unwrap_or(&0)));
+        let gone = before
+            .0
+            .iter()
+            .filter(|(line, _)| !self.0.contains_key(*line))
+            .map(|(line, times)| (line, -times));
         changed.chain(gone).filter(|(_, gained)| *gained != 0)
     }
 }
 
 /// A target may print a null record in any way, so each one excuses one unknown line.
-pub(crate) fn compare(spelling: &Spelling, expected: &Expected, before: &Lines, now: &Lines) -> Option<Mismatch> {
+pub(crate) fn compare(
+    spelling: &Spelling,
+    expected: &Expected,
+    before: &Lines,
+    now: &Lines,
+) -> Option<Mismatch> {
     let input = &spelling.input;
-    let (must, may) = (Lines::of_records(input.format, &expected.must), Lines::of_records(input.format, &expected.may));
+    let (must, may) = (
+        Lines::of_records(input.format, &expected.must),
+        Lines::of_records(input.format, &expected.may),
+    );
     let must = must.0.iter().map(|(line, times)| (line, [*times, 0, 0]));
     let may = may.0.iter().map(|(line, times)| (line, [0, *times, 0]));
     let mut tallies = BTreeMap::new();
-    for (line, [must, may, gained]) in must.chain(may).chain(now.since(before).map(|(line, gained)| (line, [0, 0, gained]))) {
-        let Some(form) = spelling.form(line) else { continue };
-        let tally = tallies.entry(form).or_insert(Tally { spelling: line, must: 0, may: 0, gained: 0 });
-        (tally.must, tally.may, tally.gained) = (tally.must + must, tally.may + may, tally.gained + gained);
+    for (line, [must, may, gained]) in must.chain(may).chain(
+        now.since(before)
+            .map(|(line, gained)| (line, [0, 0, gained])),
+    ) {
+        let Some(form) = spelling.form(line) else {
+            continue;
+        };
+        let tally = tallies.entry(form).or_insert(Tally {
+            spelling: line,
+            must: 0,
+            may: 0,
+            gained: 0,
+        });
+        (tally.must, tally.may, tally.gained) =
+            (tally.must + must, tally.may + may, tally.gained + gained);
     }
     let [mut missing, mut gone, mut repeated, mut unknown] = [(); 4].map(|()| Finding::default());
-    for Tally { spelling, must, may, gained } in tallies.into_values() {
+    for Tally {
+        spelling,
+        must,
+        may,
+        gained,
+    } in tallies.into_values()
+    {
         missing.add(must - gained.max(0), spelling);
         gone.add(-gained, spelling);
         if must + may == 0 {
@@ -99,14 +133,31 @@ pub(crate) fn compare(spelling: &Spelling, expected: &Expected, before: &Lines, 
             repeated.add(gained - must - may, spelling);
         }
     }
-    let nulls = expected.must.iter().chain(&expected.may).filter(|record| record.is_none()).count();
+    let nulls = expected
+        .must
+        .iter()
+        .chain(&expected.may)
+        .filter(|record| record.is_none())
+        .count();
     if usize::try_from(unknown.records).is_ok_and(|unknown| unknown <= nulls) {
         unknown = Finding::default();
     }
     let may_heal = repeated.records + unknown.records == 0;
-    let findings = [(missing, "missing"), (repeated, "too many"), (unknown, "unexpected"), (gone, "from before gone")];
-    let found: Vec<String> = findings.iter().filter_map(|(finding, what)| finding.text(what)).collect();
-    (!found.is_empty()).then(|| Mismatch { expected: format!("those from before, and {expected}"), found: found.join("; "), may_heal })
+    let findings = [
+        (missing, "missing"),
+        (repeated, "too many"),
+        (unknown, "unexpected"),
+        (gone, "from before gone"),
+    ];
+    let found: Vec<String> = findings
+        .iter()
+        .filter_map(|(finding, what)| finding.text(what))
+        .collect();
+    (!found.is_empty()).then(|| Mismatch {
+        expected: format!("those from before, and {expected}"),
+        found: found.join("; "),
+        may_heal,
+    })
 }
 
 impl<'l> Finding<'l> {
@@ -119,9 +170,15 @@ impl<'l> Finding<'l> {
 
     fn text(&self, what: &str) -> Option<String> {
         let line = self.first?;
-        let plain = std::str::from_utf8(line).ok().filter(|text| !text.chars().any(char::is_control));
+        let plain = std::str::from_utf8(line)
+            .ok()
+            .filter(|text| !text.chars().any(char::is_control));
         let line = plain.map_or_else(|| line.escape_ascii().to_string(), str::to_owned);
-        Some(format!("{} {what}, such as `{}`", self.records, clean_line(&hide(&line), SHOWN_BYTES)))
+        Some(format!(
+            "{} {what}, such as `{}`",
+            self.records,
+            clean_line(&hide(&line), SHOWN_BYTES)
+        ))
     }
 }
 
@@ -131,24 +188,65 @@ mod tests {
 
     /// `NULL` stands for a null record.
     fn expected(must: &[&'static str], may: &[&'static str]) -> Expected {
-        let records = |records: &[&'static str]| records.iter().map(|record| (*record != "NULL").then(|| (*record).into())).collect();
-        Expected { must: records(must), may: records(may), ..Expected::default() }
+        let records = |records: &[&'static str]| {
+            records
+                .iter()
+                .map(|record| (*record != "NULL").then(|| (*record).into()))
+                .collect()
+        };
+        Expected {
+            must: records(must),
+            may: records(may),
+            ..Expected::default()
+        }
     }
 
-    fn found(format: Format, expected: &Expected, before: &[&str], now: &[&str]) -> Option<(String, bool)> {
-        let mismatch = compare(&Spelling::plain(format), expected, &Lines::of(before), &Lines::of(now));
+    fn found(
+        format: Format,
+        expected: &Expected,
+        before: &[&str],
+        now: &[&str],
+    ) -> Option<(String, bool)> {
+        let mismatch = compare(
+            &Spelling::plain(format),
+            expected,
+            &Lines::of(before),
+            &Lines::of(now),
+        );
         mismatch.map(|mismatch| (mismatch.found, mismatch.may_heal))
     }
 
     #[test]
     fn each_difference_is_named_with_a_record() {
-        let check = |now: &[&str]| found(Format::Lines, &expected(&["a", "b"], &[]), &["a", "old"], now);
+        let check = |now: &[&str]| {
+            found(
+                Format::Lines,
+                &expected(&["a", "b"], &[]),
+                &["a", "old"],
+                now,
+            )
+        };
         let said = |text: &str, may_heal| Some((text.to_owned(), may_heal));
         assert_eq!(check(&["b", "a", "", "old", "a"]), None);
-        assert_eq!(check(&["old", "a", "b"]), said("1 missing, such as `a`", true));
-        assert_eq!(check(&["old", "a", "a", "a"]), said("1 missing, such as `b`; 1 too many, such as `a`", false));
-        assert_eq!(check(&["old", "a", "a", "b\r"]), said("1 missing, such as `b`; 1 unexpected, such as `b\\r`", false));
-        assert_eq!(check(&["a", "a", "b"]), said("1 from before gone, such as `old`", true));
+        assert_eq!(
+            check(&["old", "a", "b"]),
+            said("1 missing, such as `a`", true)
+        );
+        assert_eq!(
+            check(&["old", "a", "a", "a"]),
+            said("1 missing, such as `b`; 1 too many, such as `a`", false)
+        );
+        assert_eq!(
+            check(&["old", "a", "a", "b\r"]),
+            said(
+                "1 missing, such as `b`; 1 unexpected, such as `b\\r`",
+                false
+            )
+        );
+        assert_eq!(
+            check(&["a", "a", "b"]),
+            said("1 from before gone, such as `old`", true)
+        );
     }
 
     #[test]
@@ -157,18 +255,45 @@ mod tests {
         assert_eq!(found(Format::Lines, &early, &[], &["a"]), None);
         assert_eq!(found(Format::Lines, &early, &[], &["a", "b"]), None);
         assert!(found(Format::Lines, &early, &[], &["a", "b", "b"]).is_some());
-        assert_eq!(found(Format::Lines, &Expected { may_repeat: true, ..early }, &[], &["a", "a", "b", "b"]), None);
+        assert_eq!(
+            found(
+                Format::Lines,
+                &Expected {
+                    may_repeat: true,
+                    ..early
+                },
+                &[],
+                &["a", "a", "b", "b"]
+            ),
+            None
+        );
     }
 
     #[test]
     fn a_null_record_is_any_one_line_or_none() {
-        let check = |now: &[&str]| found(Format::Lines, &expected(&["a", "", "NULL"], &[]), &[], now).is_none();
-        assert_eq!([check(&["a"]), check(&["a", "\\N"]), check(&["a", "\\N", "\\N"]), check(&["a", "a"])], [true, true, false, false]);
+        let check = |now: &[&str]| {
+            found(Format::Lines, &expected(&["a", "", "NULL"], &[]), &[], now).is_none()
+        };
+        assert_eq!(
+            [
+                check(&["a"]),
+                check(&["a", "\\N"]),
+                check(&["a", "\\N", "\\N"]),
+                check(&["a", "a"])
+            ],
+            [true, true, false, false]
+        );
     }
 
     #[test]
     fn a_record_with_line_feeds_is_its_lines_unless_it_is_json() {
-        assert_eq!(found(Format::Opaque, &expected(&["a\nb"], &[]), &[], &["a", "b"]), None);
-        assert_eq!(found(Format::Json, &expected(&["[\n1\n]"], &[]), &[], &["[1]"]), None);
+        assert_eq!(
+            found(Format::Opaque, &expected(&["a\nb"], &[]), &[], &["a", "b"]),
+            None
+        );
+        assert_eq!(
+            found(Format::Json, &expected(&["[\n1\n]"], &[]), &[], &["[1]"]),
+            None
+        );
     }
 }

@@ -52,7 +52,12 @@ pub(crate) struct Interrupter<'t> {
 impl<'t> Interrupter<'t> {
     pub(crate) async fn new(trial: &'t mut Trial, mishap: Mishap) -> Checked<Self> {
         let successor = trial.committer().await?;
-        Ok(Self { trial, mishap, successor, aborted: Vec::new() })
+        Ok(Self {
+            trial,
+            mishap,
+            successor,
+            aborted: Vec::new(),
+        })
     }
 
     /// Returns the number of points in the undisturbed scene.
@@ -65,7 +70,11 @@ impl<'t> Interrupter<'t> {
     /// Interrupts a scene at a few points, if it has more than `known`.
     pub(crate) async fn at_new_points(&mut self, scene: Scene, known: u32) -> Checked {
         let whole = self.undisturbed(scene).await?;
-        if self.mishap.points(&whole) > known { self.disturb(scene, &whole, LARGE_POINTS).await } else { Ok(()) }
+        if self.mishap.points(&whole) > known {
+            self.disturb(scene, &whole, LARGE_POINTS).await
+        } else {
+            Ok(())
+        }
     }
 
     /// Returns the aborted transactions, which a late request may still reach.
@@ -77,7 +86,12 @@ impl<'t> Interrupter<'t> {
     async fn undisturbed(&mut self, scene: Scene) -> Checked<Activity> {
         let played = self.play(scene, None).await;
         match self.mishap {
-            Mishap::Death => played.map_err(|halt| halt.after(&format!("an instance ended after the last write of {}", scene.words()))),
+            Mishap::Death => played.map_err(|halt| {
+                halt.after(&format!(
+                    "an instance ended after the last write of {}",
+                    scene.words()
+                ))
+            }),
             Mishap::DroppedAnswer | Mishap::FailedWrite => played,
         }
     }
@@ -87,15 +101,28 @@ impl<'t> Interrupter<'t> {
         let faults = self.mishap.faults(whole, most);
         for fault in &faults {
             let what = match fault {
-                Fault::EndAfterWrite(write) => format!("an instance ended after write {write} of {all} in {calls}"),
-                Fault::DropAnswer(answer) => format!("the suite dropped answer {answer} of {all} in {calls}"),
-                Fault::FailWrite(write, WriteFailure::Lost) => format!("write {write} of {all} in {calls} did not reach the target"),
-                Fault::FailWrite(write, WriteFailure::Cut) => format!("the connection broke during write {write} of {all} in {calls}"),
+                Fault::EndAfterWrite(write) => {
+                    format!("an instance ended after write {write} of {all} in {calls}")
+                }
+                Fault::DropAnswer(answer) => {
+                    format!("the suite dropped answer {answer} of {all} in {calls}")
+                }
+                Fault::FailWrite(write, WriteFailure::Lost) => {
+                    format!("write {write} of {all} in {calls} did not reach the target")
+                }
+                Fault::FailWrite(write, WriteFailure::Cut) => {
+                    format!("the connection broke during write {write} of {all} in {calls}")
+                }
                 Fault::FailWrite(write, WriteFailure::Status(status)) => {
-                    format!("the suite answered write {write} of {all} in {calls} with the HTTP status {status}")
+                    format!(
+                        "the suite answered write {write} of {all} in {calls} with the HTTP \
+                         status {status}"
+                    )
                 }
             };
-            self.play(scene, Some(*fault)).await.map_err(|halt| halt.after(&what))?;
+            self.play(scene, Some(*fault))
+                .await
+                .map_err(|halt| halt.after(&what))?;
         }
         let (tried, points) = match self.mishap {
             Mishap::Death => (faults.len() + usize::from(all > 0), "writes"),
@@ -103,12 +130,20 @@ impl<'t> Interrupter<'t> {
             Mishap::FailedWrite => (most.min(all as usize), "writes"),
         };
         if tried < all as usize {
-            let mishap = if self.mishap == Mishap::FailedWrite { "a failure" } else { "an interruption" };
+            let mishap = if self.mishap == Mishap::FailedWrite {
+                "a failure"
+            } else {
+                "an interruption"
+            };
             let what = format!("{mishap} at each of the {all} {points} in {calls}");
-            self.trial.bench.skip(what, format!("that would take too long, so the suite tried {tried}"));
+            self.trial.bench.skip(
+                what,
+                format!("that would take too long, so the suite tried {tried}"),
+            );
         }
         if all > 0 {
-            self.trial.note(format!("interrupted {calls} at {tried} of {all} {points}"));
+            self.trial
+                .note(format!("interrupted {calls} at {tried} of {all} {points}"));
         }
         Ok(())
     }
@@ -137,7 +172,12 @@ impl<'t> Interrupter<'t> {
         match written.ready.filter(|_| self.mishap != Mishap::Death) {
             Some(mut ready) => {
                 let expected = "committed, already-committed or lost: it is prepared and decided";
-                let verdict = self.trial.verdict(&mut self.successor, &mut ready, expected, |verdict| verdict != Verdict::Unknown).await?;
+                let verdict = self
+                    .trial
+                    .verdict(&mut self.successor, &mut ready, expected, |verdict| {
+                        verdict != Verdict::Unknown
+                    })
+                    .await?;
                 if verdict == Verdict::Lost {
                     self.discard(claim).await?;
                 }
@@ -146,7 +186,11 @@ impl<'t> Interrupter<'t> {
             None => self.discard(claim).await?,
         }
         if activity.struck {
-            for (batch, rejected) in batches.iter().zip(written.rejected).filter(|(_, rejected)| *rejected > 0) {
+            for (batch, rejected) in batches
+                .iter()
+                .zip(written.rejected)
+                .filter(|(_, rejected)| *rejected > 0)
+            {
                 self.rejects_again(batch, rejected).await?;
             }
         }
@@ -157,9 +201,14 @@ impl<'t> Interrupter<'t> {
     async fn rejects_again(&mut self, batch: &Batch, rejected: usize) -> Checked {
         let (mut writer, claim) = (self.trial.writer().await?, self.trial.claim()?);
         writer.write(&claim, &[]).await?;
-        let expected =
-            format!("{rejected} rejected, as in the interrupted transaction: a rejection says that the target can never take them");
-        writer.invoke(&claim, batch).await.must(&expected, |answer| !matches!(answer, Ok(again) if again.len() < rejected))?;
+        let expected = format!(
+            "{rejected} rejected, as in the interrupted transaction: a rejection says that the \
+             target can never take them"
+        );
+        writer.invoke(&claim, batch).await.must(
+            &expected,
+            |answer| !matches!(answer, Ok(again) if again.len() < rejected),
+        )?;
         writer.end().await?;
         self.discard(claim).await
     }
@@ -171,7 +220,11 @@ impl<'t> Interrupter<'t> {
         let said = committer.abort(&ready.claim).await?;
         let activity = committer.activity();
         committer.end().await?;
-        said.in_time_and("success or an error, but no conflict: it is not committed", |answer| !is_conflict(answer)).map(drop)?;
+        said.in_time_and(
+            "success or an error, but no conflict: it is not committed",
+            |answer| !is_conflict(answer),
+        )
+        .map(drop)?;
         self.discard(ready.claim).await?;
         Ok(activity)
     }
@@ -183,14 +236,22 @@ impl<'t> Interrupter<'t> {
         let said = committer.commit(&ready.claim, &ready.handle).await?;
         let activity = committer.activity();
         committer.end().await?;
-        let expected = "success or an error, but not lost: it is prepared, and a retry can commit it";
-        let answer = said.in_time_and(expected, |answer| *answer != Ok::<_, Kind>(Verdict::Lost))?;
-        if self.mishap != Mishap::Death && matches!(answer, Ok(Verdict::Committed | Verdict::AlreadyCommitted)) {
+        let expected =
+            "success or an error, but not lost: it is prepared, and a retry can commit it";
+        let answer =
+            said.in_time_and(expected, |answer| *answer != Ok::<_, Kind>(Verdict::Lost))?;
+        if self.mishap != Mishap::Death
+            && matches!(answer, Ok(Verdict::Committed | Verdict::AlreadyCommitted))
+        {
             self.trial.tally(&mut ready);
-            self.trial.shows_exactly("after the commit succeeded all the same").await?;
+            self.trial
+                .shows_exactly("after the commit succeeded all the same")
+                .await?;
         } else {
             self.trial.commit(&mut self.successor, &mut ready).await?;
-            self.trial.shows_exactly("after another instance repeated the commit").await?;
+            self.trial
+                .shows_exactly("after another instance repeated the commit")
+                .await?;
         }
         Ok(activity)
     }
@@ -199,12 +260,25 @@ impl<'t> Interrupter<'t> {
         let mut ready = self.prepared(FEW).await?;
         let mut committer = self.trial.committer().await?;
         committer.plan(fault);
-        committer.commit(&ready.claim, &ready.handle).await?.in_time().map(drop)?;
+        committer
+            .commit(&ready.claim, &ready.handle)
+            .await?
+            .in_time()
+            .map(drop)?;
         let activity = committer.activity();
         committer.end().await?;
         let said = self.successor.undo(&ready.claim).await?;
-        if said.is("success, or the error conflict", |answer| answer.is_ok() || is_conflict(answer))?.is_ok() {
-            self.trial.shows_exactly("after the abort succeeded, so that a host would write the records again").await?;
+        if said
+            .is("success, or the error conflict", |answer| {
+                answer.is_ok() || is_conflict(answer)
+            })?
+            .is_ok()
+        {
+            self.trial
+                .shows_exactly(
+                    "after the abort succeeded, so that a host would write the records again",
+                )
+                .await?;
         } else {
             self.trial.commit(&mut self.successor, &mut ready).await?;
         }
@@ -218,16 +292,27 @@ impl<'t> Interrupter<'t> {
         let said = sender.send(&part).await;
         let activity = sender.activity();
         sender.end().await?;
-        let expected = "success or an error, but not bad-data: the host may then set these valid records aside";
-        let stored_nothing = said.answer.as_ref().is_err_and(|error| error.known_cause() == Some(Cause::StoredNothing));
-        if said.in_time_and(expected, |answer| *answer != Err(Kind::BadData))?.is_ok() {
+        let expected = "success or an error, but not bad-data: the host may then set these valid \
+                        records aside";
+        let stored_nothing = said
+            .answer
+            .as_ref()
+            .is_err_and(|error| error.known_cause() == Some(Cause::StoredNothing));
+        if said
+            .in_time_and(expected, |answer| *answer != Err(Kind::BadData))?
+            .is_ok()
+        {
             self.trial.shows_exactly("after send succeeded").await?;
         } else if stored_nothing {
             clock::sleep(LATE_REQUEST).await;
-            self.trial.shows_exactly("after send said that it has stored nothing").await?;
+            self.trial
+                .shows_exactly("after send said that it has stored nothing")
+                .await?;
         }
         self.successor.deliver(&part).await?;
-        self.trial.shows_exactly("after another instance repeated the part").await?;
+        self.trial
+            .shows_exactly("after another instance repeated the part")
+            .await?;
         Ok(activity)
     }
 
@@ -240,7 +325,9 @@ impl<'t> Interrupter<'t> {
     }
 
     async fn discard(&mut self, claim: Claim) -> Checked {
-        self.trial.abort(&mut self.successor, &claim, "no decision names it").await?;
+        self.trial
+            .abort(&mut self.successor, &claim, "no decision names it")
+            .await?;
         self.aborted.push(claim);
         Ok(())
     }
@@ -268,13 +355,19 @@ struct Written {
     ready: Option<Ready>,
 }
 
-async fn try_to_prepare(writer: &mut Subject, claim: &Claim, batches: &[Batch]) -> Checked<Written> {
+async fn try_to_prepare(
+    writer: &mut Subject,
+    claim: &Claim,
+    batches: &[Batch],
+) -> Checked<Written> {
     let (mut written, mut taken) = (Written::default(), 0);
     if writer.begin(claim).await.in_time()?.is_err() {
         return Ok(written);
     }
     for batch in batches {
-        let Ok(rejections) = writer.invoke(claim, batch).await.in_time()? else { return Ok(written) };
+        let Ok(rejections) = writer.invoke(claim, batch).await.in_time()? else {
+            return Ok(written);
+        };
         taken += u64::from(batch.count) - rejections.len() as u64;
         written.rejected.push(rejections.len());
     }

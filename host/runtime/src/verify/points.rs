@@ -36,20 +36,42 @@ impl Mishap {
     pub(crate) fn faults(self, whole: &Activity, most: usize) -> Vec<Fault> {
         match self {
             Self::Death => {
-                // The ends of requests come first, because a half-sent request seldom has an effect.
+                // The ends of requests come first, because a half-sent request seldom has an
+                // effect.
                 let mut chosen = sample(&whole.pauses, most - most / 4);
-                let others: Vec<u32> = (1..whole.writes).filter(|write| !chosen.contains(write)).collect();
+                let others: Vec<u32> = (1..whole.writes)
+                    .filter(|write| !chosen.contains(write))
+                    .collect();
                 chosen.extend(sample(&others, most - chosen.len()));
                 chosen.into_iter().map(Fault::EndAfterWrite).collect()
             }
-            Self::DroppedAnswer => sample(&(1..=whole.answers).collect::<Vec<_>>(), most).into_iter().map(Fault::DropAnswer).collect(),
+            Self::DroppedAnswer => sample(&(1..=whole.answers).collect::<Vec<_>>(), most)
+                .into_iter()
+                .map(Fault::DropAnswer)
+                .collect(),
             Self::FailedWrite => {
                 let writes: Vec<u32> = (1..=whole.writes).collect();
-                let failing = |all: &[u32], most, failure| sample(all, most).into_iter().map(move |write| Fault::FailWrite(write, failure));
-                let cuts = failing(if whole.uses_network { &writes } else { &[] }, most.div_ceil(4), WriteFailure::Cut);
-                let statuses =
-                    STATUSES.into_iter().flat_map(|status| failing(&whole.requests, most.div_ceil(4), WriteFailure::Status(status)));
-                failing(&writes, most, WriteFailure::Lost).chain(cuts).chain(statuses).collect()
+                let failing = |all: &[u32], most, failure| {
+                    sample(all, most)
+                        .into_iter()
+                        .map(move |write| Fault::FailWrite(write, failure))
+                };
+                let cuts = failing(
+                    if whole.uses_network { &writes } else { &[] },
+                    most.div_ceil(4),
+                    WriteFailure::Cut,
+                );
+                let statuses = STATUSES.into_iter().flat_map(|status| {
+                    failing(
+                        &whole.requests,
+                        most.div_ceil(4),
+                        WriteFailure::Status(status),
+                    )
+                });
+                failing(&writes, most, WriteFailure::Lost)
+                    .chain(cuts)
+                    .chain(statuses)
+                    .collect()
             }
         }
     }
@@ -63,7 +85,11 @@ fn sample(all: &[u32], most: usize) -> BTreeSet<u32> {
     let edge = most / 3;
     let (between, span) = (most - 2 * edge, all.len() - 2 * edge);
     let middle = (0..between).map(|step| edge + (2 * step + 1) * span / (2 * between));
-    (0..edge).chain(middle).chain(all.len() - edge..all.len()).filter_map(|index| all.get(index).copied()).collect()
+    (0..edge)
+        .chain(middle)
+        .chain(all.len() - edge..all.len())
+        .filter_map(|index| all.get(index).copied())
+        .collect()
 }
 
 #[cfg(test)]
@@ -73,19 +99,45 @@ mod tests {
     #[test]
     fn a_short_call_is_interrupted_at_every_point() {
         for writes in 0..=33 {
-            let whole = Activity { writes, answers: writes.min(32), pauses: (1..writes).collect(), ..Activity::default() };
-            assert_eq!(Mishap::Death.faults(&whole, MAX_POINTS), (1..writes).map(Fault::EndAfterWrite).collect::<Vec<_>>());
-            assert_eq!(Mishap::DroppedAnswer.faults(&whole, MAX_POINTS), (1..=whole.answers).map(Fault::DropAnswer).collect::<Vec<_>>());
+            let whole = Activity {
+                writes,
+                answers: writes.min(32),
+                pauses: (1..writes).collect(),
+                ..Activity::default()
+            };
+            assert_eq!(
+                Mishap::Death.faults(&whole, MAX_POINTS),
+                (1..writes).map(Fault::EndAfterWrite).collect::<Vec<_>>()
+            );
+            assert_eq!(
+                Mishap::DroppedAnswer.faults(&whole, MAX_POINTS),
+                (1..=whole.answers)
+                    .map(Fault::DropAnswer)
+                    .collect::<Vec<_>>()
+            );
         }
     }
 
     #[test]
     fn a_long_call_is_interrupted_at_its_edges_and_between_its_requests() {
-        let whole = Activity { writes: 10_000, answers: 5_000, pauses: vec![4_321], ..Activity::default() };
+        let whole = Activity {
+            writes: 10_000,
+            answers: 5_000,
+            pauses: vec![4_321],
+            ..Activity::default()
+        };
         let deaths = Mishap::Death.faults(&whole, MAX_POINTS);
-        assert!([1, 4_321, 9_999].iter().all(|write| deaths.contains(&Fault::EndAfterWrite(*write))), "{deaths:?}");
+        assert!(
+            [1, 4_321, 9_999]
+                .iter()
+                .all(|write| deaths.contains(&Fault::EndAfterWrite(*write))),
+            "{deaths:?}"
+        );
         let drops = Mishap::DroppedAnswer.faults(&whole, MAX_POINTS);
-        assert!(drops.contains(&Fault::DropAnswer(1)) && drops.contains(&Fault::DropAnswer(5_000)), "{drops:?}");
+        assert!(
+            drops.contains(&Fault::DropAnswer(1)) && drops.contains(&Fault::DropAnswer(5_000)),
+            "{drops:?}"
+        );
         assert_eq!((deaths.len(), drops.len()), (MAX_POINTS, MAX_POINTS));
     }
 }

@@ -30,7 +30,11 @@ pub(crate) struct Program {
 impl Program {
     /// `None` if there is no command.
     pub(crate) fn new(command: &[String], folder: &Path, code: Code) -> Option<Self> {
-        (!command.is_empty()).then(|| Self { command: command.to_vec(), folder: folder.to_owned(), code })
+        (!command.is_empty()).then(|| Self {
+            command: command.to_vec(),
+            folder: folder.to_owned(),
+            code,
+        })
     }
 
     /// The number that it prints.
@@ -38,13 +42,19 @@ impl Program {
         let mut printed = Vec::new();
         self.run(|line| printed.extend_from_slice(line)).await?;
         let number = String::from_utf8_lossy(&printed).trim().parse();
-        number.map_err(|_| self.trouble(&format!("printed `{}`, which is not a number of records", shown(&printed))))
+        number.map_err(|_| {
+            self.trouble(&format!(
+                "printed `{}`, which is not a number of records",
+                shown(&printed)
+            ))
+        })
     }
 
     /// The lines that it prints.
     pub(crate) async fn lines(&self) -> Result<Lines, Trouble> {
         let mut lines = Lines::default();
-        self.run(|line| lines.add(line.strip_suffix(b"\n").unwrap_or(line))).await?;
+        self.run(|line| lines.add(line.strip_suffix(b"\n").unwrap_or(line)))
+            .await?;
         Ok(lines)
     }
 
@@ -52,38 +62,59 @@ impl Program {
     async fn run(&self, mut take: impl FnMut(&[u8])) -> Result<(), Trouble> {
         let mut words = self.command.iter();
         let mut command = Command::new(words.next().map(String::as_str).unwrap_or_default());
-        command.args(words).current_dir(&self.folder).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        let mut child = command.kill_on_drop(true).spawn().map_err(|error| self.trouble(&format!("cannot be started: {error}")))?;
+        command
+            .args(words)
+            .current_dir(&self.folder)
+            .stdin(Stdio::null())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped());
+        let mut child = command
+            .kill_on_drop(true)
+            .spawn()
+            .map_err(|error| self.trouble(&format!("cannot be started: {error}")))?;
         let stdout = child.stdout.take();
         let reading = async {
             let Some(stdout) = stdout else { return Ok(()) };
-            let (mut stdout, mut line) = (BufReader::with_capacity(BUFFER_BYTES, stdout), Vec::new());
+            let (mut stdout, mut line) =
+                (BufReader::with_capacity(BUFFER_BYTES, stdout), Vec::new());
             while stdout.read_until(b'\n', &mut line).await? > 0 {
                 take(&line);
                 line.clear();
             }
             Ok(())
         };
-        match tokio::time::timeout(LIMIT, async { tokio::try_join!(reading, child.wait_with_output()) }).await {
+        match tokio::time::timeout(LIMIT, async {
+            tokio::try_join!(reading, child.wait_with_output())
+        })
+        .await
+        {
             Ok(Ok(((), output))) if output.status.success() => Ok(()),
             Ok(Ok(((), output))) => Err(self.trouble(&format!(
                 "ended with {}: {}\n  help: it must succeed even if the target is empty",
                 output.status,
                 shown(&output.stderr)
             ))),
-            Ok(Err(error)) => Err(self.trouble(&format!("has output that cannot be read: {error}"))),
+            Ok(Err(error)) => {
+                Err(self.trouble(&format!("has output that cannot be read: {error}")))
+            }
             Err(_) => Err(self.trouble(&format!("has not ended after {} s", LIMIT.as_secs()))),
         }
     }
 
     fn trouble(&self, what: &str) -> Trouble {
-        Trouble { code: self.code, message: format!("the command `{}` {what}", self.command.join(" ")) }
+        Trouble {
+            code: self.code,
+            message: format!("the command `{}` {what}", self.command.join(" ")),
+        }
     }
 }
 
 /// Secrets are hidden first, because a cut could leave a part of one.
 fn shown(output: &[u8]) -> String {
-    clean_line(weir_records::secrets::hide(&String::from_utf8_lossy(output)).trim(), SHOWN_BYTES)
+    clean_line(
+        weir_records::secrets::hide(&String::from_utf8_lossy(output)).trim(),
+        SHOWN_BYTES,
+    )
 }
 
 #[cfg(test)]
@@ -93,23 +124,60 @@ mod tests {
     use crate::error::code;
 
     fn program(command: &[&str]) -> Option<Program> {
-        Program::new(&command.iter().map(ToString::to_string).collect::<Vec<_>>(), Path::new("/"), code::VERIFY_COUNT)
+        Program::new(
+            &command.iter().map(ToString::to_string).collect::<Vec<_>>(),
+            Path::new("/"),
+            code::VERIFY_COUNT,
+        )
     }
 
     #[tokio::test]
     async fn a_command_that_prints_no_number_or_fails_is_told_with_its_words() {
-        let count = async |script: &str| program(&["sh", "-c", script]).unwrap().number().await.map_err(|trouble| trouble.message);
+        let count = async |script: &str| {
+            program(&["sh", "-c", script])
+                .unwrap()
+                .number()
+                .await
+                .map_err(|trouble| trouble.message)
+        };
         assert_eq!(count("echo ' 12 '").await, Ok(12));
-        assert!(count("echo many").await.unwrap_err().contains("printed `many`"));
-        assert!(count("echo 1; echo 2").await.unwrap_err().contains("printed `1 2`"));
-        assert!(count("echo down >&2; exit 3").await.unwrap_err().contains("exit status: 3: down"));
-        assert!(program(&["/nonexistent/count"]).unwrap().number().await.unwrap_err().message.contains("cannot be started"));
+        assert!(
+            count("echo many")
+                .await
+                .unwrap_err()
+                .contains("printed `many`")
+        );
+        assert!(
+            count("echo 1; echo 2")
+                .await
+                .unwrap_err()
+                .contains("printed `1 2`")
+        );
+        assert!(
+            count("echo down >&2; exit 3")
+                .await
+                .unwrap_err()
+                .contains("exit status: 3: down")
+        );
+        assert!(
+            program(&["/nonexistent/count"])
+                .unwrap()
+                .number()
+                .await
+                .unwrap_err()
+                .message
+                .contains("cannot be started")
+        );
         assert!(program(&[]).is_none());
     }
 
     #[tokio::test]
     async fn the_last_line_needs_no_line_feed() {
-        let printed = program(&["printf", "a\\nb\\na"]).unwrap().lines().await.unwrap();
+        let printed = program(&["printf", "a\\nb\\na"])
+            .unwrap()
+            .lines()
+            .await
+            .unwrap();
         assert_eq!(printed, Lines::of(&["a", "a", "b"]));
     }
 }

@@ -12,7 +12,9 @@ use super::table::Table;
 use super::trial::random;
 use crate::config::verify::VerifyConfig;
 use crate::error::code;
-use weir_records::source::{BatchLimits, MAX_BATCH_BYTES, MAX_BATCH_RECORDS, Read, Source as _, SourceError};
+use weir_records::source::{
+    BatchLimits, MAX_BATCH_BYTES, MAX_BATCH_RECORDS, Read, Source as _, SourceError,
+};
 use weir_sources::generate::{GenerateFormat, GenerateSource, GenerateSourceConfig};
 
 /// The number of generated records. After that, they repeat.
@@ -42,9 +44,16 @@ pub(crate) struct Room {
 impl Room {
     /// The smaller of the host's limit and the plugin's.
     pub(crate) fn of(profile: &Profile) -> Self {
-        let records = profile.max_batch_records.map_or(MAX_BATCH_RECORDS, |wish| MAX_BATCH_RECORDS.min(wish));
+        let records = profile
+            .max_batch_records
+            .map_or(MAX_BATCH_RECORDS, |wish| MAX_BATCH_RECORDS.min(wish));
         Self {
-            bytes: profile.batch_bytes().min(profile.bounds.bytes.map_or(usize::MAX, |most| most as usize)),
+            bytes: profile.batch_bytes().min(
+                profile
+                    .bounds
+                    .bytes
+                    .map_or(usize::MAX, |most| most as usize),
+            ),
             records: records.min(profile.bounds.records.map_or(u32::MAX, |most| most as u32)),
         }
     }
@@ -53,17 +62,32 @@ impl Room {
 impl Samples {
     /// Uses the config's records, or generates some.
     pub(crate) async fn new(config: &VerifyConfig) -> Result<Self, Trouble> {
-        let (input, records) =
-            or_generated(Input { format: config.format, columns: config.columns.clone() }, config.samples.clone()).await?;
+        let (input, records) = or_generated(
+            Input {
+                format: config.format,
+                columns: config.columns.clone(),
+            },
+            config.samples.clone(),
+        )
+        .await?;
         let (schema, table) = match (config.table.clone(), input.format) {
             (None, _) => (None, None),
-            (Some(typed), Format::Csv) => (Some(Arc::new(schema::of_header(&typed.types, &input.columns))), None),
+            (Some(typed), Format::Csv) => (
+                Some(Arc::new(schema::of_header(&typed.types, &input.columns))),
+                None,
+            ),
             (Some(typed), _) => {
                 let table = Table::new(typed, &config.samples, u32::from_be_bytes(random()?));
                 (Some(table.schema.clone()), Some(Arc::new(table)))
             }
         };
-        Ok(Self { input, records, are_generated: config.samples.is_empty(), schema, table })
+        Ok(Self {
+            input,
+            records,
+            are_generated: config.samples.is_empty(),
+            schema,
+            table,
+        })
     }
 
     pub(crate) fn schema(&self) -> Option<&Arc<Schema>> {
@@ -89,8 +113,16 @@ impl Samples {
 
     /// The size of the largest, in bytes, with its line feed.
     pub(crate) fn largest(&self) -> usize {
-        let rows = self.table.iter().map(|table| table.upsert(table.new_number(), 0).bytes().len());
-        self.records.iter().map(Bytes::len).chain(rows).max().map_or(0, |bytes| bytes + 1)
+        let rows = self
+            .table
+            .iter()
+            .map(|table| table.upsert(table.new_number(), 0).bytes().len());
+        self.records
+            .iter()
+            .map(Bytes::len)
+            .chain(rows)
+            .max()
+            .map_or(0, |bytes| bytes + 1)
     }
 
     /// How a source of this format frames its records.
@@ -102,7 +134,14 @@ impl Samples {
     }
 
     /// A batch of up to `wanted` records that fits `room`, starting at number `first`.
-    pub(crate) fn batch(&self, split: &SplitId, first: u64, wanted: u32, room: Room, framing: Framing) -> Batch {
+    pub(crate) fn batch(
+        &self,
+        split: &SplitId,
+        first: u64,
+        wanted: u32,
+        room: Room,
+        framing: Framing,
+    ) -> Batch {
         let numbers = first..first.saturating_add(u64::from(wanted.min(room.records)));
         let mut bytes = 0_usize;
         let fitting = numbers.map_while(|number| {
@@ -110,12 +149,25 @@ impl Samples {
             bytes += record.len() + 1;
             (bytes <= room.bytes).then_some(record)
         });
-        Batch { schema: self.schema.clone(), ..batch(split, first, &fitting.collect::<Vec<_>>(), framing) }
+        Batch {
+            schema: self.schema.clone(),
+            ..batch(split, first, &fitting.collect::<Vec<_>>(), framing)
+        }
     }
 
     /// A batch of these records without line feeds, of which the ones at `absent` are null.
-    pub(crate) fn batch_of(&self, split: &SplitId, first: u64, records: &[Bytes], absent: Option<Arc<[u32]>>) -> Batch {
-        Batch { absent, schema: self.schema.clone(), ..batch(split, first, records, Framing::Bare) }
+    pub(crate) fn batch_of(
+        &self,
+        split: &SplitId,
+        first: u64,
+        records: &[Bytes],
+        absent: Option<Arc<[u32]>>,
+    ) -> Batch {
+        Batch {
+            absent,
+            schema: self.schema.clone(),
+            ..batch(split, first, records, Framing::Bare)
+        }
     }
 
     pub(crate) fn record(&self, split: &SplitId, number: u64) -> Bytes {
@@ -128,7 +180,10 @@ impl Samples {
 }
 
 /// The given records, or generated ones if there are none.
-pub(super) async fn or_generated(input: Input, given: Vec<Bytes>) -> Result<(Input, Vec<Bytes>), Trouble> {
+pub(super) async fn or_generated(
+    input: Input,
+    given: Vec<Bytes>,
+) -> Result<(Input, Vec<Bytes>), Trouble> {
     match input.format {
         _ if !given.is_empty() => Ok((input, given)),
         Format::Json => orders(GenerateFormat::Json).await,
@@ -139,13 +194,34 @@ pub(super) async fn or_generated(input: Input, given: Vec<Bytes>) -> Result<(Inp
 
 /// Records with everything that a profile can ask for.
 fn batch(split: &SplitId, first: u64, records: &[Bytes], framing: Framing) -> Batch {
-    let feed: &[u8] = if framing == Framing::LineFeed { b"\n" } else { b"" };
-    let values = column(records.iter().map(|record| [record.as_ref(), feed].concat()));
+    let feed: &[u8] = if framing == Framing::LineFeed {
+        b"\n"
+    } else {
+        b""
+    };
+    let values = column(
+        records
+            .iter()
+            .map(|record| [record.as_ref(), feed].concat()),
+    );
     let numbers = || (first..).take(records.len());
     let count = u32::try_from(records.len()).unwrap_or(u32::MAX);
-    let mut batch = Batch::new(split.clone(), first, count, framing, values.bytes, Some(values.ends));
-    batch.keys = Some(column(numbers().map(|number| format!("key-{number}").into_bytes())));
-    batch.timestamps = Some(numbers().map(|number| FIRST_TIMESTAMP_MS.saturating_add_unsigned(number.saturating_mul(1000))).collect());
+    let mut batch = Batch::new(
+        split.clone(),
+        first,
+        count,
+        framing,
+        values.bytes,
+        Some(values.ends),
+    );
+    batch.keys = Some(column(
+        numbers().map(|number| format!("key-{number}").into_bytes()),
+    ));
+    batch.timestamps = Some(
+        numbers()
+            .map(|number| FIRST_TIMESTAMP_MS.saturating_add_unsigned(number.saturating_mul(1000)))
+            .collect(),
+    );
     batch.headers = Some(HeaderColumns {
         ends: (1..=count).collect(),
         names: column(numbers().map(|_| b"origin".to_vec())),
@@ -161,7 +237,11 @@ fn column(values: impl Iterator<Item = Vec<u8>>) -> Column {
         u32::try_from(bytes.len()).unwrap_or(u32::MAX)
     });
     let ends = ends.collect();
-    Column { bytes: bytes.freeze(), ends, absent: Arc::default() }
+    Column {
+        bytes: bytes.freeze(),
+        ends,
+        absent: Arc::default(),
+    }
 }
 
 /// Orders of a shop, as the source `generate` makes them.
@@ -172,9 +252,17 @@ async fn orders(format: GenerateFormat) -> Result<(Input, Vec<Bytes>), Trouble> 
     let mut records = Vec::new();
     for split in source.discover(&Positions::new()).await.map_err(failed)? {
         let mut reader = source.open(&split, None).await.map_err(failed)?;
-        let limits = BatchLimits { bytes: MAX_BATCH_BYTES, record_bytes: MAX_BATCH_BYTES, records: MAX_BATCH_RECORDS, ends: true };
+        let limits = BatchLimits {
+            bytes: MAX_BATCH_BYTES,
+            record_bytes: MAX_BATCH_BYTES,
+            records: MAX_BATCH_RECORDS,
+            ends: true,
+        };
         while let Read::Batch(batch) = reader.read(&limits).await.map_err(failed)? {
-            let lines = batch.bytes.split(|byte| *byte == b'\n').filter(|line| !line.is_empty());
+            let lines = batch
+                .bytes
+                .split(|byte| *byte == b'\n')
+                .filter(|line| !line.is_empty());
             records.extend(lines.map(|line| batch.bytes.slice_ref(line)));
         }
     }
@@ -183,10 +271,27 @@ async fn orders(format: GenerateFormat) -> Result<(Input, Vec<Bytes>), Trouble> 
 
 /// Numbered lines. Opaque records end in bytes that are invalid UTF-8.
 fn numbered(format: Format) -> Vec<Bytes> {
-    let tail: &[u8] = if format == Format::Opaque { &[0, 0xff, 0xfe] } else { b"" };
-    (0..MADE_UP).map(|number| Bytes::from([format!("record {number} of a verification").as_bytes(), tail].concat())).collect()
+    let tail: &[u8] = if format == Format::Opaque {
+        &[0, 0xff, 0xfe]
+    } else {
+        b""
+    };
+    (0..MADE_UP)
+        .map(|number| {
+            Bytes::from(
+                [
+                    format!("record {number} of a verification").as_bytes(),
+                    tail,
+                ]
+                .concat(),
+            )
+        })
+        .collect()
 }
 
 fn internal(message: String) -> Trouble {
-    Trouble { code: code::INTERNAL, message }
+    Trouble {
+        code: code::INTERNAL,
+        message,
+    }
 }

@@ -36,26 +36,64 @@ pub struct Suite {
 impl Suite {
     /// Creates the suite, if the step opens with the config.
     pub async fn new(plugin: StepPlugin, config: VerifyStepConfig) -> Result<Self, Trouble> {
-        let VerifyStepConfig { config_json, limits, input, samples } = config;
+        let VerifyStepConfig {
+            config_json,
+            limits,
+            input,
+            samples,
+        } = config;
         let (input, samples) = samples::or_generated(input, samples).await?;
-        let samples = samples.iter().cycle().take(samples.len().clamp(MIN_SAMPLES, MAX_SAMPLES)).cloned().collect();
-        let setup = StepSetup { pipeline: "verify".to_owned(), name: plugin.name().to_owned(), is_filter: false, config_json, limits };
-        let output = plugin.check(&setup, &input).await.map_err(|error| Trouble {
-            code: code::VERIFY_TARGET,
-            message: format!("the step does not open: {error}\n  help: give it a `config` and an `input.format` that it accepts"),
-        })?;
-        Ok(Self { plugin, setup, input, output, samples })
+        let samples = samples
+            .iter()
+            .cycle()
+            .take(samples.len().clamp(MIN_SAMPLES, MAX_SAMPLES))
+            .cloned()
+            .collect();
+        let setup = StepSetup {
+            pipeline: "verify".to_owned(),
+            name: plugin.name().to_owned(),
+            is_filter: false,
+            config_json,
+            limits,
+        };
+        let output = plugin
+            .check(&setup, &input)
+            .await
+            .map_err(|error| Trouble {
+                code: code::VERIFY_TARGET,
+                message: format!(
+                    "the step does not open: {error}\n  help: give it a `config` and an \
+                     `input.format` that it accepts"
+                ),
+            })?;
+        Ok(Self {
+            plugin,
+            setup,
+            input,
+            output,
+            samples,
+        })
     }
 
     /// Runs a case, in instances of its own.
     pub async fn run(&self, case: &Case) -> Result<CaseReport, Trouble> {
         let began = clock::now();
         let outcome = outcome((case.run)(self).await, &[])?;
-        Ok(CaseReport { case: case.name.clone(), outcome, took: clock::now().duration_since(began) })
+        Ok(CaseReport {
+            case: case.name.clone(),
+            outcome,
+            took: clock::now().duration_since(began),
+        })
     }
 
     async fn open(&self) -> Checked<OpenStep> {
         let opened = self.plugin.open(&self.setup, &self.input).await;
-        opened.map_err(|failed| Halt::failed("open in a new instance".to_owned(), "success, as before", &failed.error))
+        opened.map_err(|failed| {
+            Halt::failed(
+                "open in a new instance".to_owned(),
+                "success, as before",
+                &failed.error,
+            )
+        })
     }
 }

@@ -19,7 +19,8 @@ const FIRST_KEYS: u32 = 2_000_000_000;
 /// As large as the versions of a change stream.
 const FIRST_VERSION: u64 = 1_800_000_000_000_000_000;
 
-/// Makes rows. A row has a number, which gives its key, and a revision, which gives its other values.
+/// Makes rows. A row has a number, which gives its key, and a revision, which gives its other
+/// values.
 #[derive(Debug)]
 pub(crate) struct Table {
     pub(crate) schema: Arc<Schema>,
@@ -45,15 +46,47 @@ impl Table {
     /// `seed` chooses the keys of this run.
     pub(crate) fn new(config: TableConfig, own: &[Bytes], seed: u32) -> Self {
         let has_only_a_key = own.is_empty() && !config.types.has_values();
-        let orders = order_columns().into_iter().filter(|column| has_only_a_key && config.types.get(&column.name).is_none());
-        let added = |name: &str, kind| Column { metadata: true, ..Column::new(name, kind) };
+        let orders = order_columns()
+            .into_iter()
+            .filter(|column| has_only_a_key && config.types.get(&column.name).is_none());
+        let added = |name: &str, kind| Column {
+            metadata: true,
+            ..Column::new(name, kind)
+        };
         let mark = config.has_deletes.then(|| added(DELETED, Type::Boolean));
-        let version = config.version.as_deref().map(|name| added(name, Type::Long));
-        let schema: Schema = config.types.columns().iter().cloned().chain(orders).chain(mark).chain(version).collect();
-        let numbers = Mutex::new(Numbers { next: u64::from(seed % FIRST_KEYS), of_records: BTreeMap::new() });
-        let (key_columns, templates) =
-            (schema.columns().iter().filter(|column| column.key).cloned().collect(), own.iter().map(|record| Row::read(record)).collect());
-        Self { schema: schema.into(), key_columns, config, templates, numbers }
+        let version = config
+            .version
+            .as_deref()
+            .map(|name| added(name, Type::Long));
+        let schema: Schema = config
+            .types
+            .columns()
+            .iter()
+            .cloned()
+            .chain(orders)
+            .chain(mark)
+            .chain(version)
+            .collect();
+        let numbers = Mutex::new(Numbers {
+            next: u64::from(seed % FIRST_KEYS),
+            of_records: BTreeMap::new(),
+        });
+        let (key_columns, templates) = (
+            schema
+                .columns()
+                .iter()
+                .filter(|column| column.key)
+                .cloned()
+                .collect(),
+            own.iter().map(|record| Row::read(record)).collect(),
+        );
+        Self {
+            schema: schema.into(),
+            key_columns,
+            config,
+            templates,
+            numbers,
+        }
     }
 
     pub(crate) fn has_deletes(&self) -> bool {
@@ -67,7 +100,13 @@ impl Table {
     /// The version of a change. Without versions, all have the same.
     pub(crate) fn version_of(&self, change: &[u8]) -> Option<u64> {
         let name = self.config.version.as_ref()?;
-        Row::read(change).0.iter().find(|(own, _)| own == name)?.1.parse().ok()
+        Row::read(change)
+            .0
+            .iter()
+            .find(|(own, _)| own == name)?
+            .1
+            .parse()
+            .ok()
     }
 
     pub(crate) fn key(&self) -> impl Iterator<Item = &Column> {
@@ -76,7 +115,10 @@ impl Table {
 
     /// The columns beside the key and the host's own.
     pub(crate) fn others(&self) -> impl Iterator<Item = &Column> {
-        self.schema.columns().iter().filter(|column| !column.key && !column.metadata)
+        self.schema
+            .columns()
+            .iter()
+            .filter(|column| !column.key && !column.metadata)
     }
 
     /// The form of a change's key.
@@ -91,19 +133,42 @@ impl Table {
 
     /// Every column that a record of the suite may have, except for the host's own.
     pub(crate) fn compared(&self, refused: &Row) -> Schema {
-        let fields = self.templates.iter().chain([refused]).flat_map(|row| &row.0).map(|(name, _)| Column::new(name, None));
-        let all: Schema = fields.chain(values::added_columns()).chain(self.schema.columns().iter().cloned()).collect();
-        all.columns().iter().filter(|column| !column.metadata).cloned().collect()
+        let fields = self
+            .templates
+            .iter()
+            .chain([refused])
+            .flat_map(|row| &row.0)
+            .map(|(name, _)| Column::new(name, None));
+        let all: Schema = fields
+            .chain(values::added_columns())
+            .chain(self.schema.columns().iter().cloned())
+            .collect();
+        all.columns()
+            .iter()
+            .filter(|column| !column.metadata)
+            .cloned()
+            .collect()
     }
 
     /// The columns whose values a sink must check, as it does those of a pipeline's `types`.
     pub(crate) fn declared(&self) -> Schema {
-        self.key().chain(self.others()).cloned().chain(values::added_columns()).collect()
+        self.key()
+            .chain(self.others())
+            .cloned()
+            .chain(values::added_columns())
+            .collect()
     }
 
     /// The schema after the source has got another column.
     pub(crate) fn schema_with(&self, column: &Column) -> Arc<Schema> {
-        Arc::new(self.schema.columns().iter().chain([column]).cloned().collect())
+        Arc::new(
+            self.schema
+                .columns()
+                .iter()
+                .chain([column])
+                .cloned()
+                .collect(),
+        )
     }
 
     /// A number that no row has had.
@@ -117,18 +182,31 @@ impl Table {
     pub(crate) fn record(&self, split: &SplitId, record: u64) -> Bytes {
         let mut numbers = self.numbers.lock().unwrap_or_else(PoisonError::into_inner);
         let Numbers { next, of_records } = &mut *numbers;
-        let number = *of_records.entry((split.clone(), record)).or_insert_with(|| {
-            *next += 1;
-            *next
-        });
+        let number = *of_records
+            .entry((split.clone(), record))
+            .or_insert_with(|| {
+                *next += 1;
+                *next
+            });
         self.upsert(number, 0).bytes()
     }
 
     pub(crate) fn upsert(&self, number: u64, revision: u64) -> Row {
         let varied = number + revision;
-        let row = match self.templates.get(varied as usize % self.templates.len().max(1)) {
+        let row = match self
+            .templates
+            .get(varied as usize % self.templates.len().max(1))
+        {
             Some(template) => template.clone(),
-            None => Row(self.others().map(|column| (column.name.clone(), values::ordinary(column, varied % values::SMALL))).collect()),
+            None => Row(self
+                .others()
+                .map(|column| {
+                    (
+                        column.name.clone(),
+                        values::ordinary(column, varied % values::SMALL),
+                    )
+                })
+                .collect()),
         };
         self.complete(row, number, revision, false)
     }
@@ -144,17 +222,34 @@ impl Table {
     }
 
     fn complete(&self, row: Row, number: u64, revision: u64, is_delete: bool) -> Row {
-        let key = self.key().map(|column| (column.name.as_str(), values::ordinary(column, number)));
-        let mark = self.config.has_deletes.then(|| (DELETED, is_delete.to_string()));
-        let version = self.config.version.as_deref().map(|name| (name, (FIRST_VERSION + revision).to_string()));
-        key.chain(mark).chain(version).fold(row, |row, (name, value)| row.with(name, value))
+        let key = self
+            .key()
+            .map(|column| (column.name.as_str(), values::ordinary(column, number)));
+        let mark = self
+            .config
+            .has_deletes
+            .then(|| (DELETED, is_delete.to_string()));
+        let version = self
+            .config
+            .version
+            .as_deref()
+            .map(|name| (name, (FIRST_VERSION + revision).to_string()));
+        key.chain(mark)
+            .chain(version)
+            .fold(row, |row, (name, value)| row.with(name, value))
     }
 }
 
 impl Row {
     /// A record that is no JSON object has no fields.
     pub(crate) fn read(record: &[u8]) -> Self {
-        Self(json::members(record).into_iter().flatten().map(|(name, value)| (name.into_owned(), value.to_owned())).collect())
+        Self(
+            json::members(record)
+                .into_iter()
+                .flatten()
+                .map(|(name, value)| (name.into_owned(), value.to_owned()))
+                .collect(),
+        )
     }
 
     pub(crate) fn with(mut self, name: &str, value: impl Into<String>) -> Self {
@@ -167,11 +262,16 @@ impl Row {
 
     /// With the fields of another row in the place of its own.
     pub(crate) fn with_all(self, other: &Self) -> Self {
-        other.0.iter().fold(self, |row, (name, value)| row.with(name, value))
+        other
+            .0
+            .iter()
+            .fold(self, |row, (name, value)| row.with(name, value))
     }
 
     pub(crate) fn is_delete(&self) -> bool {
-        self.0.iter().any(|(name, value)| name == DELETED && value == "true")
+        self.0
+            .iter()
+            .any(|(name, value)| name == DELETED && value == "true")
     }
 
     pub(crate) fn bytes(&self) -> Bytes {

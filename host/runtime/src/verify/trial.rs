@@ -61,7 +61,11 @@ pub(crate) struct Ready {
 
 impl Ready {
     pub(crate) fn new(claim: &Claim, handle: Vec<u8>) -> Self {
-        Self { claim: claim.clone(), handle, tallied: false }
+        Self {
+            claim: claim.clone(),
+            handle,
+            tallied: false,
+        }
     }
 }
 
@@ -72,7 +76,18 @@ impl Trial {
         let (pipeline, rights) = rights(&bench, PIPELINE)?;
         let split = split(format!("verify-{:016x}", u64::from_be_bytes(random()?)))?;
         let journal = Journal::default();
-        Ok(Self { bench, pipeline, rights, split, before, journal, next_record: 0, opened: 0, claims: Vec::new(), notes: Vec::new() })
+        Ok(Self {
+            bench,
+            pipeline,
+            rights,
+            split,
+            before,
+            journal,
+            next_record: 0,
+            opened: 0,
+            claims: Vec::new(),
+            notes: Vec::new(),
+        })
     }
 
     /// The case's split, or with a suffix another one that no other case has.
@@ -99,9 +114,15 @@ impl Trial {
     pub(crate) fn needs_transactions(&self) -> Checked {
         match self.guarantee() {
             Guarantee::ExactlyOnce => Ok(()),
-            Guarantee::Idempotent => Halt::not_applicable("the plugin promises no transactions, only that a replay overwrites"),
-            Guarantee::AtLeastOnce => Halt::not_applicable("the plugin promises no transactions, only at-least-once"),
-            Guarantee::Deferred => Halt::not_applicable("the plugin is deferred, so the host keeps its transactions"),
+            Guarantee::Idempotent => Halt::not_applicable(
+                "the plugin promises no transactions, only that a replay overwrites",
+            ),
+            Guarantee::AtLeastOnce => {
+                Halt::not_applicable("the plugin promises no transactions, only at-least-once")
+            }
+            Guarantee::Deferred => {
+                Halt::not_applicable("the plugin is deferred, so the host keeps its transactions")
+            }
         }
     }
 
@@ -109,25 +130,37 @@ impl Trial {
     pub(crate) fn needs_replays(&self) -> Checked {
         match self.guarantee() {
             Guarantee::Idempotent => self.needs_a_view(),
-            Guarantee::ExactlyOnce | Guarantee::AtLeastOnce | Guarantee::Deferred => Halt::not_applicable("only for idempotent plugins"),
+            Guarantee::ExactlyOnce | Guarantee::AtLeastOnce | Guarantee::Deferred => {
+                Halt::not_applicable("only for idempotent plugins")
+            }
         }
     }
 
     /// Skips the case unless the records are rows with types, and the suite can see them.
     pub(crate) fn table(&self) -> Checked<Arc<Table>> {
         self.needs_a_view()?;
-        self.bench.samples.table().cloned().map_or_else(|| Halt::not_applicable("the config has no `types` for JSON records"), Ok)
+        self.bench.samples.table().cloned().map_or_else(
+            || Halt::not_applicable("the config has no `types` for JSON records"),
+            Ok,
+        )
     }
 
     /// The same, with a key.
     pub(crate) fn copy(&self) -> Checked<Arc<Table>> {
         self.needs_a_view()?;
-        self.bench.samples.copy().cloned().map_or_else(|| Halt::not_applicable("the config has no `types` with a key"), Ok)
+        self.bench.samples.copy().cloned().map_or_else(
+            || Halt::not_applicable("the config has no `types` with a key"),
+            Ok,
+        )
     }
 
     /// Skips the case without a `count` or a `read` command.
     pub(crate) fn needs_a_view(&self) -> Checked {
-        if self.counts() { Ok(()) } else { Halt::not_applicable("the suite cannot inspect the target; add a command under `read`") }
+        if self.counts() {
+            Ok(())
+        } else {
+            Halt::not_applicable("the suite cannot inspect the target; add a command under `read`")
+        }
     }
 
     pub(crate) fn guarantee(&self) -> Guarantee {
@@ -138,10 +171,23 @@ impl Trial {
         self.opened += 1;
         let name = format!("{} {}", role.as_str(), self.opened);
         let answer = self.bench.open(&self.pipeline, role, lane).await;
-        let log = answer.as_ref().err().map(|error| error.log().to_vec()).unwrap_or_default();
-        let said = Said { called: format!("open of {name}"), answer, log };
+        let log = answer
+            .as_ref()
+            .err()
+            .map(|error| error.log().to_vec())
+            .unwrap_or_default();
+        let said = Said {
+            called: format!("open of {name}"),
+            answer,
+            log,
+        };
         let instance = said.ok("success: a probe was opened under the same config")?;
-        Ok(Subject::new(instance, self.bench.clone(), self.journal.clone(), name))
+        Ok(Subject::new(
+            instance,
+            self.bench.clone(),
+            self.journal.clone(),
+            name,
+        ))
     }
 
     /// A writer of lane 0.
@@ -159,7 +205,10 @@ impl Trial {
     }
 
     pub(crate) fn claim_of(&mut self, lane: Lane) -> Checked<Claim> {
-        self.claims_of_all_lanes()?.into_iter().nth(lane.0 as usize).ok_or_else(|| bug("an epoch without this lane"))
+        self.claims_of_all_lanes()?
+            .into_iter()
+            .nth(lane.0 as usize)
+            .ok_or_else(|| bug("an epoch without this lane"))
     }
 
     /// The transactions of the next epoch, one per lane.
@@ -190,7 +239,10 @@ impl Trial {
     /// A batch of the next records, or fewer if they do not fit.
     pub(crate) fn batch(&mut self, records: u32, framing: Framing) -> Batch {
         let room = Room::of(&self.bench.profile);
-        let batch = self.bench.samples.batch(&self.split, self.next_record, records, room, framing);
+        let batch = self
+            .bench
+            .samples
+            .batch(&self.split, self.next_record, records, room, framing);
         self.next_record += u64::from(batch.count);
         batch
     }
@@ -198,9 +250,19 @@ impl Trial {
     /// The most records in each of so many batches that keep a case quick. That is a full batch,
     /// unless the plugin waits for its target after each record. It delivers a few to find out.
     pub(crate) async fn affordable(&mut self, batches: u32) -> Checked<u32> {
-        let waits = if self.bench.plugin.is_deferred() { self.waits_of_a_part().await? } else { self.waits_of_an_epoch().await? };
+        let waits = if self.bench.plugin.is_deferred() {
+            self.waits_of_a_part().await?
+        } else {
+            self.waits_of_an_epoch().await?
+        };
         let full = Room::of(&self.bench.profile).records;
-        Ok(if waits < PROBE_RECORDS { full } else { (MAX_WAITS * PROBE_RECORDS / waits / batches).max(1).min(full) })
+        Ok(if waits < PROBE_RECORDS {
+            full
+        } else {
+            (MAX_WAITS * PROBE_RECORDS / waits / batches)
+                .max(1)
+                .min(full)
+        })
     }
 
     async fn waits_of_an_epoch(&mut self) -> Checked<u32> {
@@ -229,16 +291,27 @@ impl Trial {
     }
 
     /// A prepared transaction of the next epoch with these records.
-    pub(crate) async fn prepare_these(&mut self, writer: &mut Subject, batches: &[Batch]) -> Checked<Ready> {
+    pub(crate) async fn prepare_these(
+        &mut self,
+        writer: &mut Subject,
+        batches: &[Batch],
+    ) -> Checked<Ready> {
         let claim = self.claim()?;
         let taken = writer.write(&claim, batches).await?;
         writer.prepared(&claim, taken).await
     }
 
     /// Commits a prepared transaction. Retries on `unavailable`, as a host does.
-    pub(crate) async fn commit(&mut self, committer: &mut Subject, ready: &mut Ready) -> Checked<Verdict> {
+    pub(crate) async fn commit(
+        &mut self,
+        committer: &mut Subject,
+        ready: &mut Ready,
+    ) -> Checked<Verdict> {
         let expected = "committed or already-committed: it is prepared and decided";
-        self.verdict(committer, ready, expected, |verdict| matches!(verdict, Verdict::Committed | Verdict::AlreadyCommitted)).await
+        self.verdict(committer, ready, expected, |verdict| {
+            matches!(verdict, Verdict::Committed | Verdict::AlreadyCommitted)
+        })
+        .await
     }
 
     /// Like `commit`, but requires a verdict that satisfies `holds`.
@@ -249,8 +322,13 @@ impl Trial {
         expected: &str,
         holds: impl Fn(Verdict) -> bool,
     ) -> Checked<Verdict> {
-        let said = committer.commit_at_last(&ready.claim, &ready.handle).await?;
-        let answer = said.is(expected, |answer| matches!(answer, Ok(verdict) if holds(*verdict)))?;
+        let said = committer
+            .commit_at_last(&ready.claim, &ready.handle)
+            .await?;
+        let answer = said.is(
+            expected,
+            |answer| matches!(answer, Ok(verdict) if holds(*verdict)),
+        )?;
         match answer {
             Ok(verdict) => {
                 if matches!(verdict, Verdict::Committed | Verdict::AlreadyCommitted) {
@@ -265,17 +343,27 @@ impl Trial {
     /// From now on the target has to show these records.
     pub(crate) fn tally(&mut self, ready: &mut Ready) {
         if !std::mem::replace(&mut ready.tallied, true) {
-            self.journal.commit(ready.claim.transaction().label.as_str());
+            self.journal
+                .commit(ready.claim.transaction().label.as_str());
         }
     }
 
     /// Aborts an undecided transaction. Retries on `unavailable`, as a host does.
-    pub(crate) async fn abort(&mut self, subject: &mut Subject, claim: &Claim, what: &str) -> Checked {
+    pub(crate) async fn abort(
+        &mut self,
+        subject: &mut Subject,
+        claim: &Claim,
+        what: &str,
+    ) -> Checked {
         subject.undo(claim).await?.ok(&format!("success: {what}"))
     }
 
     /// An ordinary epoch, from its first call to its commit.
-    pub(crate) async fn prepare_and_commit(&mut self, writer: &mut Subject, committer: &mut Subject) -> Checked {
+    pub(crate) async fn prepare_and_commit(
+        &mut self,
+        writer: &mut Subject,
+        committer: &mut Subject,
+    ) -> Checked {
         let mut ready = self.prepare(writer).await?;
         self.commit(committer, &mut ready).await.map(drop)
     }
@@ -292,13 +380,17 @@ impl Trial {
     /// Aborts a transaction in a new instance.
     pub(crate) async fn discard(&mut self, claim: &Claim) -> Checked {
         let mut committer = self.committer().await?;
-        self.abort(&mut committer, claim, "no decision names it").await?;
+        self.abort(&mut committer, claim, "no decision names it")
+            .await?;
         committer.end().await
     }
 
     /// Waits until late requests of dead instances can no longer take effect.
     pub(crate) async fn wait_for_requests(&self) {
-        clock::sleep(Duration::from_millis(u64::from(self.bench.profile.settle_ms))).await;
+        clock::sleep(Duration::from_millis(u64::from(
+            self.bench.profile.settle_ms,
+        )))
+        .await;
     }
 
     /// Whether there is a `count` or a `read` command.
@@ -320,7 +412,10 @@ impl Trial {
             Some(table) => self.journal.expected_rows(self.guarantee(), table),
             None => self.journal.expected(self.guarantee()),
         };
-        self.bench.target.require(&self.before, &expected, when).await
+        self.bench
+            .target
+            .require(&self.before, &expected, when)
+            .await
     }
 
     /// Writes and commits the aborted records of an idempotent sink again, as a host does.
@@ -340,7 +435,11 @@ impl Trial {
     /// Checks the target a last time. The next case starts from that view.
     pub(crate) async fn finish(&mut self) -> Checked {
         self.replay().await?;
-        let view = if self.opened == 0 { std::mem::take(&mut self.before) } else { self.view("at the end of the case").await? };
+        let view = if self.opened == 0 {
+            std::mem::take(&mut self.before)
+        } else {
+            self.view("at the end of the case").await?
+        };
         self.bench.target.keep(view);
         Ok(())
     }
@@ -350,7 +449,9 @@ impl Trial {
         if self.claims.is_empty() {
             return;
         }
-        let Ok(mut committer) = self.committer().await else { return };
+        let Ok(mut committer) = self.committer().await else {
+            return;
+        };
         for claim in std::mem::take(&mut self.claims) {
             if !committer.usable() {
                 return;
@@ -363,21 +464,37 @@ impl Trial {
 }
 
 fn rights(bench: &Bench, pipeline: &str) -> Result<(PipelineId, Rights), Trouble> {
-    let pipeline: PipelineId = pipeline.parse().map_err(|error| Trouble { code: code::INTERNAL, message: format!("{error}") })?;
-    let rights = Rights::new(LedgerId::from_random(random()?), pipeline.clone(), bench.manifest())?;
+    let pipeline: PipelineId = pipeline.parse().map_err(|error| Trouble {
+        code: code::INTERNAL,
+        message: format!("{error}"),
+    })?;
+    let rights = Rights::new(
+        LedgerId::from_random(random()?),
+        pipeline.clone(),
+        bench.manifest(),
+    )?;
     Ok((pipeline, rights))
 }
 
 fn split(name: String) -> Result<SplitId, Trouble> {
-    SplitId::try_from(name).map_err(|error| Trouble { code: code::INTERNAL, message: error.to_string() })
+    SplitId::try_from(name).map_err(|error| Trouble {
+        code: code::INTERNAL,
+        message: error.to_string(),
+    })
 }
 
 pub(crate) fn random<const N: usize>() -> Result<[u8; N], Trouble> {
-    clock::random().map_err(|error| Trouble { code: code::INTERNAL, message: format!("no randomness: {error}") })
+    clock::random().map_err(|error| Trouble {
+        code: code::INTERNAL,
+        message: format!("no randomness: {error}"),
+    })
 }
 
 pub(crate) fn bug(what: &str) -> Halt {
-    Halt::Trouble(Trouble { code: code::INTERNAL, message: format!("{what}; this is a bug in the suite, please report it") })
+    Halt::Trouble(Trouble {
+        code: code::INTERNAL,
+        message: format!("{what}; this is a bug in the suite, please report it"),
+    })
 }
 
 /// Whether an answer is the contract's error `conflict`.

@@ -10,7 +10,8 @@ use weir_records::schema::{Schema, Type};
 
 use super::canonical;
 
-/// The form of a row's columns, without its other fields and its nulls. `None` if the line is no JSON object.
+/// The form of a row's columns, without its other fields and its nulls. `None` if the line is no
+/// JSON object.
 pub(crate) fn row(columns: &Schema, line: &[u8]) -> Option<String> {
     let mut respelled = Vec::new();
     counts::respell(line, columns, None, &mut respelled);
@@ -18,22 +19,32 @@ pub(crate) fn row(columns: &Schema, line: &[u8]) -> Option<String> {
 }
 
 /// `type_of` gives `None` for a member that does not count.
-fn object<'t>(written: &[u8], type_of: impl Fn(&str) -> Option<Option<&'t Type>>) -> Option<String> {
-    let members = json::members(written).ok()?.filter(|(_, written)| *written != "null");
-    let forms: BTreeMap<_, _> = members.filter_map(|(name, written)| type_of(&name).map(|kind| (name, form(kind, written)))).collect();
+fn object<'t>(
+    written: &[u8],
+    type_of: impl Fn(&str) -> Option<Option<&'t Type>>,
+) -> Option<String> {
+    let members = json::members(written)
+        .ok()?
+        .filter(|(_, written)| *written != "null");
+    let forms: BTreeMap<_, _> = members
+        .filter_map(|(name, written)| type_of(&name).map(|kind| (name, form(kind, written))))
+        .collect();
     Some(format!("{forms:?}"))
 }
 
 /// A value that its type does not hold has the form of plain JSON.
 fn form(kind: Option<&Type>, written: &str) -> String {
-    kind.and_then(|kind| of_type(kind, written)).unwrap_or_else(|| canonical::of_json(written))
+    kind.and_then(|kind| of_type(kind, written))
+        .unwrap_or_else(|| canonical::of_json(written))
 }
 
 /// A client may print any value as text.
 fn of_type(kind: &Type, written: &str) -> Option<String> {
     let text = match json::value(written)? {
         Value::Missing | Value::Null => return None,
-        Value::Nested(nested) if let Some(inner) = unwrapped(kind, nested) => return of_type(kind, inner),
+        Value::Nested(nested) if let Some(inner) = unwrapped(kind, nested) => {
+            return of_type(kind, inner);
+        }
         Value::Text(text) => text,
         Value::Number(written) | Value::Boolean(written) | Value::Nested(written) => written.into(),
     };
@@ -46,24 +57,54 @@ fn of_type(kind: &Type, written: &str) -> Option<String> {
         Type::Int | Type::Long | Type::Decimal(..) | Type::AnyDecimal => {
             Number::parse(text.as_bytes()).and_then(|_| canonical::number(&text))
         }
-        Type::Float => text.parse::<f32>().ok().filter(|float| is_as_written(f64::from(*float), &text)).map(|float| float.to_string()),
-        Type::Double => text.parse::<f64>().ok().filter(|float| is_as_written(*float, &text)).map(|float| float.to_string()),
+        Type::Float => text
+            .parse::<f32>()
+            .ok()
+            .filter(|float| is_as_written(f64::from(*float), &text))
+            .map(|float| float.to_string()),
+        Type::Double => text
+            .parse::<f64>()
+            .ok()
+            .filter(|float| is_as_written(*float, &text))
+            .map(|float| float.to_string()),
         Type::String => Some(format!("{text:?}")),
-        Type::Bytes => hex(text.strip_prefix("\\x")).or_else(|| BASE64.decode(text.as_bytes()).ok()).map(|bytes| format!("{bytes:?}")),
-        Type::HexBytes => hex(Some(text.trim_start_matches("\\x"))).map(|bytes| format!("{bytes:?}")),
+        Type::Bytes => hex(text.strip_prefix("\\x"))
+            .or_else(|| BASE64.decode(text.as_bytes()).ok())
+            .map(|bytes| format!("{bytes:?}")),
+        Type::HexBytes => {
+            hex(Some(text.trim_start_matches("\\x"))).map(|bytes| format!("{bytes:?}"))
+        }
         Type::Uuid => Some(text.to_ascii_lowercase()),
-        Type::Json => json::check(text.as_bytes(), json::Depth::Any).ok().map(|()| canonical::of_json(&text)),
+        Type::Json => json::check(text.as_bytes(), json::Depth::Any)
+            .ok()
+            .map(|()| canonical::of_json(&text)),
         Type::Time(..) => time(&text),
-        Type::List(inner) => Some(format!("{:?}", Vec::from_iter(json::items(text.as_bytes()).ok()?.map(|item| form(Some(inner), item))))),
+        Type::List(inner) => Some(format!(
+            "{:?}",
+            Vec::from_iter(
+                json::items(text.as_bytes())
+                    .ok()?
+                    .map(|item| form(Some(inner), item))
+            )
+        )),
         Type::Map(inner) => object(text.as_bytes(), |_| Some(Some(inner))),
-        Type::Struct(fields) => object(text.as_bytes(), |name| Some(fields.iter().find(|(own, _)| own == name).map(|(_, kind)| kind))),
+        Type::Struct(fields) => object(text.as_bytes(), |name| {
+            Some(
+                fields
+                    .iter()
+                    .find(|(own, _)| own == name)
+                    .map(|(_, kind)| kind),
+            )
+        }),
     }
 }
 
-/// MongoDB's clients print a scalar as `{"$numberLong": "1"}`, and bytes as `{"$binary": {"base64": …}}`.
+/// MongoDB's clients print a scalar as `{"$numberLong": "1"}`, and bytes as
+/// `{"$binary": {"base64": …}}`.
 fn unwrapped<'w>(kind: &Type, nested: &'w str) -> Option<&'w str> {
     let (name, inner) = json::members(nested.as_bytes()).ok()?.next()?;
-    (!kind.is_nested() && *kind != Type::Json && (name.starts_with('$') || name == "base64")).then_some(inner)
+    (!kind.is_nested() && *kind != Type::Json && (name.starts_with('$') || name == "base64"))
+        .then_some(inner)
 }
 
 /// A number that is too large for its type must not equal an infinity.
@@ -75,12 +116,16 @@ fn hex(digits: Option<&str>) -> Option<Vec<u8>> {
     HEXLOWER_PERMISSIVE.decode(digits?.as_bytes()).ok()
 }
 
-/// A time without a zone counts as UTC, and a date as its midnight. A number counts milliseconds since 1970.
+/// A time without a zone counts as UTC, and a date as its midnight. A number counts milliseconds
+/// since 1970.
 fn time(text: &str) -> Option<String> {
     let counted = || Parts::from_number(text.as_bytes(), Some(Unit::Milliseconds)).ok();
     let parts = counted().or_else(|| Parts::parse(text.as_bytes()))?;
     let clock = parts.clock.unwrap_or_default();
-    Some(parts.ms(Zone::default()).map_or_else(|| format!("{clock:?}"), |ms| format!("{ms} ms {} ns", clock.nanos % 1_000_000)))
+    Some(parts.ms(Zone::default()).map_or_else(
+        || format!("{clock:?}"),
+        |ms| format!("{ms} ms {} ns", clock.nanos % 1_000_000),
+    ))
 }
 
 #[cfg(test)]
@@ -92,26 +137,51 @@ mod tests {
 
     fn are_equal(kind: &str, one: &str, other: &str) -> bool {
         let columns = Schema::from(vec![Column::declare("a", kind).unwrap()]);
-        row(&columns, format!(r#"{{"a":{one}}}"#).as_bytes()) == row(&columns, format!(r#"{{"_id":7,"a":{other}}}"#).as_bytes())
+        row(&columns, format!(r#"{{"a":{one}}}"#).as_bytes())
+            == row(&columns, format!(r#"{{"_id":7,"a":{other}}}"#).as_bytes())
     }
 
     #[test]
     fn other_spellings_of_a_value_are_equal() {
         for (kind, one, other) in [
             ("boolean", "true", "1"),
-            ("long", "9223372036854775807", r#"{"$numberLong": "9223372036854775807"}"#),
+            (
+                "long",
+                "9223372036854775807",
+                r#"{"$numberLong": "9223372036854775807"}"#,
+            ),
             ("decimal(6,2)", r#""0.5""#, "0.50"),
             ("float", "0.1", "0.10000000149011612"),
             ("double", r#""NaN""#, r#"{"$numberDouble":"NaN"}"#),
             ("bytes", r#""AP8=""#, r#""\\x00ff""#),
-            ("bytes", r#""AP8=""#, r#"{"$binary":{"base64":"AP8=","subType":"00"}}"#),
-            ("uuid", r#""0190A3F2-7B1C-7D4E-8F00-0123456789AB""#, r#""0190a3f2-7b1c-7d4e-8f00-0123456789ab""#),
+            (
+                "bytes",
+                r#""AP8=""#,
+                r#"{"$binary":{"base64":"AP8=","subType":"00"}}"#,
+            ),
+            (
+                "uuid",
+                r#""0190A3F2-7B1C-7D4E-8F00-0123456789AB""#,
+                r#""0190a3f2-7b1c-7d4e-8f00-0123456789ab""#,
+            ),
             ("date(days)", "19782", r#""2024-02-29""#),
-            ("date", r#""1969-12-31""#, r#"{"$date":{"$numberLong":"-86400000"}}"#),
-            ("timestamp", r#""2024-03-01T00:30:00.5+01:00""#, r#""2024-02-29 23:30:00.500000""#),
+            (
+                "date",
+                r#""1969-12-31""#,
+                r#"{"$date":{"$numberLong":"-86400000"}}"#,
+            ),
+            (
+                "timestamp",
+                r#""2024-03-01T00:30:00.5+01:00""#,
+                r#""2024-02-29 23:30:00.500000""#,
+            ),
             ("time", r#""12:00:00""#, r#""12:00:00.000000""#),
             ("json", r#"{"a":[1],"b":2}"#, r#""{\"b\": 2, \"a\": [1]}""#),
-            ("list<struct<n long>>", r#"[{"n":1},null]"#, r#"[{"n":"1"}, null]"#),
+            (
+                "list<struct<n long>>",
+                r#"[{"n":1},null]"#,
+                r#"[{"n":"1"}, null]"#,
+            ),
             ("map<int>", r#"{"a":1,"b":null}"#, r#""{\"a\":1}""#),
             ("int", r#""twelve""#, r#""twelve""#),
         ] {
@@ -131,8 +201,16 @@ mod tests {
             ("string", r#""01067""#, "1067"),
             ("string", r#""""#, "null"),
             ("date", r#""2026-03-01T12:00:00""#, r#""2026-03-01""#),
-            ("timestamp", r#""2024-03-01T00:30:00.123456Z""#, r#""2024-03-01T00:30:00.123Z""#),
-            ("local_timestamp", r#""2026-03-01T12:00:00+01:00""#, r#""2026-03-01T12:00:00""#),
+            (
+                "timestamp",
+                r#""2024-03-01T00:30:00.123456Z""#,
+                r#""2024-03-01T00:30:00.123Z""#,
+            ),
+            (
+                "local_timestamp",
+                r#""2026-03-01T12:00:00+01:00""#,
+                r#""2026-03-01T12:00:00""#,
+            ),
             ("list<int>", "[1,null]", "[1]"),
             ("list<int>", "[]", "null"),
             ("struct<city string>", r#"{"town":"Bern"}"#, "{}"),

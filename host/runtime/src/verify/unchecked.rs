@@ -19,7 +19,10 @@ pub struct Unchecked {
 impl Unchecked {
     /// From the two halves of a sentence.
     pub fn new(what: impl Into<String>, why: impl Into<String>) -> Self {
-        Self { what: what.into(), why: why.into() }
+        Self {
+            what: what.into(),
+            why: why.into(),
+        }
     }
 }
 
@@ -29,7 +32,11 @@ pub(super) fn of(bench: &Bench) -> Vec<Unchecked> {
     let copy = bench.samples.copy();
     let may_be_a_table = bench.plugin.needs_ordered_epochs() || profile.schemas != Wanted::Nothing;
     let rows = [
-        (!bench.target.is_seen(), "missing, doubled or changed records", "the config has no `read`; add a command that prints the records"),
+        (
+            !bench.target.is_seen(),
+            "missing, doubled or changed records",
+            "the config has no `read`; add a command that prints the records",
+        ),
         (
             bench.target.is_seen() && !bench.target.is_read(),
             "the contents of records",
@@ -40,33 +47,84 @@ pub(super) fn of(bench: &Bench) -> Vec<Unchecked> {
             "that records stay hidden until their commit",
             "the plugin is idempotent, and may show them early",
         ),
-        (guarantee == Guarantee::AtLeastOnce, "doubled records, and crashes before a commit", "the plugin promises only at-least-once"),
-        (guarantee == Guarantee::Deferred, "how long the target remembers keys", "the suite repeats each key soon after its first use"),
-        (guarantee == Guarantee::Deferred, "that a repeat has the same bytes", "the suite sees only what the target keeps"),
+        (
+            guarantee == Guarantee::AtLeastOnce,
+            "doubled records, and crashes before a commit",
+            "the plugin promises only at-least-once",
+        ),
+        (
+            guarantee == Guarantee::Deferred,
+            "how long the target remembers keys",
+            "the suite repeats each key soon after its first use",
+        ),
+        (
+            guarantee == Guarantee::Deferred,
+            "that a repeat has the same bytes",
+            "the suite sees only what the target keeps",
+        ),
         (
             profile.keys || profile.timestamps || profile.headers,
             "keys, timestamps and headers at the target",
             "the suite compares only values",
         ),
-        (bench.refused.is_none(), refusing::WHAT, "the config has no `refused`; write a record there that the target refuses"),
+        (
+            bench.refused.is_none(),
+            refusing::WHAT,
+            "the config has no `refused`; write a record there that the target refuses",
+        ),
         (
             may_be_a_table && bench.samples.table().is_none(),
             "values by type, and new columns",
             "the config has no `types` for JSON records",
         ),
-        (may_be_a_table && copy.is_none(), "upserts, deletes and their order", "the config has no `types` with a key"),
-        (copy.is_some_and(|table| !table.has_deletes()), "deletes", "the config has `deletes: false`"),
-        (copy.is_some_and(|table| !table.shows_updates()), "the values of updates", "`input` has one record; add another"),
-        (copy.is_some_and(|table| !table.has_versions()), "changes that arrive out of order", "the config has no `version`"),
+        (
+            may_be_a_table && copy.is_none(),
+            "upserts, deletes and their order",
+            "the config has no `types` with a key",
+        ),
+        (
+            copy.is_some_and(|table| !table.has_deletes()),
+            "deletes",
+            "the config has `deletes: false`",
+        ),
+        (
+            copy.is_some_and(|table| !table.shows_updates()),
+            "the values of updates",
+            "`input` has one record; add another",
+        ),
+        (
+            copy.is_some_and(|table| !table.has_versions()),
+            "changes that arrive out of order",
+            "the config has no `version`",
+        ),
         (
             copy.is_some_and(|table| table.has_versions() && table.has_deletes()),
             "an older change after a delete",
             "a target may forget the version of a deleted row",
         ),
-        (bench.plugin.exports_timer(), "the plugin's timer", "the suite does not call it"),
-        (true, "that records survive a crash of the target", "the suite fails only the way to the target"),
+        (
+            bench.plugin.exports_timer(),
+            "the plugin's timer",
+            "the suite does not call it",
+        ),
+        (
+            true,
+            "that records survive a crash of the target",
+            "the suite fails only the way to the target",
+        ),
     ];
-    let rejected =
-        bench.rejection.get().map(|reason| Unchecked::new("some ordinary records", format!("the plugin rejected them: {reason}")));
-    rejected.into_iter().chain(rows.into_iter().filter(|(applies, ..)| *applies).map(|(_, what, why)| Unchecked::new(what, why))).collect()
+    let rejected = bench.rejection.get().map(|reason| {
+        Unchecked::new(
+            "some ordinary records",
+            format!("the plugin rejected them: {reason}"),
+        )
+    });
+    rejected
+        .into_iter()
+        .chain(
+            rows.into_iter()
+                .filter(|(applies, ..)| *applies)
+                .map(|(_, what, why)| Unchecked::new(what, why)),
+        )
+        .collect()
 }

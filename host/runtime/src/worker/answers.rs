@@ -24,7 +24,11 @@ pub(crate) enum Answer {
     Hello,
     Opened(Vec<PartProfile>),
     Begun,
-    Written { records: u32, bytes: u64, letters: u32 },
+    Written {
+        records: u32,
+        bytes: u64,
+        letters: u32,
+    },
     Prepared(Vec<PreparedPart>),
     Committed(Verdict),
     Aborted,
@@ -55,7 +59,12 @@ impl Answer {
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut fields = Vec::new();
         let kind = self.write(&mut fields);
-        [&(fields.len() as u32 + 1).to_le_bytes()[..], &[kind], &fields].concat()
+        [
+            &(fields.len() as u32 + 1).to_le_bytes()[..],
+            &[kind],
+            &fields,
+        ]
+        .concat()
     }
 
     /// Writes the fields, and returns the kind.
@@ -72,7 +81,11 @@ impl Answer {
                 OPEN
             }
             Self::Begun => BEGIN,
-            Self::Written { records, bytes, letters } => {
+            Self::Written {
+                records,
+                bytes,
+                letters,
+            } => {
                 out.put_u32_le(*records);
                 out.put_u64_le(*bytes);
                 out.put_u32_le(*letters);
@@ -97,7 +110,11 @@ impl Answer {
                 TICK
             }
             Self::Login(properties) => {
-                put_list(out, properties, |out, (key, value)| [key, value].into_iter().for_each(|text| put_bytes(out, text)));
+                put_list(out, properties, |out, (key, value)| {
+                    [key, value]
+                        .into_iter()
+                        .for_each(|text| put_bytes(out, text))
+                });
                 LOGIN
             }
             Self::Busy => return BUSY,
@@ -112,23 +129,56 @@ impl Answer {
 
 /// Dead letters show a record's key and headers, so a second part wants them.
 fn put_wishes(out: &mut Vec<u8>, parts: &[PartProfile]) {
-    let Some(PartProfile { profile, .. }) = parts.first() else { return };
-    out.put_u32_le(if profile.max_batch_bytes.is_some() { profile.batch_bytes() } else { BATCH_BYTES } as u32);
-    out.put_u32_le(profile.max_batch_records.map_or(MAX_BATCH_RECORDS, |wish| wish.min(MAX_BATCH_RECORDS)));
+    let Some(PartProfile { profile, .. }) = parts.first() else {
+        return;
+    };
+    out.put_u32_le(if profile.max_batch_bytes.is_some() {
+        profile.batch_bytes()
+    } else {
+        BATCH_BYTES
+    } as u32);
+    out.put_u32_le(
+        profile
+            .max_batch_records
+            .map_or(MAX_BATCH_RECORDS, |wish| wish.min(MAX_BATCH_RECORDS)),
+    );
     let has_letters = parts.len() > 1;
-    let wanted = [(profile.keys || has_letters, KEYS), (profile.timestamps, TIMESTAMPS), (profile.headers || has_letters, HEADERS)];
-    out.put_u8(wanted.into_iter().filter_map(|(is_wanted, flag)| is_wanted.then_some(flag)).sum());
+    let wanted = [
+        (profile.keys || has_letters, KEYS),
+        (profile.timestamps, TIMESTAMPS),
+        (profile.headers || has_letters, HEADERS),
+    ];
+    out.put_u8(
+        wanted
+            .into_iter()
+            .filter_map(|(is_wanted, flag)| is_wanted.then_some(flag))
+            .sum(),
+    );
 }
 
-fn put_profile(out: &mut Vec<u8>, PartProfile { profile, guarantee, call_limit, has_timer }: &PartProfile) {
+fn put_profile(
+    out: &mut Vec<u8>,
+    PartProfile {
+        profile,
+        guarantee,
+        call_limit,
+        has_timer,
+    }: &PartProfile,
+) {
     put_bytes(out, &profile.target);
-    put_list(out, &profile.also_known_as, |out, name| put_bytes(out, name));
+    put_list(out, &profile.also_known_as, |out, name| {
+        put_bytes(out, name)
+    });
     out.put_u8(match guarantee {
         Guarantee::ExactlyOnce => 0,
         Guarantee::Idempotent => 1,
         Guarantee::AtLeastOnce | Guarantee::Deferred => 2,
     });
-    out.put_u64_le(profile.prepared_lifetime.map_or(0, |lifetime| lifetime.as_secs()));
+    out.put_u64_le(
+        profile
+            .prepared_lifetime
+            .map_or(0, |lifetime| lifetime.as_secs()),
+    );
     out.put_u32_le(profile.settle_ms);
     out.put_u32_le(millis(*call_limit));
     out.put_u8((*has_timer).into());
@@ -147,7 +197,10 @@ fn put_error(out: &mut Vec<u8>, error: &WorkerError) {
     out.put_u8((error.code.retry == Retry::Later).into());
     out.put_u32_le(error.retry_after.map_or(0, millis));
     put_bytes(out, hide(&error.message).as_bytes());
-    error.awaited.iter().for_each(|schema| put_bytes(out, serde_json::json!(**schema).to_string()));
+    error
+        .awaited
+        .iter()
+        .for_each(|schema| put_bytes(out, serde_json::json!(**schema).to_string()));
 }
 
 fn put_list<T>(out: &mut Vec<u8>, items: &[T], put: impl Fn(&mut Vec<u8>, &T)) {

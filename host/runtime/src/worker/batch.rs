@@ -26,53 +26,123 @@ pub(crate) struct Incoming {
 }
 
 pub(super) fn read(fields: &mut Fields) -> Result<Incoming, WorkerError> {
-    let (split, place, first, flags) = (fields.text()?, fields.text()?, fields.u64()?, fields.u8()?);
+    let (split, place, first, flags) =
+        (fields.text()?, fields.text()?, fields.u64()?, fields.u8()?);
     let has_ids = !split.is_empty();
-    let split = SplitId::try_from(if has_ids { split } else { "unnamed".to_owned() }).map_err(WorkerError::protocol)?;
-    require(flags <= KEYS | TIMESTAMPS | HEADERS | LINE_FEEDS | VERSION, "has unknown flags")?;
+    let split = SplitId::try_from(if has_ids { split } else { "unnamed".to_owned() })
+        .map_err(WorkerError::protocol)?;
+    require(
+        flags <= KEYS | TIMESTAMPS | HEADERS | LINE_FEEDS | VERSION,
+        "has unknown flags",
+    )?;
     let values = column(fields)?;
     let count = values.count();
-    require((1..=MAX_BATCH_RECORDS).contains(&count), "must have from 1 to 65,536 records")?;
-    require(first <= i64::MAX.unsigned_abs(), "has a negative record number")?;
-    let (framing, values) = if flags & LINE_FEEDS == 0 { (Framing::Bare, values) } else { lines(values)? };
-    let mut batch = Batch::new(split, first, count, framing, values.bytes, Some(values.ends));
+    require(
+        (1..=MAX_BATCH_RECORDS).contains(&count),
+        "must have from 1 to 65,536 records",
+    )?;
+    require(
+        first <= i64::MAX.unsigned_abs(),
+        "has a negative record number",
+    )?;
+    let (framing, values) = if flags & LINE_FEEDS == 0 {
+        (Framing::Bare, values)
+    } else {
+        lines(values)?
+    };
+    let mut batch = Batch::new(
+        split,
+        first,
+        count,
+        framing,
+        values.bytes,
+        Some(values.ends),
+    );
     batch.absent = Some(values.absent).filter(|absent| !absent.is_empty());
     batch.keys = (flags & KEYS != 0).then(|| column(fields)).transpose()?;
-    batch.timestamps = (flags & TIMESTAMPS != 0).then(|| fields.numbers(i64::from_le_bytes)).transpose()?;
-    batch.headers = (flags & HEADERS != 0).then(|| headers(fields)).transpose()?;
+    batch.timestamps = (flags & TIMESTAMPS != 0)
+        .then(|| fields.numbers(i64::from_le_bytes))
+        .transpose()?;
+    batch.headers = (flags & HEADERS != 0)
+        .then(|| headers(fields))
+        .transpose()?;
     let lengths = [
         batch.keys.as_ref().map(|keys| keys.ends.len()),
         batch.timestamps.as_ref().map(|timestamps| timestamps.len()),
         batch.headers.as_ref().map(|headers| headers.ends.len()),
     ];
-    require(lengths.into_iter().flatten().all(|length| length == count as usize), "has columns of different lengths")?;
-    Ok(Incoming { batch, has_ids, place, version: (flags & VERSION != 0).then(|| fields.u64()).transpose()?.map(u64::cast_signed) })
+    require(
+        lengths
+            .into_iter()
+            .flatten()
+            .all(|length| length == count as usize),
+        "has columns of different lengths",
+    )?;
+    Ok(Incoming {
+        batch,
+        has_ids,
+        place,
+        version: (flags & VERSION != 0)
+            .then(|| fields.u64())
+            .transpose()?
+            .map(u64::cast_signed),
+    })
 }
 
 fn column(fields: &mut Fields) -> Result<Column, WorkerError> {
-    let column = Column { bytes: fields.bytes()?, ends: fields.numbers(u32::from_le_bytes)?, absent: fields.numbers(u32::from_le_bytes)? };
-    require(divides(&column.ends, column.bytes.len()), "has ends that do not fit its bytes")?;
-    let are_indexes = column.absent.is_sorted_by(|a, b| a < b) && column.absent.last().is_none_or(|last| *last < column.count());
+    let column = Column {
+        bytes: fields.bytes()?,
+        ends: fields.numbers(u32::from_le_bytes)?,
+        absent: fields.numbers(u32::from_le_bytes)?,
+    };
+    require(
+        divides(&column.ends, column.bytes.len()),
+        "has ends that do not fit its bytes",
+    )?;
+    let are_indexes = column.absent.is_sorted_by(|a, b| a < b)
+        && column
+            .absent
+            .last()
+            .is_none_or(|last| *last < column.count());
     require(are_indexes, "lists null values that it does not have")?;
     Ok(column)
 }
 
 fn headers(fields: &mut Fields) -> Result<HeaderColumns, WorkerError> {
-    let headers = HeaderColumns { ends: fields.numbers(u32::from_le_bytes)?, names: column(fields)?, values: column(fields)? };
+    let headers = HeaderColumns {
+        ends: fields.numbers(u32::from_le_bytes)?,
+        names: column(fields)?,
+        values: column(fields)?,
+    };
     let entries = headers.names.ends.len();
-    require(divides(&headers.ends, entries) && headers.values.ends.len() == entries, "has headers that do not fit its records")?;
+    require(
+        divides(&headers.ends, entries) && headers.values.ends.len() == entries,
+        "has headers that do not fit its records",
+    )?;
     Ok(headers)
 }
 
 /// The framing `line-feed` allows neither null values nor other line feeds. With those, it removes
 /// the appended line feeds.
 fn lines(values: Column) -> Result<(Framing, Column), WorkerError> {
-    let follows_line_feed = |end: &u32| values.bytes.get((*end as usize).wrapping_sub(1)) == Some(&b'\n');
-    require(values.ends.is_sorted_by(|a, b| a < b) && values.ends.iter().all(follows_line_feed), "has a value without its line feed")?;
-    if values.absent.is_empty() && memchr::memchr_iter(b'\n', &values.bytes).count() == values.ends.len() {
+    let follows_line_feed =
+        |end: &u32| values.bytes.get((*end as usize).wrapping_sub(1)) == Some(&b'\n');
+    require(
+        values.ends.is_sorted_by(|a, b| a < b) && values.ends.iter().all(follows_line_feed),
+        "has a value without its line feed",
+    )?;
+    if values.absent.is_empty()
+        && memchr::memchr_iter(b'\n', &values.bytes).count() == values.ends.len()
+    {
         return Ok((Framing::LineFeed, values));
     }
-    Ok((Framing::Bare, values.values().map(|value| value?.strip_suffix(b"\n")).collect()))
+    Ok((
+        Framing::Bare,
+        values
+            .values()
+            .map(|value| value?.strip_suffix(b"\n"))
+            .collect(),
+    ))
 }
 
 fn divides(ends: &[u32], length: usize) -> bool {
@@ -80,5 +150,9 @@ fn divides(ends: &[u32], length: usize) -> bool {
 }
 
 fn require(holds: bool, otherwise: &str) -> Result<(), WorkerError> {
-    if holds { Ok(()) } else { Err(WorkerError::protocol(format_args!("a batch {otherwise}"))) }
+    if holds {
+        Ok(())
+    } else {
+        Err(WorkerError::protocol(format_args!("a batch {otherwise}")))
+    }
 }

@@ -13,9 +13,11 @@ use crate::config::Report;
 use crate::error::code;
 
 /// A worker cannot re-read records, so it cannot search for the bad one.
-const BAD_DATA_REMEDY: &str = "Flink replays the same records after each restart. Filter them before the sink, or let the target \
-                               drop them, as Doris does with `max_filter_ratio`";
-const REFUSED_PART_REMEDY: &str = "Flink replays the same records after each restart. Filter them before the sink, or lower its limits";
+const BAD_DATA_REMEDY: &str = "Flink replays the same records after each restart. Filter them \
+                               before the sink, or let the target drop them, as Doris does with \
+                               `max_filter_ratio`";
+const REFUSED_PART_REMEDY: &str = "Flink replays the same records after each restart. Filter them \
+                                   before the sink, or lower its limits";
 
 /// Why a request failed.
 #[derive(Clone, Debug)]
@@ -31,12 +33,21 @@ pub(crate) struct WorkerError {
 
 impl WorkerError {
     pub(crate) fn new(code: Code, message: String) -> Self {
-        Self { code, call: None, retry_after: None, message, awaited: None }
+        Self {
+            code,
+            call: None,
+            retry_after: None,
+            message,
+            awaited: None,
+        }
     }
 
     /// The caller has broken the protocol. The worker ends after it has said so.
     pub(crate) fn protocol(what: impl std::fmt::Display) -> Self {
-        Self::new(code::WORKER_PROTOCOL, format!("{what}. {}", code::WORKER_PROTOCOL.remedy))
+        Self::new(
+            code::WORKER_PROTOCOL,
+            format!("{what}. {}", code::WORKER_PROTOCOL.remedy),
+        )
     }
 
     pub(super) fn of_plugin(sink: &SinkId, error: PluginError) -> Self {
@@ -44,11 +55,19 @@ impl WorkerError {
         let message = match code {
             // A host explains a conflict by its ledger.
             codes::PLUGIN_CONFLICT => format!("sink {sink}: {error}"),
-            codes::PLUGIN_BAD_DATA if call == Some(Call::Send) => format!("sink {sink}: {error}. {REFUSED_PART_REMEDY}"),
+            codes::PLUGIN_BAD_DATA if call == Some(Call::Send) => {
+                format!("sink {sink}: {error}. {REFUSED_PART_REMEDY}")
+            }
             codes::PLUGIN_BAD_DATA => format!("sink {sink}: {error}. {BAD_DATA_REMEDY}"),
             _ => Stop::from_plugin(sink, error).message,
         };
-        Self { code, call, retry_after, message, awaited: None }
+        Self {
+            code,
+            call,
+            retry_after,
+            message,
+            awaited: None,
+        }
     }
 }
 
@@ -67,10 +86,22 @@ impl From<SourceError> for WorkerError {
 /// The caller wrote options, so an error names its option instead of a line.
 impl From<&Report> for WorkerError {
     fn from(report: &Report) -> Self {
-        let lines = report.errors().iter().map(|error| match error.path.replacen("dead_letter", "dead-letter", 1).as_str() {
-            "" => format!("{}; {}", error.message, error.help),
-            option => format!("option `{option}`: {}; {}", error.message, error.help),
+        let lines = report.errors().iter().map(|error| {
+            match error
+                .path
+                .replacen("dead_letter", "dead-letter", 1)
+                .as_str()
+            {
+                "" => format!("{}; {}", error.message, error.help),
+                option => format!("option `{option}`: {}; {}", error.message, error.help),
+            }
         });
-        Self::new(report.errors().first().map_or(code::INTERNAL, |error| error.code), lines.collect::<Vec<_>>().join("\n"))
+        Self::new(
+            report
+                .errors()
+                .first()
+                .map_or(code::INTERNAL, |error| error.code),
+            lines.collect::<Vec<_>>().join("\n"),
+        )
     }
 }

@@ -17,7 +17,9 @@ impl Fields {
     pub(super) fn bool(&mut self) -> Result<bool, WorkerError> {
         match self.u8()? {
             flag @ (0 | 1) => Ok(flag == 1),
-            other => Err(WorkerError::protocol(format_args!("a frame has {other} where 0 or 1 belongs"))),
+            other => Err(WorkerError::protocol(format_args!(
+                "a frame has {other} where 0 or 1 belongs"
+            ))),
         }
     }
 
@@ -34,25 +36,47 @@ impl Fields {
     }
 
     pub(super) fn text(&mut self) -> Result<String, WorkerError> {
-        String::from_utf8(self.bytes()?.to_vec()).map_err(|_| WorkerError::protocol("a text in a frame is not UTF-8"))
+        String::from_utf8(self.bytes()?.to_vec())
+            .map_err(|_| WorkerError::protocol("a text in a frame is not UTF-8"))
     }
 
     /// A text that must be a valid name or label.
-    pub(super) fn name<T: TryFrom<String, Error: std::fmt::Display>>(&mut self) -> Result<T, WorkerError> {
+    pub(super) fn name<T: TryFrom<String, Error: std::fmt::Display>>(
+        &mut self,
+    ) -> Result<T, WorkerError> {
         T::try_from(self.text()?).map_err(WorkerError::protocol)
     }
 
     /// A list of numbers of `N` bytes.
-    pub(super) fn numbers<T, const N: usize>(&mut self, convert: impl Fn([u8; N]) -> T) -> Result<Arc<[T]>, WorkerError> {
-        Ok(self.counted(N)?.as_chunks().0.iter().copied().map(convert).collect())
+    pub(super) fn numbers<T, const N: usize>(
+        &mut self,
+        convert: impl Fn([u8; N]) -> T,
+    ) -> Result<Arc<[T]>, WorkerError> {
+        Ok(self
+            .counted(N)?
+            .as_chunks()
+            .0
+            .iter()
+            .copied()
+            .map(convert)
+            .collect())
     }
 
     pub(super) fn end(self) -> Result<(), WorkerError> {
-        if self.0.is_empty() { Ok(()) } else { Err(WorkerError::protocol("a frame has bytes after its last field")) }
+        if self.0.is_empty() {
+            Ok(())
+        } else {
+            Err(WorkerError::protocol(
+                "a frame has bytes after its last field",
+            ))
+        }
     }
 
     fn counted(&mut self, size: usize) -> Result<Bytes, WorkerError> {
-        let length = (self.u32()? as usize).checked_mul(size).filter(|length| *length <= self.0.len()).ok_or_else(too_short)?;
+        let length = (self.u32()? as usize)
+            .checked_mul(size)
+            .filter(|length| *length <= self.0.len())
+            .ok_or_else(too_short)?;
         Ok(self.0.split_to(length))
     }
 }

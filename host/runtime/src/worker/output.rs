@@ -1,6 +1,9 @@
 //! A part's writer. Its transaction begins with the first record.
 
-#![expect(clippy::disallowed_methods, reason = "a worker has no ledger, so its calls need no lease or fault points")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "a worker has no ledger, so its calls need no lease or fault points"
+)]
 
 use std::sync::Arc;
 
@@ -35,7 +38,10 @@ enum State {
 
 impl Output {
     pub(super) async fn open(part: &WorkerSink) -> Result<Self, WorkerError> {
-        let (writer, format) = (part.open_writer().await?, part.plugin.description().written_format().to_owned());
+        let (writer, format) = (
+            part.open_writer().await?,
+            part.plugin.description().written_format().to_owned(),
+        );
         Ok(Self {
             sink: part.request.sink.clone(),
             profile: writer.profile().clone(),
@@ -47,31 +53,58 @@ impl Output {
         })
     }
 
-    pub(super) async fn write(&mut self, transaction: &Transaction, batch: &Batch) -> Result<Vec<Rejection>, WorkerError> {
+    pub(super) async fn write(
+        &mut self,
+        transaction: &Transaction,
+        batch: &Batch,
+    ) -> Result<Vec<Rejection>, WorkerError> {
         self.given = self.given + batch.size();
-        // Only Flink can end an epoch. A failure now is better than a checkpoint that can never be committed.
+        // Only Flink can end an epoch. A failure now is better than a checkpoint that can never be
+        // committed.
         if !self.profile.bounds.allow(self.given) {
             let Size { records, bytes } = self.given;
-            let message =
-                format!("sink {} takes no transaction of {records} records in {bytes} bytes. {}", self.sink, TRANSACTION_TOO_LARGE.remedy);
+            let message = format!(
+                "sink {} takes no transaction of {records} records in {bytes} bytes. {}",
+                self.sink, TRANSACTION_TOO_LARGE.remedy
+            );
             return Err(WorkerError::new(TRANSACTION_TOO_LARGE, message));
         }
         self.state = match std::mem::replace(&mut self.state, State::Closed) {
             State::Idle(mut writer) => {
                 let first = self.awaited.clone().or_else(|| batch.schema.clone());
-                writer.announce(batch.schema.iter().cloned().chain(self.awaited.take()).collect());
-                State::Open(writer.begin(transaction).await.map_err(|error| self.failed_at(first, error))?)
+                writer.announce(
+                    batch
+                        .schema
+                        .iter()
+                        .cloned()
+                        .chain(self.awaited.take())
+                        .collect(),
+                );
+                State::Open(
+                    writer
+                        .begin(transaction)
+                        .await
+                        .map_err(|error| self.failed_at(first, error))?,
+                )
             }
             other => other,
         };
-        let State::Open(writer) = &mut self.state else { return Err(WorkerError::protocol("the writer is closed")) };
-        let rejections = writer.invoke(batch).await.map_err(|error| self.failed_at(batch.schema.clone(), error))?;
+        let State::Open(writer) = &mut self.state else {
+            return Err(WorkerError::protocol("the writer is closed"));
+        };
+        let rejections = writer
+            .invoke(batch)
+            .await
+            .map_err(|error| self.failed_at(batch.schema.clone(), error))?;
         self.records += u64::from(batch.count) - rejections.len() as u64;
         Ok(rejections)
     }
 
     /// `None` if the transaction has not begun.
-    pub(super) async fn precommit(&mut self, part: u8) -> Result<Option<PreparedPart>, WorkerError> {
+    pub(super) async fn precommit(
+        &mut self,
+        part: u8,
+    ) -> Result<Option<PreparedPart>, WorkerError> {
         let open = match std::mem::replace(&mut self.state, State::Closed) {
             State::Open(open) => open,
             other => {
@@ -85,10 +118,19 @@ impl Output {
         self.given = Size::default();
         let records = std::mem::take(&mut self.records);
         if let Some(held) = prepared.records.filter(|held| *held != records) {
-            let message = format!("sink {}: the target holds {held} records in transaction {label}, but it has taken {records}", self.sink);
+            let message = format!(
+                "sink {}: the target holds {held} records in transaction {label}, but it has \
+                 taken {records}",
+                self.sink
+            );
             return Err(WorkerError::new(PREPARED_WRONG, message));
         }
-        Ok(Some(PreparedPart { part, format: self.format.clone(), handle: prepared.handle, records }))
+        Ok(Some(PreparedPart {
+            part,
+            format: self.format.clone(),
+            handle: prepared.handle,
+            records,
+        }))
     }
 
     /// Ends the instance and its operations, so that an abort is final.
@@ -104,7 +146,10 @@ impl Output {
     }
 
     fn failed_at(&self, schema: Option<Arc<Schema>>, error: PluginError) -> WorkerError {
-        WorkerError { awaited: schema.filter(|_| needs_columns(&error)), ..self.failed(error) }
+        WorkerError {
+            awaited: schema.filter(|_| needs_columns(&error)),
+            ..self.failed(error)
+        }
     }
 
     fn failed(&self, error: PluginError) -> WorkerError {

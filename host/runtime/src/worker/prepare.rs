@@ -43,11 +43,31 @@ pub(super) struct Refused {
 }
 
 impl Prepare {
-    pub(super) fn new(decoder: Option<BatchDecoder>, chain: Option<Chain>, declared: Option<Declared>, profile: &Profile) -> Self {
+    pub(super) fn new(
+        decoder: Option<BatchDecoder>,
+        chain: Option<Chain>,
+        declared: Option<Declared>,
+        profile: &Profile,
+    ) -> Self {
         let bytes = profile.batch_bytes();
-        let record_bytes = if profile.long_records { MAX_RECORD_BYTES } else { bytes };
-        let limits = BatchLimits { bytes, record_bytes, records: profile.max_batch_records.unwrap_or(MAX_BATCH_RECORDS), ends: true };
-        Self { decoder, chain, declared, limits, numbers: BTreeMap::new() }
+        let record_bytes = if profile.long_records {
+            MAX_RECORD_BYTES
+        } else {
+            bytes
+        };
+        let limits = BatchLimits {
+            bytes,
+            record_bytes,
+            records: profile.max_batch_records.unwrap_or(MAX_BATCH_RECORDS),
+            ends: true,
+        };
+        Self {
+            decoder,
+            chain,
+            declared,
+            limits,
+            numbers: BTreeMap::new(),
+        }
     }
 
     pub(super) fn reads_metadata(&self) -> bool {
@@ -59,59 +79,126 @@ impl Prepare {
         self.numbers.remove(split);
     }
 
-    pub(super) async fn apply(&mut self, input: &Batch, place: &str, version: Option<i64>) -> Result<Ready, WorkerError> {
+    pub(super) async fn apply(
+        &mut self,
+        input: &Batch,
+        place: &str,
+        version: Option<i64>,
+    ) -> Result<Ready, WorkerError> {
         let decoded = match &mut self.decoder {
             Some(decoder) => decoder.decode(input, place, version).await?,
             None => None,
         };
-        if decoded.is_none() && self.chain.is_none() && input.count <= self.limits.records && size(input) <= self.limits.bytes {
-            return Ok(Ready { batches: vec![Batch { schema: self.for_sink(None), ..input.clone() }], refused: Vec::new() });
+        if decoded.is_none()
+            && self.chain.is_none()
+            && input.count <= self.limits.records
+            && size(input) <= self.limits.bytes
+        {
+            return Ok(Ready {
+                batches: vec![Batch {
+                    schema: self.for_sink(None),
+                    ..input.clone()
+                }],
+                refused: Vec::new(),
+            });
         }
-        let unchanged = || Decoded { values: input.values().collect(), origins: (0..input.count).collect(), ..Decoded::default() };
+        let unchanged = || Decoded {
+            values: input.values().collect(),
+            origins: (0..input.count).collect(),
+            ..Decoded::default()
+        };
         let mut decoded = decoded.unwrap_or_else(unchanged);
         if let Some(chain) = self.chain.as_mut().filter(|_| !decoded.origins.is_empty()) {
             let (passed, _) = chain.apply(&decoded.values).await?;
             let origin = |index: u32| decoded.origins.get(index as usize).copied();
-            decoded.refused.extend(passed.rejected.into_iter().filter_map(|bad| Some((origin(bad.index)?, STEP_REJECTED, bad.reason))));
-            (decoded.origins, decoded.values) = (passed.origins.into_iter().filter_map(origin).collect(), passed.values);
+            decoded.refused.extend(
+                passed
+                    .rejected
+                    .into_iter()
+                    .filter_map(|bad| Some((origin(bad.index)?, STEP_REJECTED, bad.reason))),
+            );
+            (decoded.origins, decoded.values) = (
+                passed.origins.into_iter().filter_map(origin).collect(),
+                passed.values,
+            );
         }
         Ok(self.cut(input, decoded))
     }
 
     /// A record's own schema after the steps, with the declared types.
     fn for_sink(&mut self, own: Option<Arc<Schema>>) -> Option<Arc<Schema>> {
-        let kept = self.chain.as_mut().map(|chain| chain.schema(own.as_deref())).unwrap_or(own);
-        self.declared.as_ref().map(|declared| declared.over(kept.as_deref())).unwrap_or(kept)
+        let kept = self
+            .chain
+            .as_mut()
+            .map(|chain| chain.schema(own.as_deref()))
+            .unwrap_or(own);
+        self.declared
+            .as_ref()
+            .map(|declared| declared.over(kept.as_deref()))
+            .unwrap_or(kept)
     }
 
-    fn cut(&mut self, input: &Batch, Decoded { values, origins, refused, schemas }: Decoded) -> Ready {
+    fn cut(
+        &mut self,
+        input: &Batch,
+        Decoded {
+            values,
+            origins,
+            refused,
+            schemas,
+        }: Decoded,
+    ) -> Ready {
         let (mut schema, mut changes) = (self.for_sink(None), schemas.into_iter().peekable());
-        let finish = |open: BatchBuilder, first, schema| Batch { schema, ..open.finish(input.split.clone(), first) };
+        let finish = |open: BatchBuilder, first, schema| Batch {
+            schema,
+            ..open.finish(input.split.clone(), first)
+        };
         let kept = origins.into_iter().zip(values.values().map(Ok));
-        let mut outcomes: Vec<_> = kept.chain(refused.into_iter().map(|(index, code, reason)| (index, Err((code, reason))))).collect();
+        let mut outcomes: Vec<_> = kept
+            .chain(
+                refused
+                    .into_iter()
+                    .map(|(index, code, reason)| (index, Err((code, reason)))),
+            )
+            .collect();
         outcomes.sort_by_key(|(index, _)| *index);
-        let (mut ready, mut open, mut first, mut next) = (Ready::default(), BatchBuilder::default(), 0, 0);
+        let (mut ready, mut open, mut first, mut next) =
+            (Ready::default(), BatchBuilder::default(), 0, 0);
         for (index, outcome) in outcomes {
             let (record, mut metadata) = (self.number(input, index), input.metadata(index));
             if let Some((metadata, decoder)) = metadata.as_mut().zip(self.decoder.as_ref()) {
-                metadata.headers.retain(|[name, _]| !decoder.drops_header(name.unwrap_or_default()));
+                metadata
+                    .headers
+                    .retain(|[name, _]| !decoder.drops_header(name.unwrap_or_default()));
             }
-            let value = match outcome.and_then(|value| self.check_length(value, metadata.as_ref())) {
+            let value = match outcome.and_then(|value| self.check_length(value, metadata.as_ref()))
+            {
                 Ok(value) => value,
                 Err((code, reason)) => {
-                    ready.refused.push(Refused { index, record, code, reason });
+                    ready.refused.push(Refused {
+                        index,
+                        record,
+                        code,
+                        reason,
+                    });
                     continue;
                 }
             };
             let change = std::iter::from_fn(|| changes.next_if(|(from, _)| *from <= index)).last();
-            if !open.is_empty() && (record != next || change.is_some() || !open.has_room(value, &self.limits)) {
-                ready.batches.push(finish(std::mem::take(&mut open), first, schema.clone()));
+            if !open.is_empty()
+                && (record != next || change.is_some() || !open.has_room(value, &self.limits))
+            {
+                ready
+                    .batches
+                    .push(finish(std::mem::take(&mut open), first, schema.clone()));
             }
             schema = change.map_or(schema, |(_, own)| self.for_sink(own));
             (first, next) = (if open.is_empty() { record } else { first }, record + 1);
             open.push(value, metadata.as_ref());
         }
-        ready.batches.extend((!open.is_empty()).then(|| finish(open, first, schema)));
+        ready
+            .batches
+            .extend((!open.is_empty()).then(|| finish(open, first, schema)));
         ready
     }
 
@@ -120,15 +207,34 @@ impl Prepare {
         if self.chain.is_none() {
             return input.first + u64::from(index);
         }
-        let next = self.numbers.entry(input.split.clone()).or_insert(input.first);
+        let next = self
+            .numbers
+            .entry(input.split.clone())
+            .or_insert(input.first);
         std::mem::replace(next, *next + 1)
     }
 
-    fn check_length<'a>(&self, value: Option<&'a [u8]>, metadata: Option<&Metadata<'_>>) -> Result<Option<&'a [u8]>, (Code, String)> {
-        let envelope = metadata.into_iter().flat_map(|metadata| metadata.headers.iter().flatten().chain([&metadata.key]));
-        let (bytes, limit) = (envelope.chain([&value]).flatten().map(|part| part.len()).sum::<usize>(), self.limits.record_bytes);
+    fn check_length<'a>(
+        &self,
+        value: Option<&'a [u8]>,
+        metadata: Option<&Metadata<'_>>,
+    ) -> Result<Option<&'a [u8]>, (Code, String)> {
+        let envelope = metadata
+            .into_iter()
+            .flat_map(|metadata| metadata.headers.iter().flatten().chain([&metadata.key]));
+        let (bytes, limit) = (
+            envelope
+                .chain([&value])
+                .flatten()
+                .map(|part| part.len())
+                .sum::<usize>(),
+            self.limits.record_bytes,
+        );
         if bytes > limit {
-            Err((RECORD_TOO_LONG, format!("the record has {bytes} bytes, and the sink takes at most {limit}")))
+            Err((
+                RECORD_TOO_LONG,
+                format!("the record has {bytes} bytes, and the sink takes at most {limit}"),
+            ))
         } else {
             Ok(value)
         }
@@ -136,6 +242,15 @@ impl Prepare {
 }
 
 fn size(batch: &Batch) -> usize {
-    let headers = batch.headers.iter().flat_map(|headers| [&headers.names, &headers.values]);
-    batch.bytes.len() + batch.keys.iter().chain(headers).map(|column| column.bytes.len()).sum::<usize>()
+    let headers = batch
+        .headers
+        .iter()
+        .flat_map(|headers| [&headers.names, &headers.values]);
+    batch.bytes.len()
+        + batch
+            .keys
+            .iter()
+            .chain(headers)
+            .map(|column| column.bytes.len())
+            .sum::<usize>()
 }

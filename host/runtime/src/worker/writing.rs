@@ -45,16 +45,41 @@ struct Epoch {
 }
 
 impl Writing {
-    pub(super) async fn open(parts: &[WorkerSink], config: WorkerConfig) -> Result<Self, WorkerError> {
-        let WorkerConfig { steps, inputs, source, dead_letter, drops_unreadable, .. } = config;
-        let chain = if steps.before.is_empty() { None } else { Some(steps.open_before(&inputs.source).await?) };
-        let sink = Output::open(parts.first().ok_or_else(|| Stop::internal("a worker has no sink".to_owned()))?).await?;
+    pub(super) async fn open(
+        parts: &[WorkerSink],
+        config: WorkerConfig,
+    ) -> Result<Self, WorkerError> {
+        let WorkerConfig {
+            steps,
+            inputs,
+            source,
+            dead_letter,
+            drops_unreadable,
+            ..
+        } = config;
+        let chain = if steps.before.is_empty() {
+            None
+        } else {
+            Some(steps.open_before(&inputs.source).await?)
+        };
+        let sink = Output::open(
+            parts
+                .first()
+                .ok_or_else(|| Stop::internal("a worker has no sink".to_owned()))?,
+        )
+        .await?;
         let mut letters = None;
         if let Some((part, (_, limits))) = parts.get(1).zip(dead_letter) {
-            let stream = LetterStream::new(part.request.pipeline.clone(), part.request.sink.clone(), limits);
+            let stream = LetterStream::new(
+                part.request.pipeline.clone(),
+                part.request.sink.clone(),
+                limits,
+            );
             letters = Some((Output::open(part).await?, stream));
         }
-        let decoder = source.map(|(source, folder)| BatchDecoder::new(source, &folder, sink.profile.schemas)).transpose()?;
+        let decoder = source
+            .map(|(source, folder)| BatchDecoder::new(source, &folder, sink.profile.schemas))
+            .transpose()?;
         let declared = Declared::new(&steps, &inputs, &sink.sink);
         Ok(Self {
             prepare: Prepare::new(decoder, chain, declared, &sink.profile),
@@ -69,22 +94,42 @@ impl Writing {
     /// The sink's profile also asks for the columns that the decoder reads.
     pub(super) fn profile(&self, part: usize) -> Option<Profile> {
         match part {
-            0 if self.prepare.reads_metadata() => {
-                Some(Profile { keys: true, timestamps: true, headers: true, ..self.sink.profile.clone() })
-            }
+            0 if self.prepare.reads_metadata() => Some(Profile {
+                keys: true,
+                timestamps: true,
+                headers: true,
+                ..self.sink.profile.clone()
+            }),
             0 => Some(self.sink.profile.clone()),
-            _ => self.letters.as_ref().map(|(output, _)| output.profile.clone()),
+            _ => self
+                .letters
+                .as_ref()
+                .map(|(output, _)| output.profile.clone()),
         }
     }
 
-    pub(super) fn begin(&mut self, transactions: Vec<Transaction>, awaited: Option<Schema>) -> Result<Answer, WorkerError> {
+    pub(super) fn begin(
+        &mut self,
+        transactions: Vec<Transaction>,
+        awaited: Option<Schema>,
+    ) -> Result<Answer, WorkerError> {
         match &self.state {
             State::Idle => {}
-            State::Begun(_) => return Err(WorkerError::protocol("BEGIN came before the PRECOMMIT of the last transaction")),
+            State::Begun(_) => {
+                return Err(WorkerError::protocol(
+                    "BEGIN came before the PRECOMMIT of the last transaction",
+                ));
+            }
             State::Failed(error) => return Err(error.clone()),
         }
-        let label = transactions.first().map(|transaction| transaction.label.to_string()).unwrap_or_default();
-        self.state = State::Begun(Epoch { transactions, unnamed: (label.try_into().map_err(WorkerError::protocol)?, 0) });
+        let label = transactions
+            .first()
+            .map(|transaction| transaction.label.to_string())
+            .unwrap_or_default();
+        self.state = State::Begun(Epoch {
+            transactions,
+            unnamed: (label.try_into().map_err(WorkerError::protocol)?, 0),
+        });
         self.sink.awaited = awaited.map(Into::into);
         Ok(Answer::Begun)
     }
@@ -98,15 +143,21 @@ impl Writing {
     pub(super) async fn precommit(&mut self) -> Result<Answer, WorkerError> {
         let epoch = self.take_epoch()?;
         self.prepare.forget(&epoch.unnamed.0);
-        self.steps.take_warnings(RECORDS_BEFORE_WARNING).for_each(|warning| tracing::warn!("{warning}"));
+        self.steps
+            .take_warnings(RECORDS_BEFORE_WARNING)
+            .for_each(|warning| tracing::warn!("{warning}"));
         let prepared = self.prepare().await;
         self.conclude(prepared, State::Idle).await
     }
 
     /// Ends all writing if the label is open.
     pub(super) async fn give_up(&mut self, label: &Label) {
-        if matches!(&self.state, State::Begun(epoch) if epoch.transactions.iter().any(|open| open.label == *label)) {
-            self.fail(WorkerError::protocol(format_args!("transaction {label} was aborted, so this writer is closed"))).await;
+        if matches!(&self.state, State::Begun(epoch) if epoch.transactions.iter().any(|open| open.label == *label))
+        {
+            self.fail(WorkerError::protocol(format_args!(
+                "transaction {label} was aborted, so this writer is closed"
+            )))
+            .await;
         }
     }
 
@@ -121,7 +172,11 @@ impl Writing {
         }
     }
 
-    async fn conclude(&mut self, result: Result<Answer, WorkerError>, next: State) -> Result<Answer, WorkerError> {
+    async fn conclude(
+        &mut self,
+        result: Result<Answer, WorkerError>,
+        next: State,
+    ) -> Result<Answer, WorkerError> {
         match &result {
             Ok(_) => self.state = next,
             Err(error) => self.fail(error.clone()).await,
@@ -138,7 +193,10 @@ impl Writing {
     }
 
     async fn prepare(&mut self) -> Result<Answer, WorkerError> {
-        self.letters.as_mut().map(|(_, stream)| stream.end_epoch()).transpose()?;
+        self.letters
+            .as_mut()
+            .map(|(_, stream)| stream.end_epoch())
+            .transpose()?;
         let mut parts = Vec::from_iter(self.sink.precommit(0).await?);
         if let Some((output, _)) = &mut self.letters {
             parts.extend(output.precommit(1).await?);
@@ -149,13 +207,22 @@ impl Writing {
     async fn write_in(
         &mut self,
         epoch: &mut Epoch,
-        Incoming { mut batch, has_ids, place, version }: Incoming,
+        Incoming {
+            mut batch,
+            has_ids,
+            place,
+            version,
+        }: Incoming,
     ) -> Result<Answer, WorkerError> {
         if !has_ids {
             (batch.split, batch.first) = epoch.unnamed.clone();
             epoch.unnamed.1 += u64::from(batch.count);
         }
-        let place = if place.is_empty() { batch.split.as_str() } else { &place };
+        let place = if place.is_empty() {
+            batch.split.as_str()
+        } else {
+            &place
+        };
         let ready = self.prepare.apply(&batch, place, version).await?;
         let mut letters = Vec::new();
         for refused in ready.refused {
@@ -164,16 +231,26 @@ impl Writing {
         let (mut records, mut bytes) = (0, 0);
         for part in &ready.batches {
             let rejections = self.sink.write(epoch.transaction(0)?, part).await?;
-            (records, bytes) = (records + part.count - rejections.len() as u32, bytes + part.bytes.len() as u64);
+            (records, bytes) = (
+                records + part.count - rejections.len() as u32,
+                bytes + part.bytes.len() as u64,
+            );
             for Rejection { index, reason } in rejections {
                 let (sink, record) = (&self.sink.sink, part.first + u64::from(index));
-                self.require_letters(RECORD_REJECTED, || format!("sink {sink} can never take record {record} of {place}: {reason}"))?;
+                self.require_letters(RECORD_REJECTED, || {
+                    format!("sink {sink} can never take record {record} of {place}: {reason}")
+                })?;
                 bytes -= part.record(index).map_or(0, |record| record.len() as u64);
                 letters.push(Letter::new(part, index, record, Some(sink), &reason)?);
             }
         }
-        let answer = Answer::Written { records, bytes, letters: letters.len() as u32 };
-        self.write_letters(epoch, batch.count, letters, place).await?;
+        let answer = Answer::Written {
+            records,
+            bytes,
+            letters: letters.len() as u32,
+        };
+        self.write_letters(epoch, batch.count, letters, place)
+            .await?;
         Ok(answer)
     }
 
@@ -182,9 +259,17 @@ impl Writing {
         &self,
         batch: &Batch,
         place: &str,
-        Refused { index, record, code, reason }: Refused,
+        Refused {
+            index,
+            record,
+            code,
+            reason,
+        }: Refused,
     ) -> Result<Option<Letter>, WorkerError> {
-        let message = format!("record {} of {place}: {reason}", batch.first + u64::from(index));
+        let message = format!(
+            "record {} of {place}: {reason}",
+            batch.first + u64::from(index)
+        );
         self.require_letters(code, || message.clone())?;
         let letter = |by| Letter::new(batch, index, record, by, &format!("{message} [{code}]"));
         Ok(match code {
@@ -195,18 +280,44 @@ impl Writing {
         })
     }
 
-    fn require_letters(&self, code: Code, what: impl FnOnce() -> String) -> Result<(), WorkerError> {
+    fn require_letters(
+        &self,
+        code: Code,
+        what: impl FnOnce() -> String,
+    ) -> Result<(), WorkerError> {
         match self.letters {
             Some(_) => Ok(()),
-            None => Err(WorkerError::new(code, format!("{}. To set such records aside and continue, add a dead-letter sink", what()))),
+            None => Err(WorkerError::new(
+                code,
+                format!(
+                    "{}. To set such records aside and continue, add a dead-letter sink",
+                    what()
+                ),
+            )),
         }
     }
 
-    async fn write_letters(&mut self, epoch: &Epoch, among: u32, letters: Vec<Letter>, place: &str) -> Result<(), WorkerError> {
-        let Some((output, stream)) = &mut self.letters else { return Ok(()) };
+    async fn write_letters(
+        &mut self,
+        epoch: &Epoch,
+        among: u32,
+        letters: Vec<Letter>,
+        place: &str,
+    ) -> Result<(), WorkerError> {
+        let Some((output, stream)) = &mut self.letters else {
+            return Ok(());
+        };
         for batch in stream.add(among.into(), letters, place, &output.profile)? {
-            if let Some(Rejection { index, reason }) = output.write(epoch.transaction(1)?, &batch).await?.first() {
-                return Err(Stop::letter_rejected(&output.sink, place, batch.first + u64::from(*index), reason).into());
+            if let Some(Rejection { index, reason }) =
+                output.write(epoch.transaction(1)?, &batch).await?.first()
+            {
+                return Err(Stop::letter_rejected(
+                    &output.sink,
+                    place,
+                    batch.first + u64::from(*index),
+                    reason,
+                )
+                .into());
             }
         }
         Ok(())
@@ -215,6 +326,8 @@ impl Writing {
 
 impl Epoch {
     fn transaction(&self, part: usize) -> Result<&Transaction, WorkerError> {
-        self.transactions.get(part).ok_or_else(|| WorkerError::protocol("BEGIN gave no label for the dead letters"))
+        self.transactions
+            .get(part)
+            .ok_or_else(|| WorkerError::protocol("BEGIN gave no label for the dead letters"))
     }
 }

@@ -11,14 +11,22 @@ use super::ledger::{confirm, decision, manifest};
 
 fn transcripts() -> trycmd::TestCases {
     let cases = trycmd::TestCases::new();
-    cases.register_bin("weir", trycmd::schema::Bin::Path(env!("CARGO_BIN_EXE_weir").into())).env("NO_COLOR", "1").env("WEIR_LOG", "");
+    cases
+        .register_bin(
+            "weir",
+            trycmd::schema::Bin::Path(env!("CARGO_BIN_EXE_weir").into()),
+        )
+        .env("NO_COLOR", "1")
+        .env("WEIR_LOG", "");
     cases
 }
 
 #[test]
 fn commands_answer_as_their_transcripts_say() {
     let cases = crate::root().join("tests/golden/cli");
-    transcripts().case(cases.join("*.trycmd")).case(cases.join("*.toml"));
+    transcripts()
+        .case(cases.join("*.trycmd"))
+        .case(cases.join("*.toml"));
 }
 
 /// The transcripts' configurations find the ledgers in `LEDGERS`: one that no host runs, and one
@@ -29,7 +37,10 @@ async fn commands_on_a_ledger_answer_as_their_transcripts_say() {
     std::fs::create_dir(folder.path().join("out")).unwrap();
     let free = ledger(&folder.path().join("free.db")).await;
     let held = ledger(&folder.path().join("held.db")).await;
-    let holder = Holder { lease_ms: 10_000, ..Holder::this_process().unwrap() };
+    let holder = Holder {
+        lease_ms: 10_000,
+        ..Holder::this_process().unwrap()
+    };
     held.take_lease(&holder, None).await.unwrap();
 
     let plugins = built("plugins", "make plugins");
@@ -47,7 +58,9 @@ async fn commands_on_a_ledger_answer_as_their_transcripts_say() {
         .insert_var("[HOLDER]", holder.to_string())
         .unwrap()
         .case(crate::root().join("tests/golden/operators/*.trycmd"));
-    tokio::task::spawn_blocking(move || cases.run()).await.unwrap();
+    tokio::task::spawn_blocking(move || cases.run())
+        .await
+        .unwrap();
 }
 
 /// A ledger with two pipelines of two epochs each. `orders` has one unconfirmed transaction, and
@@ -56,12 +69,24 @@ async fn ledger(path: &Path) -> SqliteLedger {
     let (ledger, _) = SqliteLedger::open(path, true).await.unwrap();
     for (name, confirmed) in [("orders", 1), ("settled", 2)] {
         let pipeline = PipelineId::try_from(name.to_owned()).unwrap();
-        ledger.raise_generation(&pipeline, Generation(0), &manifest()).await.unwrap();
+        ledger
+            .raise_generation(&pipeline, Generation(0), &manifest())
+            .await
+            .unwrap();
         let first = decision(&ledger, &pipeline, Head::GENESIS, 1_000);
-        assert!(matches!(ledger.decide(&first, &[]).await.unwrap(), Decided::Made(_)));
+        assert!(matches!(
+            ledger.decide(&first, &[]).await.unwrap(),
+            Decided::Made(_)
+        ));
         let second = decision(&ledger, &pipeline, first.head().unwrap(), 2_000);
-        assert!(matches!(ledger.decide(&second, &confirm(&first, 2)).await.unwrap(), Decided::Made(_)));
-        ledger.confirm(&pipeline, Generation(1), &confirm(&second, confirmed)).await.unwrap();
+        assert!(matches!(
+            ledger.decide(&second, &confirm(&first, 2)).await.unwrap(),
+            Decided::Made(_)
+        ));
+        ledger
+            .confirm(&pipeline, Generation(1), &confirm(&second, confirmed))
+            .await
+            .unwrap();
     }
     ledger
 }
@@ -69,7 +94,10 @@ async fn ledger(path: &Path) -> SqliteLedger {
 #[test]
 fn every_shell_gets_a_script_that_completes_and_an_editor_the_schema() {
     let weir = |arguments: &[&str]| {
-        let output = std::process::Command::new(env!("CARGO_BIN_EXE_weir")).args(arguments).output().unwrap();
+        let output = std::process::Command::new(env!("CARGO_BIN_EXE_weir"))
+            .args(arguments)
+            .output()
+            .unwrap();
         assert!(output.status.success(), "{arguments:?}");
         String::from_utf8(output.stdout).unwrap()
     };
@@ -80,7 +108,10 @@ fn every_shell_gets_a_script_that_completes_and_an_editor_the_schema() {
     assert_eq!(schema, weir::config::editor_schema());
     let short = serde_json::json!({ "pipelines": { "a": { "source": "kafka://k:9092/t", "sinks": { "b": { "plugin": "file" } } } } });
     assert!(jsonschema::is_valid(&schema, &short));
-    assert!(jsonschema::meta::is_valid(&schema), "the schema of the configuration is not a JSON Schema");
+    assert!(
+        jsonschema::meta::is_valid(&schema),
+        "the schema of the configuration is not a JSON Schema"
+    );
 }
 
 mod with_vrl {

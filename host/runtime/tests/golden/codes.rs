@@ -7,30 +7,51 @@ use weir::error::{all_codes, pages};
 #[test]
 fn every_code_has_one_section_with_a_remedy_and_every_section_has_a_code() {
     let manual = fs::read_to_string(super::root().join("docs/errors/README.md")).unwrap();
-    let mut sections: Vec<&str> = manual.lines().filter_map(|line| line.strip_prefix("### ")).collect();
+    let mut sections: Vec<&str> = manual
+        .lines()
+        .filter_map(|line| line.strip_prefix("### "))
+        .collect();
     let mut codes: Vec<&str> = all_codes().iter().map(|code| code.text).collect();
     sections.sort_unstable();
     codes.sort_unstable();
     assert_eq!(sections, codes);
     assert_eq!(codes.windows(2).find(|pair| pair[0] == pair[1]), None);
     for code in all_codes() {
-        assert!(pages::remedy(code).is_some_and(|remedy| !remedy.is_empty() && !remedy.contains("](")), "{code}");
-        assert_eq!(pages::page(code).matches("**What to do:**").count(), 1, "{code}");
+        assert!(
+            pages::remedy(code).is_some_and(|remedy| !remedy.is_empty() && !remedy.contains("](")),
+            "{code}"
+        );
+        assert_eq!(
+            pages::page(code).matches("**What to do:**").count(),
+            1,
+            "{code}"
+        );
     }
 }
 
-/// A remedy that messages show is written once, beside its code. `make bless` copies it into the manual.
+/// A remedy that messages show is written once, beside its code. `make bless` copies it into the
+/// manual.
 #[test]
 fn the_manual_has_the_remedies_that_messages_show() {
     let path = super::root().join("docs/errors/README.md");
     let mut manual = fs::read_to_string(&path).unwrap();
     for code in all_codes().iter().filter(|code| !code.remedy.is_empty()) {
-        let section = manual.find(&format!("\n### {code}\n")).unwrap_or_else(|| panic!("{code} has no section"));
+        let section = manual
+            .find(&format!("\n### {code}\n"))
+            .unwrap_or_else(|| panic!("{code} has no section"));
         let start = section + manual[section..].find("**What to do:**").unwrap();
-        let end = manual[start..].find("\n\n").map_or(manual.trim_end().len(), |length| start + length);
+        let end = manual[start..]
+            .find("\n\n")
+            .map_or(manual.trim_end().len(), |length| start + length);
         let paragraph = format!("**What to do:** {}", code.remedy);
-        if !manual[start..end].split_whitespace().eq(paragraph.split_whitespace()) {
-            manual.replace_range(start..end, weir::config::reference::wrap(&paragraph, "").trim_end());
+        if !manual[start..end]
+            .split_whitespace()
+            .eq(paragraph.split_whitespace())
+        {
+            manual.replace_range(
+                start..end,
+                weir::config::reference::wrap(&paragraph, "").trim_end(),
+            );
         }
     }
     super::compare(&path, &manual);
@@ -40,29 +61,68 @@ fn the_manual_has_the_remedies_that_messages_show() {
 fn every_longer_page_is_linked_and_printed() {
     let folder = super::root().join("docs/errors");
     let manual = fs::read_to_string(folder.join("README.md")).unwrap();
-    for path in fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().path()).filter(|path| !path.ends_with("README.md")) {
-        let code =
-            all_codes().into_iter().find(|code| path.file_stem().unwrap() == code.text).unwrap_or_else(|| panic!("{path:?} has no code"));
-        assert!(manual.contains(&format!("More: [{code}]({code}.md)")), "{code}");
+    for path in fs::read_dir(&folder)
+        .unwrap()
+        .map(|entry| entry.unwrap().path())
+        .filter(|path| !path.ends_with("README.md"))
+    {
+        let code = all_codes()
+            .into_iter()
+            .find(|code| path.file_stem().unwrap() == code.text)
+            .unwrap_or_else(|| panic!("{path:?} has no code"));
+        assert!(
+            manual.contains(&format!("More: [{code}]({code}.md)")),
+            "{code}"
+        );
         let page = fs::read_to_string(&path).unwrap();
-        assert!(pages::page(code).ends_with(page.strip_prefix(&format!("# {code}\n")).unwrap().trim()), "{code}");
+        assert!(
+            pages::page(code).ends_with(page.strip_prefix(&format!("# {code}\n")).unwrap().trim()),
+            "{code}"
+        );
     }
 }
 
 #[test]
 fn every_code_has_a_test_of_its_advice_or_a_reason() {
-    let list = fs::read_to_string(super::root().join("tests/advice.txt")).unwrap().replace("\n  ", " ");
-    let entries = Vec::from_iter(list.lines().filter(|line| !line.starts_with('#')).filter_map(|line| line.split_once(": ")));
+    let list = fs::read_to_string(super::root().join("tests/advice.txt"))
+        .unwrap()
+        .replace("\n  ", " ");
+    let entries = Vec::from_iter(
+        list.lines()
+            .filter(|line| !line.starts_with('#'))
+            .filter_map(|line| line.split_once(": ")),
+    );
     let patterns = Vec::from_iter(entries.iter().flat_map(|(codes, _)| codes.split(' ')));
-    let fits = |pattern: &str, code: &str| pattern.strip_suffix('*').map_or(pattern == code, |start| code.starts_with(start));
+    let fits = |pattern: &str, code: &str| {
+        pattern
+            .strip_suffix('*')
+            .map_or(pattern == code, |start| code.starts_with(start))
+    };
     for code in all_codes() {
-        assert_eq!(patterns.iter().filter(|pattern| fits(pattern, code.text)).count(), 1, "{code} needs one line in tests/advice.txt");
+        assert_eq!(
+            patterns
+                .iter()
+                .filter(|pattern| fits(pattern, code.text))
+                .count(),
+            1,
+            "{code} needs one line in tests/advice.txt"
+        );
     }
     for pattern in patterns {
-        assert!(all_codes().iter().any(|code| fits(pattern, code.text)), "{pattern} is no code");
+        assert!(
+            all_codes().iter().any(|code| fits(pattern, code.text)),
+            "{pattern} is no code"
+        );
     }
     for (file, test) in entries.iter().filter_map(|(_, test)| test.split_once("::")) {
-        let read = |folder: &str| fs::read_to_string(super::root().join(format!("{folder}/{file}.rs")));
-        assert!(read("tests/tests").or_else(|_| read(".")).unwrap().contains(&format!("fn {test}")), "{file} has no test {test}");
+        let read =
+            |folder: &str| fs::read_to_string(super::root().join(format!("{folder}/{file}.rs")));
+        assert!(
+            read("tests/tests")
+                .or_else(|_| read("."))
+                .unwrap()
+                .contains(&format!("fn {test}")),
+            "{file} has no test {test}"
+        );
     }
 }

@@ -52,7 +52,10 @@ impl Catalog for Described {
         Some(match self.0.get(plugin)? {
             Entry::Usable(facts) => Ok(facts),
             Entry::Unusable { unusable } => Err(Unusable {
-                code: Code { text: "plugin-version", ..weir_records::codes::CONTRACT_VERSION },
+                code: Code {
+                    text: "plugin-version",
+                    ..weir_records::codes::CONTRACT_VERSION
+                },
                 message: unusable.clone(),
                 remedy: "use a version of the plugin for this host".to_owned(),
             }),
@@ -84,16 +87,24 @@ impl PluginFacts for Facts {
 
     fn missing_grants(&self, grants: &Grants) -> Vec<MissingGrant> {
         let remedy = |interface: &str| match interface.split_once('/').map(|(package, _)| package) {
-            Some("wasi:http") => grants.http.is_empty().then(|| Remedy::Add("grant: { http: [\"HOST:PORT\"] }".to_owned())),
-            Some("wasi:filesystem") => {
-                grants.folders.is_empty().then(|| Remedy::Add("grant: { folders: { /GUEST/PATH: ./HOST/PATH } }".to_owned()))
-            }
+            Some("wasi:http") => grants
+                .http
+                .is_empty()
+                .then(|| Remedy::Add("grant: { http: [\"HOST:PORT\"] }".to_owned())),
+            Some("wasi:filesystem") => grants.folders.is_empty().then(|| {
+                Remedy::Add("grant: { folders: { /GUEST/PATH: ./HOST/PATH } }".to_owned())
+            }),
             _ => Some(Remedy::NotSupported),
         };
         let needs = self.needs.iter();
         needs
             .filter_map(|(interface, why)| {
-                Some(MissingGrant { interface: interface.clone(), why: Some(why.clone()), declared: true, remedy: remedy(interface)? })
+                Some(MissingGrant {
+                    interface: interface.clone(),
+                    why: Some(why.clone()),
+                    declared: true,
+                    remedy: remedy(interface)?,
+                })
             })
             .collect()
     }
@@ -114,9 +125,14 @@ impl Variables for CaseVariables {
 #[test]
 fn everything_that_is_wrong_with_a_configuration_is_said_at_once_with_its_place() {
     let cases = super::root().join("tests/golden/config");
-    let catalog: BTreeMap<String, Entry> = serde_json::from_str(&fs::read_to_string(cases.join("catalog.json")).unwrap()).unwrap();
+    let catalog: BTreeMap<String, Entry> =
+        serde_json::from_str(&fs::read_to_string(cases.join("catalog.json")).unwrap()).unwrap();
     let catalog = Described(catalog);
-    let mut folders: Vec<_> = fs::read_dir(&cases).unwrap().map(|entry| entry.unwrap().path()).filter(|path| path.is_dir()).collect();
+    let mut folders: Vec<_> = fs::read_dir(&cases)
+        .unwrap()
+        .map(|entry| entry.unwrap().path())
+        .filter(|path| path.is_dir())
+        .collect();
     folders.sort();
     assert!(folders.len() >= 25, "{} cases", folders.len());
     for case in folders {
@@ -133,57 +149,131 @@ fn run(case: &Path, catalog: &Described) -> String {
     let file = place.join("weir.yaml");
     fs::copy(case.join("weir.yaml"), &file).unwrap();
     let lines = fs::read_to_string(case.join("variables")).unwrap_or_default();
-    let variables =
-        lines.lines().filter_map(|line| line.split_once('=')).map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+    let variables = lines
+        .lines()
+        .filter_map(|line| line.split_once('='))
+        .map(|(name, value)| (name.to_owned(), value.to_owned()))
+        .collect();
     let text = match check(&file, &CaseVariables(variables), catalog) {
         Ok(config) => accepted(&config),
         Err(report) => {
             // All three formats must render, and report the same errors.
-            assert_eq!(report.json()["errors"].as_array().unwrap().len(), report.errors().len());
+            assert_eq!(
+                report.json()["errors"].as_array().unwrap().len(),
+                report.errors().len()
+            );
             let fancy = report.fancy();
-            assert!(report.errors().iter().all(|error| fancy.contains(error.code.text)), "{fancy}");
-            assert!(!fancy.contains("s3cret"), "a password in a URL is shown:\n{fancy}");
+            assert!(
+                report
+                    .errors()
+                    .iter()
+                    .all(|error| fancy.contains(error.code.text)),
+                "{fancy}"
+            );
+            assert!(
+                !fancy.contains("s3cret"),
+                "a password in a URL is shown:\n{fancy}"
+            );
             report.plain()
         }
     };
-    for secret in lines.lines().filter_map(|line| line.strip_prefix("SECRET=")) {
+    for secret in lines
+        .lines()
+        .filter_map(|line| line.strip_prefix("SECRET="))
+    {
         assert!(!text.contains(secret), "{text}");
     }
     let left = fs::read_dir(&place).unwrap().count();
     assert_eq!(left, 3, "the check made a file");
-    text.replace(&format!("{}/weir.yaml", place.display()), "weir.yaml").replace(place.to_str().unwrap(), "[FOLDER]")
+    text.replace(&format!("{}/weir.yaml", place.display()), "weir.yaml")
+        .replace(place.to_str().unwrap(), "[FOLDER]")
 }
 
 fn check(file: &Path, variables: &CaseVariables, catalog: &Described) -> Result<Config, Report> {
-    Draft::read(file, variables)?.check(catalog).now_or_never().unwrap()
+    Draft::read(file, variables)?
+        .check(catalog)
+        .now_or_never()
+        .unwrap()
 }
 
 /// Prints a checked config, including the fields that `Debug` hides. The source's keys are left
 /// out.
 fn accepted(config: &Config) -> String {
-    assert!(!format!("{config:?}").contains("not-shown"), "a secret is in the debug form");
-    let mut text = format!("{}\nledger {}\n{:?}\n", config.file.display(), config.ledger, config.lease);
+    assert!(
+        !format!("{config:?}").contains("not-shown"),
+        "a secret is in the debug form"
+    );
+    let mut text = format!(
+        "{}\nledger {}\n{:?}\n",
+        config.file.display(),
+        config.ledger,
+        config.lease
+    );
     writeln!(text, "plugins {}", config.plugins.display()).unwrap();
     for (id, pipeline) in &config.pipelines {
         let settings = &pipeline.settings;
-        writeln!(text, "\npipeline {id}: {}, {} lanes, {:?}", pipeline.source.name(), settings.lanes, settings.delivery).unwrap();
+        writeln!(
+            text,
+            "\npipeline {id}: {}, {} lanes, {:?}",
+            pipeline.source.name(),
+            settings.lanes,
+            settings.delivery
+        )
+        .unwrap();
         writeln!(text, "{:?}\n{:?}", settings.checkpoint, settings.restart).unwrap();
         for (name, sink) in pipeline.all_sinks() {
-            writeln!(text, "sink {name}: plugin {}, {:?}\n  {}\n  {:?}", sink.plugin, sink.limits, sink.config_json, sink.grants).unwrap();
+            writeln!(
+                text,
+                "sink {name}: plugin {}, {:?}\n  {}\n  {:?}",
+                sink.plugin, sink.limits, sink.config_json, sink.grants
+            )
+            .unwrap();
             if let Some(aside) = &sink.set_aside {
                 writeln!(text, "  {aside:?}, spools in {:?}", pipeline.spool).unwrap();
             }
         }
         if let Some(step) = &settings.steps.window {
-            writeln!(text, "{:?}\nwindow {}\n{:?}", settings.steps.before, step.window, step.after).unwrap();
-            writeln!(text, "wait {:?}, silence {:?}, late {:?}", step.wait, step.silence, step.late).unwrap();
-            writeln!(text, "before the end {:?}, at the end {:?}", step.before_end, step.at_end).unwrap();
-            writeln!(text, "state in {:?}, {} bytes, abandon {:?}", pipeline.state, step.memory, step.abandon).unwrap();
-            step.warnings.iter().for_each(|warning| writeln!(text, "warning: {warning}").unwrap());
+            writeln!(
+                text,
+                "{:?}\nwindow {}\n{:?}",
+                settings.steps.before, step.window, step.after
+            )
+            .unwrap();
+            writeln!(
+                text,
+                "wait {:?}, silence {:?}, late {:?}",
+                step.wait, step.silence, step.late
+            )
+            .unwrap();
+            writeln!(
+                text,
+                "before the end {:?}, at the end {:?}",
+                step.before_end, step.at_end
+            )
+            .unwrap();
+            writeln!(
+                text,
+                "state in {:?}, {} bytes, abandon {:?}",
+                pipeline.state, step.memory, step.abandon
+            )
+            .unwrap();
+            step.warnings
+                .iter()
+                .for_each(|warning| writeln!(text, "warning: {warning}").unwrap());
         }
         if let Some(config) = &settings.dead_letters {
-            let (after, share, window, most) = (config.stop_after, config.stop_at_share, config.window, config.narrow_at_most);
-            writeln!(text, "dead letters: stop after {after}, at share {share:?}, window {window:?}, narrow at most {most}").unwrap();
+            let (after, share, window, most) = (
+                config.stop_after,
+                config.stop_at_share,
+                config.window,
+                config.narrow_at_most,
+            );
+            writeln!(
+                text,
+                "dead letters: stop after {after}, at share {share:?}, window {window:?}, narrow \
+                 at most {most}"
+            )
+            .unwrap();
         }
     }
     text
@@ -191,10 +281,17 @@ fn accepted(config: &Config) -> String {
 
 #[test]
 fn a_file_that_is_not_there_is_one_error_without_a_place() {
-    let report = Draft::read(Path::new("/nonexistent/weir.yaml"), &CaseVariables(BTreeMap::new())).unwrap_err();
+    let report = Draft::read(
+        Path::new("/nonexistent/weir.yaml"),
+        &CaseVariables(BTreeMap::new()),
+    )
+    .unwrap_err();
     assert_eq!(report.errors().len(), 1);
     assert!(
-        report.plain().starts_with("/nonexistent/weir.yaml: error[config-unreadable]: the file cannot be read: No such file"),
+        report.plain().starts_with(
+            "/nonexistent/weir.yaml: error[config-unreadable]: the file cannot be read: No such \
+             file"
+        ),
         "{}",
         report.plain()
     );

@@ -2,8 +2,8 @@
 
 use weir_ledger::{Ledger as _, SqliteLedger};
 use weir_protocol::{
-    Attempt, Confirmation, Decision, Delivery, Epoch, Generation, Hash, Head, Labels, Lane, Manifest, PipelineId, Position, PreparedHandle,
-    SinkId, SinkManifest, Slice, SplitId, Verdict,
+    Attempt, Confirmation, Decision, Delivery, Epoch, Generation, Hash, Head, Labels, Lane,
+    Manifest, PipelineId, Position, PreparedHandle, SinkId, SinkManifest, Slice, SplitId, Verdict,
 };
 
 /// Two sinks, and one lane.
@@ -35,7 +35,12 @@ pub(super) fn manifest() -> Manifest {
 }
 
 /// An epoch on top of another one, with a handle for each sink.
-pub(super) fn decision(ledger: &SqliteLedger, pipeline: &PipelineId, base: Head, records: u64) -> Decision {
+pub(super) fn decision(
+    ledger: &SqliteLedger,
+    pipeline: &PipelineId,
+    base: Head,
+    records: u64,
+) -> Decision {
     let labels = Labels::new(ledger.id(), pipeline.clone());
     let split = SplitId::try_from("s".to_owned()).unwrap();
     let to = Position(records.to_be_bytes().into());
@@ -54,7 +59,9 @@ pub(super) fn decision(ledger: &SqliteLedger, pipeline: &PipelineId, base: Head,
     };
     let handles = ["archive", "doris"].map(|sink| {
         let sink = SinkId::try_from(sink.to_owned()).unwrap();
-        let transaction = labels.transaction(&sink, Generation(1), epoch, Lane(0), Attempt::FIRST).unwrap();
+        let transaction = labels
+            .transaction(&sink, Generation(1), epoch, Lane(0), Attempt::FIRST)
+            .unwrap();
         PreparedHandle {
             transaction,
             format: "v1".to_owned(),
@@ -89,5 +96,10 @@ pub(super) fn confirm(decision: &Decision, handles: usize) -> Vec<Confirmation> 
         label: handle.transaction.label.clone(),
         verdict: Verdict::Committed,
     };
-    decision.handles.iter().take(handles).map(confirmation).collect()
+    decision
+        .handles
+        .iter()
+        .take(handles)
+        .map(confirmation)
+        .collect()
 }

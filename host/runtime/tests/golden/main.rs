@@ -1,5 +1,10 @@
 //! Compares user-facing text with the files under `tests/golden`. `BLESS=1` updates them.
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test that cannot go on fails")]
+#![allow(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::panic,
+    reason = "a test that cannot go on fails"
+)]
 
 #[path = "../../../../tests/src/built.rs"]
 mod built;
@@ -16,7 +21,11 @@ use std::path::{Path, PathBuf};
 
 /// The root of the checkout.
 fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).unwrap().to_owned()
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+        .ancestors()
+        .nth(2)
+        .unwrap()
+        .to_owned()
 }
 
 /// Compares a text with its golden file, or updates the file if `BLESS` is set.
@@ -29,7 +38,14 @@ fn compare(path: &Path, found: &str) {
     if kept == found {
         return;
     }
-    let first =
-        kept.lines().zip(found.lines()).position(|(kept, found)| kept != found).unwrap_or(kept.lines().count().min(found.lines().count()));
-    panic!("{} differs from line {}; if it should, run with BLESS=1\n--- found\n{found}", path.display(), first + 1);
+    let first = kept
+        .lines()
+        .zip(found.lines())
+        .position(|(kept, found)| kept != found)
+        .unwrap_or(kept.lines().count().min(found.lines().count()));
+    panic!(
+        "{} differs from line {}; if it should, run with BLESS=1\n--- found\n{found}",
+        path.display(),
+        first + 1
+    );
 }

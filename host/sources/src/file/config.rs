@@ -371,7 +371,11 @@ impl FileSourceConfig {
 
     /// One name in `columns` says that the file has one column.
     pub(super) fn detects_separator(&self) -> bool {
-        self.detect == Some(true) && self.format == FileFormat::Csv && self.separator.is_none() && self.header && self.columns.len() != 1
+        self.detect == Some(true)
+            && self.format == FileFormat::Csv
+            && self.separator.is_none()
+            && self.header
+            && self.columns.len() != 1
     }
 
     pub(super) fn detects_lists(&self) -> bool {
@@ -380,11 +384,17 @@ impl FileSourceConfig {
 
     /// The names that lead to the list of `items`.
     pub(super) fn items_path(&self) -> Vec<String> {
-        self.items.iter().flat_map(|items| items.split('.')).map(str::to_owned).collect()
+        self.items
+            .iter()
+            .flat_map(|items| items.split('.'))
+            .map(str::to_owned)
+            .collect()
     }
 
     pub(super) fn max_record(&self) -> usize {
-        usize::try_from(self.max_record_bytes.0).unwrap_or(usize::MAX).min(MAX_RECORD_BYTES)
+        usize::try_from(self.max_record_bytes.0)
+            .unwrap_or(usize::MAX)
+            .min(MAX_RECORD_BYTES)
     }
 
     pub(super) fn is_csv(&self) -> bool {
@@ -393,14 +403,24 @@ impl FileSourceConfig {
 
     /// The configured part of the CSV dialect.
     pub(super) fn dialect(&self) -> Dialect {
-        let usual = if self.format == FileFormat::Tsv { Separator::Tab } else { Separator::Comma };
+        let usual = if self.format == FileFormat::Tsv {
+            Separator::Tab
+        } else {
+            Separator::Comma
+        };
         let dialect = Dialect::new(self.separator.unwrap_or(usual).byte(), self.null.as_deref());
         let quoting = match (self.quote, self.escape) {
             (None | Some(Quote::Double), _) => Quoting::Quotes,
             (Some(Quote::None), None | Some(Escape::Backslash)) => Quoting::Backslashes,
             (Some(Quote::None), Some(Escape::None)) => Quoting::None,
         };
-        Dialect { quoting, skip_lines: self.skip_lines, header: self.header, multiline: self.multiline, ..dialect }
+        Dialect {
+            quoting,
+            skip_lines: self.skip_lines,
+            header: self.header,
+            multiline: self.multiline,
+            ..dialect
+        }
     }
 
     /// `fields` is the number of fields in a CSV row.
@@ -413,7 +433,9 @@ impl FileSourceConfig {
     }
 
     pub(super) fn abandons(&self, split: &SplitId) -> bool {
-        self.abandon.iter().any(|given_up| given_up == split.as_str())
+        self.abandon
+            .iter()
+            .any(|given_up| given_up == split.as_str())
     }
 
     pub(super) fn poll(&self) -> Duration {
@@ -436,9 +458,25 @@ impl SourceKind for FileSourceConfig {
             false => self.cutter(fields),
         };
         let line = [value, b"\n"].concat();
-        let limits =
-            CutLimits { bytes: MAX_RECORD_BYTES, records: 2, record_bytes: MAX_RECORD_BYTES, longest: MAX_RECORD_BYTES, ends: false };
-        let cut = cutter.cut(Window { bytes: &line, first: false, last: true, held: 0 }, &limits).ok().filter(|cut| cut.count == 1)?;
+        let limits = CutLimits {
+            bytes: MAX_RECORD_BYTES,
+            records: 2,
+            record_bytes: MAX_RECORD_BYTES,
+            longest: MAX_RECORD_BYTES,
+            ends: false,
+        };
+        let cut = cutter
+            .cut(
+                Window {
+                    bytes: &line,
+                    first: false,
+                    last: true,
+                    held: 0,
+                },
+                &limits,
+            )
+            .ok()
+            .filter(|cut| cut.count == 1)?;
         let record = match &cut.records {
             Records::Window(range) => line.get(range.clone())?,
             Records::Copied(copy) => copy,
@@ -446,11 +484,24 @@ impl SourceKind for FileSourceConfig {
         Some(record.strip_suffix(b"\n").unwrap_or(record).to_vec())
     }
 
-    fn open(&self, folder: &Path, lanes: u32, state: &SourceState) -> Result<Box<dyn Source>, SourceError> {
+    fn open(
+        &self,
+        folder: &Path,
+        lanes: u32,
+        state: &SourceState,
+    ) -> Result<Box<dyn Source>, SourceError> {
         if self.reads_objects() {
-            return Ok(Box::new(ObjectSource::new(self.clone(), objects::Folder::new(self, folder)?)));
+            return Ok(Box::new(ObjectSource::new(
+                self.clone(),
+                objects::Folder::new(self, folder)?,
+            )));
         }
-        Ok(Box::new(FileSource::new(self.clone(), folder, lanes, state.file.clone())?))
+        Ok(Box::new(FileSource::new(
+            self.clone(),
+            folder,
+            lanes,
+            state.file.clone(),
+        )?))
     }
 
     fn format(&self) -> Format {
@@ -478,13 +529,21 @@ impl SourceKind for FileSourceConfig {
     fn too_much(&self) -> Option<String> {
         let Size(bytes) = self.max_record_bytes;
         (bytes > MAX_RECORD_BYTES as u64).then(|| {
-            format!("`max_record_bytes` is {bytes} bytes, but a record can have at most {MAX_RECORD_BYTES}. Write at most `32MiB`")
+            format!(
+                "`max_record_bytes` is {bytes} bytes, but a record can have at most \
+                 {MAX_RECORD_BYTES}. Write at most `32MiB`"
+            )
         })
     }
 
     fn missing_order(&self, lanes: u32) -> Option<String> {
-        let cause = if lanes > 1 { "several lanes read files and ranges in no fixed order" } else { "followed files take turns" };
-        (!self.ordered && (lanes > 1 || self.follow)).then(|| format!("{cause}; add `ordered: true` to the file source"))
+        let cause = if lanes > 1 {
+            "several lanes read files and ranges in no fixed order"
+        } else {
+            "followed files take turns"
+        };
+        (!self.ordered && (lanes > 1 || self.follow))
+            .then(|| format!("{cause}; add `ordered: true` to the file source"))
     }
 
     fn warnings(&self) -> Vec<String> {

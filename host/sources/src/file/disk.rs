@@ -1,4 +1,5 @@
-//! The calls that reach a file by its name. A rotation can come before each, and tests put one there.
+//! The calls that reach a file by its name. A rotation can come before each, and tests put one
+//! there.
 
 use std::fs::{self, File, Metadata, ReadDir};
 use std::io;

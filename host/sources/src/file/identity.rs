@@ -61,7 +61,10 @@ impl Head {
     }
 
     fn of(bytes: &[u8]) -> Self {
-        Self { bytes: bytes.len() as u32, hash: short_hash(bytes) }
+        Self {
+            bytes: bytes.len() as u32,
+            hash: short_hash(bytes),
+        }
     }
 
     /// Whether `bytes` begin with this head. An empty head matches only empty input.
@@ -69,7 +72,9 @@ impl Head {
         if self.bytes == 0 {
             return bytes.is_empty();
         }
-        bytes.get(..self.bytes as usize).is_some_and(|first| short_hash(first) == self.hash)
+        bytes
+            .get(..self.bytes as usize)
+            .is_some_and(|first| short_hash(first) == self.hash)
     }
 }
 
@@ -103,7 +108,12 @@ pub(super) fn read_cached_at(file: &File, from: u64, into: &mut [u8]) -> io::Res
     disk::interrupt();
     let mut got = 0;
     while let Some(rest) = into.get_mut(got..).filter(|rest| !rest.is_empty()) {
-        match preadv2(file, &mut [io::IoSliceMut::new(rest)], from + got as u64, ReadWriteFlags::NOWAIT)? {
+        match preadv2(
+            file,
+            &mut [io::IoSliceMut::new(rest)],
+            from + got as u64,
+            ReadWriteFlags::NOWAIT,
+        )? {
             // Linux 5.9 and 5.10 can return 0 before the end of the file. A blocking read finds
             // out.
             0 => return Err(io::ErrorKind::WouldBlock.into()),
@@ -137,7 +147,12 @@ pub(super) struct Stamp {
 
 impl Stamp {
     pub(super) fn of(meta: &Metadata) -> Self {
-        Self { inode: meta.ino(), size: meta.len(), changed: changed(meta), born: born(meta) }
+        Self {
+            inode: meta.ino(),
+            size: meta.len(),
+            changed: changed(meta),
+            born: born(meta),
+        }
     }
 
     /// A file system gives the inode of a deleted file to the next one.
@@ -154,7 +169,11 @@ pub(super) fn changed(meta: &Metadata) -> u64 {
 
 impl fmt::Display for FileId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "file:{}:{}:{}", self.inode, self.head.bytes, self.head.hash)?;
+        write!(
+            f,
+            "file:{}:{}:{}",
+            self.inode, self.head.bytes, self.head.hash
+        )?;
         if self.incarnation > 0 {
             write!(f, ":{}", self.incarnation)?;
         }
@@ -182,7 +201,11 @@ impl FromStr for FileId {
         if hash.len() != 16 || parts.next().is_some() {
             return Err(NotAFileId);
         }
-        Ok(Self { inode, head: Head { bytes, hash }, incarnation })
+        Ok(Self {
+            inode,
+            head: Head { bytes, hash },
+            incarnation,
+        })
     }
 }
 
@@ -205,7 +228,12 @@ pub(super) struct ByteRange {
 impl SplitName {
     pub(super) fn of(split: &SplitId) -> Result<Self, SourceError> {
         let what = "which is not a file split: this pipeline used another source before";
-        split.as_str().parse().map_err(|_| stop(codes::BAD_POSITION, format!("the ledger holds a position of split {split}, {what}")))
+        split.as_str().parse().map_err(|_| {
+            stop(
+                codes::BAD_POSITION,
+                format!("the ledger holds a position of split {split}, {what}"),
+            )
+        })
     }
 }
 
@@ -233,10 +261,25 @@ impl FromStr for SplitName {
     type Err = NotAFileId;
 
     fn from_str(text: &str) -> Result<Self, NotAFileId> {
-        let Some((file, range)) = text.split_once('@') else { return Ok(Self { file: text.parse()?, range: ByteRange::WHOLE }) };
+        let Some((file, range)) = text.split_once('@') else {
+            return Ok(Self {
+                file: text.parse()?,
+                range: ByteRange::WHOLE,
+            });
+        };
         let (from, to) = range.split_once('-').ok_or(NotAFileId)?;
         let number = |text: &str| text.parse().map_err(|_| NotAFileId);
-        let to = if to.is_empty() { None } else { Some(number(to)?) };
-        Ok(Self { file: file.parse()?, range: ByteRange { from: number(from)?, to } })
+        let to = if to.is_empty() {
+            None
+        } else {
+            Some(number(to)?)
+        };
+        Ok(Self {
+            file: file.parse()?,
+            range: ByteRange {
+                from: number(from)?,
+                to,
+            },
+        })
     }
 }

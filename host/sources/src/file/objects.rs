@@ -1,9 +1,10 @@
-//! Reads files that are written once and known by their names: the objects of a bucket, and Parquet files. Design
-//! note 46 has the sequences.
+//! Reads files that are written once and known by their names: the objects of a bucket, and Parquet
+//! files. Design note 46 has the sequences.
 //!
-//! A `store` lists them and gives their bytes; it is a `bucket` or a `folder`. The `catalog` compares a listing with the
-//! `position`s, and `tables` refuses the files of table formats. The `reader` cuts text with the code of the file
-//! source, or decodes `parquet`, and adds the `fields` of the path.
+//! A `store` lists them and gives their bytes; it is a `bucket` or a `folder`. The `catalog`
+//! compares a listing with the `position`s, and `tables` refuses the files of table formats. The
+//! `reader` cuts text with the code of the file source, or decodes `parquet`, and adds the `fields`
+//! of the path.
 
 mod bucket;
 mod catalog;
@@ -46,7 +47,8 @@ pub(super) struct ObjectSource {
     catalog: Mutex<Catalog>,
     /// A listing that no discovery has used yet.
     listing: Mutex<Option<Vec<Entry>>>,
-    /// The wait for the next poll, and its listing. It outlives a cancelled call, because a listing can take minutes.
+    /// The wait for the next poll, and its listing. It outlives a cancelled call, because a listing
+    /// can take minutes.
     poll: tokio::sync::Mutex<Option<Poll>>,
 }
 
@@ -55,12 +57,25 @@ type Poll = JoinHandle<Result<Vec<Entry>, SourceError>>;
 impl ObjectSource {
     pub(super) fn new(config: FileSourceConfig, store: impl Store + 'static) -> Self {
         let settings = Arc::new(Settings {
-            config: FileSourceConfig { follow: false, ..config.clone() },
+            config: FileSourceConfig {
+                follow: false,
+                ..config.clone()
+            },
             header: Arc::default(),
             headers: Headers::Equal,
         });
-        let opener = Opener { store: Arc::new(store), settings, has_schemas: Arc::default(), warned: Arc::default() };
-        Self { opener, catalog: Mutex::new(Catalog::new(config)), listing: Mutex::default(), poll: Default::default() }
+        let opener = Opener {
+            store: Arc::new(store),
+            settings,
+            has_schemas: Arc::default(),
+            warned: Arc::default(),
+        };
+        Self {
+            opener,
+            catalog: Mutex::new(Catalog::new(config)),
+            listing: Mutex::default(),
+            poll: Default::default(),
+        }
     }
 
     fn catalog(&self) -> MutexGuard<'_, Catalog> {
@@ -77,7 +92,8 @@ impl ObjectSource {
 
     async fn first_header(&self) -> Result<Option<FirstRow>, SourceError> {
         let (opener, listing) = (self.opener.clone(), self.take_listing().await?);
-        let (listing, found) = blocking(move || opener.first_header(&listing).map(|found| (listing, found))).await?;
+        let (listing, found) =
+            blocking(move || opener.first_header(&listing).map(|found| (listing, found))).await?;
         *lock(&self.listing) = Some(listing);
         Ok(found)
     }
@@ -98,7 +114,11 @@ impl Source for ObjectSource {
     }
 
     fn order(&self) -> SplitOrder {
-        if self.opener.settings.config.ordered { SplitOrder::Total } else { SplitOrder::PerLane }
+        if self.opener.settings.config.ordered {
+            SplitOrder::Total
+        } else {
+            SplitOrder::PerLane
+        }
     }
 
     fn finishes_splits(&self) -> bool {
@@ -106,8 +126,13 @@ impl Source for ObjectSource {
     }
 
     fn finished(&self, positions: &Positions) -> BTreeSet<SplitId> {
-        let is_done = |split, position| ObjectPlace::decode(split, position).is_ok_and(|place| place.done);
-        positions.iter().filter(|(split, position)| is_done(split, position)).map(|(split, _)| split.clone()).collect()
+        let is_done =
+            |split, position| ObjectPlace::decode(split, position).is_ok_and(|place| place.done);
+        positions
+            .iter()
+            .filter(|(split, position)| is_done(split, position))
+            .map(|(split, _)| split.clone())
+            .collect()
     }
 
     fn recall_finished(&mut self, positions: &Positions) -> Result<(), SourceError> {
@@ -124,7 +149,12 @@ impl Source for ObjectSource {
 
     fn forgettable(&self, decided: &Positions) -> BTreeSet<SplitId> {
         let catalog = self.catalog();
-        decided.keys().filter(|split| catalog.is_superseded(split)).cloned().chain(self.finished(decided)).collect()
+        decided
+            .keys()
+            .filter(|split| catalog.is_superseded(split))
+            .cloned()
+            .chain(self.finished(decided))
+            .collect()
     }
 
     fn decided(&self, positions: &Positions) {
@@ -137,7 +167,10 @@ impl Source for ObjectSource {
     }
 
     fn describe_records(&self, wanted: Wanted) {
-        self.opener.has_schemas.store(wanted != Wanted::Nothing, std::sync::atomic::Ordering::Relaxed);
+        self.opener.has_schemas.store(
+            wanted != Wanted::Nothing,
+            std::sync::atomic::Ordering::Relaxed,
+        );
     }
 
     /// The key `columns` names the fields by their places.
@@ -150,17 +183,28 @@ impl Source for ObjectSource {
     async fn prepare(&mut self) -> Result<Input, SourceError> {
         let format = self.opener.settings.config.format.into();
         if !self.opener.settings.config.is_csv() {
-            return Ok(Input { format, columns: Vec::new() });
+            return Ok(Input {
+                format,
+                columns: Vec::new(),
+            });
         }
         let (first_row, columns) = loop {
             match self.first_header().await? {
                 Some(found) => break found,
-                None if self.bounded() => break header::without_rows(&self.opener.settings.config, &self.opener.store.pattern())?,
+                None if self.bounded() => {
+                    break header::without_rows(
+                        &self.opener.settings.config,
+                        &self.opener.store.pattern(),
+                    )?;
+                }
                 None => self.changed().await?,
             }
         };
         Arc::make_mut(&mut self.opener.settings).header = first_row.into();
-        Ok(Input { format, columns: fields::columns(&self.opener.settings.config, &columns) })
+        Ok(Input {
+            format,
+            columns: fields::columns(&self.opener.settings.config, &columns),
+        })
     }
 
     async fn discover(&mut self, known: &Positions) -> Result<Vec<SplitId>, SourceError> {
@@ -169,7 +213,10 @@ impl Source for ObjectSource {
             return Ok(Vec::new());
         }
         let (listing, opener) = (self.take_listing().await?, &self.opener);
-        let catalog = self.catalog.get_mut().unwrap_or_else(PoisonError::into_inner);
+        let catalog = self
+            .catalog
+            .get_mut()
+            .unwrap_or_else(PoisonError::into_inner);
         catalog.learn(known)?;
         if listing.is_empty() && catalog.is_new() {
             let what = format!("no file matches {}", opener.store.pattern());
@@ -190,26 +237,51 @@ impl Source for ObjectSource {
     }
 
     fn corrections(&self, decided: &Positions) -> Positions {
-        self.catalog().renewed(|split, _| decided.contains_key(split))
+        self.catalog()
+            .renewed(|split, _| decided.contains_key(split))
     }
 
-    async fn open(&self, split: &SplitId, from: Option<&Position>) -> Result<Box<dyn SplitReader>, SourceError> {
-        let from = from.map(|position| ObjectPlace::decode(split, position)).transpose()?;
+    async fn open(
+        &self,
+        split: &SplitId,
+        from: Option<&Position>,
+    ) -> Result<Box<dyn SplitReader>, SourceError> {
+        let from = from
+            .map(|position| ObjectPlace::decode(split, position))
+            .transpose()?;
         let place = self.catalog().start(split, from)?;
         Ok(Box::new(self.opener.open(Part::of(split)?, place).await?))
     }
 
-    /// It reads today's content, which may have been uploaded again. The slice's hash tells whether that is the same.
+    /// It reads today's content, which may have been uploaded again. The slice's hash tells whether
+    /// that is the same.
     async fn replay(&self, slice: &Slice) -> Result<Box<dyn SplitReader>, SourceError> {
-        let (store, name) = (self.opener.store.clone(), ObjectPlace::decode(&slice.split, &slice.to)?.object);
+        let (store, name) = (
+            self.opener.store.clone(),
+            ObjectPlace::decode(&slice.split, &slice.to)?.object,
+        );
         let entry = blocking(move || store.find(&name)?.ok_or_else(|| store::gone(&name))).await?;
-        let from = slice.from.as_ref().map(|position| ObjectPlace::decode(&slice.split, position)).transpose()?;
-        Ok(Box::new(self.opener.open(Part::of(&slice.split)?, from.unwrap_or_default().within(&entry)).await?))
+        let from = slice
+            .from
+            .as_ref()
+            .map(|position| ObjectPlace::decode(&slice.split, position))
+            .transpose()?;
+        Ok(Box::new(
+            self.opener
+                .open(
+                    Part::of(&slice.split)?,
+                    from.unwrap_or_default().within(&entry),
+                )
+                .await?,
+        ))
     }
 
     async fn changed(&self) -> Result<(), SourceError> {
         let mut poll = self.poll.lock().await;
-        let (store, pause) = (self.opener.store.clone(), self.opener.settings.config.poll());
+        let (store, pause) = (
+            self.opener.store.clone(),
+            self.opener.settings.config.poll(),
+        );
         let listing = poll.get_or_insert_with(|| {
             tokio::spawn(async move {
                 tokio::time::sleep(pause).await;
@@ -224,7 +296,9 @@ impl Source for ObjectSource {
 
     fn describe(&self, split: &SplitId, position: Option<&Position>) -> String {
         let place = position.and_then(|position| ObjectPlace::decode(split, position).ok());
-        let name = place.map(|place| place.object).or_else(|| self.catalog().name_of(split));
+        let name = place
+            .map(|place| place.object)
+            .or_else(|| self.catalog().name_of(split));
         name.unwrap_or_else(|| split.to_string())
     }
 }

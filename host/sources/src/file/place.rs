@@ -80,7 +80,8 @@ pub(super) struct Place {
     /// The file's head, if it differs from the one in the split id.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) head: Option<Head>,
-    /// The CRC-32 of all bytes from [`Place::first_byte`] to the offset. Only a source without `follow` keeps it.
+    /// The CRC-32 of all bytes from [`Place::first_byte`] to the offset. Only a source without
+    /// `follow` keeps it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) sum: Option<u32>,
     /// Rises with each correction of the file. Offsets of different editions cannot be compared.
@@ -109,14 +110,26 @@ impl FileEnding {
     pub(super) fn of(file: &File, size: u64) -> io::Result<Self> {
         let bytes = before(0, size);
         let last = read_at_most(file, size - bytes as u64, bytes)?;
-        Ok(Self { size, hash: short_hash(&last), open: !last.ends_with(b"\n") })
+        Ok(Self {
+            size,
+            hash: short_hash(&last),
+            open: !last.ends_with(b"\n"),
+        })
     }
 }
 
 impl Place {
     /// The beginning of a file.
     pub(super) fn beginning(path: String, seen: u64, born: Option<u64>, compressed: bool) -> Self {
-        Self { v: VERSION, tail: short_hash(&[]), seen, compressed, born, path, ..Self::default() }
+        Self {
+            v: VERSION,
+            tail: short_hash(&[]),
+            seen,
+            compressed,
+            born,
+            path,
+            ..Self::default()
+        }
     }
 
     pub(super) fn path(&self) -> &Path {
@@ -131,8 +144,28 @@ impl Place {
     /// This position, rewound to the split's first byte.
     pub(super) fn at_beginning(&self) -> Self {
         let beginning = Self::beginning(self.path.clone(), self.seen, self.born, self.compressed);
-        let Self { changed, inode, start, after, begins, edition, ends, .. } = *self;
-        Self { offset: self.first_byte(), start, after, begins, changed, inode, head: self.head.clone(), edition, ends, ..beginning }
+        let Self {
+            changed,
+            inode,
+            start,
+            after,
+            begins,
+            edition,
+            ends,
+            ..
+        } = *self;
+        Self {
+            offset: self.first_byte(),
+            start,
+            after,
+            begins,
+            changed,
+            inode,
+            head: self.head.clone(),
+            edition,
+            ends,
+            ..beginning
+        }
     }
 
     /// Of two positions in one split, the newer has the greater value.
@@ -140,9 +173,20 @@ impl Place {
         (self.edition, self.offset)
     }
 
-    /// The name with the range that its split has now. A correction can move that, and the split's id stays.
+    /// The name with the range that its split has now. A correction can move that, and the split's
+    /// id stays.
     pub(super) fn locate(&self, name: SplitName) -> SplitName {
-        if self.edition == 0 { name } else { SplitName { range: ByteRange { from: self.begins, to: self.ends }, ..name } }
+        if self.edition == 0 {
+            name
+        } else {
+            SplitName {
+                range: ByteRange {
+                    from: self.begins,
+                    to: self.ends,
+                },
+                ..name
+            }
+        }
     }
 
     pub(super) fn is_unread(&self) -> bool {
@@ -171,7 +215,11 @@ impl Place {
 
     /// Whether all the data ever seen in the file was read.
     pub(super) fn read_to_the_end(&self) -> bool {
-        if self.compressed { self.whole } else { self.offset >= self.seen }
+        if self.compressed {
+            self.whole
+        } else {
+            self.offset >= self.seen
+        }
     }
 
     pub(super) fn encode(&self) -> Position {
@@ -181,10 +229,19 @@ impl Place {
 
     pub(super) fn decode(split: &SplitId, position: &Position) -> Result<Self, SourceError> {
         let what = "was not written by this version of the file source";
-        let bad = |why: String| stop(codes::BAD_POSITION, format!("the position of split {split} {what}: {why}"));
-        let place: Self = serde_json::from_slice(&position.0).map_err(|error| bad(error.to_string()))?;
+        let bad = |why: String| {
+            stop(
+                codes::BAD_POSITION,
+                format!("the position of split {split} {what}: {why}"),
+            )
+        };
+        let place: Self =
+            serde_json::from_slice(&position.0).map_err(|error| bad(error.to_string()))?;
         if !(1..=VERSION).contains(&place.v) {
-            return Err(bad(format!("it has version {}, and the newest supported version is {VERSION}", place.v)));
+            return Err(bad(format!(
+                "it has version {}, and the newest supported version is {VERSION}",
+                place.v
+            )));
         }
         Ok(place)
     }
@@ -202,7 +259,9 @@ impl Place {
 
 /// The number of bytes in a hash that ends at `end`, if the file's contents begin at `start`.
 pub(super) fn before(start: u64, end: u64) -> usize {
-    usize::try_from(end.saturating_sub(start)).unwrap_or(usize::MAX).min(MAX_TAIL_BYTES)
+    usize::try_from(end.saturating_sub(start))
+        .unwrap_or(usize::MAX)
+        .min(MAX_TAIL_BYTES)
 }
 
 fn is_zero(number: &u64) -> bool {
@@ -219,17 +278,36 @@ mod tests {
         let split = SplitId::try_from("file:7:2:0123456789abcdef".to_owned()).unwrap();
         let old = br#"{"v":1,"offset":4,"record":2,"line":2,"tail":"0123456789abcdef","seen":6,"born":5,"path":"/in/a"}"#;
         let place = Place::decode(&split, &Position(old.to_vec().into())).unwrap();
-        assert_eq!((place.offset, place.seen, place.changed, place.mark.clone()), (4, 6, None, None));
+        assert_eq!(
+            (place.offset, place.seen, place.changed, place.mark.clone()),
+            (4, 6, None, None)
+        );
         let again = Place::decode(&split, &place.clone().renewed().encode()).unwrap();
         assert_eq!(again, place.renewed());
     }
 
     #[test]
     fn the_mark_lies_at_the_largest_power_of_two_within_the_first_half() {
-        let end = |offset, start| Place { offset, start, ..Place::beginning(String::new(), 0, None, false) }.mark_end();
+        let end = |offset, start| {
+            Place {
+                offset,
+                start,
+                ..Place::beginning(String::new(), 0, None, false)
+            }
+            .mark_end()
+        };
         assert_eq!(
             [0, 1, 2, 3, 4, 7, 8, 1000].map(|offset| end(offset, 0)),
-            [None, None, Some(1), Some(1), Some(2), Some(2), Some(4), Some(256)]
+            [
+                None,
+                None,
+                Some(1),
+                Some(1),
+                Some(2),
+                Some(2),
+                Some(4),
+                Some(256)
+            ]
         );
         assert_eq!(end(108, 100), Some(104));
     }

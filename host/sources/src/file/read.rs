@@ -1,9 +1,9 @@
 //! Turns the bytes of one split into batches.
 //!
 //! `open` seeks to the read position. `reader` takes `blocks` of the file from a `buffer`, has
-//! [`weir_formats::cut`] find the records, and keeps the position, its `marks` and its `checksum` up to date.
-//! `header` handles the first row of a CSV file. `sniff` and `explain` say what is wrong with bad
-//! input.
+//! [`weir_formats::cut`] find the records, and keeps the position, its `marks` and its `checksum`
+//! up to date. `header` handles the first row of a CSV file. `sniff` and `explain` say what is
+//! wrong with bad input.
 
 mod blocks;
 mod buffer;

@@ -1,12 +1,11 @@
 //! Finds out which file is which, and where each split's file is now.
 //!
 //! `discover` runs one scan. It lists the files on disk (`pattern`, `found`), and `matching` pairs
-//! them with the known files, by their `contents`, their `names` and the table in `rank`.
-//! `recheck` postpones the files that were rotated meanwhile. `corrections` and `relocate` find the
-//! delivered parts in edited files. `known_files`, `new_files`, `copies` and `restores` act on the
-//! pairs, and `ranges` divides large files. `history` outlives a generation,
-//! `sighting` stores it in the ledger, and `forget` bounds it. A reader reports its progress through
-//! a [`Tracker`].
+//! them with the known files, by their `contents`, their `names` and the table in `rank`. `recheck`
+//! postpones the files that were rotated meanwhile. `corrections` and `relocate` find the delivered
+//! parts in edited files. `known_files`, `new_files`, `copies` and `restores` act on the pairs, and
+//! `ranges` divides large files. `history` outlives a generation, `sighting` stores it in the
+//! ledger, and `forget` bounds it. A reader reports its progress through a [`Tracker`].
 
 mod contents;
 mod copies;
@@ -71,9 +70,21 @@ pub(super) struct Scanner {
 }
 
 impl Scanner {
-    pub(super) fn new(config: FileSourceConfig, folder: &Path, lanes: u32, state: FileState) -> Result<Self, SourceError> {
+    pub(super) fn new(
+        config: FileSourceConfig,
+        folder: &Path,
+        lanes: u32,
+        state: FileState,
+    ) -> Result<Self, SourceError> {
         let selection = Selection::new(&config, folder)?;
-        Ok(Self { config, selection, lanes, state, catalog: Mutex::default(), progress: Mutex::default() })
+        Ok(Self {
+            config,
+            selection,
+            lanes,
+            state,
+            catalog: Mutex::default(),
+            progress: Mutex::default(),
+        })
     }
 
     /// The current matches of the patterns, without the excluded paths. Only with `follow` may a
@@ -81,7 +92,11 @@ impl Scanner {
     fn list(&self) -> Result<Listed, SourceError> {
         let listed = self.selection.list();
         match listed.problems.first().filter(|_| !self.config.follow) {
-            Some((path, error)) => Err(SourceError::io(codes::UNREADABLE, &format!("cannot list {}", path.display()), error)),
+            Some((path, error)) => Err(SourceError::io(
+                codes::UNREADABLE,
+                &format!("cannot list {}", path.display()),
+                error,
+            )),
             None => Ok(listed),
         }
     }
@@ -92,12 +107,18 @@ impl Scanner {
     }
 
     pub(super) fn watch(&self) -> FileWatch {
-        FileWatch::new(self.selection.patterns.iter().map(|pattern| &*pattern.text), self.config.poll())
+        FileWatch::new(
+            self.selection.patterns.iter().map(|pattern| &*pattern.text),
+            self.config.poll(),
+        )
     }
 
     /// Where the latest scan found a split.
     pub(super) fn path_of(&self, split: &SplitId) -> Option<PathBuf> {
-        lock(&self.catalog).listings.get(split).map(|listing| listing.path.clone())
+        lock(&self.catalog)
+            .listings
+            .get(split)
+            .map(|listing| listing.path.clone())
     }
 
     /// The start positions of listed ranges that have no decided position.
@@ -121,7 +142,10 @@ impl Scanner {
 
     /// The farthest position that any generation has reached in a split.
     fn farthest_ever(&self, split: &SplitId) -> Option<Arc<Place>> {
-        self.history().files.get(split).map(|state| state.place.clone())
+        self.history()
+            .files
+            .get(split)
+            .map(|state| state.place.clone())
     }
 
     /// Whether the file is kept open.
@@ -130,24 +154,38 @@ impl Scanner {
     }
 
     fn includes(&self, path: &Path) -> bool {
-        self.selection.patterns.iter().any(|pattern| pattern.names(path)) && !self.excludes(path)
+        self.selection
+            .patterns
+            .iter()
+            .any(|pattern| pattern.names(path))
+            && !self.excludes(path)
     }
 
     fn excludes(&self, path: &Path) -> bool {
-        self.selection.excluded.iter().any(|pattern| pattern.names(path))
+        self.selection
+            .excluded
+            .iter()
+            .any(|pattern| pattern.names(path))
     }
 
     /// Whether files may be split into ranges. Followed files may not, because they grow. Multiline
     /// CSV may not either, because only parsing from the beginning shows whether a line feed is
     /// inside quotes.
     fn may_cut(&self) -> bool {
-        let stays_whole = self.config.follow || self.config.ordered || self.config.is_csv() && self.config.multiline;
+        let stays_whole = self.config.follow
+            || self.config.ordered
+            || self.config.is_csv() && self.config.multiline;
         self.lanes > 1 && !stays_whole
     }
 
     /// The patterns, formatted for a message.
     pub(super) fn shown(&self) -> String {
-        self.selection.patterns.iter().map(|pattern| &*pattern.text).collect::<Vec<_>>().join(", ")
+        self.selection
+            .patterns
+            .iter()
+            .map(|pattern| &*pattern.text)
+            .collect::<Vec<_>>()
+            .join(", ")
     }
 }
 

@@ -1,5 +1,10 @@
 //! Whole files, through the source as a driver uses it.
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "tests")]
+#![allow(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::panic,
+    reason = "tests"
+)]
 
 mod bad_input;
 mod compressed;
@@ -39,7 +44,12 @@ use weir_records::source::{BatchLimits, Read, Source, SourceError, SplitReader};
 
 /// Longer than anything here takes.
 const PATIENCE: Duration = Duration::from_secs(60);
-const LIMITS: BatchLimits = BatchLimits { bytes: 1024 * 1024, record_bytes: 1024 * 1024, records: 65_536, ends: false };
+const LIMITS: BatchLimits = BatchLimits {
+    bytes: 1024 * 1024,
+    record_bytes: 1024 * 1024,
+    records: 65_536,
+    ends: false,
+};
 
 /// A folder of files, and a model of the ledger.
 struct Folder {
@@ -68,7 +78,13 @@ impl Folder {
         let dir = tempfile::tempdir().unwrap();
         let mut state = FileState::default();
         state.timeouts = Timeouts::none();
-        Self { dir, config: FileSourceConfig::new("in*", format), state, limits: LIMITS, known: Positions::new() }
+        Self {
+            dir,
+            config: FileSourceConfig::new("in*", format),
+            state,
+            limits: LIMITS,
+            known: Positions::new(),
+        }
     }
 
     fn followed(format: FileFormat) -> Self {
@@ -88,7 +104,8 @@ impl Folder {
     fn forget(&mut self, run: &Run) {
         let sighting = run.source.sighting();
         self.state.restart();
-        let mut source = FileSource::new(self.config.clone(), self.dir.path(), 1, self.state.clone()).unwrap();
+        let mut source =
+            FileSource::new(self.config.clone(), self.dir.path(), 1, self.state.clone()).unwrap();
         source.recall(&self.known, sighting.as_deref());
     }
 
@@ -101,7 +118,12 @@ impl Folder {
     }
 
     fn append(&self, name: &str, bytes: impl AsRef<[u8]>) {
-        fs::OpenOptions::new().append(true).open(self.path(name)).unwrap().write_all(bytes.as_ref()).unwrap();
+        fs::OpenOptions::new()
+            .append(true)
+            .open(self.path(name))
+            .unwrap()
+            .write_all(bytes.as_ref())
+            .unwrap();
     }
 
     fn rename(&self, from: &str, to: &str) {
@@ -114,9 +136,15 @@ impl Folder {
 
     /// A new generation: everything that was read and not decided is forgotten.
     async fn start(&self) -> Result<Run, SourceError> {
-        let mut source = FileSource::new(self.config.clone(), self.dir.path(), 1, self.state.clone())?;
+        let mut source =
+            FileSource::new(self.config.clone(), self.dir.path(), 1, self.state.clone())?;
         timeout(PATIENCE, source.prepare()).await.unwrap()?;
-        Ok(Run { source, limits: self.limits, positions: self.known.clone(), readers: BTreeMap::new() })
+        Ok(Run {
+            source,
+            limits: self.limits,
+            positions: self.known.clone(),
+            readers: BTreeMap::new(),
+        })
     }
 
     /// Reads all there is and decides it.
@@ -143,21 +171,34 @@ impl Run {
     /// Reads everything that is there now.
     async fn read(&mut self, known: &Positions) -> Result<Records, SourceError> {
         let mut records = Records::new();
-        let splits = timeout(PATIENCE, self.source.discover(known)).await.unwrap()?;
-        self.positions.extend(self.source.corrections(known).into_iter().filter(|(split, _)| !self.readers.contains_key(split)));
+        let splits = timeout(PATIENCE, self.source.discover(known))
+            .await
+            .unwrap()?;
+        self.positions.extend(
+            self.source
+                .corrections(known)
+                .into_iter()
+                .filter(|(split, _)| !self.readers.contains_key(split)),
+        );
         for split in splits {
             self.read_split(&split, &mut records).await?;
         }
         Ok(records)
     }
 
-    async fn read_split(&mut self, split: &SplitId, records: &mut Records) -> Result<(), SourceError> {
+    async fn read_split(
+        &mut self,
+        split: &SplitId,
+        records: &mut Records,
+    ) -> Result<(), SourceError> {
         let mut reader = match self.readers.remove(split) {
             Some(reader) => reader,
             None => self.source.open(split, self.positions.get(split)).await?,
         };
         loop {
-            let read = timeout(PATIENCE, reader.read(&self.limits)).await.unwrap()?;
+            let read = timeout(PATIENCE, reader.read(&self.limits))
+                .await
+                .unwrap()?;
             self.positions.insert(split.clone(), reader.position());
             match read {
                 Read::Batch(batch) => collect(&batch, records),
@@ -173,28 +214,41 @@ impl Run {
     }
 
     async fn changed(&self) {
-        timeout(PATIENCE, self.source.changed()).await.unwrap().unwrap();
+        timeout(PATIENCE, self.source.changed())
+            .await
+            .unwrap()
+            .unwrap();
     }
 }
 
 /// Splits a batch into records, and checks its metadata.
 fn collect(batch: &Batch, records: &mut Records) {
-    let feeds: Vec<u32> = memchr::memchr_iter(b'\n', &batch.bytes).map(|feed| feed as u32 + 1).collect();
+    let feeds: Vec<u32> = memchr::memchr_iter(b'\n', &batch.bytes)
+        .map(|feed| feed as u32 + 1)
+        .collect();
     let ends = batch.ends.as_deref().unwrap_or(&feeds);
     assert_eq!(ends.len(), batch.count as usize);
     assert_eq!(ends.last().copied().unwrap() as usize, batch.bytes.len());
     let mut start = 0;
     for (index, end) in ends.iter().enumerate() {
         let record = batch.bytes.slice(start..*end as usize);
-        let record = record.strip_suffix(b"\n").expect("a line feed behind every record");
-        let twice = records.insert((batch.split.clone(), batch.first + index as u64), record.to_vec());
+        let record = record
+            .strip_suffix(b"\n")
+            .expect("a line feed behind every record");
+        let twice = records.insert(
+            (batch.split.clone(), batch.first + index as u64),
+            record.to_vec(),
+        );
         assert!(twice.is_none(), "one number twice");
         start = *end as usize;
     }
 }
 
 fn texts(records: &Records) -> Vec<String> {
-    records.values().map(|record| String::from_utf8_lossy(record).into_owned()).collect()
+    records
+        .values()
+        .map(|record| String::from_utf8_lossy(record).into_owned())
+        .collect()
 }
 
 #[track_caller]

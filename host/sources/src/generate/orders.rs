@@ -7,8 +7,8 @@ pub(super) const COLUMNS: [&str; 6] = ["id", "customer", "product", "quantity", 
 pub(super) const MAX_ORDER_BYTES: usize = 160;
 
 const PRODUCTS: [&str; 16] = [
-    "anvil", "basket", "candle", "drill", "easel", "funnel", "globe", "hammer", "inkwell", "jug", "kettle", "lantern", "mirror",
-    "notebook", "oar", "plough",
+    "anvil", "basket", "candle", "drill", "easel", "funnel", "globe", "hammer", "inkwell", "jug",
+    "kettle", "lantern", "mirror", "notebook", "oar", "plough",
 ];
 const CUSTOMERS: u64 = 100_000;
 const MAX_QUANTITY: u64 = 9;
@@ -38,7 +38,11 @@ struct Day {
 
 impl Orders {
     pub(super) fn new(seed: u64, format: GenerateFormat) -> Self {
-        Self { seed, format, day: Day::of(0) }
+        Self {
+            seed,
+            format,
+            day: Day::of(0),
+        }
     }
 
     pub(super) fn format(&self) -> GenerateFormat {
@@ -49,7 +53,9 @@ impl Orders {
     pub(super) fn write(&mut self, id: u64, into: &mut Vec<u8>) {
         let random = mix(self.seed, id);
         let customer = random % CUSTOMERS;
-        let product = PRODUCTS.get((random >> 20) as usize % PRODUCTS.len()).unwrap_or(&"anvil");
+        let product = PRODUCTS
+            .get((random >> 20) as usize % PRODUCTS.len())
+            .unwrap_or(&"anvil");
         let quantity = 1 + (random >> 28) % MAX_QUANTITY;
         let cents = CENTS.0 + (random >> 36) % CENTS.1;
         match self.format {
@@ -108,12 +114,20 @@ impl Day {
     /// comes last. An era has 400 years.
     fn of(number: u64) -> Self {
         let since_march_of_year_0 = number + FIRST_DAY + 719_468;
-        let (era, day_of_era) = (since_march_of_year_0 / 146_097, since_march_of_year_0 % 146_097);
-        let year_of_era = (day_of_era - day_of_era / 1460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
+        let (era, day_of_era) = (
+            since_march_of_year_0 / 146_097,
+            since_march_of_year_0 % 146_097,
+        );
+        let year_of_era =
+            (day_of_era - day_of_era / 1460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
         let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
         let month_from_march = (5 * day_of_year + 2) / 153;
         let day = day_of_year - (153 * month_from_march + 2) / 5 + 1;
-        let month = if month_from_march < 10 { month_from_march + 3 } else { month_from_march - 9 };
+        let month = if month_from_march < 10 {
+            month_from_march + 3
+        } else {
+            month_from_march - 9
+        };
         let year = year_of_era + era * 400 + u64::from(month <= 2);
         let mut text = Vec::with_capacity(10);
         padded::<4>(year, &mut text);
@@ -121,7 +135,10 @@ impl Day {
         padded::<2>(month, &mut text);
         text.push(b'-');
         padded::<2>(day, &mut text);
-        Self { number, text: text.try_into().unwrap_or(*b"2024-01-01") }
+        Self {
+            number,
+            text: text.try_into().unwrap_or(*b"2024-01-01"),
+        }
     }
 }
 

@@ -26,7 +26,10 @@ struct State {
 impl Pace {
     /// `rate` is in records per second.
     pub(super) fn new(rate: Option<u64>) -> Self {
-        Self { rate: rate.map(|rate| rate.max(1) as f64), state: Mutex::new(None) }
+        Self {
+            rate: rate.map(|rate| rate.max(1) as f64),
+            state: Mutex::new(None),
+        }
     }
 
     /// Waits until records are allowed, and returns their number, from 1 to `most`. Waits at most
@@ -45,7 +48,12 @@ impl Pace {
 
     /// Subtracts emitted records from the allowance.
     pub(super) fn took(&self, records: u64) {
-        if let Some(state) = self.state.lock().unwrap_or_else(PoisonError::into_inner).as_mut() {
+        if let Some(state) = self
+            .state
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .as_mut()
+        {
             state.allowed -= records as f64;
         }
     }
@@ -53,7 +61,10 @@ impl Pace {
     fn allowed(&self, rate: f64) -> f64 {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let now = Instant::now();
-        let state = state.get_or_insert(State { allowed: 0.0, at: now });
+        let state = state.get_or_insert(State {
+            allowed: 0.0,
+            at: now,
+        });
         let gained = now.duration_since(state.at).as_secs_f64() * rate;
         state.allowed = (state.allowed + gained).min(rate);
         state.at = now;

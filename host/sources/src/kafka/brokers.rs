@@ -25,13 +25,17 @@ pub(super) struct Brokers {
 
 impl Brokers {
     pub(super) fn new(config: &KafkaSourceConfig, folder: &Path) -> Result<Arc<Self>, SourceError> {
-        let [ca, cert, key] =
-            [&config.ca_file, &config.cert_file, &config.key_file].map(|file| file.as_ref().map(|file| folder.join(file)));
+        let [ca, cert, key] = [&config.ca_file, &config.cert_file, &config.key_file]
+            .map(|file| file.as_ref().map(|file| folder.join(file)));
         let login = config.sasl.clone().map(|login| login.in_folder(folder));
         let needs_tls = config.tls || login.as_ref().is_some_and(Login::has_tls_issuer);
-        let tls = needs_tls.then(|| weir_tls::client(ca.as_deref(), cert.as_deref(), key.as_deref())).transpose();
-        let sockets =
-            Sockets { tls: tls.map_err(|error| SourceError::stop(codes::REFUSED, error.to_string()))?, has_tls_brokers: config.tls };
+        let tls = needs_tls
+            .then(|| weir_tls::client(ca.as_deref(), cert.as_deref(), key.as_deref()))
+            .transpose();
+        let sockets = Sockets {
+            tls: tls.map_err(|error| SourceError::stop(codes::REFUSED, error.to_string()))?,
+            has_tls_brokers: config.tls,
+        };
         let bootstrap = config.brokers().map_err(unchecked)?;
         Ok(Arc::new(Self {
             sockets,
@@ -45,12 +49,24 @@ impl Brokers {
 
     /// What a login would show a broker now.
     pub(super) async fn secret(self: Arc<Self>) -> Result<String, SourceError> {
-        let get = move || self.login.as_ref().map(|login| login.secret(&self.sockets, self.timeout)).transpose();
-        Ok(tokio::task::spawn_blocking(get).await.map_err(|error| cut_off(&error))?.map_err(coded)?.unwrap_or_default())
+        let get = move || {
+            self.login
+                .as_ref()
+                .map(|login| login.secret(&self.sockets, self.timeout))
+                .transpose()
+        };
+        Ok(tokio::task::spawn_blocking(get)
+            .await
+            .map_err(|error| cut_off(&error))?
+            .map_err(coded)?
+            .unwrap_or_default())
     }
 
     /// Starts the work at once on a thread that may block, and retries it for the configured time.
-    pub(super) fn ask<T, W>(self: &Arc<Self>, work: W) -> impl Future<Output = Result<T, SourceError>> + use<T, W>
+    pub(super) fn ask<T, W>(
+        self: &Arc<Self>,
+        work: W,
+    ) -> impl Future<Output = Result<T, SourceError>> + use<T, W>
     where
         T: Send + 'static,
         W: FnMut(&mut Client) -> Result<T, Error> + Send + 'static,
@@ -59,7 +75,11 @@ impl Brokers {
     }
 
     /// Like `ask`, with a shorter time limit.
-    pub(super) fn ask_within<T, W>(self: &Arc<Self>, limit: Duration, work: W) -> impl Future<Output = Result<T, SourceError>> + use<T, W>
+    pub(super) fn ask_within<T, W>(
+        self: &Arc<Self>,
+        limit: Duration,
+        work: W,
+    ) -> impl Future<Output = Result<T, SourceError>> + use<T, W>
     where
         T: Send + 'static,
         W: FnMut(&mut Client) -> Result<T, Error> + Send + 'static,
@@ -68,7 +88,12 @@ impl Brokers {
         let job = tokio::task::spawn_blocking(move || {
             let idle = || pool.idle.lock().unwrap_or_else(PoisonError::into_inner);
             let mut client = idle().pop().unwrap_or_else(|| {
-                Cluster::new(pool.sockets.clone(), pool.bootstrap.clone(), pool.login.clone()).with_client_id(&pool.client_id)
+                Cluster::new(
+                    pool.sockets.clone(),
+                    pool.bootstrap.clone(),
+                    pool.login.clone(),
+                )
+                .with_client_id(&pool.client_id)
             });
             client.allow(limit.min(pool.timeout));
             let answer = client.retry(work);

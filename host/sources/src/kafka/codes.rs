@@ -68,10 +68,21 @@ weir_protocol::codes! {
 
 pub(super) fn coded(error: Error) -> SourceError {
     match error.kind {
-        _ if error.is_denial() => SourceError::stop(NOT_AUTHORIZED, format!("{error}. {}", NOT_AUTHORIZED.remedy)),
+        _ if error.is_denial() => SourceError::stop(
+            NOT_AUTHORIZED,
+            format!("{error}. {}", NOT_AUTHORIZED.remedy),
+        ),
         ErrorKind::Unreadable { .. } => SourceError::stop(UNREADABLE, error.message),
         _ if error.is_lasting() => SourceError::stop(REFUSED, error.message),
-        ErrorKind::Malformed => SourceError { code: MALFORMED, message: error.message, retry: true },
-        _ => SourceError { code: UNAVAILABLE, message: error.message, retry: true },
+        ErrorKind::Malformed => SourceError {
+            code: MALFORMED,
+            message: error.message,
+            retry: true,
+        },
+        _ => SourceError {
+            code: UNAVAILABLE,
+            message: error.message,
+            retry: true,
+        },
     }
 }

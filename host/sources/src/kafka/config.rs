@@ -225,35 +225,58 @@ fn weir() -> String {
 
 impl KafkaSourceConfig {
     pub(super) fn brokers(&self) -> Result<Vec<Address>, Box<Contradiction>> {
-        let all: Result<_, weir_kafka::Error> = self.brokers.iter().map(|broker| broker.parse()).collect();
+        let all: Result<_, weir_kafka::Error> =
+            self.brokers.iter().map(|broker| broker.parse()).collect();
         all.map_err(|error| wrong("brokers", "a broker's address is not valid", &error.message))
     }
 
     pub(super) fn pattern(&self) -> Result<Option<Regex>, Box<Contradiction>> {
-        let whole = self.pattern.as_ref().map(|pattern| Regex::new(pattern).and_then(|_| Regex::new(&format!("^(?:{pattern})$"))));
+        let whole = self.pattern.as_ref().map(|pattern| {
+            Regex::new(pattern).and_then(|_| Regex::new(&format!("^(?:{pattern})$")))
+        });
         whole.transpose().map_err(|error| {
-            wrong("pattern", &format!("`pattern` is not a valid regular expression: {error}"), "write one such as `orders-.*`")
+            wrong(
+                "pattern",
+                &format!("`pattern` is not a valid regular expression: {error}"),
+                "write one such as `orders-.*`",
+            )
         })
     }
 
     /// Whether `topics` or `pattern` selects a topic.
     pub(super) fn reads(&self, topic: &str) -> bool {
-        self.topics.iter().any(|name| name == topic) || self.pattern().ok().flatten().is_some_and(|pattern| pattern.is_match(topic))
+        self.topics.iter().any(|name| name == topic)
+            || self
+                .pattern()
+                .ok()
+                .flatten()
+                .is_some_and(|pattern| pattern.is_match(topic))
     }
 
     /// Whether a pattern in `abandon` matches a topic. The other entries have an `@` or a `:`, which no name has.
     pub(super) fn deletes_by_routine(&self, topic: &str) -> bool {
-        self.abandon.iter().any(|entry| glob::Pattern::new(entry).is_ok_and(|pattern| pattern.matches(topic)))
+        self.abandon
+            .iter()
+            .any(|entry| glob::Pattern::new(entry).is_ok_and(|pattern| pattern.matches(topic)))
     }
 
     /// Debezium creates a table's topic with its first row. With `start: latest`, a restart could skip that row.
     pub fn awaits_topics(&self) -> bool {
-        self.follow && self.changes.is_some() && !matches!(self.start.origin(), Ok(Origin::Moment(weir_kafka::Moment::Latest)))
+        self.follow
+            && self.changes.is_some()
+            && !matches!(
+                self.start.origin(),
+                Ok(Origin::Moment(weir_kafka::Moment::Latest))
+            )
     }
 
     /// Whether values have a schema or are changes.
     pub fn converts(&self) -> bool {
-        self.changes.is_some() || matches!(self.format, ValueFormat::Registry | ValueFormat::ConnectJson)
+        self.changes.is_some()
+            || matches!(
+                self.format,
+                ValueFormat::Registry | ValueFormat::ConnectJson
+            )
     }
 
     /// Whether a null value becomes a row, and so gets a version.
@@ -272,22 +295,39 @@ impl KafkaSourceConfig {
 
     pub(super) fn risky_settings(&self) -> Vec<String> {
         let logins = self.sasl.iter().flat_map(|login| login.warnings(self.tls));
-        logins.chain(self.registry.as_ref().and_then(RegistryConfig::warning)).chain(self.risks_of_changes()).collect()
+        logins
+            .chain(self.registry.as_ref().and_then(RegistryConfig::warning))
+            .chain(self.risks_of_changes())
+            .collect()
     }
 
     /// The format of the records, with the columns that `metadata` adds.
     pub fn decoded_input(&self) -> Input {
         let columns = match self.columns.as_slice() {
             [] => Vec::new(),
-            columns => columns.iter().chain(self.metadata.names()).cloned().collect(),
+            columns => columns
+                .iter()
+                .chain(self.metadata.names())
+                .cloned()
+                .collect(),
         };
-        Input { format: self.decoded_format(), columns }
+        Input {
+            format: self.decoded_format(),
+            columns,
+        }
     }
 
     fn check_new_fields(&self) -> Result<(), Box<Contradiction>> {
-        let (fields, mut names) = (self.metadata.parts(), self.columns.iter().collect::<Vec<_>>());
+        let (fields, mut names) = (
+            self.metadata.parts(),
+            self.columns.iter().collect::<Vec<_>>(),
+        );
         if !fields.is_empty() && !matches!(self.decoded_format(), Format::Json | Format::Csv) {
-            return Err(wrong("metadata", "only JSON and CSV have fields for `metadata`", "add `format: json` or `format: csv`"));
+            return Err(wrong(
+                "metadata",
+                "only JSON and CSV have fields for `metadata`",
+                "add `format: json` or `format: csv`",
+            ));
         }
         for (name, _) in fields {
             if names.contains(&name) {
@@ -303,7 +343,8 @@ impl KafkaSourceConfig {
     }
 
     pub(super) fn check(&self) -> Result<(), Box<Contradiction>> {
-        let has_files = self.ca_file.is_some() || self.cert_file.is_some() || self.key_file.is_some();
+        let has_files =
+            self.ca_file.is_some() || self.cert_file.is_some() || self.key_file.is_some();
         self.brokers()?;
         self.check_changes()?;
         self.check_new_fields()?;
@@ -326,32 +367,65 @@ impl KafkaSourceConfig {
             "`format: csv` and `columns` must be used together",
             "write both or neither",
         )?;
-        refuse(self.validate && self.format != ValueFormat::Json, "validate", "only JSON can be validated", "add `format: json`")?;
+        refuse(
+            self.validate && self.format != ValueFormat::Json,
+            "validate",
+            "only JSON can be validated",
+            "add `format: json`",
+        )?;
         let strips = self.schema_prefix == SchemaPrefix::Strip;
-        refuse(strips && self.format != ValueFormat::Json, "schema_prefix", "only JSON is read behind the prefix", "add `format: json`")?;
+        refuse(
+            strips && self.format != ValueFormat::Json,
+            "schema_prefix",
+            "only JSON is read behind the prefix",
+            "add `format: json`",
+        )?;
         refuse(
             matches!(start, Origin::Offsets(given) if !given.keys().all(|(topic, _)| self.reads(topic))),
             "start",
             "`start` has offsets for a topic that the source does not read",
             "correct the topic's name, or remove its offsets",
         )?;
-        self.sasl.iter().try_for_each(Login::check).map_err(|error| wrong("sasl", "the login is not valid", &error.message))?;
+        self.sasl
+            .iter()
+            .try_for_each(Login::check)
+            .map_err(|error| wrong("sasl", "the login is not valid", &error.message))?;
         refuse(
             has_files && !self.tls && !self.sasl.as_ref().is_some_and(Login::has_tls_issuer),
             "tls",
             "certificate files are set, but TLS is off",
             "add `tls: true`",
         )?;
-        refuse(self.timeout.0 > LONGEST_TIMEOUT, "timeout", "`timeout` is too long", "write at most `1h`")
+        refuse(
+            self.timeout.0 > LONGEST_TIMEOUT,
+            "timeout",
+            "`timeout` is too long",
+            "write at most `1h`",
+        )
     }
 }
 
-fn refuse(is_wrong: bool, key: &'static str, message: &str, help: &str) -> Result<(), Box<Contradiction>> {
-    if is_wrong { Err(wrong(key, message, help)) } else { Ok(()) }
+fn refuse(
+    is_wrong: bool,
+    key: &'static str,
+    message: &str,
+    help: &str,
+) -> Result<(), Box<Contradiction>> {
+    if is_wrong {
+        Err(wrong(key, message, help))
+    } else {
+        Ok(())
+    }
 }
 
 pub(super) fn wrong(key: &'static str, message: &str, help: &str) -> Box<Contradiction> {
-    Box::new(Contradiction { key, code: None, message: message.to_owned(), help: help.to_owned(), is_about_value: false })
+    Box::new(Contradiction {
+        key,
+        code: None,
+        message: message.to_owned(),
+        help: help.to_owned(),
+        is_about_value: false,
+    })
 }
 
 /// The error for a source that was opened with an unchecked, invalid configuration.

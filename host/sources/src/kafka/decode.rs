@@ -1,9 +1,10 @@
 //! Turns a Kafka record's value into the one that steps and sinks get, or says why it cannot. No
 //! module here knows a broker.
 //!
-//! `metadata` adds fields. A record with a schema, or a change, goes through `convert`. `unpack` finds its
-//! schema, perhaps in the `registry`, `describe` names its columns, and `halt` says why it stops the pipeline. `relayed` takes the
-//! records of Flink, and `supplied` those of `weir test`.
+//! `metadata` adds fields. A record with a schema, or a change, goes through `convert`. `unpack`
+//! finds its schema, perhaps in the `registry`, `describe` names its columns, and `halt` says why
+//! it stops the pipeline. `relayed` takes the records of Flink, and `supplied` those of
+//! `weir test`.
 
 pub(super) mod convert;
 mod describe;
@@ -56,7 +57,10 @@ pub(crate) struct Decoder {
 impl Decoder {
     /// Uses only the keys that describe values.
     pub(crate) fn new(config: &KafkaSourceConfig) -> Self {
-        let (fields, strips_prefix) = (Fields::new(&config.metadata), config.schema_prefix == SchemaPrefix::Strip);
+        let (fields, strips_prefix) = (
+            Fields::new(&config.metadata),
+            config.schema_prefix == SchemaPrefix::Strip,
+        );
         Self {
             is_json: config.decoded_format() == Format::Json,
             skips_tombstones: config.tombstones == Tombstones::Skip,
@@ -74,7 +78,8 @@ impl Decoder {
 
     /// The version of the record at `place`, if the source counts versions.
     pub(super) fn version(&self, record: &Record<'_>, place: &Place) -> Option<i64> {
-        self.has_versions.then(|| next_version(place.version, record.timestamp))
+        self.has_versions
+            .then(|| next_version(place.version, record.timestamp))
     }
 
     /// A decoded value no longer has the schema that this header names.
@@ -83,8 +88,14 @@ impl Decoder {
         self.has_registry && name == frame::VALUE_HEADER
     }
 
-    /// The value without a registry's prefix and with the metadata, in `out` if it has to be copied.
-    pub(super) fn rewrite<'a>(&self, value: &'a [u8], origin: &Origin<'_>, out: &'a mut Vec<u8>) -> Result<&'a [u8], Problem> {
+    /// The value without a registry's prefix and with the metadata, in `out` if it has to be
+    /// copied.
+    pub(super) fn rewrite<'a>(
+        &self,
+        value: &'a [u8],
+        origin: &Origin<'_>,
+        out: &'a mut Vec<u8>,
+    ) -> Result<&'a [u8], Problem> {
         let value = self.without_prefix(value)?;
         if self.fields.is_empty() {
             return Ok(value);
@@ -94,34 +105,61 @@ impl Decoder {
     }
 
     /// Replaces the contents of `out`.
-    pub(super) fn add_fields(&self, value: &[u8], origin: &Origin<'_>, out: &mut Vec<u8>) -> Result<(), Problem> {
+    pub(super) fn add_fields(
+        &self,
+        value: &[u8],
+        origin: &Origin<'_>,
+        out: &mut Vec<u8>,
+    ) -> Result<(), Problem> {
         out.clear();
-        let add = if self.is_json { Fields::add_to_json } else { Fields::add_to_csv };
+        let add = if self.is_json {
+            Fields::add_to_json
+        } else {
+            Fields::add_to_csv
+        };
         add(&self.fields, value, origin, out).map_err(|what| (super::codes::NO_METADATA, what))
     }
 
     pub(super) fn without_prefix<'a>(&self, value: &'a [u8]) -> Result<&'a [u8], Problem> {
         if self.is_json && value.first() == Some(&0) {
-            return self.strip_prefix(value).map_err(|what| (codes::BAD_JSON, what.to_owned()));
+            return self
+                .strip_prefix(value)
+                .map_err(|what| (codes::BAD_JSON, what.to_owned()));
         }
         Ok(value)
     }
 
     fn strip_prefix<'a>(&self, value: &'a [u8]) -> Result<&'a [u8], &'static str> {
         // Avro and Protobuf have the same prefix, and may be valid UTF-8.
-        match value.get(PREFIX_BYTES..).filter(|rest| serde_json::from_slice::<IgnoredAny>(rest).is_ok()) {
+        match value
+            .get(PREFIX_BYTES..)
+            .filter(|rest| serde_json::from_slice::<IgnoredAny>(rest).is_ok())
+        {
             Some(json) if self.strips_prefix => Ok(json),
-            Some(_) => Err("the value begins with the five bytes of a schema registry; add `schema_prefix: strip` to the source"),
-            None => Err("the value begins with a zero byte, as Avro and Protobuf from a schema registry do. `format: registry` \
-                 reads them, and `format: opaque` passes on any bytes"),
+            Some(_) => Err(
+                "the value begins with the five bytes of a schema registry; add `schema_prefix: \
+                 strip` to the source",
+            ),
+            None => Err(
+                "the value begins with a zero byte, as Avro and Protobuf from a schema registry \
+                 do. `format: registry` reads them, and `format: opaque` passes on any bytes",
+            ),
         }
     }
 
     pub(super) fn check_json(&self, value: &[u8]) -> Result<(), Problem> {
         let Ok(text) = simdutf8::basic::from_utf8(value) else {
-            return Err((codes::BAD_UTF8, "the value is not UTF-8; `format: opaque` passes on any bytes".to_owned()));
+            return Err((
+                codes::BAD_UTF8,
+                "the value is not UTF-8; `format: opaque` passes on any bytes".to_owned(),
+            ));
         };
-        let checked = self.validate.then(|| serde_json::from_str::<IgnoredAny>(text)).transpose();
-        checked.map(drop).map_err(|error| (codes::BAD_JSON, format!("the value is not JSON: {error}")))
+        let checked = self
+            .validate
+            .then(|| serde_json::from_str::<IgnoredAny>(text))
+            .transpose();
+        checked
+            .map(drop)
+            .map_err(|error| (codes::BAD_JSON, format!("the value is not JSON: {error}")))
     }
 }

@@ -21,7 +21,8 @@ pub struct Handover {
     pub live_ids: BTreeMap<String, TopicId>,
     /// The positions that no decision names yet.
     pub beginnings: Positions,
-    /// False after an accepted truncation, since which records are no longer numbered by their offsets.
+    /// False after an accepted truncation, since which records are no longer numbered by their
+    /// offsets.
     pub numbers_are_offsets: bool,
 }
 
@@ -31,14 +32,22 @@ pub type Reached = BTreeMap<(String, i32), (i64, Option<i64>)>;
 impl Handover {
     /// Each partition, the first offset to read in it, and its last version.
     pub fn starts(&self) -> impl Iterator<Item = (&Partition, i64, Option<i64>)> {
-        self.places.values().map(|place| (&place.partition, place.offset, place.version))
+        self.places
+            .values()
+            .map(|place| (&place.partition, place.offset, place.version))
     }
 
-    /// The positions at which that client has ended, each with the number of its next record. The offsets on the way count
-    /// as skipped.
-    pub fn positions_at(&self, reached: &Reached) -> impl Iterator<Item = (&SplitId, Position, u64)> {
+    /// The positions at which that client has ended, each with the number of its next record. The
+    /// offsets on the way count as skipped.
+    pub fn positions_at(
+        &self,
+        reached: &Reached,
+    ) -> impl Iterator<Item = (&SplitId, Position, u64)> {
         self.places.iter().filter_map(|(split, place)| {
-            let (mut place, &(offset, version)) = (place.clone(), reached.get(&(place.partition.topic.clone(), place.partition.index))?);
+            let (mut place, &(offset, version)) = (
+                place.clone(),
+                reached.get(&(place.partition.topic.clone(), place.partition.index))?,
+            );
             if self.beginnings.contains_key(split) {
                 place = Place::at(place.partition, offset);
             } else if offset > place.offset {
@@ -77,12 +86,22 @@ impl KafkaSourceConfig {
         // The tasks would report to the group.
         source.tasks.abort_all();
         let shared = &*source.shared;
-        let mut places: BTreeMap<_, _> = shared.state().splits().map(|(split, place, _)| (split.clone(), place.clone())).collect();
+        let mut places: BTreeMap<_, _> = shared
+            .state()
+            .splits()
+            .map(|(split, place, _)| (split.clone(), place.clone()))
+            .collect();
         if places.len() < shared.state().watched.len() {
-            return Err(shared.state().first_trouble().unwrap_or_else(|| foreign("without a leader")));
+            return Err(shared
+                .state()
+                .first_trouble()
+                .unwrap_or_else(|| foreign("without a leader")));
         }
         if places.keys().any(&needs_records) {
-            for (split, mut place, loss) in losses::at_decided_places(shared).await?.into_iter().filter(|(split, ..)| needs_records(split))
+            for (split, mut place, loss) in losses::at_decided_places(shared)
+                .await?
+                .into_iter()
+                .filter(|(split, ..)| needs_records(split))
             {
                 if !self.abandon.contains(&entry_for_place(&place)) {
                     return Err(losses::error(shared, &split, &place, loss).await);
@@ -91,34 +110,51 @@ impl KafkaSourceConfig {
                 places.insert(split, place);
             }
         }
-        let mut live_ids =
-            BTreeMap::from_iter(shared.state().watched.values().map(|watch| (watch.partition.topic.clone(), watch.partition.id)));
+        let mut live_ids = BTreeMap::from_iter(
+            shared
+                .state()
+                .watched
+                .values()
+                .map(|watch| (watch.partition.topic.clone(), watch.partition.id)),
+        );
         live_ids.retain(|_, id| !id.is_stand_in());
         Ok(Handover {
-            numbers_are_offsets: places.values().all(|place| place.number() == place.offset.unsigned_abs()),
+            numbers_are_offsets: places
+                .values()
+                .all(|place| place.number() == place.offset.unsigned_abs()),
             places,
             live_ids,
-            beginnings: source.beginnings().into_iter().filter(|(split, _)| !decided.contains_key(split)).collect(),
+            beginnings: source
+                .beginnings()
+                .into_iter()
+                .filter(|(split, _)| !decided.contains_key(split))
+                .collect(),
         })
     }
 
     /// The topics to read.
     pub fn subscription(&self) -> Subscription<'_> {
-        self.pattern.as_deref().map_or(Subscription::Topics(&self.topics), Subscription::Pattern)
+        self.pattern
+            .as_deref()
+            .map_or(Subscription::Topics(&self.topics), Subscription::Pattern)
     }
 
     /// If it counts versions: whether a null value gets one, too.
     pub fn counts_tombstones(&self) -> Option<bool> {
-        self.metadata.version.as_ref().map(|_| self.converts_tombstones())
+        self.metadata
+            .version
+            .as_ref()
+            .map(|_| self.converts_tombstones())
     }
 
-    /// The bearer token of its login, or the password. Clones of this configuration share a token until it is due.
+    /// The bearer token of its login, or the password. Clones of this configuration share a token
+    /// until it is due.
     pub async fn secret(&self, folder: &Path) -> Result<String, SourceError> {
         Brokers::new(self, folder)?.secret().await
     }
 
-    /// The settings of Flink's Kafka source that read as this one does, without secrets. The connector makes a login of those
-    /// that begin with `weir.`.
+    /// The settings of Flink's Kafka source that read as this one does, without secrets. The
+    /// connector makes a login of those that begin with `weir.`.
     pub fn flink_properties(&self, folder: &Path) -> BTreeMap<&'static str, String> {
         let protocol = match (self.sasl.is_some(), self.tls) {
             (false, false) => "PLAINTEXT",
@@ -133,15 +169,31 @@ impl KafkaSourceConfig {
             // Flink's default also reads aborted transactions.
             ("isolation.level", "read_committed".to_owned()),
             ("allow.auto.create.topics", "false".to_owned()),
-            ("partition.discovery.interval.ms", self.discover_every.0.as_millis().max(1).to_string()),
-            ("commit.offsets.on.checkpoint", self.group.is_some().to_string()),
+            (
+                "partition.discovery.interval.ms",
+                self.discover_every.0.as_millis().max(1).to_string(),
+            ),
+            (
+                "commit.offsets.on.checkpoint",
+                self.group.is_some().to_string(),
+            ),
         ]);
         properties.extend(self.group.clone().map(|group| ("group.id", group)));
         if let Some(file) = &self.ca_file {
-            let files = [("weir.cert-file", &self.cert_file), ("weir.key-file", &self.key_file)];
-            properties.extend(files.into_iter().filter_map(|(key, file)| Some((key, folder.join(file.as_ref()?).display().to_string()))));
-            properties
-                .extend([("ssl.truststore.type", "PEM".to_owned()), ("ssl.truststore.location", folder.join(file).display().to_string())]);
+            let files = [
+                ("weir.cert-file", &self.cert_file),
+                ("weir.key-file", &self.key_file),
+            ];
+            properties.extend(files.into_iter().filter_map(|(key, file)| {
+                Some((key, folder.join(file.as_ref()?).display().to_string()))
+            }));
+            properties.extend([
+                ("ssl.truststore.type", "PEM".to_owned()),
+                (
+                    "ssl.truststore.location",
+                    folder.join(file).display().to_string(),
+                ),
+            ]);
         }
         properties
     }

@@ -1,7 +1,8 @@
 //! Which partitions there are, and how far each is read. No module here knows a record.
 //!
-//! `state` holds that, and `refresh` keeps it up to date, with `topics`, `start` and `open_transaction`.
-//! `marks` are facts about topics in the ledger. `losses` handles `abandon`, and `group` consumer groups.
+//! `state` holds that, and `refresh` keeps it up to date, with `topics`, `start` and
+//! `open_transaction`. `marks` are facts about topics in the ledger. `losses` handles `abandon`,
+//! and `group` consumer groups.
 
 pub(super) mod group;
 pub(super) mod losses;
@@ -32,7 +33,13 @@ pub(crate) struct Shared {
 
 impl Shared {
     pub(super) fn new(config: KafkaSourceConfig, brokers: Arc<Brokers>) -> Self {
-        Self { config, brokers, state: Mutex::default(), refreshed: Notify::new(), misses_a_topic: Notify::new() }
+        Self {
+            config,
+            brokers,
+            state: Mutex::default(),
+            refreshed: Notify::new(),
+            misses_a_topic: Notify::new(),
+        }
     }
 
     pub(super) fn state(&self) -> MutexGuard<'_, State> {

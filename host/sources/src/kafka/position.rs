@@ -38,7 +38,16 @@ pub(crate) struct Place {
 
 impl Place {
     pub(super) fn at(partition: Partition, offset: i64) -> Self {
-        Self { partition, offset, epoch: UNKNOWN_EPOCH, skipped: 0, shift: 0, refused: None, version: None, second_rules: false }
+        Self {
+            partition,
+            offset,
+            epoch: UNKNOWN_EPOCH,
+            skipped: 0,
+            shift: 0,
+            refused: None,
+            version: None,
+            second_rules: false,
+        }
     }
 
     pub(super) fn number(&self) -> u64 {
@@ -47,7 +56,11 @@ impl Place {
 
     /// `partition` is this one, as the brokers know it.
     pub(super) fn fetch(&self, partition: Partition) -> Fetch {
-        Fetch { partition, offset: self.offset, epoch: self.epoch }
+        Fetch {
+            partition,
+            offset: self.offset,
+            epoch: self.epoch,
+        }
     }
 
     /// Moves past one record.
@@ -67,7 +80,8 @@ impl Place {
     pub(super) fn jump_to(&mut self, offset: i64) {
         let number = (offset.unsigned_abs() + self.shift).max(self.number() + 1);
         self.skipped += number - self.number();
-        (self.offset, self.epoch, self.shift) = (offset, UNKNOWN_EPOCH, number - offset.unsigned_abs());
+        (self.offset, self.epoch, self.shift) =
+            (offset, UNKNOWN_EPOCH, number - offset.unsigned_abs());
     }
 
     pub(super) fn encode(&self) -> Position {
@@ -80,7 +94,13 @@ impl Place {
 }
 
 pub(super) fn foreign(split: impl fmt::Display) -> SourceError {
-    SourceError::stop(BAD_POSITION, format!("split {split} is not a partition that this Kafka source knows. {}", BAD_POSITION.remedy))
+    SourceError::stop(
+        BAD_POSITION,
+        format!(
+            "split {split} is not a partition that this Kafka source knows. {}",
+            BAD_POSITION.remedy
+        ),
+    )
 }
 
 impl fmt::Display for Place {
@@ -96,5 +116,10 @@ pub(super) fn json(value: &impl Serialize) -> Position {
 
 /// The entry of `abandon` that accepts a loss at this place.
 pub(super) fn entry_for_place(place: &Place) -> String {
-    format!("{}/{}@{}", place.partition.topic, place.partition.index, place.number())
+    format!(
+        "{}/{}@{}",
+        place.partition.topic,
+        place.partition.index,
+        place.number()
+    )
 }

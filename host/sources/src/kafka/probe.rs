@@ -27,31 +27,56 @@ pub(super) async fn probe(
     registry: Option<&Registry>,
     replay_within: Option<Duration>,
 ) -> Result<Vec<String>, SourceError> {
-    let topics: Vec<Topic> = topics::topics(shared).await?.into_iter().map(|(topic, _)| topic).collect();
-    let mut all =
-        Vec::from_iter((topics.is_empty() && shared.config.pattern.is_some()).then(|| "no topic matches `pattern` yet".to_owned()));
+    let topics: Vec<Topic> = topics::topics(shared)
+        .await?
+        .into_iter()
+        .map(|(topic, _)| topic)
+        .collect();
+    let mut all = Vec::from_iter(
+        (topics.is_empty() && shared.config.pattern.is_some())
+            .then(|| "no topic matches `pattern` yet".to_owned()),
+    );
     all.extend(shared.state().awaited_topics().map(|topic| topic.message));
     let frames = registry.map(|registry| registry.frames).unwrap_or_default();
     all.extend(group_warnings(shared, topics.iter().flat_map(Topic::partitions).collect()).await?);
     if topics.iter().any(|topic| topic.id.is_stand_in()) {
-        all.push("the brokers have no topic ids, so Weir may not notice a topic that is deleted and created again".to_owned());
+        all.push(
+            "the brokers have no topic ids, so Weir may not notice a topic that is deleted and \
+             created again"
+                .to_owned(),
+        );
     }
-    let (expects_id, mut ids) = (shared.config.schema_prefix == SchemaPrefix::Strip || registry.is_some(), Vec::new());
+    let (expects_id, mut ids) = (
+        shared.config.schema_prefix == SchemaPrefix::Strip || registry.is_some(),
+        Vec::new(),
+    );
     for topic in topics {
         let (name, asked) = (topic.name.clone(), topic.clone());
-        let id = shared.brokers.ask(move |cluster| first_schema_id(cluster, &asked, frames)).await?;
+        let id = shared
+            .brokers
+            .ask(move |cluster| first_schema_id(cluster, &asked, frames))
+            .await?;
         if !expects_id && matches!(id, Some(SchemaId::Number(_))) {
             all.push(format!(
-                "the first record of topic {name} begins with the magic byte of a schema registry. `format: registry` reads Avro and \
-                 JSON Schema, and `format: opaque` passes such records on unchanged"
+                "the first record of topic {name} begins with the magic byte of a schema \
+                 registry. `format: registry` reads Avro and JSON Schema, and `format: opaque` \
+                 passes such records on unchanged"
             ));
         }
-        ids.extend(id.filter(|id| !shared.config.abandon.contains(&entry_for_schema(*id))).map(|id| Wanted {
-            id,
-            topic: Some(name),
-            is_key: false,
-        }));
-        all.extend(shared.brokers.ask(move |cluster| warnings(cluster, &topic, replay_within)).await?);
+        ids.extend(
+            id.filter(|id| !shared.config.abandon.contains(&entry_for_schema(*id)))
+                .map(|id| Wanted {
+                    id,
+                    topic: Some(name),
+                    is_key: false,
+                }),
+        );
+        all.extend(
+            shared
+                .brokers
+                .ask(move |cluster| warnings(cluster, &topic, replay_within))
+                .await?,
+        );
     }
     if let Some(registry) = registry {
         if ids.is_empty() {
@@ -65,31 +90,66 @@ pub(super) async fn probe(
 }
 
 /// Only warns, because a pipeline that has run before needs neither group.
-async fn group_warnings(shared: &Shared, partitions: Vec<Partition>) -> Result<Vec<String>, SourceError> {
-    let start = if let Origin::Group(name) = shared.config.start.origin().map_err(unchecked)? { Some(name) } else { None };
+async fn group_warnings(
+    shared: &Shared,
+    partitions: Vec<Partition>,
+) -> Result<Vec<String>, SourceError> {
+    let start = if let Origin::Group(name) = shared.config.start.origin().map_err(unchecked)? {
+        Some(name)
+    } else {
+        None
+    };
     let mut all = Vec::new();
-    for name in start.into_iter().chain(shared.config.group.as_deref().filter(|name| Some(*name) != start)) {
+    for name in start.into_iter().chain(
+        shared
+            .config
+            .group
+            .as_deref()
+            .filter(|name| Some(*name) != start),
+    ) {
         let (group, partitions) = (name.to_owned(), partitions.clone());
-        all.extend(match shared.brokers.ask_within(GROUP_LIMIT, move |cluster| group::committed(cluster, &group, &partitions)).await {
-            Ok(found) if Some(name) == start => found.is_empty().then(|| format!("group {name} of `start` has no offset for the topics")),
-            Ok(found) => group::foreign(name, &found),
-            Err(error) => Some(format!("cannot read the offsets of group {name}: {error}")),
-        });
+        all.extend(
+            match shared
+                .brokers
+                .ask_within(GROUP_LIMIT, move |cluster| {
+                    group::committed(cluster, &group, &partitions)
+                })
+                .await
+            {
+                Ok(found) if Some(name) == start => found
+                    .is_empty()
+                    .then(|| format!("group {name} of `start` has no offset for the topics")),
+                Ok(found) => group::foreign(name, &found),
+                Err(error) => Some(format!("cannot read the offsets of group {name}: {error}")),
+            },
+        );
     }
     Ok(all)
 }
 
-fn warnings(cluster: &mut Client, topic: &Topic, replay_within: Option<Duration>) -> Result<Vec<String>, Error> {
+fn warnings(
+    cluster: &mut Client,
+    topic: &Topic,
+    replay_within: Option<Duration>,
+) -> Result<Vec<String>, Error> {
     let (name, mut warnings) = (&topic.name, Vec::new());
     let settings = cluster.settings(Resource::Topic(name))?;
-    for (policy, key) in [("delete", "retention.ms"), ("compact", "min.compaction.lag.ms")] {
-        if settings.get("cleanup.policy").is_some_and(|policies| policies.contains(policy))
-            && let Some(kept) = settings.get(key).and_then(|millis| millis.parse().ok()).map(Duration::from_millis)
+    for (policy, key) in [
+        ("delete", "retention.ms"),
+        ("compact", "min.compaction.lag.ms"),
+    ] {
+        if settings
+            .get("cleanup.policy")
+            .is_some_and(|policies| policies.contains(policy))
+            && let Some(kept) = settings
+                .get(key)
+                .and_then(|millis| millis.parse().ok())
+                .map(Duration::from_millis)
             && let Some(needed) = replay_within.filter(|needed| kept <= *needed)
         {
             warnings.push(format!(
-                "topic {name} may remove a record after {}, and a sink may lose a transaction after {}. Weir could not write that transaction \
-                 again: raise the topic's `{key}`",
+                "topic {name} may remove a record after {}, and a sink may lose a transaction \
+                 after {}. Weir could not write that transaction again: raise the topic's `{key}`",
                 format_duration(kept),
                 format_duration(needed)
             ));
@@ -98,16 +158,37 @@ fn warnings(cluster: &mut Client, topic: &Topic, replay_within: Option<Duration>
     Ok(warnings)
 }
 
-fn first_schema_id(cluster: &mut Client, topic: &Topic, frames: Frames) -> Result<Option<SchemaId>, Error> {
+fn first_schema_id(
+    cluster: &mut Client,
+    topic: &Topic,
+    frames: Frames,
+) -> Result<Option<SchemaId>, Error> {
     let starts = cluster.offsets(&topic.partitions().collect::<Vec<_>>(), Moment::Earliest)?;
-    let wanted: Vec<Fetch> = starts.into_iter().map(|(partition, offset)| Fetch { partition, offset, epoch: -1 }).collect();
+    let wanted: Vec<Fetch> = starts
+        .into_iter()
+        .map(|(partition, offset)| Fetch {
+            partition,
+            offset,
+            epoch: -1,
+        })
+        .collect();
     for fetched in cluster.fetch_all(&wanted, Isolation::Committed, SAMPLE_BYTES)? {
-        let Fetched::Records { mut bytes, mut aborted, .. } = fetched else { continue };
+        let Fetched::Records {
+            mut bytes,
+            mut aborted,
+            ..
+        } = fetched
+        else {
+            continue;
+        };
         while let Some(batch) = Batch::take(&mut bytes)? {
             let records = batch.records()?;
             if !aborted.hides(&batch) && !records.is_empty() {
                 let record = batch.record(&mut &*records)?;
-                return Ok(record.value.and_then(|value| frames.open(value, &record, false, Rules::default())).map(|(id, _)| id));
+                return Ok(record
+                    .value
+                    .and_then(|value| frames.open(value, &record, false, Rules::default()))
+                    .map(|(id, _)| id));
             }
         }
     }

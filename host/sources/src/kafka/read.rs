@@ -1,5 +1,5 @@
-//! Turns a partition into batches. `reader` reads one partition, with `fetch` and `cursor` for one fetch,
-//! and `columns` for one batch.
+//! Turns a partition into batches. `reader` reads one partition, with `fetch` and `cursor` for one
+//! fetch, and `columns` for one batch.
 
 mod columns;
 mod cursor;
@@ -26,10 +26,16 @@ pub(crate) struct Readers {
 
 impl Readers {
     pub(super) fn new(decoder: Decoder, registry: Option<Registry>) -> Self {
-        Self { decoder, registry, slow_fetches: Mutex::default() }
+        Self {
+            decoder,
+            registry,
+            slow_fetches: Mutex::default(),
+        }
     }
 
     fn slow_fetches(&self) -> MutexGuard<'_, BTreeMap<SplitId, (Place, Fetching)>> {
-        self.slow_fetches.lock().unwrap_or_else(PoisonError::into_inner)
+        self.slow_fetches
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -1,5 +1,10 @@
 //! The source against a scripted cluster. `tests/tests/kafka` runs it against real brokers.
-#![allow(clippy::unwrap_used, clippy::indexing_slicing, clippy::panic, reason = "tests")]
+#![allow(
+    clippy::unwrap_used,
+    clippy::indexing_slicing,
+    clippy::panic,
+    reason = "tests"
+)]
 
 mod changes;
 mod cluster;
@@ -20,7 +25,12 @@ use super::{KafkaSource, KafkaSourceConfig};
 use crate::SourceKind as _;
 use cluster::Cluster;
 
-const LIMITS: BatchLimits = BatchLimits { bytes: 1000, record_bytes: 1000, records: 100, ends: true };
+const LIMITS: BatchLimits = BatchLimits {
+    bytes: 1000,
+    record_bytes: 1000,
+    records: 100,
+    ends: true,
+};
 const PATIENCE: Duration = Duration::from_secs(60);
 
 /// What outlasts a generation.
@@ -53,13 +63,22 @@ fn config(cluster: &Cluster, mut keys: Value) -> KafkaSourceConfig {
 fn cluster_with(partitions: &[&[&str]]) -> Cluster {
     let cluster = Cluster::start(1);
     cluster.state().create("t", partitions.len());
-    (0..).zip(partitions).for_each(|(index, values)| cluster.state().log("t", index).write(values));
+    (0..)
+        .zip(partitions)
+        .for_each(|(index, values)| cluster.state().log("t", index).write(values));
     cluster
 }
 
 /// The entries that an error asks for.
 fn entries(error: &SourceError) -> Value {
-    serde_json::from_str(error.message.split('`').find_map(|quoted| quoted.strip_prefix("abandon: ")).unwrap()).unwrap()
+    serde_json::from_str(
+        error
+            .message
+            .split('`')
+            .find_map(|quoted| quoted.strip_prefix("abandon: "))
+            .unwrap(),
+    )
+    .unwrap()
 }
 
 impl Run {
@@ -68,11 +87,21 @@ impl Run {
         assert_eq!(config.contradiction(Path::new("")), None);
         let mut source = KafkaSource::new(&config, Path::new(""), ledger.schemas.clone()).unwrap();
         source.recall(&ledger.positions, ledger.sighting.as_deref());
-        Self { source, ledger: ledger.clone(), readers: BTreeMap::new(), records: Vec::new(), undecodable: Vec::new() }
+        Self {
+            source,
+            ledger: ledger.clone(),
+            readers: BTreeMap::new(),
+            records: Vec::new(),
+            undecodable: Vec::new(),
+        }
     }
 
     /// Runs a source that does not follow.
-    async fn to_end(cluster: &Cluster, mut keys: Value, ledger: &Ledger) -> Result<Self, SourceError> {
+    async fn to_end(
+        cluster: &Cluster,
+        mut keys: Value,
+        ledger: &Ledger,
+    ) -> Result<Self, SourceError> {
         keys["follow"] = json!(false);
         let mut run = Self::new(cluster, keys, ledger);
         run.read().await?;
@@ -89,7 +118,12 @@ impl Run {
         self.ledger.sighting = self.source.sighting();
         for split in splits {
             if !self.readers.contains_key(&split) {
-                self.readers.insert(split.clone(), self.source.open(&split, self.ledger.positions.get(&split)).await?);
+                self.readers.insert(
+                    split.clone(),
+                    self.source
+                        .open(&split, self.ledger.positions.get(&split))
+                        .await?,
+                );
             }
             let mut reader = self.readers.remove(&split).unwrap();
             self.drain(reader.as_mut()).await?;
@@ -102,7 +136,9 @@ impl Run {
         loop {
             match reader.read(&LIMITS).await? {
                 Read::Batch(batch) => {
-                    let values = batch.values().map(|value| String::from_utf8_lossy(value.unwrap_or(b"null")).into_owned());
+                    let values = batch.values().map(|value| {
+                        String::from_utf8_lossy(value.unwrap_or(b"null")).into_owned()
+                    });
                     self.records.extend((batch.first..).zip(values));
                 }
                 Read::Undecodable(bad) => self.undecodable.push(bad),
@@ -113,7 +149,11 @@ impl Run {
     }
 
     fn decide(&mut self) {
-        self.ledger.positions.extend(self.readers.iter().map(|(split, reader)| (split.clone(), reader.position())));
+        self.ledger.positions.extend(
+            self.readers
+                .iter()
+                .map(|(split, reader)| (split.clone(), reader.position())),
+        );
         self.source.decided(&self.ledger.positions);
     }
 
@@ -144,7 +184,11 @@ impl Run {
     }
 
     fn values(&self) -> Vec<&str> {
-        let mut values: Vec<&str> = self.records.iter().map(|(_, value)| value.as_str()).collect();
+        let mut values: Vec<&str> = self
+            .records
+            .iter()
+            .map(|(_, value)| value.as_str())
+            .collect();
         values.sort_unstable();
         values
     }

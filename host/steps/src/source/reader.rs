@@ -5,7 +5,10 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use weir_protocol::{Position, SplitId};
-use weir_records::source::{BatchLimits, EventTimes, MAX_BATCH_BYTES, MAX_BATCH_RECORDS, Read, SourceError, SplitReader, Undecodable};
+use weir_records::source::{
+    BatchLimits, EventTimes, MAX_BATCH_BYTES, MAX_BATCH_RECORDS, Read, SourceError, SplitReader,
+    Undecodable,
+};
 use weir_records::{Batch, Column, Framing};
 
 use super::{Chains, Intake, Stepped};
@@ -36,47 +39,118 @@ struct Pending {
 }
 
 impl SteppedReader {
-    pub(super) fn new(source: &Stepped, split: &SplitId, mut inner: Box<dyn SplitReader>, from: Option<Numbers>, end: Option<u64>) -> Self {
-        let next = from.map_or_else(|| inner.next_record().saturating_sub(inner.skipped()), |from| from.output);
+    pub(super) fn new(
+        source: &Stepped,
+        split: &SplitId,
+        mut inner: Box<dyn SplitReader>,
+        from: Option<Numbers>,
+        end: Option<u64>,
+    ) -> Self {
+        let next = from.map_or_else(
+            || inner.next_record().saturating_sub(inner.skipped()),
+            |from| from.output,
+        );
         // The output has numbers of its own.
         if end.is_none() {
             inner.span_gaps();
         }
         let (chains, intake) = (source.chains.clone(), source.intake.clone());
-        Self { inner, chains, intake, place: source.inner.describe(split, None), next, end, pending: None, times: None }
+        Self {
+            inner,
+            chains,
+            intake,
+            place: source.inner.describe(split, None),
+            next,
+            end,
+            pending: None,
+            times: None,
+        }
     }
 
     /// Returns the output if it is one batch as it is. Any other becomes pending.
-    async fn apply(&mut self, mut input: Batch, limits: &BatchLimits) -> Result<Option<Batch>, SourceError> {
+    async fn apply(
+        &mut self,
+        mut input: Batch,
+        limits: &BatchLimits,
+    ) -> Result<Option<Batch>, SourceError> {
         let (passed, times) = self.chains.apply(&mut input).await?;
         self.times = times;
-        let fits =
-            (1..=limits.records).contains(&passed.values.count()) && passed.values.bytes.len() <= limits.bytes.min(limits.record_bytes);
-        if fits && passed.rejected.is_empty() && passed.values.absent.is_empty() && input.metadata(0).is_none() {
-            let batch =
-                Batch::new(input.split, self.next, passed.values.count(), Framing::Bare, passed.values.bytes, Some(passed.values.ends));
+        let fits = (1..=limits.records).contains(&passed.values.count())
+            && passed.values.bytes.len() <= limits.bytes.min(limits.record_bytes);
+        if fits
+            && passed.rejected.is_empty()
+            && passed.values.absent.is_empty()
+            && input.metadata(0).is_none()
+        {
+            let batch = Batch::new(
+                input.split,
+                self.next,
+                passed.values.count(),
+                Framing::Bare,
+                passed.values.bytes,
+                Some(passed.values.ends),
+            );
             self.next += u64::from(batch.count);
-            return Ok(Some(Batch { schema: input.schema, ..batch }));
+            return Ok(Some(Batch {
+                schema: input.schema,
+                ..batch
+            }));
         }
-        let times = self.times.as_mut().map(|times| std::mem::take(&mut times.of_batch)).unwrap_or_default().into_iter();
-        let rejected = passed.rejected.into_iter().map(|rejection| (rejection.index, Err(rejection.reason)));
-        let mut left: Vec<_> = passed.origins.into_iter().zip((0..).map(Ok)).chain(rejected).collect();
+        let times = self
+            .times
+            .as_mut()
+            .map(|times| std::mem::take(&mut times.of_batch))
+            .unwrap_or_default()
+            .into_iter();
+        let rejected = passed
+            .rejected
+            .into_iter()
+            .map(|rejection| (rejection.index, Err(rejection.reason)));
+        let mut left: Vec<_> = passed
+            .origins
+            .into_iter()
+            .zip((0..).map(Ok))
+            .chain(rejected)
+            .collect();
         left.sort_by_key(|(origin, _)| *origin);
-        self.pending = (!left.is_empty()).then(|| Pending { input, values: passed.values, left: left.into(), times });
+        self.pending = (!left.is_empty()).then(|| Pending {
+            input,
+            values: passed.values,
+            left: left.into(),
+            times,
+        });
         Ok(None)
     }
 
     fn hand_out(&mut self, limits: &BatchLimits) -> Option<Read> {
-        let Pending { input, values, left, times } = self.pending.as_mut()?;
+        let Pending {
+            input,
+            values,
+            left,
+            times,
+        } = self.pending.as_mut()?;
         let entries = left.iter().map(|(origin, output)| match output {
-            Ok(index) => Entry { value: values.value(*index), metadata: input.metadata(*origin), rejected: None },
-            Err(reason) => Entry { value: input.value(*origin), metadata: input.metadata(*origin), rejected: Some(reason) },
+            Ok(index) => Entry {
+                value: values.value(*index),
+                metadata: input.metadata(*origin),
+                rejected: None,
+            },
+            Err(reason) => Entry {
+                value: input.value(*origin),
+                metadata: input.metadata(*origin),
+                rejected: Some(reason),
+            },
         });
         let record = input.number(left.front()?.0);
-        let (read, count) = output::cut(entries, (&input.split, self.next), limits, || format!("record {record} of {}", self.place));
+        let (read, count) = output::cut(entries, (&input.split, self.next), limits, || {
+            format!("record {record} of {}", self.place)
+        });
         let read = read.with_schema(input.schema.as_ref());
         self.next += count as u64;
-        let passed = left.drain(..count).filter(|(_, output)| output.is_ok()).count();
+        let passed = left
+            .drain(..count)
+            .filter(|(_, output)| output.is_ok())
+            .count();
         if let Some(handed) = &mut self.times {
             handed.of_batch = times.take(passed).collect();
         }
@@ -95,12 +169,23 @@ impl SplitReader for SteppedReader {
             if let Some(read) = self.hand_out(limits) {
                 return Ok(read);
             }
-            let records = match self.end.map(|end| end.saturating_sub(self.inner.next_record())) {
+            let records = match self
+                .end
+                .map(|end| end.saturating_sub(self.inner.next_record()))
+            {
                 Some(0) => return Ok(Read::End),
                 Some(left) => left.min(MAX_BATCH_RECORDS.into()) as u32,
                 None => limits.records,
             };
-            let read = self.inner.read(&BatchLimits { bytes: limits.bytes.min(MAX_BATCH_BYTES), records, ends: true, ..*limits }).await?;
+            let read = self
+                .inner
+                .read(&BatchLimits {
+                    bytes: limits.bytes.min(MAX_BATCH_BYTES),
+                    records,
+                    ends: true,
+                    ..*limits
+                })
+                .await?;
             if self.end.is_none() {
                 self.intake.add(&read);
             }
@@ -112,7 +197,10 @@ impl SplitReader for SteppedReader {
                 }
                 Read::Undecodable(bad) => {
                     self.next += 1;
-                    return Ok(Read::Undecodable(Undecodable { record: self.next - 1, ..bad }));
+                    return Ok(Read::Undecodable(Undecodable {
+                        record: self.next - 1,
+                        ..bad
+                    }));
                 }
                 Read::Skipped => {}
                 nothing @ (Read::Idle | Read::End) => return Ok(nothing),
@@ -125,7 +213,13 @@ impl SplitReader for SteppedReader {
     }
 
     fn position(&self) -> Position {
-        position::join(Numbers { input: self.inner.next_record(), output: self.next }, &self.inner.position())
+        position::join(
+            Numbers {
+                input: self.inner.next_record(),
+                output: self.next,
+            },
+            &self.inner.position(),
+        )
     }
 
     fn next_record(&self) -> u64 {

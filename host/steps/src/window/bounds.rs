@@ -1,5 +1,5 @@
-//! Finds the window of a time. The windows cover all times without a gap or an overlap, whatever the
-//! clocks of their zone do.
+//! Finds the window of a time. The windows cover all times without a gap or an overlap, whatever
+//! the clocks of their zone do.
 
 use std::fmt;
 use std::ops::Range;
@@ -19,8 +19,8 @@ const MAX_MONTHS: u32 = 12;
 
 /// The length of a window, by the clocks of its zone.
 ///
-/// A window of more than an hour grows or shrinks when the clocks change, so a day can have 23 or 25
-/// hours. A shorter one ends at the change, so a repeated hour has windows of its own.
+/// A window of more than an hour grows or shrinks when the clocks change, so a day can have 23 or
+/// 25 hours. A shorter one ends at the change, so a repeated hour has windows of its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Every {
     /// Whole milliseconds, counted from midnight of 1 January 1970, which was a Thursday.
@@ -35,9 +35,13 @@ impl Every {
     pub(super) fn check(self) -> Result<(), String> {
         match self {
             Self::Fixed(length)
-                if length.is_zero() || length > Duration::from_hours(24 * MAX_DAYS) || length.subsec_nanos() % 1_000_000 > 0 =>
+                if length.is_zero()
+                    || length > Duration::from_hours(24 * MAX_DAYS)
+                    || length.subsec_nanos() % 1_000_000 > 0 =>
             {
-                Err(format!("`every` must be whole milliseconds, from 1ms to {MAX_DAYS}d"))
+                Err(format!(
+                    "`every` must be whole milliseconds, from 1ms to {MAX_DAYS}d"
+                ))
             }
             Self::Fixed(_) | Self::Weeks(1..=MAX_WEEKS) | Self::Months(1..=MAX_MONTHS) => Ok(()),
             Self::Weeks(_) => Err(format!("`every` must be from 1w to {MAX_WEEKS}w")),
@@ -52,7 +56,8 @@ impl Every {
         let mut local = self.local_bounds(time + offset);
         if local.end - local.start <= HOUR_MS {
             let (start, end) = (local.start - offset, local.end - offset);
-            return zone.change_between(start, time).unwrap_or(start)..zone.change_between(time, end).unwrap_or(end);
+            return zone.change_between(start, time).unwrap_or(start)
+                ..zone.change_between(time, end).unwrap_or(end);
         }
         loop {
             let bounds = zone.first_at(local.start)..zone.first_at(local.end);
@@ -83,7 +88,11 @@ fn months_around(local: i64, months: i32) -> Range<i64> {
     let date = NaiveDate::from_epoch_days(local.div_euclid(DAY_MS) as i32).unwrap_or_default();
     let month = (date.year() - 1970) * 12 + date.month0().cast_signed();
     let start_of = |month: i32| {
-        let first = NaiveDate::from_ymd_opt(1970 + month.div_euclid(12), month.rem_euclid(12).cast_unsigned() + 1, 1);
+        let first = NaiveDate::from_ymd_opt(
+            1970 + month.div_euclid(12),
+            month.rem_euclid(12).cast_unsigned() + 1,
+            1,
+        );
         i64::from(first.unwrap_or_default().to_epoch_days()) * DAY_MS
     };
     let first = month - month.rem_euclid(months);
@@ -96,7 +105,10 @@ impl fmt::Display for Every {
         match *self {
             Self::Fixed(length) => {
                 let units = [(DAY_MS, "d"), (HOUR_MS, "h"), (60_000, "m"), (1000, "s")];
-                let (size, unit) = units.into_iter().find(|(size, _)| ms(length) % size == 0).unwrap_or((1, "ms"));
+                let (size, unit) = units
+                    .into_iter()
+                    .find(|(size, _)| ms(length) % size == 0)
+                    .unwrap_or((1, "ms"));
                 write!(f, "{}{unit}", ms(length) / size)
             }
             Self::Weeks(weeks) => write!(f, "{weeks}w"),

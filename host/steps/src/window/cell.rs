@@ -44,8 +44,8 @@ pub(super) enum Cell {
 pub(super) struct Rank([u8; RANK_BYTES]);
 
 impl Rank {
-    /// `number` is the record's place in its split. Records of two splits can share time and number.
-    /// Their bytes then decide, because the id of a file differs from machine to machine.
+    /// `number` is the record's place in its split. Records of two splits can share time and
+    /// number. Their bytes then decide, because the id of a file differs from machine to machine.
     pub(super) fn of_record(time: Timestamp, number: u64, record: &[u8]) -> Self {
         let Self(mut rank) = Self::of_time(time);
         rank[12..20].copy_from_slice(&number.to_be_bytes());
@@ -81,14 +81,26 @@ impl Distinct {
 
 impl From<BTreeSet<Box<[u8]>>> for Distinct {
     fn from(values: BTreeSet<Box<[u8]>>) -> Self {
-        Self { bytes: values.iter().map(|value| value.len() + DISTINCT_BYTES).sum(), values }
+        Self {
+            bytes: values
+                .iter()
+                .map(|value| value.len() + DISTINCT_BYTES)
+                .sum(),
+            values,
+        }
     }
 }
 
 impl Cell {
     /// Becomes the result over one value. The error continues "the field is VALUE, ".
     #[inline]
-    pub(super) fn set(&mut self, function: Function, value: &Value<'_>, rank: &Rank, times: &EventTime) -> Result<(), String> {
+    pub(super) fn set(
+        &mut self,
+        function: Function,
+        value: &Value<'_>,
+        rank: &Rank,
+        times: &EventTime,
+    ) -> Result<(), String> {
         *self = match (value, function) {
             (Value::Missing | Value::Null, _) => Self::Empty,
             (Value::Text(text), _) if text.is_empty() => Self::Empty,
@@ -97,28 +109,42 @@ impl Cell {
             (_, Function::Min | Function::Max) => match billionths(value) {
                 Ok(number) => Self::Extreme(number),
                 Err(NO_NUMBER) => {
-                    let time =
-                        times.read(value).map_err(|_| "but it must be a number or a time. For other values, use `first` or `last`")?;
+                    let time = times.read(value).map_err(|_| {
+                        "but it must be a number or a time. For other values, use `first` or `last`"
+                    })?;
                     return self.set_ranked(&Rank::of_time(time), value);
                 }
                 Err(problem) => return Err(problem.to_owned()),
             },
-            (Value::Nested(_), Function::CountDistinct) => return Err("but `count_distinct` cannot take an object or a list".to_owned()),
+            (Value::Nested(_), Function::CountDistinct) => {
+                return Err("but `count_distinct` cannot take an object or a list".to_owned());
+            }
             (_, Function::CountDistinct) => Self::Value(self.refill(&[], value)?),
-            (_, Function::First | Function::Last | Function::FirstNonNull | Function::LastNonNull) => return self.set_ranked(rank, value),
+            (
+                _,
+                Function::First | Function::Last | Function::FirstNonNull | Function::LastNonNull,
+            ) => return self.set_ranked(rank, value),
         };
         Ok(())
     }
 
     /// Becomes a value with its rank, even a null one.
-    pub(super) fn set_ranked(&mut self, Rank(rank): &Rank, value: &Value<'_>) -> Result<(), String> {
+    pub(super) fn set_ranked(
+        &mut self,
+        Rank(rank): &Rank,
+        value: &Value<'_>,
+    ) -> Result<(), String> {
         *self = Self::Ranked(self.refill(rank, value)?);
         Ok(())
     }
 
     /// Reuses its buffer for another value.
     fn refill(&mut self, front: &[u8], value: &Value<'_>) -> Result<Vec<u8>, String> {
-        let mut buffer = if let Self::Ranked(buffer) | Self::Value(buffer) = std::mem::take(self) { buffer } else { Vec::new() };
+        let mut buffer = if let Self::Ranked(buffer) | Self::Value(buffer) = std::mem::take(self) {
+            buffer
+        } else {
+            Vec::new()
+        };
         buffer.clear();
         buffer.extend_from_slice(front);
         write_canonical(value, &mut buffer).map(|()| buffer)
@@ -127,18 +153,33 @@ impl Cell {
     /// Converts a cell of version 0.2.0. Its record was read before all others of its millisecond.
     pub(super) fn upgrade(&mut self) {
         if let Self::Timed(ms, json) = self {
-            *self = Self::Ranked([Rank::of_time(Timestamp { ms: *ms, nanos: 0 }).0.as_slice(), json].concat());
+            *self = Self::Ranked(
+                [
+                    Rank::of_time(Timestamp { ms: *ms, nanos: 0 }).0.as_slice(),
+                    json,
+                ]
+                .concat(),
+            );
         }
     }
 
     /// Adds the result over other records. This is commutative and associative.
     #[inline]
     pub(super) fn merge(&mut self, function: Function, other: &Self) {
-        let wants_less = matches!(function, Function::Min | Function::First | Function::FirstNonNull);
+        let wants_less = matches!(
+            function,
+            Function::Min | Function::First | Function::FirstNonNull
+        );
         match (&mut *self, other) {
             (Self::Count(count), Self::Count(more)) => *count += more,
             (Self::Total(total), Self::Total(more)) => total.add(more),
-            (Self::Extreme(best), Self::Extreme(next)) => *best = if wants_less { *next.min(best) } else { *next.max(best) },
+            (Self::Extreme(best), Self::Extreme(next)) => {
+                *best = if wants_less {
+                    *next.min(best)
+                } else {
+                    *next.max(best)
+                }
+            }
             (Self::Ranked(best), Self::Ranked(next)) if (next < &*best) == wants_less => {
                 best.clone_from(next);
                 // One long value must not keep its memory after it is replaced.
@@ -152,7 +193,9 @@ impl Cell {
                 self.merge(function, other);
             }
             (Self::Values(all), Self::Value(next)) => all.insert(next),
-            (Self::Values(all), Self::Values(more)) => more.values.iter().for_each(|next| all.insert(next)),
+            (Self::Values(all), Self::Values(more)) => {
+                more.values.iter().for_each(|next| all.insert(next))
+            }
             (Self::Empty, _) => self.clone_from(other),
             _ => {}
         }
@@ -163,15 +206,20 @@ impl Cell {
     pub(super) fn heap_bytes(&self) -> usize {
         match self {
             Self::Empty | Self::Count(_) | Self::Total(_) | Self::Extreme(_) => 0,
-            Self::Timed(_, bytes) | Self::Ranked(bytes) | Self::Value(bytes) => bytes.len() + BLOCK_BYTES,
+            Self::Timed(_, bytes) | Self::Ranked(bytes) | Self::Value(bytes) => {
+                bytes.len() + BLOCK_BYTES
+            }
             Self::Values(all) => all.bytes + TREE_BYTES,
         }
     }
 
     pub(super) fn write(&self, function: Function, out: &mut Vec<u8>) {
-        let mut count = |count: u64| out.extend_from_slice(itoa::Buffer::new().format(count).as_bytes());
+        let mut count =
+            |count: u64| out.extend_from_slice(itoa::Buffer::new().format(count).as_bytes());
         match self {
-            Self::Empty if matches!(function, Function::Count | Function::CountDistinct) => count(0),
+            Self::Empty if matches!(function, Function::Count | Function::CountDistinct) => {
+                count(0)
+            }
             Self::Count(records) => count(*records),
             Self::Value(_) => count(1),
             Self::Values(all) => count(all.values.len() as u64),
@@ -180,7 +228,9 @@ impl Cell {
             Self::Total(total) => total.write_sum(out),
             Self::Extreme(billionths) => Total::of(*billionths).write_sum(out),
             Self::Timed(_, json) => out.extend_from_slice(json),
-            Self::Ranked(ranked) => out.extend_from_slice(ranked.get(RANK_BYTES..).unwrap_or_default()),
+            Self::Ranked(ranked) => {
+                out.extend_from_slice(ranked.get(RANK_BYTES..).unwrap_or_default())
+            }
         }
     }
 }
@@ -199,14 +249,27 @@ fn billionths(value: &Value<'_>) -> Result<i128, &'static str> {
         Value::Text(text) => Number::parse(text.as_bytes().trim_ascii()),
         Value::Missing | Value::Null | Value::Boolean(_) | Value::Nested(_) => None,
     };
-    number.ok_or(NO_NUMBER)?.billionths().ok_or("but a number can have at most 29 digits before the point")
+    number
+        .ok_or(NO_NUMBER)?
+        .billionths()
+        .ok_or("but a number can have at most 29 digits before the point")
 }
 
 /// Reads most prices and quantities in one pass: a valid JSON number of up to nine bytes, without a
 /// sign or an exponent.
 #[inline(always)]
 fn small_billionths(json: &[u8]) -> Option<u64> {
-    const UNITS: [u64; 9] = [1_000_000_000, 100_000_000, 10_000_000, 1_000_000, 100_000, 10_000, 1000, 100, 10];
+    const UNITS: [u64; 9] = [
+        1_000_000_000,
+        100_000_000,
+        10_000_000,
+        1_000_000,
+        100_000,
+        10_000,
+        1000,
+        100,
+        10,
+    ];
     if json.len() > UNITS.len() {
         return None;
     }
@@ -226,11 +289,15 @@ fn small_billionths(json: &[u8]) -> Option<u64> {
 pub(super) fn write_canonical(value: &Value<'_>, out: &mut Vec<u8>) -> Result<(), String> {
     let start = out.len();
     match value {
-        Value::Number(written) => Number::parse(written.as_bytes()).ok_or("and its exponent is too large")?.write(out),
+        Value::Number(written) => Number::parse(written.as_bytes())
+            .ok_or("and its exponent is too large")?
+            .write(out),
         other => json::write(other, out),
     }
     match out.len() - start {
         ..=MAX_VALUE_BYTES => Ok(()),
-        bytes => Err(format!("which has {bytes} bytes, and the limit is {MAX_VALUE_BYTES}")),
+        bytes => Err(format!(
+            "which has {bytes} bytes, and the limit is {MAX_VALUE_BYTES}"
+        )),
     }
 }

@@ -18,7 +18,8 @@ const WINDOW_BYTES: usize = 2 * size_of::<(i64, Table)>() + SLOT_BYTES + BLOCK_B
 
 /// Partial results by window and key. Every call must name the same [`Window`].
 ///
-/// State files hold the serialized form, so it is durable: the windows by start, each with its groups.
+/// State files hold the serialized form, so it is durable: the windows by start, each with its
+/// groups.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(from = "BTreeMap<i64, Table>")]
 pub struct Groups {
@@ -75,7 +76,10 @@ impl Groups {
                 records += group.records;
             }
         }
-        Closed { rows: rows.finish(), records }
+        Closed {
+            rows: rows.finish(),
+            records,
+        }
     }
 
     /// How many records the groups hold.
@@ -91,17 +95,25 @@ impl Groups {
 
     /// The start and the number of keys of each window, oldest first.
     pub fn windows(&self) -> impl DoubleEndedIterator<Item = (i64, u64)> {
-        self.tables.iter().map(|(start, table)| (*start, table.keys() as u64))
+        self.tables
+            .iter()
+            .map(|(start, table)| (*start, table.keys() as u64))
     }
 
     /// The start of the newest window that starts at or before a time.
     pub fn newest_start(&self, until: i64) -> Option<i64> {
-        self.tables.range(..=until).next_back().map(|(start, _)| *start)
+        self.tables
+            .range(..=until)
+            .next_back()
+            .map(|(start, _)| *start)
     }
 }
 
 impl From<BTreeMap<i64, Table>> for Groups {
     fn from(tables: BTreeMap<i64, Table>) -> Self {
-        Self { bytes: tables.values().map(|table| table.bytes).sum(), tables }
+        Self {
+            bytes: tables.values().map(|table| table.bytes).sum(),
+            tables,
+        }
     }
 }

@@ -27,21 +27,38 @@ impl<'a> Rows<'a> {
             json::write_name(&name, &mut written);
             written
         });
-        Self { window, names: names.collect(), bounds: Vec::new(), row: Vec::new(), piece: ColumnBuilder::default(), full: Vec::new() }
+        Self {
+            window,
+            names: names.collect(),
+            bounds: Vec::new(),
+            row: Vec::new(),
+            piece: ColumnBuilder::default(),
+            full: Vec::new(),
+        }
     }
 
     pub(super) fn begin_window(&mut self, start: i64) {
         self.bounds = vec![b'{'];
-        for (name, time) in BOUNDS.into_iter().zip([start, self.window.bounds(start).end]) {
+        for (name, time) in BOUNDS
+            .into_iter()
+            .zip([start, self.window.bounds(start).end])
+        {
             json::write_name(name, &mut self.bounds);
-            json::write_text(&format_local_time(time, &self.window.zone), &mut self.bounds);
+            json::write_text(
+                &format_local_time(time, &self.window.zone),
+                &mut self.bounds,
+            );
         }
     }
 
     pub(super) fn push(&mut self, key: &[u8], cells: &[Cell]) {
         let (row, mut names) = (&mut self.row, self.names.iter());
         row.clone_from(&self.bounds);
-        for (value, name) in key.split(|byte| *byte == KEY_END).take(self.window.by.len()).zip(&mut names) {
+        for (value, name) in key
+            .split(|byte| *byte == KEY_END)
+            .take(self.window.by.len())
+            .zip(&mut names)
+        {
             row.extend_from_slice(name);
             row.extend_from_slice(value);
         }

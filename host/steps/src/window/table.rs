@@ -40,7 +40,10 @@ impl Table {
         if let Some(group) = self.groups.get_mut(key) {
             return group.merge(window, 1, cells, &mut self.bytes);
         }
-        let group = Group { records: 1, cells: cells.into() };
+        let group = Group {
+            records: 1,
+            cells: cells.into(),
+        };
         self.bytes += group.bytes(key);
         self.groups.insert(key.into(), group);
     }
@@ -55,7 +58,9 @@ impl Table {
             match self.groups.entry(key) {
                 Entry::Occupied(known) => {
                     self.bytes -= group.bytes(known.key());
-                    known.into_mut().merge(window, group.records, &group.cells, &mut self.bytes);
+                    known
+                        .into_mut()
+                        .merge(window, group.records, &group.cells, &mut self.bytes);
                 }
                 Entry::Vacant(new) => _ = new.insert(group),
             }
@@ -66,17 +71,32 @@ impl Table {
         self.groups.len()
     }
 
-    /// The groups in the order of their keys. Following two pointers in each comparison would miss the
-    /// cache, so it first compares the bytes behind the start that all keys share.
+    /// The groups in the order of their keys. Following two pointers in each comparison would miss
+    /// the cache, so it first compares the bytes behind the start that all keys share.
     pub(super) fn sorted(&self) -> impl Iterator<Item = (&[u8], &Group)> {
         let first = self.groups.first().map_or(&[][..], |(key, _)| key);
-        let shared = self.groups.keys().map(|key| key.iter().zip(first).take_while(|(one, other)| one == other).count()).min();
+        let shared = self
+            .groups
+            .keys()
+            .map(|key| {
+                key.iter()
+                    .zip(first)
+                    .take_while(|(one, other)| one == other)
+                    .count()
+            })
+            .min();
         let head = |key: &[u8]| {
             let mut head = [0; 8];
-            head.iter_mut().zip(key.iter().skip(shared.unwrap_or(0))).for_each(|(place, byte)| *place = *byte);
+            head.iter_mut()
+                .zip(key.iter().skip(shared.unwrap_or(0)))
+                .for_each(|(place, byte)| *place = *byte);
             u64::from_be_bytes(head)
         };
-        let mut groups: Vec<_> = self.groups.iter().map(|(key, group)| (head(key), &**key, group)).collect();
+        let mut groups: Vec<_> = self
+            .groups
+            .iter()
+            .map(|(key, group)| (head(key), &**key, group))
+            .collect();
         groups.sort_unstable_by_key(|(head, key, _)| (*head, *key));
         groups.into_iter().map(|(_, key, group)| (key, group))
     }
@@ -90,9 +110,16 @@ impl Serialize for Table {
 
 impl From<Vec<(Key, Group)>> for Table {
     fn from(mut groups: Vec<(Key, Group)>) -> Self {
-        groups.iter_mut().flat_map(|(_, group)| &mut group.cells).for_each(Cell::upgrade);
+        groups
+            .iter_mut()
+            .flat_map(|(_, group)| &mut group.cells)
+            .for_each(Cell::upgrade);
         let records = groups.iter().map(|(_, group)| group.records).sum();
-        Self { records, bytes: groups.iter().map(|(key, group)| group.bytes(key)).sum(), groups: groups.into_iter().collect() }
+        Self {
+            records,
+            bytes: groups.iter().map(|(key, group)| group.bytes(key)).sum(),
+            groups: groups.into_iter().collect(),
+        }
     }
 }
 
@@ -109,6 +136,10 @@ impl Group {
     }
 
     fn bytes(&self, key: &[u8]) -> usize {
-        SLOT_BYTES + 2 * BLOCK_BYTES + key.len() + size_of_val(&*self.cells) + self.cells.iter().map(Cell::heap_bytes).sum::<usize>()
+        SLOT_BYTES
+            + 2 * BLOCK_BYTES
+            + key.len()
+            + size_of_val(&*self.cells)
+            + self.cells.iter().map(Cell::heap_bytes).sum::<usize>()
     }
 }

@@ -9,8 +9,8 @@ use weir_formats::{Field, Value};
 /// Where a record has its time.
 ///
 /// * Text has any spelling of [`time::read`].
-/// * A number, also one in text, counts from 1970 UTC. It may have a fraction. Without a `unit`, its
-///   size must tell one.
+/// * A number, also one in text, counts from 1970 UTC. It may have a fraction. Without a `unit`,
+///   its size must tell one.
 /// * A leap second belongs to the last millisecond of its minute.
 /// * A missing or unreadable time rejects the record, and so does one outside the years 1 to 9999.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,14 +30,27 @@ impl EventTime {
         let text = match value {
             Value::Text(text) => text.as_bytes(),
             Value::Number(written) => written.as_bytes(),
-            Value::Missing | Value::Null | Value::Boolean(_) | Value::Nested(_) => return Err(UNREADABLE),
+            Value::Missing | Value::Null | Value::Boolean(_) | Value::Nested(_) => {
+                return Err(UNREADABLE);
+            }
         };
         let time = time::read(text, &self.zone, self.unit);
-        time.and_then(|time| if YEARS.contains(&time.ms) { Ok(time) } else { Err(Problem::Year) }).map_err(|problem| match problem {
+        time.and_then(|time| {
+            if YEARS.contains(&time.ms) {
+                Ok(time)
+            } else {
+                Err(Problem::Year)
+            }
+        })
+        .map_err(|problem| match problem {
             Problem::Unreadable => UNREADABLE,
-            Problem::NeedsUnit | Problem::Ambiguous(_) => "and this number needs a unit. Give `time` a `unit`: s, ms, us or ns",
+            Problem::NeedsUnit | Problem::Ambiguous(_) => {
+                "and this number needs a unit. Give `time` a `unit`: s, ms, us or ns"
+            }
             Problem::Year => "which is outside the years 1 to 9999",
-            Problem::YearInUnit => "which is outside the years 1 to 9999. Check the `unit` of `time`",
+            Problem::YearInUnit => {
+                "which is outside the years 1 to 9999. Check the `unit` of `time`"
+            }
         })
     }
 }
@@ -45,22 +58,39 @@ impl EventTime {
 impl fmt::Display for EventTime {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let zone = zone_key(&self.zone);
-        let unit = self.unit.map(|unit| format!(", unit: {}", unit.name())).unwrap_or_default();
-        if zone.is_empty() && unit.is_empty() { self.field.fmt(f) } else { write!(f, "{{ field: {}{zone}{unit} }}", self.field) }
+        let unit = self
+            .unit
+            .map(|unit| format!(", unit: {}", unit.name()))
+            .unwrap_or_default();
+        if zone.is_empty() && unit.is_empty() {
+            self.field.fmt(f)
+        } else {
+            write!(f, "{{ field: {}{zone}{unit} }}", self.field)
+        }
     }
 }
 
 /// A zone in a window's definition.
 pub(super) fn zone_key(zone: &TimeZone) -> String {
-    if *zone == TimeZone::default() { String::new() } else { format!(", zone: \"{zone}\"") }
+    if *zone == TimeZone::default() {
+        String::new()
+    } else {
+        format!(", zone: \"{zone}\"")
+    }
 }
 
-/// Like [`format_time`], with the zone's offset. RFC 3339 has no offsets with seconds, which zones had
-/// long ago, so those times stay in UTC.
+/// Like [`format_time`], with the zone's offset. RFC 3339 has no offsets with seconds, which zones
+/// had long ago, so those times stay in UTC.
 pub(super) fn format_local_time(ms: i64, zone: &TimeZone) -> String {
     match zone.offset_ms(ms) {
         offset if offset == 0 || offset % 60_000 != 0 => format_time(ms),
-        offset => format!("{}{}", format_time(ms + offset).trim_end_matches('Z'), Zone { minutes: offset / 60_000 }),
+        offset => format!(
+            "{}{}",
+            format_time(ms + offset).trim_end_matches('Z'),
+            Zone {
+                minutes: offset / 60_000
+            }
+        ),
     }
 }
 

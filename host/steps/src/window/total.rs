@@ -7,7 +7,8 @@ use weir_formats::Number;
 
 const BILLION: u64 = 10_u64.pow(Number::PLACES);
 
-/// The sum of `count` values: `high` × 2⁶⁴ + `low` billionths. The fields and their order are durable.
+/// The sum of `count` values: `high` × 2⁶⁴ + `low` billionths. The fields and their order are
+/// durable.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(super) struct Total {
     high: i128,
@@ -17,12 +18,20 @@ pub(super) struct Total {
 
 impl Total {
     pub(super) fn of(billionths: i128) -> Self {
-        Self { high: billionths >> 64, low: billionths as u64, count: 1 }
+        Self {
+            high: billionths >> 64,
+            low: billionths as u64,
+            count: 1,
+        }
     }
 
     pub(super) fn add(&mut self, other: &Self) {
         let (low, carry) = self.low.overflowing_add(other.low);
-        *self = Self { high: self.high + other.high + i128::from(carry), low, count: self.count + other.count };
+        *self = Self {
+            high: self.high + other.high + i128::from(carry),
+            low,
+            count: self.count + other.count,
+        };
     }
 
     pub(super) fn write_sum(&self, out: &mut Vec<u8>) {
@@ -37,7 +46,15 @@ impl Total {
 
     fn size(&self) -> Size {
         let (high, low) = (self.high.cast_unsigned(), self.low);
-        if self.high < 0 { Size { high: !high, low: !low }.plus(1) } else { Size { high, low } }
+        if self.high < 0 {
+            Size {
+                high: !high,
+                low: !low,
+            }
+            .plus(1)
+        } else {
+            Size { high, low }
+        }
     }
 }
 
@@ -51,18 +68,33 @@ struct Size {
 impl Size {
     fn plus(self, more: u64) -> Self {
         let (low, carry) = self.low.overflowing_add(more);
-        Self { high: self.high + u128::from(carry), low }
+        Self {
+            high: self.high + u128::from(carry),
+            low,
+        }
     }
 
     /// The quotient and the remainder.
     #[inline]
     fn divide(self, by: u64) -> (Self, u64) {
         if self.high == 0 {
-            return (Self { high: 0, low: self.low / by }, self.low % by);
+            return (
+                Self {
+                    high: 0,
+                    low: self.low / by,
+                },
+                self.low % by,
+            );
         }
         let by = u128::from(by);
         let rest = ((self.high % by) << 64) | u128::from(self.low);
-        (Self { high: self.high / by, low: (rest / by) as u64 }, (rest % by) as u64)
+        (
+            Self {
+                high: self.high / by,
+                low: (rest / by) as u64,
+            },
+            (rest % by) as u64,
+        )
     }
 
     /// Appends billionths as a decimal number, without needless zeros.

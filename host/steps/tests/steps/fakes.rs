@@ -25,8 +25,18 @@ pub(crate) struct Log {
 
 impl Log {
     fn reader(&self, from: Option<&Position>, numbers: u64) -> Box<dyn SplitReader> {
-        let next = from.map_or(0, |from| usize::from_le_bytes(from.0[..].try_into().unwrap()));
-        Box::new(Self { records: self.records.iter().copied().take(next.saturating_add(numbers as usize)).collect(), next })
+        let next = from.map_or(0, |from| {
+            usize::from_le_bytes(from.0[..].try_into().unwrap())
+        });
+        Box::new(Self {
+            records: self
+                .records
+                .iter()
+                .copied()
+                .take(next.saturating_add(numbers as usize))
+                .collect(),
+            next,
+        })
     }
 }
 
@@ -45,11 +55,16 @@ impl Source for Log {
     }
 
     async fn discover(&mut self, known: &Positions) -> Result<Vec<SplitId>, SourceError> {
-        let has_more = self.reader(known.get(&split()), 0).next_record() < self.records.len() as u64;
+        let has_more =
+            self.reader(known.get(&split()), 0).next_record() < self.records.len() as u64;
         Ok(has_more.then(split).into_iter().collect())
     }
 
-    async fn open(&self, _: &SplitId, from: Option<&Position>) -> Result<Box<dyn SplitReader>, SourceError> {
+    async fn open(
+        &self,
+        _: &SplitId,
+        from: Option<&Position>,
+    ) -> Result<Box<dyn SplitReader>, SourceError> {
         Ok(self.reader(from, u64::MAX))
     }
 
@@ -71,12 +86,25 @@ impl Source for Log {
 impl SplitReader for Log {
     async fn read(&mut self, limits: &BatchLimits) -> Result<Read, SourceError> {
         let (record, mut batch) = (self.next_record(), BatchBuilder::default());
-        for value in self.records[self.next..].iter().take(limits.records as usize).take_while(|value| ![GAP, BAD].contains(value)) {
+        for value in self.records[self.next..]
+            .iter()
+            .take(limits.records as usize)
+            .take_while(|value| ![GAP, BAD].contains(value))
+        {
             let value = Some(value.as_bytes());
-            batch.push(value, Some(&Metadata { key: value, timestamp: 7, headers: vec![[Some(b"name"), None]] }));
+            batch.push(
+                value,
+                Some(&Metadata {
+                    key: value,
+                    timestamp: 7,
+                    headers: vec![[Some(b"name"), None]],
+                }),
+            );
         }
         let batch = batch.finish(split(), record);
-        let Some(first) = self.records.get(self.next) else { return Ok(Read::End) };
+        let Some(first) = self.records.get(self.next) else {
+            return Ok(Read::End);
+        };
         self.next += batch.count.max(1) as usize;
         let error = SourceError::stop(STEP_INPUT, "undecodable".to_owned());
         Ok(match *first {
@@ -103,7 +131,11 @@ impl SplitReader for Log {
     }
 
     fn skipped(&self) -> u64 {
-        self.records[..self.next].iter().rev().take_while(|record| **record == GAP).count() as u64
+        self.records[..self.next]
+            .iter()
+            .rev()
+            .take_while(|record| **record == GAP)
+            .count() as u64
     }
 }
 
@@ -113,12 +145,28 @@ struct Each(&'static str, fn(&str) -> Option<Vec<&str>>, Input);
 
 /// Makes a record of each word.
 pub(crate) fn words() -> Arc<dyn Step> {
-    Arc::new(Each("words", |record| Some(record.split_whitespace().collect()), JSON))
+    Arc::new(Each(
+        "words",
+        |record| Some(record.split_whitespace().collect()),
+        JSON,
+    ))
 }
 
 /// Drops records with `x`, and rejects those with `!`.
 pub(crate) fn filter() -> Arc<dyn Step> {
-    Arc::new(Each("filter", |record| (!record.contains('!')).then(|| if record.contains('x') { vec![] } else { vec![record] }), JSON))
+    Arc::new(Each(
+        "filter",
+        |record| {
+            (!record.contains('!')).then(|| {
+                if record.contains('x') {
+                    vec![]
+                } else {
+                    vec![record]
+                }
+            })
+        },
+        JSON,
+    ))
 }
 
 /// A filter that passes everything, and whose definition is this program.
@@ -151,12 +199,18 @@ impl StepInstance for Each {
         let (mut values, mut passed) = (ColumnBuilder::default(), Passed::default());
         for (index, record) in (0..).zip(texts(records)) {
             let output = self.1(&record);
-            passed.rejected.extend(output.is_none().then(|| Rejection { index, reason: "no".to_owned() }));
+            passed.rejected.extend(output.is_none().then(|| Rejection {
+                index,
+                reason: "no".to_owned(),
+            }));
             for value in output.unwrap_or_default() {
                 values.push(Some(value.as_bytes()));
                 passed.origins.push(index);
             }
         }
-        Ok(Passed { values: values.finish(), ..passed })
+        Ok(Passed {
+            values: values.finish(),
+            ..passed
+        })
     }
 }

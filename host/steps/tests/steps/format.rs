@@ -15,35 +15,113 @@ pub(crate) fn step(to: Format, columns: &[&str]) -> Convert {
 
 /// The result, or the reason of the rejection. A null record behind it must pass.
 async fn convert(input: &Input, step: Convert, record: impl AsRef<[u8]>) -> String {
-    let mut passed = step.open(input).await.unwrap().apply(&[Some(record.as_ref()), None].into_iter().collect()).await.unwrap();
-    assert_eq!((passed.values.values().last(), &passed.origins[..]), (Some(None), &[0, 1][passed.rejected.len()..]));
-    passed.rejected.pop().map_or_else(|| text(passed.values.value(0)), |rejection| rejection.reason)
+    let mut passed = step
+        .open(input)
+        .await
+        .unwrap()
+        .apply(&[Some(record.as_ref()), None].into_iter().collect())
+        .await
+        .unwrap();
+    assert_eq!(
+        (passed.values.values().last(), &passed.origins[..]),
+        (Some(None), &[0, 1][passed.rejected.len()..])
+    );
+    passed.rejected.pop().map_or_else(
+        || text(passed.values.value(0)),
+        |rejection| rejection.reason,
+    )
 }
 
 #[tokio::test]
 async fn each_format_becomes_each_other() {
     let table = &csv(&["a", "b.c", ""]);
     for (input, step, record, expected) in [
-        (&LINES, step(Json, &[]), "a \"b\"", r#"{"message":"a \"b\""}"#),
+        (
+            &LINES,
+            step(Json, &[]),
+            "a \"b\"",
+            r#"{"message":"a \"b\""}"#,
+        ),
         (&LINES, step(Csv, &[]), "", "\"\""),
         (&JSON, step(Json, &[]), "{ }", "{ }"),
-        (&JSON, step(Lines, &[]), r#"{ "message": "a \"b\"" }"#, "a \"b\""),
-        (&JSON, step(Lines, &[]), "{\"message\": \"a\",\n\"b\": \"c\"}", r#"{"message":"a","b":"c"}"#),
-        (&JSON, step(Lines, &[]), r#"{"message":"a\nb"}"#, "the text has a line feed, so it cannot be one line"),
-        (&JSON, step(Lines, &[]), "{", "the record is not valid JSON: it ends too early"),
-        (&JSON, step(Csv, &["a.b", "a", "c.d", "e"]), r#"{"a":{"b": 1.50},"c.d":true}"#, r#"1.50,"{""b"":1.50}",true,\N"#),
-        (&JSON, step(Csv, &["a"]), "1", "the record is not a JSON object"),
-        (table, step(Json, &[]), "007,\\N,", r#"{"a":"007","b.c":null}"#),
-        (table, step(Csv, &["b.c", "a"]), "5\",\"x,y\",", r#""x,y","5""""#),
+        (
+            &JSON,
+            step(Lines, &[]),
+            r#"{ "message": "a \"b\"" }"#,
+            "a \"b\"",
+        ),
+        (
+            &JSON,
+            step(Lines, &[]),
+            "{\"message\": \"a\",\n\"b\": \"c\"}",
+            r#"{"message":"a","b":"c"}"#,
+        ),
+        (
+            &JSON,
+            step(Lines, &[]),
+            r#"{"message":"a\nb"}"#,
+            "the text has a line feed, so it cannot be one line",
+        ),
+        (
+            &JSON,
+            step(Lines, &[]),
+            "{",
+            "the record is not valid JSON: it ends too early",
+        ),
+        (
+            &JSON,
+            step(Csv, &["a.b", "a", "c.d", "e"]),
+            r#"{"a":{"b": 1.50},"c.d":true}"#,
+            r#"1.50,"{""b"":1.50}",true,\N"#,
+        ),
+        (
+            &JSON,
+            step(Csv, &["a"]),
+            "1",
+            "the record is not a JSON object",
+        ),
+        (
+            table,
+            step(Json, &[]),
+            "007,\\N,",
+            r#"{"a":"007","b.c":null}"#,
+        ),
+        (
+            table,
+            step(Csv, &["b.c", "a"]),
+            "5\",\"x,y\",",
+            r#""x,y","5""""#,
+        ),
         (table, step(Lines, &[]), "1,\"2\",", "1,\"2\","),
-        (table, step(Json, &[]), "1,\"2,", "the quote of field 2 is never closed"),
-        (table, step(Json, &[]), "1,\"2\"x,", "field 2 has text after its closing quote"),
-        (table, step(Json, &[]), "1,2,,", "the row has 4 fields, and the header has 3"),
+        (
+            table,
+            step(Json, &[]),
+            "1,\"2,",
+            "the quote of field 2 is never closed",
+        ),
+        (
+            table,
+            step(Json, &[]),
+            "1,\"2\"x,",
+            "field 2 has text after its closing quote",
+        ),
+        (
+            table,
+            step(Json, &[]),
+            "1,2,,",
+            "the row has 4 fields, and the header has 3",
+        ),
     ] {
         assert_eq!(convert(input, step, record).await, expected);
     }
-    assert_eq!(convert(&LINES, step(Json, &[]), b"\xff").await, "the record is not valid UTF-8");
-    assert_eq!(convert(table, step(Json, &[]), b"\xff,,").await, "`a` is not valid UTF-8 text");
+    assert_eq!(
+        convert(&LINES, step(Json, &[]), b"\xff").await,
+        "the record is not valid UTF-8"
+    );
+    assert_eq!(
+        convert(table, step(Json, &[]), b"\xff,,").await,
+        "`a` is not valid UTF-8 text"
+    );
 }
 
 #[tokio::test]
@@ -54,7 +132,8 @@ async fn a_field_that_no_instance_has_found_is_named_once_after_enough_records()
         assert_eq!(step.take_warnings(2), [""; 0]);
         convert(&JSON, step.clone(), record).await;
     }
-    let warning = "format reads the field `prize`, but no record has it so far (2 read). Check its spelling and its case";
+    let warning = "format reads the field `prize`, but no record has it so far (2 read). Check \
+                   its spelling and its case";
     assert_eq!(step.take_warnings(2), [warning]);
     convert(&JSON, step.clone(), "{}").await;
     assert_eq!(step.take_warnings(1), [""; 0]);
@@ -65,10 +144,19 @@ async fn any_text_survives_csv() {
     let mut random = fastrand::Rng::with_seed(1);
     for _ in 0..1000 {
         let pieces = ["\"", ",", "\\N", "\n", "\r", " ", "ü", "{"];
-        let mut field = || (random.u8(..8) > 0).then(|| (0..random.u8(..4)).filter_map(|_| random.choice(pieces)).collect::<String>());
+        let mut field = || {
+            (random.u8(..8) > 0).then(|| {
+                (0..random.u8(..4))
+                    .filter_map(|_| random.choice(pieces))
+                    .collect::<String>()
+            })
+        };
         let record = json!({ "a": field(), "b": field() }).to_string();
         let row = convert(&JSON, step(Csv, &["a", "b"]), &record).await;
-        assert_eq!(convert(&csv(&["a", "b"]), step(Json, &[]), row).await, record);
+        assert_eq!(
+            convert(&csv(&["a", "b"]), step(Json, &[]), row).await,
+            record
+        );
     }
 }
 
@@ -82,17 +170,30 @@ async fn columns_must_fit_the_input() {
         (csv(&["a", "b"]), step(Csv, &["c"]), "Its columns are: a, b"),
     ] {
         let error = step.open(&input).await.err().unwrap();
-        assert!(error.code == STEP_INPUT && error.message.contains(expected), "{error}");
+        assert!(
+            error.code == STEP_INPUT && error.message.contains(expected),
+            "{error}"
+        );
     }
-    assert_eq!(step(Csv, &[".a"]).open(&csv(&[])).await.unwrap().output(), &csv(&["a"]));
-    assert_eq!(step(Csv, &[]).open(&csv(&["a"])).await.unwrap().output(), &csv(&["a"]));
+    assert_eq!(
+        step(Csv, &[".a"]).open(&csv(&[])).await.unwrap().output(),
+        &csv(&["a"])
+    );
+    assert_eq!(
+        step(Csv, &[]).open(&csv(&["a"])).await.unwrap().output(),
+        &csv(&["a"])
+    );
 }
 
 #[test]
 fn records_are_counted_only_while_a_warning_is_possible() {
-    let (missing, prize) = (weir_steps::MissingFields::default(), ["prize".to_owned()].into());
+    let (missing, prize) = (
+        weir_steps::MissingFields::default(),
+        ["prize".to_owned()].into(),
+    );
     missing.add(&prize, || 2);
     assert_eq!(missing.take("format", 2).count(), 1);
     missing.add(&prize, || panic!("counted after the warning"));
-    weir_steps::MissingFields::default().add(&[].into(), || panic!("counted, and nothing is missing"));
+    weir_steps::MissingFields::default()
+        .add(&[].into(), || panic!("counted, and nothing is missing"));
 }

@@ -13,11 +13,20 @@ mod window;
 use weir_protocol::SplitId;
 use weir_records::{Column, Format, Input};
 
-const JSON: Input = Input { format: Format::Json, columns: Vec::new() };
-const LINES: Input = Input { format: Format::Lines, columns: Vec::new() };
+const JSON: Input = Input {
+    format: Format::Json,
+    columns: Vec::new(),
+};
+const LINES: Input = Input {
+    format: Format::Lines,
+    columns: Vec::new(),
+};
 
 fn csv(columns: &[&str]) -> Input {
-    Input { format: Format::Csv, columns: columns.iter().map(|column| column.to_string()).collect() }
+    Input {
+        format: Format::Csv,
+        columns: columns.iter().map(|column| column.to_string()).collect(),
+    }
 }
 
 fn split() -> SplitId {

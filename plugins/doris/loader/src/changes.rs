@@ -1,4 +1,5 @@
-//! Whether a table can take the changes of a config. Doris ignores a delete without a word if the two do not agree.
+//! Whether a table can take the changes of a config. Doris ignores a delete without a word if the
+//! two do not agree.
 
 use weir_sdk::Error;
 use weir_sdk::error::refused;
@@ -8,52 +9,85 @@ use crate::config::Config;
 use crate::error::warn_once;
 use crate::table::{Model, Sequence, Table};
 
-pub(crate) const NEEDS_SEQUENCE: &str = "`version` needs a table that was created with the property `function_column.sequence_col`";
+pub(crate) const NEEDS_SEQUENCE: &str =
+    "`version` needs a table that was created with the property `function_column.sequence_col`";
 
 /// Checks `key` and `version`, and returns the key's columns.
 pub(crate) fn check_table(table: &Table, config: &Config) -> Result<Vec<String>, Error> {
     let name = &config.table;
     if table.model != Model::Unique {
         return Err(refused(format!(
-            "`key`, `deleted` and `version` need a table with a UNIQUE KEY, and {name} has none; remove these keys"
+            "`key`, `deleted` and `version` need a table with a UNIQUE KEY, and {name} has none; \
+             remove these keys"
         )));
     }
-    if let Some(column) = config.key.iter().chain(&config.version).find(|column| table.column(column).is_none()) {
-        return Err(refused(format!("the table {name} has no column {column}; correct `key` or `version`")));
+    if let Some(column) = config
+        .key
+        .iter()
+        .chain(&config.version)
+        .find(|column| table.column(column).is_none())
+    {
+        return Err(refused(format!(
+            "the table {name} has no column {column}; correct `key` or `version`"
+        )));
     }
     let reported = table.key();
-    let within = |some: &[String], all: &[String]| some.iter().all(|one| all.iter().any(|other| other.eq_ignore_ascii_case(one)));
+    let within = |some: &[String], all: &[String]| {
+        some.iter()
+            .all(|one| all.iter().any(|other| other.eq_ignore_ascii_case(one)))
+    };
     let is_same = within(&config.key, &reported) && within(&reported, &config.key);
     if !is_same && !config.key.is_empty() && !reported.is_empty() {
-        return Err(refused(format!("the table {name} has the key {}; correct or remove `key`", reported.join(", "))));
+        return Err(refused(format!(
+            "the table {name} has the key {}; correct or remove `key`",
+            reported.join(", ")
+        )));
     }
     if reported.is_empty() && config.key.is_empty() && config.deleted.is_some() {
-        return Err(refused(format!("this version of Doris does not report the key of the table {name}; list its columns in `key`")));
+        return Err(refused(format!(
+            "this version of Doris does not report the key of the table {name}; list its columns \
+             in `key`"
+        )));
     }
     check_sequence(table, config).map_err(refused)?;
-    config.deleted.iter().try_for_each(|mark| check_replay(config.version.is_some(), table.column(mark).is_some()))?;
-    Ok(if reported.is_empty() { config.key.clone() } else { reported })
+    config.deleted.iter().try_for_each(|mark| {
+        check_replay(config.version.is_some(), table.column(mark).is_some())
+    })?;
+    Ok(if reported.is_empty() {
+        config.key.clone()
+    } else {
+        reported
+    })
 }
 
 fn check_sequence(table: &Table, config: &Config) -> Result<(), String> {
     let name = &config.table;
     let Some(version) = &config.version else {
-        if config.deleted.is_none() || matches!(table.sequence, Sequence::None | Sequence::Unknown) {
+        if config.deleted.is_none() || matches!(table.sequence, Sequence::None | Sequence::Unknown)
+        {
             return Ok(());
         }
         return Err(format!(
-            "the table {name} has a sequence column, and Doris ignores a delete without a value in it; name that column in `version`"
+            "the table {name} has a sequence column, and Doris ignores a delete without a value \
+             in it; name that column in `version`"
         ));
     };
     let other = match &table.sequence {
-        Sequence::None => return Err(format!("the table {name} has no sequence column; {NEEDS_SEQUENCE}")),
+        Sequence::None => {
+            return Err(format!(
+                "the table {name} has no sequence column; {NEEDS_SEQUENCE}"
+            ));
+        }
         Sequence::Column(own) if !own.eq_ignore_ascii_case(version) => own.clone(),
-        Sequence::OfKind(kind) if table.column(version).is_some_and(|own| own.kind != *kind) => format!("one of the type {}", kind.sql),
+        Sequence::OfKind(kind) if table.column(version).is_some_and(|own| own.kind != *kind) => {
+            format!("one of the type {}", kind.sql)
+        }
         _ => return Ok(()),
     };
     let why = format!(
-        "the sequence column of the table {name} is another column than {version}: {other}. Doris orders rows by it, and would ignore deletes; \
-         name that column in `version`, or create the table with `function_column.sequence_col` set to {version}"
+        "the sequence column of the table {name} is another column than {version}: {other}. Doris \
+         orders rows by it, and would ignore deletes; name that column in `version`, or create \
+         the table with `function_column.sequence_col` set to {version}"
     );
     if config.deleted.is_some() {
         return Err(why);
@@ -65,20 +99,29 @@ fn check_sequence(table: &Table, config: &Config) -> Result<(), String> {
 /// Names what can make a delete fail in silence.
 pub(crate) fn warn(table: &Table, config: &Config) {
     let Some(mark) = &config.deleted else { return };
-    if table.column(mark).is_some_and(|column| !column.is_no_text()) {
+    if table
+        .column(mark)
+        .is_some_and(|column| !column.is_no_text())
+    {
         warn_of_text_mark(mark);
     }
     let is_unknown = matches!(table.sequence, Sequence::Unknown | Sequence::OfKind(_));
     if config.version.is_none() {
-        let unknown = if is_unknown { " If the table has one, deletes are lost unless `version` names it." } else { "" };
+        let unknown = if is_unknown {
+            " If the table has one, deletes are lost unless `version` names it."
+        } else {
+            ""
+        };
         weir_sdk::warn!(
-            "without a sequence column, Doris promises no order for the changes of a key within one load.{unknown} Set `version`, and give the \
-             table {} the property `function_column.sequence_col`",
+            "without a sequence column, Doris promises no order for the changes of a key within \
+             one load.{unknown} Set `version`, and give the table {} the property \
+             `function_column.sequence_col`",
             config.table
         );
     } else if is_unknown {
         weir_sdk::warn!(
-            "the sink cannot see the sequence column of {0}. Unless `version` names it, deletes are lost; compare it with `SHOW CREATE TABLE {0}`",
+            "the sink cannot see the sequence column of {0}. Unless `version` names it, deletes \
+             are lost; compare it with `SHOW CREATE TABLE {0}`",
             config.table
         );
     }

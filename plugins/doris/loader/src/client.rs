@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use weir_sdk::error::{refused, unavailable};
-use weir_sdk::http::{Endpoint, Limits, Method, Request, Response, Transport, TransportError, Upload as _};
+use weir_sdk::http::{
+    Endpoint, Limits, Method, Request, Response, Transport, TransportError, Upload as _,
+};
 use weir_sdk::{Error, ErrorKind};
 
 use crate::config::{Compression, Config};
@@ -28,8 +30,8 @@ const RESOLVE_PART: u64 = 5;
 
 /// Explains `Bad authority`: a follower puts the user and password into a URL for its master (FE
 /// `RestBaseController.java`, `forwardToMaster`).
-const COLON: &str =
-    ". A front end that is not the master cannot pass on a password with a colon: name every front end in `fe`, or change the password";
+const COLON: &str = ". A front end that is not the master cannot pass on a password with a colon: \
+                     name every front end in `fe`, or change the password";
 
 /// When the running call of the sink must be over, on the transport's clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -47,7 +49,10 @@ impl Deadline {
 
     /// The same, but tries end by this time.
     pub(crate) fn sooner(self, until_ms: u64) -> Self {
-        Self { work_until_ms: self.work_until_ms.min(until_ms), ..self }
+        Self {
+            work_until_ms: self.work_until_ms.min(until_ms),
+            ..self
+        }
     }
 }
 
@@ -88,7 +93,10 @@ impl<T: Transport> Client<T> {
     pub(crate) fn start_call(&self) -> Deadline {
         let usable = self.call_limit_ms - self.call_limit_ms / SPARE_PART;
         let now = self.transport.now_ms();
-        Deadline { at_ms: now + usable, work_until_ms: now + usable - usable / RESOLVE_PART }
+        Deadline {
+            at_ms: now + usable,
+            work_until_ms: now + usable - usable / RESOLVE_PART,
+        }
     }
 
     /// Time-outs of a short request that must be over by `until_ms`.
@@ -97,14 +105,24 @@ impl<T: Transport> Client<T> {
         if left == 0 {
             return Err(unavailable("the host's limit for a call was reached"));
         }
-        let total_ms = self.config.request_timeout_ms.min(self.call_limit_ms.div_ceil(2)).min(left);
-        Ok(Limits { connect_ms: self.config.connect_timeout_ms.min(total_ms), total_ms })
+        let total_ms = self
+            .config
+            .request_timeout_ms
+            .min(self.call_limit_ms.div_ceil(2))
+            .min(left);
+        Ok(Limits {
+            connect_ms: self.config.connect_timeout_ms.min(total_ms),
+            total_ms,
+        })
     }
 
     /// Waits before try number `attempt + 1`, longer each time. False when tries or time are used
     /// up.
     pub(crate) fn wait_for_another_try(&self, attempt: u32, deadline: Deadline) -> bool {
-        let pause = FIRST_PAUSE.saturating_mul(1 << attempt.min(10)).min(PAUSE_LIMIT).as_millis() as u64;
+        let pause = FIRST_PAUSE
+            .saturating_mul(1 << attempt.min(10))
+            .min(PAUSE_LIMIT)
+            .as_millis() as u64;
         if attempt + 1 >= TRY_LIMIT || self.transport.now_ms() + pause >= deadline.work_until_ms {
             return false;
         }
@@ -114,23 +132,45 @@ impl<T: Transport> Client<T> {
 
     /// Chooses the server for a load's body: a configured back end, or else the one that a front
     /// end redirects to.
-    pub(crate) fn load_server(&mut self, path: &str, headers: &[(String, String)], deadline: Deadline) -> Result<Endpoint, Error> {
+    pub(crate) fn load_server(
+        &mut self,
+        path: &str,
+        headers: &[(String, String)],
+        deadline: Deadline,
+    ) -> Result<Endpoint, Error> {
         if let Some(server) = self.next_back_end() {
             return Ok(server);
         }
         self.try_front_ends(|client, server| {
-            let request = Request { method: Method::Put, server, path: path.to_owned(), headers: no_body(headers) };
+            let request = Request {
+                method: Method::Put,
+                server,
+                path: path.to_owned(),
+                headers: no_body(headers),
+            };
             client.locate(request, deadline.work_until_ms)
         })
     }
 
     /// Sends a two-phase commit request once. After an error, the outcome is unknown.
-    pub(crate) fn two_phase(&mut self, database: &str, headers: &[(String, String)], deadline: Deadline) -> Result<Reply, Error> {
+    pub(crate) fn two_phase(
+        &mut self,
+        database: &str,
+        headers: &[(String, String)],
+        deadline: Deadline,
+    ) -> Result<Reply, Error> {
         let path = format!("/api/{}/_stream_load_2pc", encode(database));
         let until_ms = deadline.work_until_ms;
         let send = |client: &mut Self, server: Endpoint| {
-            let request = Request { method: Method::Put, server, path: path.clone(), headers: no_body(headers) };
-            client.follow(request, until_ms).map(|response| Reply::of(&response))
+            let request = Request {
+                method: Method::Put,
+                server,
+                path: path.clone(),
+                headers: no_body(headers),
+            };
+            client
+                .follow(request, until_ms)
+                .map(|response| Reply::of(&response))
         };
         match self.next_back_end() {
             Some(server) => send(self, server).map_err(Failed::into_error),
@@ -139,30 +179,56 @@ impl<T: Transport> Client<T> {
     }
 
     /// Queries the state of the label's latest transaction. May use the call's reserved time.
-    pub(crate) fn label_state(&mut self, database: &str, label: &str, deadline: Deadline) -> Result<LabelState, Error> {
+    pub(crate) fn label_state(
+        &mut self,
+        database: &str,
+        label: &str,
+        deadline: Deadline,
+    ) -> Result<LabelState, Error> {
         self.try_front_ends(|client, server| client.ask_state(server, database, label, deadline))
     }
 
     /// Like `label_state`, but asks only this front end or its master.
-    pub(crate) fn label_state_from(&self, server: &Endpoint, database: &str, label: &str, deadline: Deadline) -> Result<LabelState, Error> {
-        self.ask_state(server.clone(), database, label, deadline).map_err(Failed::into_error)
+    pub(crate) fn label_state_from(
+        &self,
+        server: &Endpoint,
+        database: &str,
+        label: &str,
+        deadline: Deadline,
+    ) -> Result<LabelState, Error> {
+        self.ask_state(server.clone(), database, label, deadline)
+            .map_err(Failed::into_error)
     }
 
     /// Only the master knows the state. Before January 2025 (apache/doris#45921), a follower
     /// redirects to the master. Newer followers forward the request, and return an error if the
     /// master is unreachable (FE `GetStreamLoadState.java`, `RestBaseController.java`). So after an
     /// error, the next front end may still succeed.
-    fn ask_state(&self, server: Endpoint, database: &str, label: &str, deadline: Deadline) -> Result<LabelState, Failed> {
+    fn ask_state(
+        &self,
+        server: Endpoint,
+        database: &str,
+        label: &str,
+        deadline: Deadline,
+    ) -> Result<LabelState, Failed> {
         let asked = server.authority.clone();
-        let path = format!("/api/{}/get_load_state?label={}", encode(database), encode(label));
+        let path = format!(
+            "/api/{}/get_load_state?label={}",
+            encode(database),
+            encode(label)
+        );
         let reply = self.get_one(server, &path, deadline)?;
         let state = match &reply {
             Reply::Entity { code: 0, data, .. } => data.as_str().and_then(LabelState::parse),
             Reply::Entity { .. } if lacks_label(&reply, label) => Some(LabelState::Unknown),
-            Reply::Entity { .. } | Reply::Load(_) | Reply::Short { .. } | Reply::Other { .. } => None,
+            Reply::Entity { .. } | Reply::Load(_) | Reply::Short { .. } | Reply::Other { .. } => {
+                None
+            }
         };
         state.ok_or_else(|| {
-            let mut error = refusal(&reply).while_doing(&format!("{asked} does not report the state of label {label}"));
+            let mut error = refusal(&reply).while_doing(&format!(
+                "{asked} does not report the state of label {label}"
+            ));
             if error.message.contains("Bad authority") {
                 error.message.push_str(COLON);
             }
@@ -176,67 +242,138 @@ impl<T: Transport> Client<T> {
     }
 
     /// A POST that any front end answers.
-    pub(crate) fn post(&mut self, path: &str, headers: &[(&str, &str)], body: &str, deadline: Deadline) -> Result<Reply, Error> {
+    pub(crate) fn post(
+        &mut self,
+        path: &str,
+        headers: &[(&str, &str)],
+        body: &str,
+        deadline: Deadline,
+    ) -> Result<Reply, Error> {
         self.try_front_ends(|client, server| {
-            let headers = client.identity().into_iter().chain(headers.iter().map(|&(name, value)| (name.into(), value.into()))).collect();
+            let headers = client
+                .identity()
+                .into_iter()
+                .chain(
+                    headers
+                        .iter()
+                        .map(|&(name, value)| (name.into(), value.into())),
+                )
+                .collect();
             let limits = client.limits(deadline.at_ms).map_err(Failed::Everywhere)?;
-            let (request, until_ms) =
-                (Request { method: Method::Post, server, path: path.to_owned(), headers }, client.transport.now_ms() + limits.total_ms);
-            let answer = client.transport.upload(&request, limits).and_then(|mut upload| match upload.write(body.as_bytes(), until_ms) {
-                weir_sdk::http::Written::All => upload.finish(until_ms),
-                _ => upload.early_response(until_ms),
-            });
-            answer.map(|response| Reply::of(&response)).map_err(|error| Failed::Here(transport_error(&error)))
+            let (request, until_ms) = (
+                Request {
+                    method: Method::Post,
+                    server,
+                    path: path.to_owned(),
+                    headers,
+                },
+                client.transport.now_ms() + limits.total_ms,
+            );
+            let answer = client
+                .transport
+                .upload(&request, limits)
+                .and_then(|mut upload| match upload.write(body.as_bytes(), until_ms) {
+                    weir_sdk::http::Written::All => upload.finish(until_ms),
+                    _ => upload.early_response(until_ms),
+                });
+            answer
+                .map(|response| Reply::of(&response))
+                .map_err(|error| Failed::Here(transport_error(&error)))
         })
     }
 
     /// A GET that this front end, or the master it names, answers.
-    pub(crate) fn get_from(&self, server: &Endpoint, path: &str, deadline: Deadline) -> Result<Reply, Error> {
-        self.get_one(server.clone(), path, deadline).map_err(Failed::into_error)
+    pub(crate) fn get_from(
+        &self,
+        server: &Endpoint,
+        path: &str,
+        deadline: Deadline,
+    ) -> Result<Reply, Error> {
+        self.get_one(server.clone(), path, deadline)
+            .map_err(Failed::into_error)
     }
 
     fn get_one(&self, server: Endpoint, path: &str, deadline: Deadline) -> Result<Reply, Failed> {
-        let request = Request { method: Method::Get, server, path: path.to_owned(), headers: self.identity() };
-        self.follow(request, deadline.at_ms).map(|response| Reply::of(&response))
+        let request = Request {
+            method: Method::Get,
+            server,
+            path: path.to_owned(),
+            headers: self.identity(),
+        };
+        self.follow(request, deadline.at_ms)
+            .map(|response| Reply::of(&response))
     }
 
     /// Fetches the start of a load's error log, without credentials. Returns `None` on any failure.
     /// Contacts only the load's server or a configured back end, because an address without a grant
     /// would cause a second error that hides the first.
-    pub(crate) fn error_log(&self, url: &str, loaded: &Endpoint, deadline: Deadline) -> Option<String> {
+    pub(crate) fn error_log(
+        &self,
+        url: &str,
+        loaded: &Endpoint,
+        deadline: Deadline,
+    ) -> Option<String> {
         let (server, path) = endpoint::of_error_log(url, &self.config.addresses)?;
         if server != *loaded && !self.config.be.contains(&server) {
             return None;
         }
-        let request = Request { method: Method::Get, server, path, headers: vec![] };
-        let response = self.transport.exchange(&request, self.limits(deadline.at_ms).ok()?).ok()?;
+        let request = Request {
+            method: Method::Get,
+            server,
+            path,
+            headers: vec![],
+        };
+        let response = self
+            .transport
+            .exchange(&request, self.limits(deadline.at_ms).ok()?)
+            .ok()?;
         (response.status == 200).then(|| String::from_utf8_lossy(&response.body).into_owned())
     }
 
     /// Time-outs of a load, whose connection lives as long as the epoch.
     pub(crate) fn load_limits(&self) -> Limits {
         let total_ms = u64::from(self.config.load_timeout_s) * 1_000 + self.call_limit_ms;
-        Limits { connect_ms: self.config.connect_timeout_ms, total_ms }
+        Limits {
+            connect_ms: self.config.connect_timeout_ms,
+            total_ms,
+        }
     }
 
     /// Headers that every request to Doris has.
     pub(crate) fn identity(&self) -> Vec<(String, String)> {
-        vec![("Authorization".into(), self.config.authorization.clone()), ("Accept-Encoding".into(), "identity".into())]
+        vec![
+            ("Authorization".into(), self.config.authorization.clone()),
+            ("Accept-Encoding".into(), "identity".into()),
+        ]
     }
 
     fn next_back_end(&mut self) -> Option<Endpoint> {
         let count = self.config.be.len();
-        let server = self.config.be.get(self.back_end.checked_rem(count)?).cloned();
+        let server = self
+            .config
+            .be
+            .get(self.back_end.checked_rem(count)?)
+            .cloned();
         self.back_end = self.back_end.wrapping_add(1);
         server
     }
 
     /// Asks front ends in turn, beginning with the one that answered last, until one answers or
     /// each was asked once.
-    fn try_front_ends<R>(&mut self, mut ask: impl FnMut(&mut Self, Endpoint) -> Result<R, Failed>) -> Result<R, Error> {
+    fn try_front_ends<R>(
+        &mut self,
+        mut ask: impl FnMut(&mut Self, Endpoint) -> Result<R, Failed>,
+    ) -> Result<R, Error> {
         let mut failures: Vec<Error> = Vec::new();
         for _ in 0..self.config.fe.len() {
-            let Some(server) = self.config.fe.get(self.front_end % self.config.fe.len()).cloned() else { break };
+            let Some(server) = self
+                .config
+                .fe
+                .get(self.front_end % self.config.fe.len())
+                .cloned()
+            else {
+                break;
+            };
             match ask(self, server) {
                 Ok(answer) => return Ok(answer),
                 Err(Failed::Everywhere(error)) => return Err(error),
@@ -256,7 +393,9 @@ impl<T: Transport> Client<T> {
                 None => return Ok(response),
             }
         }
-        Err(Failed::Here(unavailable(format!("Doris redirected more than {HOP_LIMIT} times"))))
+        Err(Failed::Here(unavailable(format!(
+            "Doris redirected more than {HOP_LIMIT} times"
+        ))))
     }
 
     /// Sends a load's headers to a front end, and returns the server that it redirects to. Loads no
@@ -268,36 +407,55 @@ impl<T: Transport> Client<T> {
                 Some(server) if self.config.fe.contains(&server) => request.server = server,
                 Some(server) => return Ok(server),
                 None => {
-                    let error = refusal(&Reply::of(&response)).while_doing(&format!("{} refuses the load", request.server.authority));
+                    let error = refusal(&Reply::of(&response))
+                        .while_doing(&format!("{} refuses the load", request.server.authority));
                     let for_all = error.kind == ErrorKind::Refused;
-                    return Err(if for_all { Failed::Everywhere(error) } else { Failed::Here(error) });
+                    return Err(if for_all {
+                        Failed::Everywhere(error)
+                    } else {
+                        Failed::Here(error)
+                    });
                 }
             }
         }
-        Err(Failed::Here(unavailable(format!("front ends redirected to each other more than {HOP_LIMIT} times"))))
+        Err(Failed::Here(unavailable(format!(
+            "front ends redirected to each other more than {HOP_LIMIT} times"
+        ))))
     }
 
     fn send(&self, request: &Request, until_ms: u64) -> Result<Response, Failed> {
         let limits = self.limits(until_ms).map_err(Failed::Everywhere)?;
-        self.transport.exchange(request, limits).map_err(|error| Failed::Here(transport_error(&error)))
+        self.transport
+            .exchange(request, limits)
+            .map_err(|error| Failed::Here(transport_error(&error)))
     }
 
     /// Where a response redirects to. Only 307 and 308 keep the method, and Doris sends 307.
-    fn redirected(&self, request: &Request, response: &Response) -> Result<Option<Endpoint>, Failed> {
+    fn redirected(
+        &self,
+        request: &Request,
+        response: &Response,
+    ) -> Result<Option<Endpoint>, Failed> {
         if !matches!(response.status, 307 | 308) {
             return Ok(None);
         }
-        self.redirect_of(request, response.location.as_deref()).map(Some).map_err(|error| match request.method {
-            // The redirect uses the master's registered address. The configuration may list the
-            // master under another address.
-            Method::Get => Failed::Here(redirect_error(&error)),
-            // The redirect goes to a back end, and all front ends know the same back ends.
-            Method::Post | Method::Put => Failed::Everywhere(redirect_error(&error)),
-        })
+        self.redirect_of(request, response.location.as_deref())
+            .map(Some)
+            .map_err(|error| match request.method {
+                // The redirect uses the master's registered address. The configuration may list the
+                // master under another address.
+                Method::Get => Failed::Here(redirect_error(&error)),
+                // The redirect goes to a back end, and all front ends know the same back ends.
+                Method::Post | Method::Put => Failed::Everywhere(redirect_error(&error)),
+            })
     }
 
     /// Where `location` leads for `request`, by the rules of the config.
-    pub(crate) fn redirect_of(&self, request: &Request, location: Option<&str>) -> Result<Endpoint, EndpointError> {
+    pub(crate) fn redirect_of(
+        &self,
+        request: &Request,
+        location: Option<&str>,
+    ) -> Result<Endpoint, EndpointError> {
         let path = request.path.split('?').next().unwrap_or_default();
         endpoint::redirect(&request.server, location, path, &self.config.addresses)
     }
@@ -314,10 +472,12 @@ impl Failed {
 /// The contract's error for a request that got no answer.
 pub(crate) fn transport_error(error: &TransportError) -> Error {
     match error {
-        TransportError::NotGranted { .. } | TransportError::Malformed { .. } => refused(error.to_string()),
-        TransportError::Unreachable { .. } | TransportError::Broken { .. } | TransportError::TimedOut { .. } => {
-            unavailable(error.to_string())
+        TransportError::NotGranted { .. } | TransportError::Malformed { .. } => {
+            refused(error.to_string())
         }
+        TransportError::Unreachable { .. }
+        | TransportError::Broken { .. }
+        | TransportError::TimedOut { .. } => unavailable(error.to_string()),
     }
 }
 
@@ -335,14 +495,30 @@ fn no_body(headers: &[(String, String)]) -> Vec<(String, String)> {
 
 /// Combines the failures of several servers. The result is retriable if any of them may recover.
 fn one_of(failures: Vec<Error>) -> Error {
-    let worth_a_try = failures.is_empty() || failures.iter().any(|error| error.kind == ErrorKind::Unavailable);
-    let code = failures.iter().map(|error| error.code.clone()).next_back().unwrap_or_default();
+    let worth_a_try = failures.is_empty()
+        || failures
+            .iter()
+            .any(|error| error.kind == ErrorKind::Unavailable);
+    let code = failures
+        .iter()
+        .map(|error| error.code.clone())
+        .next_back()
+        .unwrap_or_default();
     let mut said: Vec<String> = Vec::new();
     for failure in failures {
         if !said.contains(&failure.message) {
             said.push(failure.message);
         }
     }
-    let said = if said.is_empty() { "no front end could be asked".to_owned() } else { said.join("; ") };
-    if worth_a_try { unavailable(said) } else { refused(said) }.with_code(code)
+    let said = if said.is_empty() {
+        "no front end could be asked".to_owned()
+    } else {
+        said.join("; ")
+    };
+    if worth_a_try {
+        unavailable(said)
+    } else {
+        refused(said)
+    }
+    .with_code(code)
 }

@@ -85,7 +85,11 @@ impl Config {
         if raw.fe.is_empty() {
             return Err(ConfigError::NoFrontEnd);
         }
-        for (key, value) in [("database", &raw.database), ("table", &raw.table), ("user", &raw.user)] {
+        for (key, value) in [
+            ("database", &raw.database),
+            ("table", &raw.table),
+            ("user", &raw.user),
+        ] {
             if value.is_empty() {
                 return Err(ConfigError::Empty(key));
             }
@@ -119,11 +123,13 @@ impl Config {
             database: raw.database,
             table: raw.table,
             columns: raw.columns,
-            unknown_fields: raw.unknown_fields.unwrap_or(if deleted.is_some() || ddl.are_set() {
-                UnknownFields::Reject
-            } else {
-                UnknownFields::Warn
-            }),
+            unknown_fields: raw
+                .unknown_fields
+                .unwrap_or(if deleted.is_some() || ddl.are_set() {
+                    UnknownFields::Reject
+                } else {
+                    UnknownFields::Warn
+                }),
             key: raw.key,
             deleted,
             version: raw.version,
@@ -150,7 +156,9 @@ impl Config {
             compression: raw.compression,
             strict: raw.strict,
             max_filter_ratio: raw.max_filter_ratio,
-            load_timeout_s: raw.load_timeout.unwrap_or_else(|| default_load_timeout(raw.prepared_lifetime)),
+            load_timeout_s: raw
+                .load_timeout
+                .unwrap_or_else(|| default_load_timeout(raw.prepared_lifetime)),
             connect_timeout_ms: u64::from(raw.connect_timeout) * 1_000,
             request_timeout_ms: u64::from(raw.request_timeout) * 1_000,
             settle_ms: raw.settle.saturating_mul(1_000),
@@ -204,13 +212,20 @@ impl Config {
     }
 
     pub(crate) fn has_spelling(&self) -> bool {
-        let Spelling { time_unit, date_order, decimal_mark } = self.spelling;
+        let Spelling {
+            time_unit,
+            date_order,
+            decimal_mark,
+        } = self.spelling;
         time_unit.is_some() || date_order.is_some() || decimal_mark.is_some()
     }
 
     /// The rows that Doris may leave out.
     pub(crate) fn may_drop(&self) -> MayDrop {
-        MayDrop { filtered: self.max_filter_ratio > 0.0, unselected: self.gives_header("where") }
+        MayDrop {
+            filtered: self.max_filter_ratio > 0.0,
+            unselected: self.gives_header("where"),
+        }
     }
 }
 
@@ -221,14 +236,29 @@ fn default_load_timeout(prepared_lifetime: u32) -> u32 {
 }
 
 fn endpoints(key: &'static str, urls: &[String]) -> Result<Vec<Endpoint>, ConfigError> {
-    urls.iter().map(|url| endpoint::parse(url).map_err(|source| ConfigError::Address { key, source })).collect()
+    urls.iter()
+        .map(|url| endpoint::parse(url).map_err(|source| ConfigError::Address { key, source }))
+        .collect()
 }
 
 fn addresses(raw: &BTreeMap<String, String>) -> Result<BTreeMap<String, Endpoint>, ConfigError> {
-    let wrong = |source| ConfigError::Address { key: "addresses", source };
-    raw.iter().map(|(from, to)| Ok((endpoint::authority(from).map_err(wrong)?, endpoint::parse(to).map_err(wrong)?))).collect()
+    let wrong = |source| ConfigError::Address {
+        key: "addresses",
+        source,
+    };
+    raw.iter()
+        .map(|(from, to)| {
+            Ok((
+                endpoint::authority(from).map_err(wrong)?,
+                endpoint::parse(to).map_err(wrong)?,
+            ))
+        })
+        .collect()
 }
 
 fn basic(user: &str, password: &str) -> String {
-    format!("Basic {}", data_encoding::BASE64.encode(format!("{user}:{password}").as_bytes()))
+    format!(
+        "Basic {}",
+        data_encoding::BASE64.encode(format!("{user}:{password}").as_bytes())
+    )
 }

@@ -37,16 +37,25 @@ pub(crate) const COLUMN_SEPARATOR: &str = "\\x1f";
 pub(crate) const LINE_DELIMITER: &str = "\\x1e";
 
 // Reasons for rejecting a record.
-const SEPARATOR: &str = "a value holds one of the control characters 0x1e and 0x1f, which separate values on their way to Doris";
-const QUOTED_NULL: &str = "a value is \\N in quotes, which is text, and Doris would read it as NULL";
+const SEPARATOR: &str = "a value holds one of the control characters 0x1e and 0x1f, which \
+                         separate values on their way to Doris";
+const QUOTED_NULL: &str =
+    "a value is \\N in quotes, which is text, and Doris would read it as NULL";
 const NOTHING: &str = "the row is one empty value, and Doris skips such rows";
-const UNNAMED: &str = "a value is in a column that has no name in the header; name the columns with `columns` at the source";
+const UNNAMED: &str = "a value is in a column that has no name in the header; name the columns \
+                       with `columns` at the source";
 const LINE_FEED: &str = "a line feed is outside quotes, so the record is more than one row";
 
 /// Appends a record as a row. On failure, appends nothing and returns the reason.
-pub(crate) fn push_row(out: &mut Vec<u8>, record: &[u8], fields: &Fields) -> Result<(), &'static str> {
+pub(crate) fn push_row(
+    out: &mut Vec<u8>,
+    record: &[u8],
+    fields: &Fields,
+) -> Result<(), &'static str> {
     let start = out.len();
-    let pushed = match push_values(out, csv::without_line_end(record)).and_then(|()| fit(out, start, fields)) {
+    let pushed = match push_values(out, csv::without_line_end(record))
+        .and_then(|()| fit(out, start, fields))
+    {
         Ok(()) if out.len() == start => Err(NOTHING),
         pushed => pushed,
     };
@@ -62,7 +71,11 @@ fn fit(out: &mut Vec<u8>, start: usize, fields: &Fields) -> Result<(), &'static 
     for _ in 0..fields.unnamed {
         // With `null: ""`, the source has turned the empty value into NULL.
         let row = out.get(start..).unwrap_or_default();
-        let before = row.strip_suffix(NULL).unwrap_or(row).strip_suffix(&[VALUE_END]).ok_or(UNNAMED)?;
+        let before = row
+            .strip_suffix(NULL)
+            .unwrap_or(row)
+            .strip_suffix(&[VALUE_END])
+            .ok_or(UNNAMED)?;
         out.truncate(start + before.len());
     }
     let row = out.get(start..).unwrap_or_default();
@@ -70,12 +83,21 @@ fn fit(out: &mut Vec<u8>, start: usize, fields: &Fields) -> Result<(), &'static 
         return Ok(());
     }
     let mut fitting = Vec::with_capacity(row.len() + 2 * fields.empty_is_null.len());
-    let known = fields.empty_is_null.iter().copied().chain(std::iter::repeat(false));
-    for (at, (value, empty_is_null)) in row.split(|byte| *byte == VALUE_END).zip(known).enumerate() {
+    let known = fields
+        .empty_is_null
+        .iter()
+        .copied()
+        .chain(std::iter::repeat(false));
+    for (at, (value, empty_is_null)) in row.split(|byte| *byte == VALUE_END).zip(known).enumerate()
+    {
         if at > 0 {
             fitting.push(VALUE_END);
         }
-        fitting.extend_from_slice(if value.is_empty() && empty_is_null { NULL } else { value });
+        fitting.extend_from_slice(if value.is_empty() && empty_is_null {
+            NULL
+        } else {
+            value
+        });
     }
     out.truncate(start);
     out.append(&mut fitting);
@@ -113,7 +135,10 @@ fn push_values(out: &mut Vec<u8>, row: &[u8]) -> Result<(), &'static str> {
         let written = written?;
         let value = csv::decode(written).unwrap_or(NULL.into());
         let is_quoted = written.starts_with(b"\"");
-        match value.iter().find(|byte| matches!(**byte, VALUE_END | ROW_END) || **byte == b'\n' && !is_quoted) {
+        match value
+            .iter()
+            .find(|byte| matches!(**byte, VALUE_END | ROW_END) || **byte == b'\n' && !is_quoted)
+        {
             Some(b'\n') => return Err(LINE_FEED),
             Some(_) => return Err(SEPARATOR),
             None if is_quoted && *value == *NULL => return Err(QUOTED_NULL),
@@ -125,8 +150,8 @@ fn push_values(out: &mut Vec<u8>, row: &[u8]) -> Result<(), &'static str> {
     Ok(())
 }
 
-/// The fast path for most rows, which need only other separators. It takes eight bytes at a time, and
-/// gives up at a quote, a line feed or a separator.
+/// The fast path for most rows, which need only other separators. It takes eight bytes at a time,
+/// and gives up at a quote, a line feed or a separator.
 fn push_plain(out: &mut Vec<u8>, row: &[u8]) -> bool {
     let (words, rest) = row.as_chunks();
     for bytes in words {
@@ -135,10 +160,17 @@ fn push_plain(out: &mut Vec<u8>, row: &[u8]) -> bool {
         if equal(word, b'"') | equal(word | every(1), VALUE_END) | equal(word, b'\n') != 0 {
             return false;
         }
-        out.extend_from_slice(&(word ^ ((equal(word, b',') >> 7) * u64::from(b',' ^ VALUE_END))).to_le_bytes());
+        out.extend_from_slice(
+            &(word ^ ((equal(word, b',') >> 7) * u64::from(b',' ^ VALUE_END))).to_le_bytes(),
+        );
     }
-    out.extend(rest.iter().map(|byte| if *byte == b',' { VALUE_END } else { *byte }));
-    !rest.iter().any(|byte| matches!(*byte, b'"' | b'\n' | VALUE_END | ROW_END))
+    out.extend(
+        rest.iter()
+            .map(|byte| if *byte == b',' { VALUE_END } else { *byte }),
+    );
+    !rest
+        .iter()
+        .any(|byte| matches!(*byte, b'"' | b'\n' | VALUE_END | ROW_END))
 }
 
 /// Sets the highest bit of each byte in `word` that equals `byte`.
@@ -167,7 +199,10 @@ mod tests {
         pushed.inspect_err(|_| assert_eq!(row, "", "a part of the row is left"))?;
         let (row, rest) = row.split_once(char::from(ROW_END)).unwrap();
         assert_eq!(rest, "", "more than one row");
-        Ok(row.split(char::from(VALUE_END)).map(str::to_owned).collect())
+        Ok(row
+            .split(char::from(VALUE_END))
+            .map(str::to_owned)
+            .collect())
     }
 
     #[test]
@@ -182,7 +217,10 @@ mod tests {
             (r"C:\new\,\N,\\N", &[r"C:\new\", r"\N", r"\\N"]),
             (r#""C:\","\""N""#, &[r"C:\", r#"\"N"#]),
             // A quote inside a value is an ordinary character.
-            (r#"5" nail,a"b"c, "d""#, &[r#"5" nail"#, r#"a"b"c"#, r#" "d""#]),
+            (
+                r#"5" nail,a"b"c, "d""#,
+                &[r#"5" nail"#, r#"a"b"c"#, r#" "d""#],
+            ),
             ("größe,日本", &["größe", "日本"]),
             // The line end is not part of the last value.
             ("1,2\n", &["1", "2"]),
@@ -196,7 +234,10 @@ mod tests {
 
     #[test]
     fn an_empty_value_is_null_where_the_column_holds_no_text() {
-        let fields = Fields { unnamed: 0, empty_is_null: vec![true, false, true] };
+        let fields = Fields {
+            unnamed: 0,
+            empty_is_null: vec![true, false, true],
+        };
         for (record, expected) in [
             ("1,a,2", ["1", "a", "2"]),
             ("1,a,", ["1", "a", r"\N"]),
@@ -210,13 +251,19 @@ mod tests {
         }
         for length in 0..20 {
             let text = "x".repeat(length + 1);
-            assert_eq!(fitted(&format!("{text},{text},"), &fields).unwrap(), [&text, &text, r"\N"]);
+            assert_eq!(
+                fitted(&format!("{text},{text},"), &fields).unwrap(),
+                [&text, &text, r"\N"]
+            );
         }
     }
 
     #[test]
     fn columns_without_a_name_are_left_out_where_they_are_empty() {
-        let fields = Fields { unnamed: 2, empty_is_null: vec![false, true] };
+        let fields = Fields {
+            unnamed: 2,
+            empty_is_null: vec![false, true],
+        };
         assert_eq!(fitted("a,1,,", &fields).unwrap(), ["a", "1"]);
         assert_eq!(fitted("a,,,", &fields).unwrap(), ["a", r"\N"]);
         assert_eq!(fitted(r"a,\N,\N,\N", &fields).unwrap(), ["a", r"\N"]);
@@ -249,16 +296,35 @@ mod tests {
     fn it_does_not_matter_where_in_a_row_something_stands() {
         for length in 0..20 {
             // Every byte that is not special, among them those next to the special ones.
-            let text: String =
-                ('\u{1}'..='~').filter(|letter| !"\n\r\",\u{1e}\u{1f}".contains(*letter)).cycle().skip(length * 7).take(length).collect();
+            let text: String = ('\u{1}'..='~')
+                .filter(|letter| !"\n\r\",\u{1e}\u{1f}".contains(*letter))
+                .cycle()
+                .skip(length * 7)
+                .take(length)
+                .collect();
             let record = format!("{text},\"{text},\n\"\"{text}\",5{text}\"{text}");
-            let expected = [text.clone(), format!("{text},\n\"{text}"), format!("5{text}\"{text}")];
+            let expected = [
+                text.clone(),
+                format!("{text},\n\"{text}"),
+                format!("5{text}\"{text}"),
+            ];
             assert_eq!(values(&record).unwrap(), expected, "{record:?}");
-            for (separator, quoted) in [(VALUE_END, false), (ROW_END, false), (VALUE_END, true), (ROW_END, true)] {
+            for (separator, quoted) in [
+                (VALUE_END, false),
+                (ROW_END, false),
+                (VALUE_END, true),
+                (ROW_END, true),
+            ] {
                 let (quote, separator) = (if quoted { "\"" } else { "" }, char::from(separator));
-                assert_eq!(values(&format!("1,{quote}{text}{separator}{text}{quote},{text}")).unwrap_err(), SEPARATOR);
+                assert_eq!(
+                    values(&format!("1,{quote}{text}{separator}{text}{quote},{text}")).unwrap_err(),
+                    SEPARATOR
+                );
             }
-            assert_eq!(values(&format!("1,{text}\n2{text}")).unwrap_err(), LINE_FEED);
+            assert_eq!(
+                values(&format!("1,{text}\n2{text}")).unwrap_err(),
+                LINE_FEED
+            );
         }
     }
 
@@ -266,9 +332,18 @@ mod tests {
     fn the_fast_path_agrees_with_the_shared_reader() {
         // All rows of nine such letters, so that each place in a word and behind it is tried.
         for number in 0..3_usize.pow(9) {
-            let row: String = (0..9).filter_map(|place| ['-', ',', '"'].get(number / 3_usize.pow(place) % 3)).collect();
-            let text = |field: csv::Field<'_>| String::from_utf8(field.unwrap().into_owned()).unwrap();
-            assert_eq!(values(&row), csv::fields(row.as_bytes()).map(|field| field.map(text)).collect(), "{row}");
+            let row: String = (0..9)
+                .filter_map(|place| ['-', ',', '"'].get(number / 3_usize.pow(place) % 3))
+                .collect();
+            let text =
+                |field: csv::Field<'_>| String::from_utf8(field.unwrap().into_owned()).unwrap();
+            assert_eq!(
+                values(&row),
+                csv::fields(row.as_bytes())
+                    .map(|field| field.map(text))
+                    .collect(),
+                "{row}"
+            );
         }
     }
 

@@ -1,5 +1,5 @@
-//! Doris's side of the SDK's table model: the column for each type, and the statements. `create` lays out a new table,
-//! and `alter` has the remedies that Weir prints.
+//! Doris's side of the SDK's table model: the column for each type, and the statements. `create`
+//! lays out a new table, and `alter` has the remedies that Weir prints.
 
 mod alter;
 mod create;
@@ -30,7 +30,10 @@ struct Statements {
 }
 
 pub(crate) fn keeper(config: &Config, table: Rc<RefCell<Table>>, setup: &Setup) -> Keeper {
-    let statements = Statements { config: config.clone(), table };
+    let statements = Statements {
+        config: config.clone(),
+        table,
+    };
     let rules = Rules {
         relation: statements.relation(&config.table),
         is_keyed: config.takes_changes(),
@@ -38,7 +41,11 @@ pub(crate) fn keeper(config: &Config, table: Rc<RefCell<Table>>, setup: &Setup) 
         deleted: config.deleted.clone(),
         version: config.version.clone(),
         round: config.round.clone(),
-        unknown_fields: if config.unknown_fields == UnknownFields::Reject { Unknown::Reject } else { Unknown::Ignore },
+        unknown_fields: if config.unknown_fields == UnknownFields::Reject {
+            Unknown::Reject
+        } else {
+            Unknown::Ignore
+        },
         ..Rules::default()
     };
     let mut options = Options::new(config.ddl, model::Keys::default(), rules, setup);
@@ -55,7 +62,12 @@ impl Statements {
 
     /// `None` if only a document can hold it.
     fn sql_type(&self, kind: &Type) -> Option<String> {
-        let is_plain = |name: &str| !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
+        let is_plain = |name: &str| {
+            !name.is_empty()
+                && name
+                    .bytes()
+                    .all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
+        };
         Some(match kind {
             Type::Boolean => "BOOLEAN".into(),
             Type::Int => "INT".into(),
@@ -69,9 +81,16 @@ impl Statements {
             _ if kind.is_nested() && !self.config.layout.nested_columns => return None,
             Type::List(item) => format!("ARRAY<{}>", self.sql_type(item)?),
             Type::Map(value) => format!("MAP<STRING,{}>", self.sql_type(value)?),
-            Type::Struct(fields) if !fields.is_empty() && fields.iter().all(|(name, _)| is_plain(name)) => {
-                let declared = fields.iter().map(|(name, kind)| Some(format!("{name}:{}", self.sql_type(kind)?)));
-                format!("STRUCT<{}>", declared.collect::<Option<Vec<_>>>()?.join(","))
+            Type::Struct(fields)
+                if !fields.is_empty() && fields.iter().all(|(name, _)| is_plain(name)) =>
+            {
+                let declared = fields
+                    .iter()
+                    .map(|(name, kind)| Some(format!("{name}:{}", self.sql_type(kind)?)));
+                format!(
+                    "STRUCT<{}>",
+                    declared.collect::<Option<Vec<_>>>()?.join(",")
+                )
             }
             Type::Json | Type::Struct(_) => return None,
             _ => "STRING".into(),
@@ -81,10 +100,21 @@ impl Statements {
 
 impl Target for Statements {
     fn column(&self, name: &str, kind: &Type, key: &[&Type]) -> model::Column {
-        let Config { layout, version, .. } = &self.config;
-        let document = if layout.variant_columns { "VARIANT" } else { "JSON" };
+        let Config {
+            layout, version, ..
+        } = &self.config;
+        let document = if layout.variant_columns {
+            "VARIANT"
+        } else {
+            "JSON"
+        };
         let own = Kind::parse(self.sql_type(kind).as_deref().unwrap_or(document));
-        let is_key = !key.is_empty() || layout.sort_by.iter().chain(&layout.distribute_by).any(|column| column == name);
+        let is_key = !key.is_empty()
+            || layout
+                .sort_by
+                .iter()
+                .chain(&layout.distribute_by)
+                .any(|column| column == name);
         let mut column = match kind {
             // Doris can never widen these columns.
             Type::Int if is_key || version.as_deref() == Some(name) => Kind::parse("BIGINT"),
@@ -105,9 +135,22 @@ impl Target for Statements {
 
     /// In an aggregate table, a column without an aggregation would join the key.
     fn add(&self, columns: &[Change]) -> String {
-        let aggregation = (self.table.borrow().model == Model::Aggregate).then(|| "REPLACE".to_owned());
-        let declared = columns.iter().map(|change| declare(&Column { aggregation: aggregation.clone(), ..from_model(&change.new) }, ""));
-        format!("ALTER TABLE {} ADD COLUMN ({})", self.relation(&self.config.table), Vec::from_iter(declared).join(", "))
+        let aggregation =
+            (self.table.borrow().model == Model::Aggregate).then(|| "REPLACE".to_owned());
+        let declared = columns.iter().map(|change| {
+            declare(
+                &Column {
+                    aggregation: aggregation.clone(),
+                    ..from_model(&change.new)
+                },
+                "",
+            )
+        });
+        format!(
+            "ALTER TABLE {} ADD COLUMN ({})",
+            self.relation(&self.config.table),
+            Vec::from_iter(declared).join(", ")
+        )
     }
 
     fn alter(&self, _: &model::Table, change: &Change) -> String {
@@ -128,21 +171,33 @@ impl Target for Statements {
 }
 
 fn from_model(column: &model::Column) -> Column {
-    Column { name: column.name.clone(), kind: Kind::parse(&column.sql), is_nullable: Some(!column.not_null), ..Column::default() }
+    Column {
+        name: column.name.clone(),
+        kind: Kind::parse(&column.sql),
+        is_nullable: Some(!column.not_null),
+        ..Column::default()
+    }
 }
 
 /// `role` is `KEY`, or empty.
 fn declare(column: &Column, role: &str) -> String {
-    let default = column.default.as_ref().map(|value| match column.is_no_text() && value.starts_with("CURRENT_") {
-        true => format!("DEFAULT {value}"),
-        false => format!("DEFAULT {}", literal(value)),
+    let default = column.default.as_ref().map(|value| {
+        match column.is_no_text() && value.starts_with("CURRENT_") {
+            true => format!("DEFAULT {value}"),
+            false => format!("DEFAULT {}", literal(value)),
+        }
     });
-    let comment = (!column.comment.is_empty()).then(|| format!("COMMENT {}", literal(&column.comment)));
+    let comment =
+        (!column.comment.is_empty()).then(|| format!("COMMENT {}", literal(&column.comment)));
     let words: [&str; _] = [
         &name(&column.name),
         &column.kind.sql,
         column.aggregation.as_deref().unwrap_or(role),
-        if column.is_nullable == Some(false) { "NOT NULL" } else { "NULL" },
+        if column.is_nullable == Some(false) {
+            "NOT NULL"
+        } else {
+            "NULL"
+        },
         &default.unwrap_or_default(),
         &comment.unwrap_or_default(),
     ];
@@ -151,6 +206,10 @@ fn declare(column: &Column, role: &str) -> String {
 
 /// Doris wants the key's columns first, in its order.
 fn declare_all(mut columns: Vec<Column>, key: &[String]) -> Vec<String> {
-    columns.sort_by_key(|column| key.iter().position(|name| *name == column.name).unwrap_or(key.len()));
+    columns.sort_by_key(|column| {
+        key.iter()
+            .position(|name| *name == column.name)
+            .unwrap_or(key.len())
+    });
     columns.iter().map(|column| declare(column, "")).collect()
 }

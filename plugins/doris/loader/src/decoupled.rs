@@ -1,5 +1,6 @@
-//! The sink `doris-decoupled`. Each decided part is one plain load, with the part's key as its label. Doris refuses a
-//! label that it knows. Design note 43 has the sequences that could double a part.
+//! The sink `doris-decoupled`. Each decided part is one plain load, with the part's key as its
+//! label. Doris refuses a label that it knows. Design note 43 has the sequences that could double a
+//! part.
 
 mod body;
 mod witness;
@@ -43,7 +44,10 @@ impl DeferredSink for Decoupled {
         // A load whose sender has died can hold its label for this long.
         config.load_timeout_s = config.load_timeout_s.min(SHORTEST_LOAD_TIMEOUT);
         let mut writer = Writer::new(&config, setup)?;
-        writer.keeper.iter_mut().for_each(|keeper| keeper.options.is_deferred = true);
+        writer
+            .keeper
+            .iter_mut()
+            .for_each(|keeper| keeper.options.is_deferred = true);
         let mut witnesses = Witnesses::new(&config);
         let mut client = Client::new(WasiHttp, config, setup.call_limit_ms, setup.lane);
         let deadline = client.start_call();
@@ -58,7 +62,11 @@ impl DeferredSink for Decoupled {
         } else {
             witnesses.begin(&mut client, deadline);
         }
-        Ok(Self { client, writer, witnesses })
+        Ok(Self {
+            client,
+            writer,
+            witnesses,
+        })
     }
 
     fn target(&self) -> String {
@@ -67,7 +75,11 @@ impl DeferredSink for Decoupled {
 
     fn profile(&self, default: Profile) -> Profile {
         let config = &self.client.config;
-        Profile { also_known_as: config.other_names(), labels_kept_s: Some(config.labels_kept_s), ..default }
+        Profile {
+            also_known_as: config.other_names(),
+            labels_kept_s: Some(config.labels_kept_s),
+            ..default
+        }
     }
 
     fn wishes(&self) -> Wishes {
@@ -77,7 +89,8 @@ impl DeferredSink for Decoupled {
     fn send(&mut self, key: &str, part: Part<'_>) -> Result<(), Error> {
         let deadline = self.client.start_call();
         // The operator may mend the table before the next try.
-        self.deliver(key, part, deadline).inspect_err(|_| self.writer.catalogue.seen_ms = None)
+        self.deliver(key, part, deadline)
+            .inspect_err(|_| self.writer.catalogue.seen_ms = None)
     }
 }
 
@@ -88,7 +101,12 @@ impl Decoupled {
             _ => error.with_cause(Cause::StoredNothing),
         };
         loop {
-            let Some(body) = self.body_to_send(key, part, deadline).map_err(stored_nothing)? else { return Ok(()) };
+            let Some(body) = self
+                .body_to_send(key, part, deadline)
+                .map_err(stored_nothing)?
+            else {
+                return Ok(());
+            };
             let (server, reply) = body.send(&mut self.client, key, deadline)?;
             // After an error, a new instance would compress the part again.
             if !self.client.stops_compressing(&reply) {
@@ -98,8 +116,15 @@ impl Decoupled {
     }
 
     /// `None` if Doris has the part.
-    fn body_to_send(&mut self, key: &str, part: Part<'_>, deadline: Deadline) -> Result<Option<Body>, Error> {
-        let first_sent = part.sent_before.map(|age| witness::now().saturating_sub(age));
+    fn body_to_send(
+        &mut self,
+        key: &str,
+        part: Part<'_>,
+        deadline: Deadline,
+    ) -> Result<Option<Body>, Error> {
+        let first_sent = part
+            .sent_before
+            .map(|age| witness::now().saturating_sub(age));
         self.writer.set_input(part.input, &self.client.config)?;
         self.writer.refresh(&mut self.client, deadline)?;
         // A table that does not exist holds no part.
@@ -114,8 +139,14 @@ impl Decoupled {
         Body::of(part, headers, &mut self.writer, &mut self.client, deadline).map(Some)
     }
 
-    /// False only if no earlier request has stored the part. One that is still on its way will meet the label.
-    fn has_arrived(&mut self, key: &str, first_sent: Duration, deadline: Deadline) -> Result<bool, Error> {
+    /// False only if no earlier request has stored the part. One that is still on its way will meet
+    /// the label.
+    fn has_arrived(
+        &mut self,
+        key: &str,
+        first_sent: Duration,
+        deadline: Deadline,
+    ) -> Result<bool, Error> {
         // Another lane may have created the table a moment ago, and not yet left its witness.
         for pause_ms in [0, 2_000] {
             self.client.transport.pause(pause_ms);
@@ -123,11 +154,19 @@ impl Decoupled {
             match self.final_state(key, deadline)? {
                 LabelState::Visible => return Ok(true),
                 LabelState::Aborted => return Ok(false),
-                _ if self.witnesses.has_one_before(&mut self.client, first_sent, deadline)? => return Ok(false),
+                _ if self
+                    .witnesses
+                    .has_one_before(&mut self.client, first_sent, deadline)? =>
+                {
+                    return Ok(false);
+                }
                 _ => {}
             }
         }
-        Err(refused("Doris knows neither its label nor an older one of this sink").with_cause(Cause::Unknown))
+        Err(
+            refused("Doris knows neither its label nor an older one of this sink")
+                .with_cause(Cause::Unknown),
+        )
     }
 
     /// Waits while a load with this label is running.
@@ -136,33 +175,61 @@ impl Decoupled {
         let mut attempt = 0;
         loop {
             match self.client.label_state(&database, key, deadline)? {
-                state @ (LabelState::Visible | LabelState::Aborted | LabelState::Unknown) => return Ok(state),
+                state @ (LabelState::Visible | LabelState::Aborted | LabelState::Unknown) => {
+                    return Ok(state);
+                }
                 _ if self.client.wait_for_another_try(attempt, deadline) => attempt += 1,
-                state => return Err(unavailable(format!("an earlier load with the label {key} is still running, as {state:?}"))),
+                state => {
+                    return Err(unavailable(format!(
+                        "an earlier load with the label {key} is still running, as {state:?}"
+                    )));
+                }
             }
         }
     }
 
     /// Succeeds if the answer of a back end says that the table holds the part.
-    fn judge(&mut self, key: &str, body: &Body, (server, reply): (Endpoint, Reply), deadline: Deadline) -> Result<(), Error> {
-        let Reply::Load(load) = reply else { return Err(refusal(&reply)) };
+    fn judge(
+        &mut self,
+        key: &str,
+        body: &Body,
+        (server, reply): (Endpoint, Reply),
+        deadline: Deadline,
+    ) -> Result<(), Error> {
+        let Reply::Load(load) = reply else {
+            return Err(refusal(&reply));
+        };
         match load.status.as_str() {
-            "Success" | "Publish Timeout" if load.label != key => {
-                Err(refused(format!("Doris has stored it under the label {}; a proxy may drop the header `group_commit`", load.label))
-                    .with_cause(Cause::Unknown))
-            }
+            "Success" | "Publish Timeout" if load.label != key => Err(refused(format!(
+                "Doris has stored it under the label {}; a proxy may drop the header \
+                 `group_commit`",
+                load.label
+            ))
+            .with_cause(Cause::Unknown)),
             // Both are committed.
             "Success" | "Publish Timeout" => {
-                check_counts(&load, body.rows, self.client.config.may_drop()).map_err(|error| error.with_cause(Cause::PartlyStored))
+                check_counts(&load, body.rows, self.client.config.may_drop())
+                    .map_err(|error| error.with_cause(Cause::PartlyStored))
             }
-            "Label Already Exists" if load.existing_job_status == "FINISHED" || self.final_state(key, deadline)? == LabelState::Visible => {
+            "Label Already Exists"
+                if load.existing_job_status == "FINISHED"
+                    || self.final_state(key, deadline)? == LabelState::Visible =>
+            {
                 Ok(())
             }
-            "Label Already Exists" => Err(unavailable(format!("an earlier load with the label {key} has failed"))),
+            "Label Already Exists" => Err(unavailable(format!(
+                "an earlier load with the label {key} has failed"
+            ))),
             _ => {
-                let error = self.client.with_bad_rows(load_failure(&load), &load, &server, deadline);
+                let error =
+                    self.client
+                        .with_bad_rows(load_failure(&load), &load, &server, deadline);
                 // Any other failure may have come after the commit.
-                Err(if error.kind == ErrorKind::BadData || load.txn_id < 0 { error.with_cause(Cause::StoredNothing) } else { error })
+                Err(if error.kind == ErrorKind::BadData || load.txn_id < 0 {
+                    error.with_cause(Cause::StoredNothing)
+                } else {
+                    error
+                })
             }
         }
     }

@@ -11,7 +11,11 @@ use weir_formats::url::HttpUrl;
 use weir_sdk::http::Endpoint;
 
 /// Percent-encodes everything except RFC 3986's unreserved characters.
-const SEGMENT: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
+const SEGMENT: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'-')
+    .remove(b'_')
+    .remove(b'.')
+    .remove(b'~');
 
 /// Where a back end serves the rows that a load could not take.
 const ERROR_LOG_PATH: &str = "/api/_load_error_log";
@@ -21,7 +25,9 @@ const ERROR_LOG_PATH: &str = "/api/_load_error_log";
 pub(crate) enum EndpointError {
     #[error("`{0}` is not an http:// or https:// URL with a host and a valid port")]
     NotAUrl(String),
-    #[error("the URL of {0} contains a user or a password; use the keys `user` and `password` instead")]
+    #[error(
+        "the URL of {0} contains a user or a password; use the keys `user` and `password` instead"
+    )]
     Credentials(String),
     #[error("the URL of {0} contains a query; remove it")]
     Query(String),
@@ -45,7 +51,10 @@ pub(crate) fn parse(text: &str) -> Result<Endpoint, EndpointError> {
     if query.is_some() {
         return Err(EndpointError::Query(endpoint.authority));
     }
-    Ok(Endpoint { prefix: path.trim_end_matches('/').to_owned(), ..endpoint })
+    Ok(Endpoint {
+        prefix: path.trim_end_matches('/').to_owned(),
+        ..endpoint
+    })
 }
 
 /// Where a redirect of `from` leads for a request of `path` (without query and prefix).
@@ -62,22 +71,35 @@ pub(crate) fn redirect(
     let location = location.ok_or(EndpointError::NoLocation)?;
     let (registered, found, _) = split(location)?;
     if !same_path(&found, path) {
-        return Err(EndpointError::OtherPath { authority: registered.authority, path: found });
+        return Err(EndpointError::OtherPath {
+            authority: registered.authority,
+            path: found,
+        });
     }
     let target = match addresses.get(&registered.authority) {
         Some(instead) => instead.clone(),
         None if addresses.is_empty() => registered,
-        None => return Err(EndpointError::NotListed { authority: registered.authority }),
+        None => {
+            return Err(EndpointError::NotListed {
+                authority: registered.authority,
+            });
+        }
     };
     if from.https && !target.https {
-        return Err(EndpointError::Downgrade { from: from.authority.clone(), to: target.authority });
+        return Err(EndpointError::Downgrade {
+            from: from.authority.clone(),
+            to: target.authority,
+        });
     }
     Ok(target)
 }
 
 /// Splits an error log URL into server and path with query. `None`: the URL is not an error
 /// log, or is not allowed.
-pub(crate) fn of_error_log(url: &str, addresses: &BTreeMap<String, Endpoint>) -> Option<(Endpoint, String)> {
+pub(crate) fn of_error_log(
+    url: &str,
+    addresses: &BTreeMap<String, Endpoint>,
+) -> Option<(Endpoint, String)> {
     let (registered, path, query) = split(url).ok()?;
     if path != ERROR_LOG_PATH {
         return None;
@@ -98,7 +120,11 @@ pub(crate) fn encode(segment: &str) -> String {
 /// Lower-case `host:port` of a key of `addresses`.
 pub(crate) fn authority(text: &str) -> Result<String, EndpointError> {
     let endpoint = parse(&format!("http://{text}"))?;
-    if endpoint.prefix.is_empty() { Ok(endpoint.authority) } else { Err(EndpointError::NotAUrl(hide(text))) }
+    if endpoint.prefix.is_empty() {
+        Ok(endpoint.authority)
+    } else {
+        Err(EndpointError::NotAUrl(hide(text)))
+    }
 }
 
 fn same_path(found: &str, asked: &str) -> bool {
@@ -110,8 +136,18 @@ fn split(text: &str) -> Result<(Endpoint, String, Option<String>), EndpointError
     let bad = || EndpointError::NotAUrl(hide(text));
     let url = HttpUrl::parse(text.trim()).ok_or_else(bad)?;
     let rest = url.path_and_query().ok_or_else(bad)?;
-    let endpoint = Endpoint { https: url.https, authority: url.address(), prefix: String::new() };
-    Ok((endpoint, rest.path().to_owned(), rest.query().filter(|query| !query.is_empty()).map(str::to_owned)))
+    let endpoint = Endpoint {
+        https: url.https,
+        authority: url.address(),
+        prefix: String::new(),
+    };
+    Ok((
+        endpoint,
+        rest.path().to_owned(),
+        rest.query()
+            .filter(|query| !query.is_empty())
+            .map(str::to_owned),
+    ))
 }
 
 /// Hides everything before the last `@`, for messages.
@@ -151,9 +187,15 @@ mod tests {
     fn base_urls_that_are_refused() {
         assert!(matches!(parse("fe1:8030"), Err(EndpointError::NotAUrl(_))));
         assert!(matches!(parse("ftp://fe1"), Err(EndpointError::NotAUrl(_))));
-        assert!(matches!(parse("http://fe1:80300"), Err(EndpointError::NotAUrl(_))));
+        assert!(matches!(
+            parse("http://fe1:80300"),
+            Err(EndpointError::NotAUrl(_))
+        ));
         assert!(matches!(parse("http://"), Err(EndpointError::NotAUrl(_))));
-        assert!(matches!(parse("http://fe1?x=1"), Err(EndpointError::Query(_))));
+        assert!(matches!(
+            parse("http://fe1?x=1"),
+            Err(EndpointError::Query(_))
+        ));
         let error = parse("http://root:hunter2@fe1:8030").unwrap_err();
         assert!(matches!(error, EndpointError::Credentials(_)));
         assert!(!error.to_string().contains("hunter2"));
@@ -169,41 +211,97 @@ mod tests {
             "http://127.0.0.1:8040/api/scm/sku/_stream_load",
             "http://127.0.0.1:8040/api/s%63m/sku/_stream_load",
         ] {
-            let to = redirect(&fe("http://fe:8030"), Some(location), PATH, &BTreeMap::new()).unwrap();
+            let to = redirect(
+                &fe("http://fe:8030"),
+                Some(location),
+                PATH,
+                &BTreeMap::new(),
+            )
+            .unwrap();
             assert_eq!(to.to_string(), "http://127.0.0.1:8040", "{location}");
         }
     }
 
     #[test]
     fn a_redirect_never_lowers_tls() {
-        let error =
-            redirect(&fe("https://fe"), Some("http://root:pw@be:8040/api/scm/sku/_stream_load?"), PATH, &BTreeMap::new()).unwrap_err();
-        assert_eq!(error, EndpointError::Downgrade { from: "fe:443".into(), to: "be:8040".into() });
-        let up = redirect(&fe("http://fe"), Some("https://be/api/scm/sku/_stream_load"), PATH, &BTreeMap::new()).unwrap();
+        let error = redirect(
+            &fe("https://fe"),
+            Some("http://root:pw@be:8040/api/scm/sku/_stream_load?"),
+            PATH,
+            &BTreeMap::new(),
+        )
+        .unwrap_err();
+        assert_eq!(
+            error,
+            EndpointError::Downgrade {
+                from: "fe:443".into(),
+                to: "be:8040".into()
+            }
+        );
+        let up = redirect(
+            &fe("http://fe"),
+            Some("https://be/api/scm/sku/_stream_load"),
+            PATH,
+            &BTreeMap::new(),
+        )
+        .unwrap();
         assert!(up.https);
         let addresses = BTreeMap::from([("be:8040".to_owned(), fe("http://be.public:80"))]);
-        let mapped = redirect(&fe("https://fe"), Some("https://be:8040/api/scm/sku/_stream_load"), PATH, &addresses);
+        let mapped = redirect(
+            &fe("https://fe"),
+            Some("https://be:8040/api/scm/sku/_stream_load"),
+            PATH,
+            &addresses,
+        );
         assert!(matches!(mapped, Err(EndpointError::Downgrade { .. })));
     }
 
     #[test]
     fn addresses_are_a_map_and_an_allow_list() {
         let addresses = BTreeMap::from([
-            ("10.0.0.7:8040".to_owned(), fe("http://be7.example:18040/be7")),
+            (
+                "10.0.0.7:8040".to_owned(),
+                fe("http://be7.example:18040/be7"),
+            ),
             ("10.0.0.8:8040".to_owned(), fe("http://10.0.0.8:8040")),
         ]);
-        let go = |to: &str| redirect(&fe("http://fe"), Some(&format!("http://u:p@{to}{PATH}?")), PATH, &addresses);
-        assert_eq!(go("10.0.0.7:8040").unwrap().to_string(), "http://be7.example:18040/be7");
-        assert_eq!(go("10.0.0.8:8040").unwrap().to_string(), "http://10.0.0.8:8040");
-        assert_eq!(go("10.0.0.9:8040").unwrap_err(), EndpointError::NotListed { authority: "10.0.0.9:8040".into() });
+        let go = |to: &str| {
+            redirect(
+                &fe("http://fe"),
+                Some(&format!("http://u:p@{to}{PATH}?")),
+                PATH,
+                &addresses,
+            )
+        };
+        assert_eq!(
+            go("10.0.0.7:8040").unwrap().to_string(),
+            "http://be7.example:18040/be7"
+        );
+        assert_eq!(
+            go("10.0.0.8:8040").unwrap().to_string(),
+            "http://10.0.0.8:8040"
+        );
+        assert_eq!(
+            go("10.0.0.9:8040").unwrap_err(),
+            EndpointError::NotListed {
+                authority: "10.0.0.9:8040".into()
+            }
+        );
     }
 
     #[test]
     fn a_redirect_elsewhere_is_refused_without_showing_credentials() {
-        let go = |to: Option<&str>| redirect(&fe("http://fe"), to, PATH, &BTreeMap::new()).unwrap_err();
+        let go =
+            |to: Option<&str>| redirect(&fe("http://fe"), to, PATH, &BTreeMap::new()).unwrap_err();
         assert_eq!(go(None), EndpointError::NoLocation);
-        assert!(matches!(go(Some("http://be:8040/login")), EndpointError::OtherPath { .. }));
-        assert!(matches!(go(Some("/api/scm/sku/_stream_load")), EndpointError::NotAUrl(_)));
+        assert!(matches!(
+            go(Some("http://be:8040/login")),
+            EndpointError::OtherPath { .. }
+        ));
+        assert!(matches!(
+            go(Some("/api/scm/sku/_stream_load")),
+            EndpointError::NotAUrl(_)
+        ));
         let shown = go(Some("gopher://root:hunter2@be/x")).to_string();
         assert!(!shown.contains("hunter2"), "{shown}");
     }
@@ -211,14 +309,33 @@ mod tests {
     #[test]
     fn error_logs_are_fetched_from_their_own_path_only() {
         let none = BTreeMap::new();
-        let (server, path) = of_error_log("http://be:8040/api/_load_error_log?file=__shard_0/error_log_x", &none).unwrap();
-        assert_eq!((server.authority.as_str(), path.as_str()), ("be:8040", "/api/_load_error_log?file=__shard_0/error_log_x"));
+        let (server, path) = of_error_log(
+            "http://be:8040/api/_load_error_log?file=__shard_0/error_log_x",
+            &none,
+        )
+        .unwrap();
+        assert_eq!(
+            (server.authority.as_str(), path.as_str()),
+            ("be:8040", "/api/_load_error_log?file=__shard_0/error_log_x")
+        );
         assert_eq!(of_error_log("http://be:8040/api/other?file=x", &none), None);
-        assert_eq!(of_error_log("http://be:8040/api/_load_error_log", &none), None);
+        assert_eq!(
+            of_error_log("http://be:8040/api/_load_error_log", &none),
+            None
+        );
         assert_eq!(of_error_log("", &none), None);
         let listed = BTreeMap::from([("be:8040".to_owned(), fe("http://public:1"))]);
-        assert_eq!(of_error_log("http://be:8040/api/_load_error_log?file=x", &listed).unwrap().0.authority, "public:1");
-        assert_eq!(of_error_log("http://be9:8040/api/_load_error_log?file=x", &listed), None);
+        assert_eq!(
+            of_error_log("http://be:8040/api/_load_error_log?file=x", &listed)
+                .unwrap()
+                .0
+                .authority,
+            "public:1"
+        );
+        assert_eq!(
+            of_error_log("http://be9:8040/api/_load_error_log?file=x", &listed),
+            None
+        );
     }
 
     #[test]

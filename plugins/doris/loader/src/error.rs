@@ -58,8 +58,16 @@ mod tests {
     #[test]
     fn words_hold_no_credentials() {
         let said = "I/O error on GET request for \"http://root:s3cr%20et@10.0.0.1:8030/api/shop/get_load_state\": Connection refused";
-        assert_eq!(words(said), "I/O error on GET request for \"http://…@10.0.0.1:8030/api/shop/get_load_state\": Connection refused");
-        for said in ["see http://be:8040/api/_load_error_log?file=a@b", "user 'root@10.0.0.1' (using password: YES)", "://"] {
+        assert_eq!(
+            words(said),
+            "I/O error on GET request for \"http://…@10.0.0.1:8030/api/shop/get_load_state\": \
+             Connection refused"
+        );
+        for said in [
+            "see http://be:8040/api/_load_error_log?file=a@b",
+            "user 'root@10.0.0.1' (using password: YES)",
+            "://",
+        ] {
             assert_eq!(words(said), said);
         }
     }

@@ -1,8 +1,9 @@
-//! The fastest path, for flat JSON lines without a comma or a closing brace in a value. Vector instructions find those
-//! bytes and the line feeds, and each must begin the same text as in the first line. No value is read.
+//! The fastest path, for flat JSON lines without a comma or a closing brace in a value. Vector
+//! instructions find those bytes and the line feeds, and each must begin the same text as in the
+//! first line. No value is read.
 //!
-//! In valid JSON, a comma, a quote and a letter cannot begin inside a string, and a key cannot stand in a list. With its
-//! only closing brace at the end, a line has no other object.
+//! In valid JSON, a comma, a quote and a letter cannot begin inside a string, and a key cannot
+//! stand in a list. With its only closing brace at the end, a line has no other object.
 
 use weir_sdk::formats::json;
 
@@ -26,21 +27,30 @@ impl Expected {
     }
 }
 
-/// Skips the first line, and those behind it with the same keys. Returns their number and the other bytes. It reads
-/// ahead, so it leaves the last lines.
+/// Skips the first line, and those behind it with the same keys. Returns their number and the other
+/// bytes. It reads ahead, so it leaves the last lines.
 #[inline(never)]
 #[cfg_attr(target_family = "wasm", target_feature(enable = "simd128"))]
 pub(crate) fn skip_lines<'a>(first: &[u8], lines: &'a [u8]) -> (usize, &'a [u8]) {
-    let Some(all) = learn(first) else { return (0, lines) };
+    let Some(all) = learn(first) else {
+        return (0, lines);
+    };
     let (mut count, mut done, mut start, mut due) = (0, 0, 0, all.as_slice());
-    'blocks: while let Some(block) = lines.get(start..).and_then(<[u8]>::first_chunk::<{ BLOCK_BYTES + TEXT_BYTES }>) {
-        let Some(searched) = block.first_chunk() else { break };
+    'blocks: while let Some(block) = lines
+        .get(start..)
+        .and_then(<[u8]>::first_chunk::<{ BLOCK_BYTES + TEXT_BYTES }>)
+    {
+        let Some(searched) = block.first_chunk() else {
+            break;
+        };
         let mut marks = vector::marks(searched);
         while marks != 0 {
             let at = marks.trailing_zeros() as usize;
             marks &= marks - 1;
             match (due, block.get(at..).and_then(<[u8]>::first_chunk)) {
-                ([expected, later @ ..], Some(found)) if vector::is_at(expected, found) => due = later,
+                ([expected, later @ ..], Some(found)) if vector::is_at(expected, found) => {
+                    due = later
+                }
                 _ => break 'blocks,
             }
             if due.is_empty() {
@@ -52,7 +62,8 @@ pub(crate) fn skip_lines<'a>(first: &[u8], lines: &'a [u8]) -> (usize, &'a [u8])
     (count, lines.get(done..).unwrap_or_default())
 }
 
-/// One text for each mark of the line. That of the line feed goes on to the next line's first value.
+/// One text for each mark of the line. That of the line feed goes on to the next line's first
+/// value.
 fn learn(line: &[u8]) -> Option<Vec<Expected>> {
     let (mut texts, mut done) = (Vec::new(), 0);
     for (key, value) in json::members(line).ok()? {
@@ -62,19 +73,32 @@ fn learn(line: &[u8]) -> Option<Vec<Expected>> {
         done = start + value.len();
     }
     let (opening, between) = texts.split_first()?;
-    between.iter().copied().chain([line.get(done..)?, &[b"\n", *opening].concat()]).map(Expected::new).collect()
+    between
+        .iter()
+        .copied()
+        .chain([line.get(done..)?, &[b"\n", *opening].concat()])
+        .map(Expected::new)
+        .collect()
 }
 
 #[cfg(target_family = "wasm")]
 mod vector {
-    use std::arch::wasm32::{u8x16_bitmask, u8x16_eq, u8x16_splat, u64x2, v128, v128_and, v128_any_true, v128_or, v128_xor};
+    use std::arch::wasm32::{
+        u8x16_bitmask, u8x16_eq, u8x16_splat, u64x2, v128, v128_and, v128_any_true, v128_or,
+        v128_xor,
+    };
 
     use super::{BLOCK_BYTES, Expected, MARKS, TEXT_BYTES};
 
     #[inline]
     #[target_feature(enable = "simd128")]
     fn load(bytes: &[u8], at: usize) -> v128 {
-        let word = |at| bytes.get(at..).and_then(<[u8]>::first_chunk).map_or(0, |word| u64::from_le_bytes(*word));
+        let word = |at| {
+            bytes
+                .get(at..)
+                .and_then(<[u8]>::first_chunk)
+                .map_or(0, |word| u64::from_le_bytes(*word))
+        };
         u64x2(word(at), word(at + 8))
     }
 
@@ -83,7 +107,10 @@ mod vector {
     pub(super) fn marks(block: &[u8; BLOCK_BYTES]) -> u64 {
         let bits = |at| {
             let is = |mark| u8x16_eq(load(block, at), u8x16_splat(mark));
-            u64::from(u8x16_bitmask(v128_or(v128_or(is(MARKS[0]), is(MARKS[1])), is(MARKS[2])))) << at
+            u64::from(u8x16_bitmask(v128_or(
+                v128_or(is(MARKS[0]), is(MARKS[1])),
+                is(MARKS[2]),
+            ))) << at
         };
         bits(0) | bits(16) | bits(32) | bits(48)
     }
@@ -91,7 +118,12 @@ mod vector {
     #[inline]
     #[target_feature(enable = "simd128")]
     pub(super) fn is_at(expected: &Expected, found: &[u8; TEXT_BYTES]) -> bool {
-        let differences = |at| v128_and(v128_xor(load(found, at), load(&expected.text, at)), load(&expected.mask, at));
+        let differences = |at| {
+            v128_and(
+                v128_xor(load(found, at), load(&expected.text, at)),
+                load(&expected.mask, at),
+            )
+        };
         !v128_any_true(v128_or(differences(0), differences(16)))
     }
 }
@@ -102,10 +134,17 @@ mod vector {
     use super::{BLOCK_BYTES, Expected, MARKS, TEXT_BYTES};
 
     pub(super) fn marks(block: &[u8; BLOCK_BYTES]) -> u64 {
-        block.iter().rev().fold(0, |bits, byte| bits << 1 | u64::from(MARKS.contains(byte)))
+        block
+            .iter()
+            .rev()
+            .fold(0, |bits, byte| bits << 1 | u64::from(MARKS.contains(byte)))
     }
 
     pub(super) fn is_at(expected: &Expected, found: &[u8; TEXT_BYTES]) -> bool {
-        found.iter().zip(expected.mask).map(|(byte, mask)| byte & mask).eq(expected.text)
+        found
+            .iter()
+            .zip(expected.mask)
+            .map(|(byte, mask)| byte & mask)
+            .eq(expected.text)
     }
 }

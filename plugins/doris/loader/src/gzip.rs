@@ -15,7 +15,10 @@ impl Gzip {
 
     /// It holds nothing back, so a slow load does not look idle.
     pub(crate) fn piece(&mut self, bytes: &[u8]) -> Result<Vec<u8>, Error> {
-        self.0.write_all(bytes).and_then(|()| self.0.flush()).map_err(broken)?;
+        self.0
+            .write_all(bytes)
+            .and_then(|()| self.0.flush())
+            .map_err(broken)?;
         Ok(std::mem::take(self.0.get_mut()))
     }
 

@@ -31,10 +31,13 @@ impl RowFormat {
     pub(crate) fn of(format: Format, config: &Config) -> Result<Self, Error> {
         match format {
             Format::Json => Ok(Self::Json),
-            Format::Csv if CSV_HEADERS.iter().any(|name| config.gives_header(name)) => Ok(Self::CsvAsGiven),
+            Format::Csv if CSV_HEADERS.iter().any(|name| config.gives_header(name)) => {
+                Ok(Self::CsvAsGiven)
+            }
             Format::Csv => Ok(Self::Csv),
             Format::Lines | Format::Opaque => Err(refused(
-                "Doris loads rows, and records of the formats `lines` and `opaque` have no fields: set the source's format to `json` or `csv`",
+                "Doris loads rows, and records of the formats `lines` and `opaque` have no \
+                 fields: set the source's format to `json` or `csv`",
             )),
         }
     }
@@ -48,18 +51,30 @@ impl RowFormat {
     }
 }
 
-/// Headers of every load of this sink, without label, identity and time zone. `header` is that of CSV rows.
-pub(crate) fn load_headers(config: &Config, format: RowFormat, header: &[String]) -> Result<Vec<(String, String)>, Error> {
+/// Headers of every load of this sink, without label, identity and time zone. `header` is that of
+/// CSV rows.
+pub(crate) fn load_headers(
+    config: &Config,
+    format: RowFormat,
+    header: &[String],
+) -> Result<Vec<(String, String)>, Error> {
     let mut headers: Vec<(String, String)> = vec![
         // Front ends require this header. A back end runs its checks before it asks for the body.
         ("Expect".into(), "100-continue".into()),
         ("group_commit".into(), "off_mode".into()),
         ("timeout".into(), config.load_timeout_s.to_string()),
         ("strict_mode".into(), config.strict.to_string()),
-        ("max_filter_ratio".into(), config.max_filter_ratio.to_string()),
+        (
+            "max_filter_ratio".into(),
+            config.max_filter_ratio.to_string(),
+        ),
     ];
     // Changes go out as JSON, whatever the input is.
-    let format = if config.takes_changes() { RowFormat::Json } else { format };
+    let format = if config.takes_changes() {
+        RowFormat::Json
+    } else {
+        format
+    };
     let mut add = |name: &str, value: &str| headers.push((name.to_owned(), value.to_owned()));
     match format {
         RowFormat::Json => {
@@ -86,14 +101,18 @@ pub(crate) fn load_headers(config: &Config, format: RowFormat, header: &[String]
     refuse_ignored_headers(config, columns.as_deref())?;
     if config.deleted.is_some() {
         // Doris ignores `hidden_columns` if `columns` names a field.
-        match columns.as_mut().filter(|list| !field_names(list).is_empty()) {
+        match columns
+            .as_mut()
+            .filter(|list| !field_names(list).is_empty())
+        {
             Some(list) if field_names(list).contains(&DELETE_SIGN) => {}
             Some(list) => *list += &format!(",{DELETE_SIGN}"),
             None => add("hidden_columns", DELETE_SIGN),
         }
     }
     if let Some(version) = &config.version {
-        // The table's own sequence column counts. But with this header, Doris refuses a table without one.
+        // The table's own sequence column counts. But with this header, Doris refuses a table
+        // without one.
         add("function_column.sequence_col", version);
     }
     headers.extend(columns.map(|columns| ("columns".into(), columns)));
@@ -106,15 +125,20 @@ pub(crate) fn load_headers(config: &Config, format: RowFormat, header: &[String]
 fn refuse_ignored_headers(config: &Config, columns: Option<&str>) -> Result<(), Error> {
     if config.updates_fixed_columns() && columns.is_none() {
         return Err(refused(
-            "a partial update needs the key `columns`; without it, Doris erases every column that a record lacks. List the key columns and \
-             the columns to update. If JSON records differ in their keys, use `unique_key_update_mode: UPDATE_FLEXIBLE_COLUMNS` instead",
+            "a partial update needs the key `columns`; without it, Doris erases every column that \
+             a record lacks. List the key columns and the columns to update. If JSON records \
+             differ in their keys, use `unique_key_update_mode: UPDATE_FLEXIBLE_COLUMNS` instead",
         ));
     }
     let lower = columns.unwrap_or_default().to_ascii_lowercase();
     let hidden = field_names(config.header("hidden_columns").unwrap_or_default());
-    match hidden.iter().find(|name| !field_names(&lower).is_empty() && !lower.contains(&name.to_ascii_lowercase())) {
+    match hidden
+        .iter()
+        .find(|name| !field_names(&lower).is_empty() && !lower.contains(&name.to_ascii_lowercase()))
+    {
         Some(name) => Err(refused(format!(
-            "Doris ignores `hidden_columns` when `columns` or a CSV header names the fields. Add {name} to those names"
+            "Doris ignores `hidden_columns` when `columns` or a CSV header names the fields. Add \
+             {name} to those names"
         ))),
         None => Ok(()),
     }
@@ -133,29 +157,52 @@ pub(crate) fn field_names(list: &str) -> Vec<&str> {
         }
         mark == ',' && depth == 0 && quote.is_none()
     });
-    entries.map(|entry| entry.trim().trim_matches('`')).filter(|entry| !entry.is_empty() && !entry.contains('=')).collect()
+    entries
+        .map(|entry| entry.trim().trim_matches('`'))
+        .filter(|entry| !entry.is_empty() && !entry.contains('='))
+        .collect()
 }
 
 /// Drops trailing unnamed columns, which spreadsheets often leave.
 pub(crate) fn named(columns: &[String]) -> &[String] {
-    let end = columns.iter().rposition(|name| !name.is_empty()).map_or(0, |last| last + 1);
+    let end = columns
+        .iter()
+        .rposition(|name| !name.is_empty())
+        .map_or(0, |last| last + 1);
     columns.get(..end).unwrap_or(columns)
 }
 
 /// Derives the CSV field layout from the sink's `columns` if that is a list of names, else from the
 /// header, else from the table's column order.
 pub(crate) fn fields(header: &[String], config: &Config, table: &Table) -> Fields {
-    let mapped = config.columns.as_deref().map(|columns| columns.split(',').map(|name| name.trim().trim_matches('`')).collect::<Vec<_>>());
+    let mapped = config.columns.as_deref().map(|columns| {
+        columns
+            .split(',')
+            .map(|name| name.trim().trim_matches('`'))
+            .collect::<Vec<_>>()
+    });
     let names = match &mapped {
-        Some(names) if names.iter().any(|name| name.contains(['=', '(', ')'])) => return Fields::default(),
+        Some(names) if names.iter().any(|name| name.contains(['=', '(', ')'])) => {
+            return Fields::default();
+        }
         Some(names) => names.clone(),
         None => named(header).iter().map(String::as_str).collect(),
     };
-    let unnamed = if mapped.is_some() { 0 } else { header.len() - named(header).len() };
+    let unnamed = if mapped.is_some() {
+        0
+    } else {
+        header.len() - named(header).len()
+    };
     let by_name = |name: &&str| table.column(name).is_some_and(Column::is_no_text);
-    let empty_is_null =
-        if names.is_empty() { table.columns.iter().map(Column::is_no_text).collect() } else { names.iter().map(by_name).collect() };
-    Fields { unnamed, empty_is_null }
+    let empty_is_null = if names.is_empty() {
+        table.columns.iter().map(Column::is_no_text).collect()
+    } else {
+        names.iter().map(by_name).collect()
+    };
+    Fields {
+        unnamed,
+        empty_is_null,
+    }
 }
 
 /// The `columns` header: as given, else the names of a CSV header.
@@ -169,19 +216,23 @@ fn columns(config: &Config, format: RowFormat, given: &[String]) -> Result<Optio
     let header = named(given);
     let mut names = Vec::with_capacity(header.len());
     if header.is_empty() {
-        return Err(refused("the CSV header names no column: name the columns with `columns` at the source"));
+        return Err(refused(
+            "the CSV header names no column: name the columns with `columns` at the source",
+        ));
     }
     for (at, name) in header.iter().enumerate() {
         if name.is_empty() {
             let shown = given.join(",");
             let at = at + 1;
             return Err(refused(format!(
-                "column {at} has no name in the CSV header `{shown}`: name the columns with `columns` at the source"
+                "column {at} has no name in the CSV header `{shown}`: name the columns with \
+                 `columns` at the source"
             )));
         }
         if name.contains('`') {
             return Err(refused(format!(
-                "the CSV column `{name}` cannot be a column of Doris: name the columns with `columns` at the source"
+                "the CSV column `{name}` cannot be a column of Doris: name the columns with \
+                 `columns` at the source"
             )));
         }
         // Quoted, so that a name may be an SQL keyword.
@@ -195,17 +246,26 @@ fn columns(config: &Config, format: RowFormat, given: &[String]) -> Result<Optio
 /// Commits by transaction id, which must be known to be ours. The reply shows whether and why the
 /// transaction ended earlier.
 pub(crate) fn commit_headers(transaction_id: i64) -> Vec<(String, String)> {
-    vec![("txn_id".into(), transaction_id.to_string()), ("txn_operation".into(), "commit".into())]
+    vec![
+        ("txn_id".into(), transaction_id.to_string()),
+        ("txn_operation".into(), "commit".into()),
+    ]
 }
 
 /// Commits by label. Requires Doris 2.1, as does abort by label.
 pub(crate) fn commit_by_label_headers(label: &str) -> Vec<(String, String)> {
-    vec![("label".into(), label.to_owned()), ("txn_operation".into(), "commit".into())]
+    vec![
+        ("label".into(), label.to_owned()),
+        ("txn_operation".into(), "commit".into()),
+    ]
 }
 
 /// Abort is by label, which is all that the host has for a transaction that was not prepared.
 pub(crate) fn abort_headers(label: &str) -> Vec<(String, String)> {
-    vec![("label".into(), label.to_owned()), ("txn_operation".into(), "abort".into())]
+    vec![
+        ("label".into(), label.to_owned()),
+        ("txn_operation".into(), "abort".into()),
+    ]
 }
 
 #[cfg(test)]
@@ -215,7 +275,10 @@ mod tests {
     use weir_sdk::ErrorKind;
 
     fn config(more: &str) -> Config {
-        Config::parse(&format!(r#"{{"fe":["http://fe:8030"],"database":"d","table":"t","user":"root"{more}}}"#)).unwrap()
+        Config::parse(&format!(
+            r#"{{"fe":["http://fe:8030"],"database":"d","table":"t","user":"root"{more}}}"#
+        ))
+        .unwrap()
     }
 
     fn header(columns: &[&str]) -> Vec<String> {
@@ -224,8 +287,16 @@ mod tests {
 
     fn composed(more: &str, format: Format, columns: &[&str]) -> Vec<String> {
         let config = config(more);
-        let headers = load_headers(&config, RowFormat::of(format, &config).unwrap(), &header(columns)).unwrap();
-        headers.into_iter().map(|(name, value)| format!("{name}: {value}")).collect()
+        let headers = load_headers(
+            &config,
+            RowFormat::of(format, &config).unwrap(),
+            &header(columns),
+        )
+        .unwrap();
+        headers
+            .into_iter()
+            .map(|(name, value)| format!("{name}: {value}"))
+            .collect()
     }
 
     #[test]
@@ -266,11 +337,16 @@ mod tests {
 
     #[test]
     fn given_columns_and_separators_win() {
-        let more = r#","columns":"a,b,c=a+b","load_headers":{"Column_Separator":"|","where":"a > 1"}"#;
+        let more =
+            r#","columns":"a,b,c=a+b","load_headers":{"Column_Separator":"|","where":"a > 1"}"#;
         let headers = composed(more, Format::Csv, &["x", "y"]);
         assert!(headers.contains(&"columns: a,b,c=a+b".to_owned()));
         assert!(headers.contains(&"Column_Separator: |".to_owned()));
-        assert!(!headers.iter().any(|header| header.starts_with("column_separator")));
+        assert!(
+            !headers
+                .iter()
+                .any(|header| header.starts_with("column_separator"))
+        );
         assert!(headers.contains(&"where: a > 1".to_owned()));
     }
 
@@ -282,13 +358,31 @@ mod tests {
             ("escape: \\", &["column_separator: ,", "enclose: \""]),
         ] {
             let (name, value) = given.split_once(": ").unwrap();
-            let headers = composed(&format!(r#","load_headers":{{"{name}":{}}}"#, serde_json::json!(value)), Format::Csv, &[]);
+            let headers = composed(
+                &format!(
+                    r#","load_headers":{{"{name}":{}}}"#,
+                    serde_json::json!(value)
+                ),
+                Format::Csv,
+                &[],
+            );
             for header in more.iter().chain([&given, &"format: csv"]) {
-                assert!(headers.iter().any(|found| found == header), "{header} is missing in {headers:?}");
+                assert!(
+                    headers.iter().any(|found| found == header),
+                    "{header} is missing in {headers:?}"
+                );
             }
-            assert!(!headers.iter().any(|header| header.starts_with("line_delimiter")), "{headers:?}");
+            assert!(
+                !headers
+                    .iter()
+                    .any(|header| header.starts_with("line_delimiter")),
+                "{headers:?}"
+            );
         }
-        assert_eq!(RowFormat::of(Format::Csv, &config(r#","load_headers":{"where":"a > 1"}"#)).unwrap(), RowFormat::Csv);
+        assert_eq!(
+            RowFormat::of(Format::Csv, &config(r#","load_headers":{"where":"a > 1"}"#)).unwrap(),
+            RowFormat::Csv
+        );
     }
 
     #[test]
@@ -301,10 +395,21 @@ mod tests {
 
     #[test]
     fn formats_without_fields_are_refused() {
-        assert_eq!(RowFormat::of(Format::Json, &config("")).unwrap(), RowFormat::Json);
-        assert_eq!(RowFormat::of(Format::Csv, &config("")).unwrap(), RowFormat::Csv);
+        assert_eq!(
+            RowFormat::of(Format::Json, &config("")).unwrap(),
+            RowFormat::Json
+        );
+        assert_eq!(
+            RowFormat::of(Format::Csv, &config("")).unwrap(),
+            RowFormat::Csv
+        );
         for format in [Format::Lines, Format::Opaque] {
-            assert!(RowFormat::of(format, &config("")).unwrap_err().message.contains("format"));
+            assert!(
+                RowFormat::of(format, &config(""))
+                    .unwrap_err()
+                    .message
+                    .contains("format")
+            );
         }
     }
 }

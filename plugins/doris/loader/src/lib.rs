@@ -1,7 +1,8 @@
-//! Stream Load into Apache Doris. [`TwoPhase`] streams one load for each epoch, and commits it later. [`Decoupled`]
-//! sends decided parts, each as a plain load.
+//! Stream Load into Apache Doris. [`TwoPhase`] streams one load for each epoch, and commits it
+//! later. [`Decoupled`] sends decided parts, each as a plain load.
 //!
-//! Begin with `two_phase`, which has the contract's calls. The sink's page lists the other files in reading order.
+//! Begin with `two_phase`, which has the contract's calls. The sink's page lists the other files in
+//! reading order.
 
 mod catalogue;
 mod changes;
@@ -42,5 +43,6 @@ pub use two_phase::TwoPhase;
 
 const NEEDS: &[(&str, &str)] = &[(
     "wasi:http/outgoing-handler",
-    "Stream Load is HTTP: grant host:port of every front end, and of every back end that they redirect to",
+    "Stream Load is HTTP: grant host:port of every front end, and of every back end that they \
+     redirect to",
 )];

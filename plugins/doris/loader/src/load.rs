@@ -1,5 +1,5 @@
-//! One two-phase load: a request whose body goes out while records arrive, over any number of calls of the
-//! sink.
+//! One two-phase load: a request whose body goes out while records arrive, over any number of calls
+//! of the sink.
 
 mod start;
 
@@ -27,11 +27,13 @@ const ERROR_LOG_LINES: usize = 3;
 
 /// A batch of fewer bytes is small. A topic with gaps in its offsets gives one for each record.
 const SMALL_BYTES: usize = 4 * 1024;
-/// After this many small batches in a row, further ones are collected, because each write is an HTTP chunk.
+/// After this many small batches in a row, further ones are collected, because each write is an
+/// HTTP chunk.
 const SMALL_IN_A_ROW: u32 = 4;
 /// Collected batches are sent when they have this size.
 const COLLECTED_BYTES: usize = 256 * 1024;
-/// They are also sent with a batch that comes this long after the last write, so a slow load does not look idle.
+/// They are also sent with a batch that comes this long after the last write, so a slow load does
+/// not look idle.
 const COLLECTED_MS: u64 = 100;
 
 /// A load under way.
@@ -50,17 +52,42 @@ pub struct Load<U> {
 
 impl<T: Transport> Client<T> {
     /// Begins a two-phase load.
-    pub(crate) fn begin_stream(&mut self, label: &str, headers: &[(String, String)], deadline: Deadline) -> Result<Load<T::Upload>, Error> {
+    pub(crate) fn begin_stream(
+        &mut self,
+        label: &str,
+        headers: &[(String, String)],
+        deadline: Deadline,
+    ) -> Result<Load<T::Upload>, Error> {
         let gzip = self.compresses.then(Gzip::new);
-        let all = if self.compresses { gzip::announced(headers) } else { headers.to_vec() };
+        let all = if self.compresses {
+            gzip::announced(headers)
+        } else {
+            headers.to_vec()
+        };
         match self.start_load(label, &all, deadline)? {
             (server, Start::Accepted(upload)) => {
                 let label = label.to_owned();
-                Ok(Load { label, server, upload, gzip, rows: 0, bytes: 0, small_in_a_row: 0, collected: Vec::new(), written: deadline })
+                Ok(Load {
+                    label,
+                    server,
+                    upload,
+                    gzip,
+                    rows: 0,
+                    bytes: 0,
+                    small_in_a_row: 0,
+                    collected: Vec::new(),
+                    written: deadline,
+                })
             }
-            (_, Start::Answered(response)) if self.stops_compressing(&Reply::of(&response)) => self.begin_stream(label, headers, deadline),
-            (server, Start::Answered(response)) => Err(self.refused_load(&response, &server, deadline)),
-            (_, Start::Broken(error)) => Err(self.unclear(label, &error.to_string(), true, deadline)),
+            (_, Start::Answered(response)) if self.stops_compressing(&Reply::of(&response)) => {
+                self.begin_stream(label, headers, deadline)
+            }
+            (server, Start::Answered(response)) => {
+                Err(self.refused_load(&response, &server, deadline))
+            }
+            (_, Start::Broken(error)) => {
+                Err(self.unclear(label, &error.to_string(), true, deadline))
+            }
         }
     }
 
@@ -73,27 +100,53 @@ impl<T: Transport> Client<T> {
         deadline: Deadline,
     ) -> Result<Load<T::Upload>, Error> {
         load.rows += u64::from(rows);
-        load.small_in_a_row = if bytes.len() < SMALL_BYTES { load.small_in_a_row.saturating_add(1) } else { 0 };
+        load.small_in_a_row = if bytes.len() < SMALL_BYTES {
+            load.small_in_a_row.saturating_add(1)
+        } else {
+            0
+        };
         if load.small_in_a_row <= SMALL_IN_A_ROW {
             load = self.write_collected(load, deadline)?;
             return self.write(load, bytes, deadline);
         }
         load.collected.extend_from_slice(bytes);
-        let is_due = load.collected.len() >= COLLECTED_BYTES || deadline.work_until_ms() >= load.written.work_until_ms() + COLLECTED_MS;
-        if is_due { self.write_collected(load, deadline) } else { Ok(load) }
+        let is_due = load.collected.len() >= COLLECTED_BYTES
+            || deadline.work_until_ms() >= load.written.work_until_ms() + COLLECTED_MS;
+        if is_due {
+            self.write_collected(load, deadline)
+        } else {
+            Ok(load)
+        }
     }
 
-    fn write_collected(&mut self, mut load: Load<T::Upload>, deadline: Deadline) -> Result<Load<T::Upload>, Error> {
+    fn write_collected(
+        &mut self,
+        mut load: Load<T::Upload>,
+        deadline: Deadline,
+    ) -> Result<Load<T::Upload>, Error> {
         let collected = std::mem::take(&mut load.collected);
-        if collected.is_empty() { Ok(load) } else { self.write(load, &collected, deadline) }
+        if collected.is_empty() {
+            Ok(load)
+        } else {
+            self.write(load, &collected, deadline)
+        }
     }
 
     /// Sends bytes, and detects an early response.
-    fn write(&mut self, mut load: Load<T::Upload>, bytes: &[u8], deadline: Deadline) -> Result<Load<T::Upload>, Error> {
+    fn write(
+        &mut self,
+        mut load: Load<T::Upload>,
+        bytes: &[u8],
+        deadline: Deadline,
+    ) -> Result<Load<T::Upload>, Error> {
         if load.upload.ended() {
             return Err(self.early_end(load, deadline));
         }
-        let packed = load.gzip.as_mut().map(|gzip| gzip.piece(bytes)).transpose()?;
+        let packed = load
+            .gzip
+            .as_mut()
+            .map(|gzip| gzip.piece(bytes))
+            .transpose()?;
         let bytes = packed.as_deref().unwrap_or(bytes);
         match load.upload.write(bytes, deadline.work_until_ms()) {
             Written::All => {
@@ -102,34 +155,65 @@ impl<T: Transport> Client<T> {
                 Ok(load)
             }
             Written::Ended => Err(self.early_end(load, deadline)),
-            Written::Stalled => {
-                Err(unavailable(format!("{} accepted no more data of the load within the host's limit for a call", load.server.authority)))
-            }
+            Written::Stalled => Err(unavailable(format!(
+                "{} accepted no more data of the load within the host's limit for a call",
+                load.server.authority
+            ))),
         }
     }
 
     /// Ends the body and checks the load's result.
-    pub(crate) fn finish_load(&mut self, load: Load<T::Upload>, deadline: Deadline) -> Result<Prepared, Error> {
+    pub(crate) fn finish_load(
+        &mut self,
+        load: Load<T::Upload>,
+        deadline: Deadline,
+    ) -> Result<Prepared, Error> {
         let mut load = self.write_collected(load, deadline)?;
         if let Some(gzip) = load.gzip.take() {
             load = self.write(load, &gzip.end()?, deadline)?;
         }
-        let Load { label, upload, rows, bytes, server, .. } = load;
+        let Load {
+            label,
+            upload,
+            rows,
+            bytes,
+            server,
+            ..
+        } = load;
         let response = match upload.finish(deadline.work_until_ms()) {
             Ok(response) => response,
-            Err(error) => return Err(self.unclear(&label, &broke_off(&error, bytes), false, deadline)),
+            Err(error) => {
+                return Err(self.unclear(&label, &broke_off(&error, bytes), false, deadline));
+            }
         };
-        let Reply::Load(reply) = Reply::of(&response) else { return Err(self.refused_load(&response, &server, deadline)) };
-        let prepared = prepared(&reply, &self.config.database, &label, rows, self.config.may_drop());
+        let Reply::Load(reply) = Reply::of(&response) else {
+            return Err(self.refused_load(&response, &server, deadline));
+        };
+        let prepared = prepared(
+            &reply,
+            &self.config.database,
+            &label,
+            rows,
+            self.config.may_drop(),
+        );
         prepared.map_err(|error| {
-            self.with_bad_rows(error, &reply, &server, deadline).while_doing(&format!("load {label} at {}", server.authority))
+            self.with_bad_rows(error, &reply, &server, deadline)
+                .while_doing(&format!("load {label} at {}", server.authority))
         })
     }
 
     /// The error for a load that ended before its body was complete.
     fn early_end(&mut self, load: Load<T::Upload>, deadline: Deadline) -> Error {
-        let until_ms = deadline.work_until_ms().min(self.transport.now_ms() + EARLY_RESPONSE_WAIT.as_millis() as u64);
-        let Load { label, upload, server, bytes, .. } = load;
+        let until_ms = deadline
+            .work_until_ms()
+            .min(self.transport.now_ms() + EARLY_RESPONSE_WAIT.as_millis() as u64);
+        let Load {
+            label,
+            upload,
+            server,
+            bytes,
+            ..
+        } = load;
         match upload.early_response(until_ms) {
             Ok(response) => self.refused_load(&response, &server, deadline),
             Err(error) => self.unclear(&label, &broke_off(&error, bytes), true, deadline),
@@ -141,7 +225,8 @@ impl<T: Transport> Client<T> {
     fn refused_load(&self, response: &Response, server: &Endpoint, deadline: Deadline) -> Error {
         match Reply::of(response) {
             Reply::Load(load) if load.status == "Success" => {
-                unavailable("Doris ended the load before its last record was sent").with_code(load.status.clone())
+                unavailable("Doris ended the load before its last record was sent")
+                    .with_code(load.status.clone())
             }
             Reply::Load(load) => self.with_bad_rows(load_failure(&load), &load, server, deadline),
             other => refusal(&other),
@@ -149,16 +234,33 @@ impl<T: Transport> Client<T> {
     }
 
     /// Adds the first rejected rows to the error, if the error log is available.
-    pub(crate) fn with_bad_rows(&self, mut error: Error, load: &LoadReply, server: &Endpoint, deadline: Deadline) -> Error {
+    pub(crate) fn with_bad_rows(
+        &self,
+        mut error: Error,
+        load: &LoadReply,
+        server: &Endpoint,
+        deadline: Deadline,
+    ) -> Error {
         if error.kind != ErrorKind::BadData || load.error_url.is_empty() {
             return error;
         }
-        error.message.push_str(&format!("; rows in error: {}", load.error_url));
+        error
+            .message
+            .push_str(&format!("; rows in error: {}", load.error_url));
         if let Some(log) = self.error_log(&load.error_url, server, deadline) {
-            let first: Vec<String> = log.lines().filter(|line| !line.trim().is_empty()).take(ERROR_LOG_LINES).map(words).collect();
-            error.message.push_str(&format!("; the first: {}", first.join(" | ")));
+            let first: Vec<String> = log
+                .lines()
+                .filter(|line| !line.trim().is_empty())
+                .take(ERROR_LOG_LINES)
+                .map(words)
+                .collect();
+            error
+                .message
+                .push_str(&format!("; the first: {}", first.join(" | ")));
             if log.contains("src value is .") {
-                error.message.push_str(". To load empty fields as NULL, set `null: \"\"` at the source");
+                error
+                    .message
+                    .push_str(". To load empty fields as NULL, set `null: \"\"` at the source");
             }
         }
         error
@@ -169,14 +271,18 @@ impl<T: Transport> Client<T> {
     fn unclear(&mut self, label: &str, said: &str, writing: bool, deadline: Deadline) -> Error {
         let database = self.config.database.clone();
         match self.label_state(&database, label, deadline) {
-            Ok(state @ (LabelState::Committed | LabelState::Visible)) => {
-                conflict(format!("{said}; and Doris has label {label} as {state:?}, although Weir never decided to commit it"))
-            }
-            Ok(state @ LabelState::Precommitted) if writing => {
-                conflict(format!("{said}; and Doris has label {label} as {state:?} before its load has ended"))
-            }
+            Ok(state @ (LabelState::Committed | LabelState::Visible)) => conflict(format!(
+                "{said}; and Doris has label {label} as {state:?}, although Weir never decided to \
+                 commit it"
+            )),
+            Ok(state @ LabelState::Precommitted) if writing => conflict(format!(
+                "{said}; and Doris has label {label} as {state:?} before its load has ended"
+            )),
             Ok(state) => unavailable(format!("{said}; Doris has label {label} as {state:?}")),
-            Err(error) => unavailable(format!("{said}; and the label's state cannot be queried: {}", error.message)),
+            Err(error) => unavailable(format!(
+                "{said}; and the label's state cannot be queried: {}",
+                error.message
+            )),
         }
     }
 }
@@ -187,8 +293,9 @@ fn broke_off(error: &TransportError, bytes: u64) -> String {
         return error.to_string();
     }
     format!(
-        "{error}, after {} MiB: before version 4 Doris ends a load at 10 GiB. Make smaller epochs with the pipeline's `checkpoint: {{ bytes: 4GiB }}`, or raise \
-         `streaming_load_max_mb` on every back end",
+        "{error}, after {} MiB: before version 4 Doris ends a load at 10 GiB. Make smaller epochs \
+         with the pipeline's `checkpoint: {{ bytes: 4GiB }}`, or raise `streaming_load_max_mb` on \
+         every back end",
         bytes >> 20
     )
 }

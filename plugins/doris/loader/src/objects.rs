@@ -1,5 +1,5 @@
-//! Finds what Doris would drop from a JSON line without a word: text behind the first object, and keys
-//! that no column takes (BE `new_json_reader.cpp`). Doris refuses invalid JSON itself.
+//! Finds what Doris would drop from a JSON line without a word: text behind the first object, and
+//! keys that no column takes (BE `new_json_reader.cpp`). Doris refuses invalid JSON itself.
 
 use std::collections::BTreeSet;
 
@@ -15,8 +15,8 @@ const MAX_UNKNOWN_KEYS: usize = 100;
 /// For a smaller batch, learning from its first line costs more than it saves.
 const MIN_FLAT_BYTES: usize = 16 * 1024;
 
-pub(crate) const BEHIND_OBJECT: &str =
-    "the record has text after its first JSON object, which Doris would drop; give each object a record of its own";
+pub(crate) const BEHIND_OBJECT: &str = "the record has text after its first JSON object, which \
+                                        Doris would drop; give each object a record of its own";
 
 /// Checks the JSON lines of one writer.
 #[derive(Debug, Default)]
@@ -35,7 +35,11 @@ pub(crate) struct Objects {
 
 impl Objects {
     pub(crate) fn new(known: BTreeSet<String>, unknown_fields: UnknownFields) -> Self {
-        Self { known, unknown_fields, ..Self::default() }
+        Self {
+            known,
+            unknown_fields,
+            ..Self::default()
+        }
     }
 
     /// Whether a record has had a key that the table lacks.
@@ -54,35 +58,63 @@ impl Objects {
         }
         loop {
             let (skipped, rest) = skip_lines(&self.layout, lines);
-            let Some(line) = rest.split_inclusive(|byte| *byte == b'\n').next() else { return rejected };
-            rejected.extend(self.check_line(line).err().map(|reason| (number + skipped, reason)));
-            (number, lines) = (number + skipped + 1, rest.get(line.len()..).unwrap_or_default());
+            let Some(line) = rest.split_inclusive(|byte| *byte == b'\n').next() else {
+                return rejected;
+            };
+            rejected.extend(
+                self.check_line(line)
+                    .err()
+                    .map(|reason| (number + skipped, reason)),
+            );
+            (number, lines) = (
+                number + skipped + 1,
+                rest.get(line.len()..).unwrap_or_default(),
+            );
         }
     }
 
     fn check_line(&mut self, line: &[u8]) -> Result<(), String> {
-        let Ok(members) = json::members(line) else { return if has_text_behind(line) { Err(BEHIND_OBJECT.into()) } else { Ok(()) } };
+        let Ok(members) = json::members(line) else {
+            return if has_text_behind(line) {
+                Err(BEHIND_OBJECT.into())
+            } else {
+                Ok(())
+            };
+        };
         let members: Vec<_> = members.collect();
         let mut first_unknown = None;
-        for (key, _) in members.iter().filter(|(key, _)| !self.known.is_empty() && !self.known.contains(key.as_ref())) {
+        for (key, _) in members
+            .iter()
+            .filter(|(key, _)| !self.known.is_empty() && !self.known.contains(key.as_ref()))
+        {
             first_unknown.get_or_insert(key);
             if self.unknown.len() < MAX_UNKNOWN_KEYS && self.unknown.insert(key.to_string()) {
                 self.news.push(key.to_string());
             }
             let is_filled = |column: &str| members.iter().any(|(key, _)| key == column);
-            if let Some(column) = self.known.iter().find(|column| column.eq_ignore_ascii_case(key) && !is_filled(column)) {
+            if let Some(column) = self
+                .known
+                .iter()
+                .find(|column| column.eq_ignore_ascii_case(key) && !is_filled(column))
+            {
                 self.other_case = Some((key.to_string(), column.clone()));
             }
         }
         if let (Some(key), UnknownFields::Reject) = (first_unknown, self.unknown_fields) {
-            return Err(format!("the table has no column for the key `{key}`; add the column, or set `unknown_fields: ignore`"));
+            return Err(format!(
+                "the table has no column for the key `{key}`; add the column, or set \
+                 `unknown_fields: ignore`"
+            ));
         }
-        self.layout.learn_members(line, members.iter().map(|(_, value)| *value));
+        self.layout
+            .learn_members(line, members.iter().map(|(_, value)| *value));
         Ok(())
     }
 }
 
 pub(crate) fn has_text_behind(line: &[u8]) -> bool {
     let mut values = serde_json::Deserializer::from_slice(line).into_iter::<IgnoredAny>();
-    line.trim_ascii_start().starts_with(b"{") && matches!(values.next(), Some(Ok(_))) && values.next().is_some()
+    line.trim_ascii_start().starts_with(b"{")
+        && matches!(values.next(), Some(Ok(_)))
+        && values.next().is_some()
 }

@@ -1,7 +1,8 @@
 //! How records go into one state of the table.
 //!
-//! On the fast way, a record keeps its format, and the sink reads only its names. On the exact way, the `encoder` reads
-//! each value, and writes JSON. A load has one format, so CSV rows take one way for a whole load.
+//! On the fast way, a record keeps its format, and the sink reads only its names. On the exact way,
+//! the `encoder` reads each value, and writes JSON. A load has one format, so CSV rows take one way
+//! for a whole load.
 
 use weir_sdk::error::refused;
 use weir_sdk::formats::Value;
@@ -45,12 +46,18 @@ fn can_encode(format: RowFormat, config: &Config) -> bool {
 
 /// Whether all records take the exact way, whatever the table is.
 pub(crate) fn always_encodes(format: RowFormat, config: &Config) -> bool {
-    let has_typed_cells = format.is_csv() && !config.lets_doris_filter() && !schema::table::declared().is_empty();
-    can_encode(format, config) && (config.takes_changes() || config.has_rules_for_values() || has_typed_cells)
+    let has_typed_cells =
+        format.is_csv() && !config.lets_doris_filter() && !schema::table::declared().is_empty();
+    can_encode(format, config)
+        && (config.takes_changes() || config.has_rules_for_values() || has_typed_cells)
 }
 
 /// Finds the mistakes that need no look at the table.
-pub(crate) fn check_config(format: RowFormat, header: &[String], config: &Config) -> Result<(), Error> {
+pub(crate) fn check_config(
+    format: RowFormat,
+    header: &[String],
+    config: &Config,
+) -> Result<(), Error> {
     if config.has_rules_for_values() && !can_encode(format, config) {
         return Err(refused(ConfigError::ValuesWithMapping));
     }
@@ -58,18 +65,40 @@ pub(crate) fn check_config(format: RowFormat, header: &[String], config: &Config
 }
 
 impl Plan {
-    pub(crate) fn new(format: RowFormat, header: &[String], catalogue: &Catalogue, config: &Config) -> Result<Self, Error> {
-        let Catalogue { table, zone: cluster, .. } = catalogue;
+    pub(crate) fn new(
+        format: RowFormat,
+        header: &[String],
+        catalogue: &Catalogue,
+        config: &Config,
+    ) -> Result<Self, Error> {
+        let Catalogue {
+            table,
+            zone: cluster,
+            ..
+        } = catalogue;
         let zone = zone::of_loads(config, table, cluster.as_deref())?;
         let has_hidden = !config.takes_changes() && header.iter().any(|name| is_hidden(name));
         let has_encoder = can_encode(format, config) && !table.columns.is_empty() && !has_hidden;
-        let encoder = has_encoder.then(|| Encoder::new(table, config, zone)).transpose()?;
+        let encoder = has_encoder
+            .then(|| Encoder::new(table, config, zone))
+            .transpose()?;
         let names = table.respell(header, config);
-        let has_nested = table.columns.iter().any(|column| column.kind.is_nested()) && !(format.is_csv() && config.lets_doris_filter());
-        let encodes_all = has_encoder && (always_encodes(format, config) || has_nested || names.iter().any(|name| name.contains('.')));
-        let mut headers = load_headers(config, if encodes_all { RowFormat::Json } else { format }, &names)?;
+        let has_nested = table.columns.iter().any(|column| column.kind.is_nested())
+            && !(format.is_csv() && config.lets_doris_filter());
+        let encodes_all = has_encoder
+            && (always_encodes(format, config)
+                || has_nested
+                || names.iter().any(|name| name.contains('.')));
+        let mut headers = load_headers(
+            config,
+            if encodes_all { RowFormat::Json } else { format },
+            &names,
+        )?;
         refuse_dots(&headers, table)?;
-        headers.extend(zone.filter(|_| !config.gives_header("timezone")).map(|zone| ("timezone".to_owned(), zone.to_owned())));
+        headers.extend(
+            zone.filter(|_| !config.gives_header("timezone"))
+                .map(|zone| ("timezone".to_owned(), zone.to_owned())),
+        );
         let mut plan = Self {
             headers,
             objects: Objects::new(table.known_names(format, config), config.unknown_fields),
@@ -87,33 +116,53 @@ impl Plan {
     }
 
     /// Checks the header of the next CSV rows.
-    pub(crate) fn set_header(&mut self, header: &[String], table: &Table, config: &Config) -> Result<(), Error> {
+    pub(crate) fn set_header(
+        &mut self,
+        header: &[String],
+        table: &Table,
+        config: &Config,
+    ) -> Result<(), Error> {
         if !self.format.is_csv() || self.header.as_deref() == Some(header) {
             return Ok(());
         }
         if self.header.is_some() && !self.encodes_all {
             return Err(refused(
-                "a CSV file has another header than the first, and Doris would swap its columns; give all files one header",
+                "a CSV file has another header than the first, and Doris would swap its columns; \
+                 give all files one header",
             ));
         }
         let listed = field_names(config.columns.as_deref().unwrap_or_default());
         let names = match header {
             _ if !listed.is_empty() => listed.into_iter().map(str::to_owned).collect(),
-            [] if !config.takes_changes() => table.columns.iter().map(|column| column.name.clone()).collect(),
+            [] if !config.takes_changes() => table
+                .columns
+                .iter()
+                .map(|column| column.name.clone())
+                .collect(),
             _ => table.respell(header, config),
         };
         table.check_names(self.format, named(&names), config)?;
-        self.encoder.iter_mut().try_for_each(|encoder| encoder.set_header(&names))?;
+        self.encoder
+            .iter_mut()
+            .try_for_each(|encoder| encoder.set_header(&names))?;
         self.header = Some(header.to_vec());
         Ok(())
     }
 
-    pub(crate) fn rows<'a>(&mut self, schema: Option<&Schema>, batch: Batch<'a>) -> Result<Rows<'a>, Error> {
+    pub(crate) fn rows<'a>(
+        &mut self,
+        schema: Option<&Schema>,
+        batch: Batch<'a>,
+    ) -> Result<Rows<'a>, Error> {
         let is_json = !self.format.is_csv();
         let mut rows = match &mut self.encoder {
-            Some(encoder) if self.encodes_all || is_json && schema.is_some() => {
-                encoder.rows(schema, Batch { ends: &ends_of(batch), ..batch })?
-            }
+            Some(encoder) if self.encodes_all || is_json && schema.is_some() => encoder.rows(
+                schema,
+                Batch {
+                    ends: &ends_of(batch),
+                    ..batch
+                },
+            )?,
             _ => rows(self.format, &self.fields, batch)?,
         };
         if is_json {
@@ -125,18 +174,36 @@ impl Plan {
     /// Warns of what Doris would change in the batch's first record.
     pub(crate) fn sample(&self, schema: Option<&Schema>, batch: Batch<'_>) {
         let Some(encoder) = &self.encoder else { return };
-        let end = batch.ends.first().map(|end| *end as usize).or_else(|| batch.bytes.iter().position(|byte| *byte == b'\n'));
+        let end = batch
+            .ends
+            .first()
+            .map(|end| *end as usize)
+            .or_else(|| batch.bytes.iter().position(|byte| *byte == b'\n'));
         let is_fast = !self.encodes_all && schema.is_none();
-        for (column, value) in encoder.sample(batch.bytes.get(..end.unwrap_or_default()).unwrap_or_default(), is_fast) {
+        for (column, value) in encoder.sample(
+            batch
+                .bytes
+                .get(..end.unwrap_or_default())
+                .unwrap_or_default(),
+            is_fast,
+        ) {
             let name = &column.name;
             match value {
                 Value::Boolean(_) if is_fast && !column.is_no_text() && !name.is_empty() => {
-                    warn_once(format!("Doris stores true and false as 1 and 0 in the text column {name}; `exact: true` keeps the words"));
+                    warn_once(format!(
+                        "Doris stores true and false as 1 and 0 in the text column {name}; \
+                         `exact: true` keeps the words"
+                    ));
                 }
-                Value::Text(text) if self.has_uncertain_zone && column.kind.is_datetime() && has_zone(&text) => warn_once(format!(
-                    "the times for the column {name} have a zone, and Doris moves them to Asia/Shanghai or to the cluster's zone, depending on \
-                     its version. Choose the zone, for example with `time_zone: cluster`"
-                )),
+                Value::Text(text)
+                    if self.has_uncertain_zone && column.kind.is_datetime() && has_zone(&text) =>
+                {
+                    warn_once(format!(
+                        "the times for the column {name} have a zone, and Doris moves them to \
+                         Asia/Shanghai or to the cluster's zone, depending on its version. Choose \
+                         the zone, for example with `time_zone: cluster`"
+                    ))
+                }
                 _ => {}
             }
         }
@@ -147,10 +214,16 @@ fn has_zone(text: &str) -> bool {
     Parts::parse(text.as_bytes()).is_some_and(|time| time.zone.is_some())
 }
 
-/// Since April 2025, Doris matches no column to a name with a dot in the header `columns`, and plans NULL.
+/// Since April 2025, Doris matches no column to a name with a dot in the header `columns`, and
+/// plans NULL.
 fn refuse_dots(headers: &[(String, String)], table: &Table) -> Result<(), Error> {
-    let mut names = headers.iter().filter(|(key, _)| key == "columns").flat_map(|(_, list)| field_names(list));
-    let Some(name) = names.find(|name| name.contains('.') && (table.columns.is_empty() || table.column(name).is_some())) else {
+    let mut names = headers
+        .iter()
+        .filter(|(key, _)| key == "columns")
+        .flat_map(|(_, list)| field_names(list));
+    let Some(name) = names.find(|name| {
+        name.contains('.') && (table.columns.is_empty() || table.column(name).is_some())
+    }) else {
         return Ok(());
     };
     let remedy = match () {
@@ -158,5 +231,8 @@ fn refuse_dots(headers: &[(String, String)], table: &Table) -> Result<(), Error>
         () if table.columns.is_empty() => "grant the user SELECT on the table",
         () => "remove `columns`, and the `load_headers` that select or parse fields",
     };
-    Err(refused(format!("Doris would store NULL in the column {name}, because its name has a dot; rename the column, or {remedy}")))
+    Err(refused(format!(
+        "Doris would store NULL in the column {name}, because its name has a dot; rename the \
+         column, or {remedy}"
+    )))
 }

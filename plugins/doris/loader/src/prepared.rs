@@ -25,19 +25,26 @@ pub(crate) struct Handle {
 impl Handle {
     /// Reads a handle of this version.
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, Error> {
-        let handle: Self =
-            serde_json::from_slice(bytes).map_err(|error| broken(format!("the handle does not belong to this sink: {error}")))?;
+        let handle: Self = serde_json::from_slice(bytes)
+            .map_err(|error| broken(format!("the handle does not belong to this sink: {error}")))?;
         if handle.v != VERSION {
-            return Err(refused(format!("the handle has version {}, and this plugin commits {VERSION} ({HANDLE_FORMAT})", handle.v)));
+            return Err(refused(format!(
+                "the handle has version {}, and this plugin commits {VERSION} ({HANDLE_FORMAT})",
+                handle.v
+            )));
         }
         if handle.txn <= 0 {
-            return Err(broken(format!("the handle names transaction {}", handle.txn)));
+            return Err(broken(format!(
+                "the handle names transaction {}",
+                handle.txn
+            )));
         }
         Ok(handle)
     }
 
     fn encode(&self) -> Result<Vec<u8>, Error> {
-        serde_json::to_vec(self).map_err(|error| broken(format!("the handle cannot be written: {error}")))
+        serde_json::to_vec(self)
+            .map_err(|error| broken(format!("the handle cannot be written: {error}")))
     }
 }
 
@@ -51,28 +58,55 @@ pub(crate) struct MayDrop {
 }
 
 /// Checks a load's reply before its transaction may be committed.
-pub(crate) fn prepared(load: &LoadReply, database: &str, label: &str, rows_sent: u64, may_drop: MayDrop) -> Result<Prepared, Error> {
+pub(crate) fn prepared(
+    load: &LoadReply,
+    database: &str,
+    label: &str,
+    rows_sent: u64,
+    may_drop: MayDrop,
+) -> Result<Prepared, Error> {
     if load.status != "Success" {
         return Err(load_failure(load));
     }
     if load.two_phase_commit != "true" {
-        return Err(
-            conflict(format!("Doris committed {label} without being asked: two-phase commit is off for this load")).with_code("Success")
-        );
+        return Err(conflict(format!(
+            "Doris committed {label} without being asked: two-phase commit is off for this load"
+        ))
+        .with_code("Success"));
     }
     if load.txn_id <= 0 || (!load.label.is_empty() && load.label != label) {
         let names = (load.txn_id, &load.label);
-        return Err(refused(format!("Doris answered with transaction {} of label `{}` for label {label}", names.0, names.1)));
+        return Err(refused(format!(
+            "Doris answered with transaction {} of label `{}` for label {label}",
+            names.0, names.1
+        )));
     }
     check_counts(load, rows_sent, may_drop)?;
-    let handle = Handle { v: VERSION, db: database.to_owned(), label: label.to_owned(), txn: load.txn_id };
-    Ok(Prepared { handle: handle.encode()?, records: u32::try_from(load.number_total_rows).ok() })
+    let handle = Handle {
+        v: VERSION,
+        db: database.to_owned(),
+        label: label.to_owned(),
+        txn: load.txn_id,
+    };
+    Ok(Prepared {
+        handle: handle.encode()?,
+        records: u32::try_from(load.number_total_rows).ok(),
+    })
 }
 
 /// Fails unless a successful load has kept each row.
-pub(crate) fn check_counts(load: &LoadReply, rows_sent: u64, may_drop: MayDrop) -> Result<(), Error> {
+pub(crate) fn check_counts(
+    load: &LoadReply,
+    rows_sent: u64,
+    may_drop: MayDrop,
+) -> Result<(), Error> {
     if load.number_filtered_rows > 0 && !may_drop.filtered {
-        return Err(bad_data(format!("Doris dropped {} of {} rows{}", load.number_filtered_rows, load.number_total_rows, first(load))));
+        return Err(bad_data(format!(
+            "Doris dropped {} of {} rows{}",
+            load.number_filtered_rows,
+            load.number_total_rows,
+            first(load)
+        )));
     }
     // Doris reports `Success` even with unselected rows (BE `vtablet_finder.cpp`, `is_mutable`).
     if load.number_unselected_rows > 0 && !may_drop.unselected {
@@ -83,19 +117,33 @@ pub(crate) fn check_counts(load: &LoadReply, rows_sent: u64, may_drop: MayDrop) 
     }
     if load.number_total_rows != rows_sent {
         return Err(bad_data(format!(
-            "{rows_sent} records were sent and Doris counts {} rows: a record is empty or more than one row, or something between here and Doris cut the load",
+            "{rows_sent} records were sent and Doris counts {} rows: a record is empty or more \
+             than one row, or something between here and Doris cut the load",
             load.number_total_rows
         )));
     }
     if load.number_filtered_rows > 0 {
-        let LoadReply { number_filtered_rows: lost, number_total_rows: total, label, error_url, .. } = load;
-        weir_sdk::info!("Doris dropped {lost} of {total} rows of {label}, as max_filter_ratio allows: {error_url}");
+        let LoadReply {
+            number_filtered_rows: lost,
+            number_total_rows: total,
+            label,
+            error_url,
+            ..
+        } = load;
+        weir_sdk::info!(
+            "Doris dropped {lost} of {total} rows of {label}, as max_filter_ratio allows: \
+             {error_url}"
+        );
     }
     Ok(())
 }
 
 fn first(load: &LoadReply) -> String {
-    if load.first_error_msg.is_empty() { String::new() } else { format!(": {}", words(&load.first_error_msg)) }
+    if load.first_error_msg.is_empty() {
+        String::new()
+    } else {
+        format!(": {}", words(&load.first_error_msg))
+    }
 }
 
 #[cfg(test)]
@@ -120,8 +168,19 @@ mod tests {
     fn a_good_reply_makes_a_handle_that_reads_back() {
         let prepared = prepared(&good(), "shop", "l", 100, MayDrop::default()).unwrap();
         assert_eq!(prepared.records, Some(100));
-        assert_eq!(prepared.handle, br#"{"v":1,"db":"shop","label":"l","txn":18036}"#);
-        assert_eq!(Handle::decode(&prepared.handle).unwrap(), Handle { v: 1, db: "shop".into(), label: "l".into(), txn: 18_036 });
+        assert_eq!(
+            prepared.handle,
+            br#"{"v":1,"db":"shop","label":"l","txn":18036}"#
+        );
+        assert_eq!(
+            Handle::decode(&prepared.handle).unwrap(),
+            Handle {
+                v: 1,
+                db: "shop".into(),
+                label: "l".into(),
+                txn: 18_036
+            }
+        );
     }
 
     #[test]
@@ -131,45 +190,112 @@ mod tests {
         let cases: [(&str, Change, ErrorKind); 12] = [
             ("status", |load| load.status = "OK".into(), Unavailable),
             ("fail", |load| load.status = "Fail".into(), Unavailable),
-            ("label exists", |load| load.status = "Label Already Exists".into(), Conflict),
-            ("auto-committed", |load| load.two_phase_commit = "false".into(), Conflict),
-            ("group commit", |load| load.two_phase_commit.clear(), Conflict),
+            (
+                "label exists",
+                |load| load.status = "Label Already Exists".into(),
+                Conflict,
+            ),
+            (
+                "auto-committed",
+                |load| load.two_phase_commit = "false".into(),
+                Conflict,
+            ),
+            (
+                "group commit",
+                |load| load.two_phase_commit.clear(),
+                Conflict,
+            ),
             ("no transaction", |load| load.txn_id = -1, Refused),
             ("transaction zero", |load| load.txn_id = 0, Refused),
             ("another label", |load| load.label = "m".into(), Refused),
             ("filtered", |load| load.number_filtered_rows = 1, BadData),
-            ("unselected", |load| load.number_unselected_rows = 1, BadData),
+            (
+                "unselected",
+                |load| load.number_unselected_rows = 1,
+                BadData,
+            ),
             ("too few", |load| load.number_total_rows = 99, BadData),
             ("too many", |load| load.number_total_rows = 101, BadData),
         ];
         for (case, change, kind) in cases {
             let mut load = good();
             change(&mut load);
-            assert_eq!(prepared(&load, "shop", "l", 100, MayDrop::default()).unwrap_err().kind, kind, "{case}");
+            assert_eq!(
+                prepared(&load, "shop", "l", 100, MayDrop::default())
+                    .unwrap_err()
+                    .kind,
+                kind,
+                "{case}"
+            );
         }
     }
 
     #[test]
     fn filtered_rows_pass_only_where_allowed() {
-        let load = LoadReply { number_filtered_rows: 3, ..good() };
-        let may_drop = MayDrop { filtered: true, ..MayDrop::default() };
+        let load = LoadReply {
+            number_filtered_rows: 3,
+            ..good()
+        };
+        let may_drop = MayDrop {
+            filtered: true,
+            ..MayDrop::default()
+        };
         assert!(prepared(&load, "shop", "l", 100, may_drop).is_ok());
         assert!(prepared(&load, "shop", "l", 97, may_drop).is_err());
     }
 
     #[test]
     fn rows_that_fit_and_are_left_out_pass_only_where_a_filter_may_have_done_it() {
-        let load = LoadReply { number_unselected_rows: 5, ..good() };
-        let error = prepared(&load, "shop", "l", 100, MayDrop { filtered: true, unselected: false }).unwrap_err();
-        assert!(error.kind == ErrorKind::BadData && error.message.contains("left out 5 of 100 rows"), "{}", error.message);
-        assert!(prepared(&load, "shop", "l", 100, MayDrop { filtered: false, unselected: true }).is_ok());
+        let load = LoadReply {
+            number_unselected_rows: 5,
+            ..good()
+        };
+        let error = prepared(
+            &load,
+            "shop",
+            "l",
+            100,
+            MayDrop {
+                filtered: true,
+                unselected: false,
+            },
+        )
+        .unwrap_err();
+        assert!(
+            error.kind == ErrorKind::BadData && error.message.contains("left out 5 of 100 rows"),
+            "{}",
+            error.message
+        );
+        assert!(
+            prepared(
+                &load,
+                "shop",
+                "l",
+                100,
+                MayDrop {
+                    filtered: false,
+                    unselected: true
+                }
+            )
+            .is_ok()
+        );
     }
 
     #[test]
     fn handles_of_others_are_not_guessed_at() {
-        for bytes in [&b""[..], b"{}", b"18036", br#"{"v":1,"db":"d","label":"l","txn":-1}"#] {
+        for bytes in [
+            &b""[..],
+            b"{}",
+            b"18036",
+            br#"{"v":1,"db":"d","label":"l","txn":-1}"#,
+        ] {
             assert_eq!(Handle::decode(bytes).unwrap_err().kind, ErrorKind::Broken);
         }
-        assert_eq!(Handle::decode(br#"{"v":2,"db":"d","label":"l","txn":5}"#).unwrap_err().kind, ErrorKind::Refused);
+        assert_eq!(
+            Handle::decode(br#"{"v":2,"db":"d","label":"l","txn":5}"#)
+                .unwrap_err()
+                .kind,
+            ErrorKind::Refused
+        );
     }
 }

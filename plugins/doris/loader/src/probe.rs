@@ -17,49 +17,89 @@ const PROBE_LABEL: &str = "weir-probe";
 
 impl<T: Transport> Client<T> {
     /// Checks the credentials, the table, and the rights to load and to run statements.
-    pub(crate) fn probe_table(&mut self, writer: &mut Writer, setup: &Setup, deadline: Deadline) -> Result<(), Error> {
+    pub(crate) fn probe_table(
+        &mut self,
+        writer: &mut Writer,
+        setup: &Setup,
+        deadline: Deadline,
+    ) -> Result<(), Error> {
         let reply = self.schema(deadline)?;
         writer.see(self, reply, deadline)?;
-        let headers = writer.open(&self.config, setup)?.map(|plan| plan.headers.clone());
+        let headers = writer
+            .open(&self.config, setup)?
+            .map(|plan| plan.headers.clone());
         if self.config.ddl.are_set()
             && let Err(error) = self.try_a_statement(deadline)
         {
             match writer.due(&self.config)? {
                 Some(statement) => return statement.report(Err(error)),
-                None => weir_sdk::warn!("the pipeline will stop when the table has to change: {}", error.message),
+                None => weir_sdk::warn!(
+                    "the pipeline will stop when the table has to change: {}",
+                    error.message
+                ),
             }
         }
-        let Some(headers) = headers else { return Ok(()) };
+        let Some(headers) = headers else {
+            return Ok(());
+        };
         if !writer.format.is_csv() {
             self.probe_keys(writer, &setup.input.columns)?;
         }
-        schema::table::try_first_records(|schema, batch| Ok(writer.encode(&self.config, schema, batch)?.rejections))?;
-        if self.config.strict && self.config.updates_fixed_columns() && !self.config.gives_header("partial_update_new_key_behavior") {
+        schema::table::try_first_records(|schema, batch| {
+            Ok(writer.encode(&self.config, schema, batch)?.rejections)
+        })?;
+        if self.config.strict
+            && self.config.updates_fixed_columns()
+            && !self.config.gives_header("partial_update_new_key_behavior")
+        {
             weir_sdk::warn!(
-                "in a strict partial update, older versions of Doris refuse each row with a new key; `strict: false` lets them insert such rows"
+                "in a strict partial update, older versions of Doris refuse each row with a new \
+                 key; `strict: false` lets them insert such rows"
             );
         }
-        self.load_server(&self.load_path(), &self.labelled(PROBE_LABEL, &headers), deadline).map(drop)
+        self.load_server(
+            &self.load_path(),
+            &self.labelled(PROBE_LABEL, &headers),
+            deadline,
+        )
+        .map(drop)
     }
 
     /// Compares the keys of the first JSON records with the table.
     fn probe_keys(&self, writer: &Writer, keys: &[String]) -> Result<(), Error> {
-        if let Some(mark) = self.config.deleted.as_ref().filter(|mark| !keys.is_empty() && !keys.contains(mark)) {
+        if let Some(mark) = self
+            .config
+            .deleted
+            .as_ref()
+            .filter(|mark| !keys.is_empty() && !keys.contains(mark))
+        {
             weir_sdk::warn!("the first records would be rejected: {}", no_mark(mark));
         }
         let table = &writer.catalogue.table;
         let typed = schema::expected();
         // The sink gives a field with a type the name of its column.
         let as_sent = |(key, respelled): (&String, String)| match table.column(&respelled) {
-            Some(column) if writer.keeper.is_some() && (typed.get(key).is_some() || self.config.renamed.contains_key(key)) => {
+            Some(column)
+                if writer.keeper.is_some()
+                    && (typed.get(key).is_some() || self.config.renamed.contains_key(key)) =>
+            {
                 column.name.clone()
             }
             _ => key.clone(),
         };
-        table.check_names(writer.format, &Vec::from_iter(keys.iter().zip(table.respell(keys, &self.config)).map(as_sent)), &self.config)
+        table.check_names(
+            writer.format,
+            &Vec::from_iter(
+                keys.iter()
+                    .zip(table.respell(keys, &self.config))
+                    .map(as_sent),
+            ),
+            &self.config,
+        )
     }
 
-    /// Checks that two-phase commit by label works, by aborting an unused label, and that label states can be queried.
+    /// Checks that two-phase commit by label works, by aborting an unused label, and that label
+    /// states can be queried.
     pub(crate) fn probe_cluster(&mut self, deadline: Deadline) -> Result<(), Error> {
         self.two_phase_is_known(deadline)?;
         self.states_are_told(deadline)
@@ -75,7 +115,11 @@ impl<T: Transport> Client<T> {
             match self.get_from(&server, &path, deadline) {
                 Ok(reply) => good = Some(reply),
                 Err(error) if error.kind == ErrorKind::Unavailable => {
-                    weir_sdk::info!("front end {} cannot be used now: {}", server.authority, error.message);
+                    weir_sdk::info!(
+                        "front end {} cannot be used now: {}",
+                        server.authority,
+                        error.message
+                    );
                     last = Some(error);
                 }
                 Err(error) => return Err(error),
@@ -93,7 +137,11 @@ impl<T: Transport> Client<T> {
             match self.label_state_from(&server, &self.config.database, PROBE_LABEL, deadline) {
                 Ok(_) => told = true,
                 Err(error) => {
-                    weir_sdk::info!("front end {} does not report label states: {}", server.authority, error.message);
+                    weir_sdk::info!(
+                        "front end {} does not report label states: {}",
+                        server.authority,
+                        error.message
+                    );
                     last = Some(error);
                 }
             }
@@ -105,7 +153,9 @@ impl<T: Transport> Client<T> {
         match self.storage(deadline)? {
             Storage::Integrated => Ok(()),
             Storage::Decoupled => Err(decoupled()),
-            Storage::Unclear(words) => Err(refused(format!("Doris does not abort by label, which requires version 2.1 or later: {words}"))),
+            Storage::Unclear(words) => Err(refused(format!(
+                "Doris does not abort by label, which requires version 2.1 or later: {words}"
+            ))),
         }
     }
 
@@ -120,7 +170,9 @@ impl<T: Transport> Client<T> {
         Ok(match abort_answer(&reply) {
             _ if is_success(&reply) => Storage::Decoupled,
             AbortAnswer::Gone | AbortAnswer::CheckState => Storage::Integrated,
-            AbortAnswer::Committed(words) | AbortAnswer::Again(words) | AbortAnswer::Refused(words) => Storage::Unclear(words),
+            AbortAnswer::Committed(words)
+            | AbortAnswer::Again(words)
+            | AbortAnswer::Refused(words) => Storage::Unclear(words),
         })
     }
 }
@@ -138,7 +190,8 @@ pub(crate) enum Storage {
 /// Why the decoupled mode is refused.
 pub(crate) fn decoupled() -> Error {
     refused(
-        "this Doris runs in compute-storage decoupled mode, where it reports a prepared load as aborted without aborting it, so loads left by a crash could not be \
-         cleaned up. Write `plugin: doris-decoupled`, which takes the same config",
+        "this Doris runs in compute-storage decoupled mode, where it reports a prepared load as \
+         aborted without aborting it, so loads left by a crash could not be cleaned up. Write \
+         `plugin: doris-decoupled`, which takes the same config",
     )
 }

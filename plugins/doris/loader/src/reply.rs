@@ -57,8 +57,8 @@ pub(crate) struct LoadReply {
 }
 
 /// Explains an empty HTTP 403 from a back end (BE `http_handler_with_auth.cpp`).
-const ALL_HTTP_AUTH: &str =
-    "a back end with `enable_all_http_auth = true` requires a user with the LOAD privilege on everything (`GRANT LOAD_PRIV ON *.*.*`)";
+const ALL_HTTP_AUTH: &str = "a back end with `enable_all_http_auth = true` requires a user with \
+                             the LOAD privilege on everything (`GRANT LOAD_PRIV ON *.*.*`)";
 
 /// The key of [`LoadReply::first_error_msg`]. Within a string its quotes would be escaped.
 const FIRST_ERROR: &str = "\"FirstErrorMsg\"";
@@ -67,19 +67,31 @@ impl Reply {
     /// Parses a response. An unrecognized response becomes [`Reply::Other`].
     pub(crate) fn of(response: &Response) -> Self {
         let text = String::from_utf8_lossy(&response.body);
-        let other = || Self::Other { http_status: response.status, text: words(&text) };
+        let other = || Self::Other {
+            http_status: response.status,
+            text: words(&text),
+        };
         if response.status != 200 {
             return other();
         }
         match serde_json::from_str(&text).or_else(|error| without_first_error(&text).ok_or(error)) {
             Ok(Value::Object(fields)) if fields.contains_key("Status") => {
-                serde_json::from_value(Value::Object(fields)).map_or_else(|_| other(), |load| Self::Load(Box::new(load)))
+                serde_json::from_value(Value::Object(fields))
+                    .map_or_else(|_| other(), |load| Self::Load(Box::new(load)))
             }
-            Ok(Value::Object(fields)) => match (fields.get("status"), fields.get("code").and_then(Value::as_i64)) {
-                (Some(Value::String(status)), _) => Self::Short { status: status.clone(), msg: text_of(fields.get("msg")) },
-                (_, Some(code)) => {
-                    Self::Entity { code, msg: text_of(fields.get("msg")), data: fields.get("data").cloned().unwrap_or(Value::Null) }
-                }
+            Ok(Value::Object(fields)) => match (
+                fields.get("status"),
+                fields.get("code").and_then(Value::as_i64),
+            ) {
+                (Some(Value::String(status)), _) => Self::Short {
+                    status: status.clone(),
+                    msg: text_of(fields.get("msg")),
+                },
+                (_, Some(code)) => Self::Entity {
+                    code,
+                    msg: text_of(fields.get("msg")),
+                    data: fields.get("data").cloned().unwrap_or(Value::Null),
+                },
                 _ => other(),
             },
             _ => other(),
@@ -91,8 +103,13 @@ impl Reply {
         match self {
             Self::Load(load) => words(&format!("{} {}", load.status, load.message)),
             Self::Short { status, msg } => words(&format!("{status} {msg}")),
-            Self::Entity { code, msg, data } => words(&format!("{code} {msg} {}", text_of(Some(data)))),
-            Self::Other { http_status: 403, text } if text.is_empty() => format!("HTTP 403 with an empty body: {ALL_HTTP_AUTH}"),
+            Self::Entity { code, msg, data } => {
+                words(&format!("{code} {msg} {}", text_of(Some(data))))
+            }
+            Self::Other {
+                http_status: 403,
+                text,
+            } if text.is_empty() => format!("HTTP 403 with an empty body: {ALL_HTTP_AUTH}"),
             Self::Other { http_status, text } => words(&format!("HTTP {http_status} {text}")),
         }
     }
@@ -147,7 +164,11 @@ mod tests {
     use super::*;
 
     fn of(body: &str) -> Reply {
-        Reply::of(&Response { status: 200, location: None, body: body.as_bytes().to_vec() })
+        Reply::of(&Response {
+            status: 200,
+            location: None,
+            body: body.as_bytes().to_vec(),
+        })
     }
 
     #[test]
@@ -160,14 +181,22 @@ mod tests {
         }"#) else {
             panic!("not a load")
         };
-        assert_eq!((load.txn_id, load.number_total_rows, load.two_phase_commit.as_str()), (18_036, 100, "true"));
+        assert_eq!(
+            (
+                load.txn_id,
+                load.number_total_rows,
+                load.two_phase_commit.as_str()
+            ),
+            (18_036, 100, "true")
+        );
     }
 
     #[test]
     fn a_load_with_an_error_url_and_a_first_error() {
-        let Reply::Load(load) = of(r#"{"TxnId": 3, "Status": "Fail", "Message": "[DATA_QUALITY_ERROR]too many filtered rows",
-            "ErrorURL": "http://be:8040/api/_load_error_log?file=x", "FirstErrorMsg": "no partition"}"#)
-        else {
+        let Reply::Load(load) = of(
+            r#"{"TxnId": 3, "Status": "Fail", "Message": "[DATA_QUALITY_ERROR]too many filtered rows",
+            "ErrorURL": "http://be:8040/api/_load_error_log?file=x", "FirstErrorMsg": "no partition"}"#,
+        ) else {
             panic!("not a load")
         };
         assert_eq!(load.error_url, "http://be:8040/api/_load_error_log?file=x");
@@ -178,19 +207,37 @@ mod tests {
     fn a_load_whose_first_error_is_cut_off() {
         let fields = r#"{"TxnId": 3, "Label": "l", "Status": "Fail", "Message": "[DATA_QUALITY_ERROR]too many \"FirstErrorMsg\" rows",
             "NumberFilteredRows": 1, "ErrorURL": "http://be:8040/api/_load_error_log?file=x""#;
-        for end in
-            [r#", "FirstErrorMsg": "no partition. Src line: {\"a\": \"xxx"#, ",\n    \"FirstErrorMsg\": \"x\\", r#", "FirstErrorMsg""#]
-        {
-            let Reply::Load(load) = of(&format!("{fields}{end}")) else { panic!("not a load: {end}") };
-            assert_eq!((load.status.as_str(), load.number_filtered_rows, load.first_error_msg.as_str()), ("Fail", 1, ""));
+        for end in [
+            r#", "FirstErrorMsg": "no partition. Src line: {\"a\": \"xxx"#,
+            ",\n    \"FirstErrorMsg\": \"x\\",
+            r#", "FirstErrorMsg""#,
+        ] {
+            let Reply::Load(load) = of(&format!("{fields}{end}")) else {
+                panic!("not a load: {end}")
+            };
+            assert_eq!(
+                (
+                    load.status.as_str(),
+                    load.number_filtered_rows,
+                    load.first_error_msg.as_str()
+                ),
+                ("Fail", 1, "")
+            );
             assert_eq!(load.error_url, "http://be:8040/api/_load_error_log?file=x");
         }
-        assert!(matches!(of(fields), Reply::Other { .. }), "a reply that was cut elsewhere is none");
+        assert!(
+            matches!(of(fields), Reply::Other { .. }),
+            "a reply that was cut elsewhere is none"
+        );
     }
 
     #[test]
     fn group_commit_leaves_no_two_phase_commit() {
-        let Reply::Load(load) = of(r#"{"TxnId": 3, "Label": "x", "GroupCommit": true, "Status": "Success"}"#) else { panic!("not a load") };
+        let Reply::Load(load) =
+            of(r#"{"TxnId": 3, "Label": "x", "GroupCommit": true, "Status": "Success"}"#)
+        else {
+            panic!("not a load")
+        };
         assert_eq!(load.two_phase_commit, "");
     }
 
@@ -198,34 +245,85 @@ mod tests {
     fn the_other_dialects() {
         assert_eq!(
             of(r#"{"status":"FAILED","msg":"There is no 100-continue header"}"#),
-            Reply::Short { status: "FAILED".into(), msg: "There is no 100-continue header".into() }
+            Reply::Short {
+                status: "FAILED".into(),
+                msg: "There is no 100-continue header".into()
+            }
         );
         assert_eq!(
-            of("{\n    \"status\": \"Success\",\n    \"msg\": \"transaction [18036] commit successfully.\"\n}"),
-            Reply::Short { status: "Success".into(), msg: "transaction [18036] commit successfully.".into() }
+            of(
+                "{\n    \"status\": \"Success\",\n    \"msg\": \"transaction [18036] commit \
+                 successfully.\"\n}"
+            ),
+            Reply::Short {
+                status: "Success".into(),
+                msg: "transaction [18036] commit successfully.".into()
+            }
         );
         assert_eq!(
-            of(r#"{"msg":"Unauthorized","code":401,"data":"Access denied for user 'u@1.2.3.4'","count":0}"#),
-            Reply::Entity { code: 401, msg: "Unauthorized".into(), data: "Access denied for user 'u@1.2.3.4'".into() }
+            of(
+                r#"{"msg":"Unauthorized","code":401,"data":"Access denied for user 'u@1.2.3.4'","count":0}"#
+            ),
+            Reply::Entity {
+                code: 401,
+                msg: "Unauthorized".into(),
+                data: "Access denied for user 'u@1.2.3.4'".into()
+            }
         );
         assert_eq!(
             of(r#"{"msg":"success","code":0,"data":"VISIBLE","count":0}"#),
-            Reply::Entity { code: 0, msg: "success".into(), data: "VISIBLE".into() }
+            Reply::Entity {
+                code: 0,
+                msg: "success".into(),
+                data: "VISIBLE".into()
+            }
         );
     }
 
     #[test]
     fn what_is_no_reply_of_doris() {
-        for body in ["", "Not Found", "<html>", "[]", "null", "{}", r#"{"Status": 3}"#, r#"{"status": 1}"#, r#"{"TxnId": 4}"#] {
-            assert!(matches!(of(body), Reply::Other { http_status: 200, .. }), "{body}");
+        for body in [
+            "",
+            "Not Found",
+            "<html>",
+            "[]",
+            "null",
+            "{}",
+            r#"{"Status": 3}"#,
+            r#"{"status": 1}"#,
+            r#"{"TxnId": 4}"#,
+        ] {
+            assert!(
+                matches!(
+                    of(body),
+                    Reply::Other {
+                        http_status: 200,
+                        ..
+                    }
+                ),
+                "{body}"
+            );
         }
-        let response = Response { status: 503, location: None, body: br#"{"Status": "Success"}"#.to_vec() };
-        assert!(matches!(Reply::of(&response), Reply::Other { http_status: 503, .. }));
+        let response = Response {
+            status: 503,
+            location: None,
+            body: br#"{"Status": "Success"}"#.to_vec(),
+        };
+        assert!(matches!(
+            Reply::of(&response),
+            Reply::Other {
+                http_status: 503,
+                ..
+            }
+        ));
     }
 
     #[test]
     fn states() {
-        assert_eq!(LabelState::parse("PRECOMMITTED"), Some(LabelState::Precommitted));
+        assert_eq!(
+            LabelState::parse("PRECOMMITTED"),
+            Some(LabelState::Precommitted)
+        );
         assert_eq!(LabelState::parse("visible"), None);
     }
 }

@@ -23,19 +23,37 @@ pub(crate) struct Rows<'a> {
 
 impl Rows<'_> {
     pub(crate) fn into_owned(self) -> Rows<'static> {
-        Rows { bytes: self.bytes.into_owned().into(), ..self }
+        Rows {
+            bytes: self.bytes.into_owned().into(),
+            ..self
+        }
     }
 
-    /// Takes lines out again. Their numbers rise, and do not count the records that are rejected already.
+    /// Takes lines out again. Their numbers rise, and do not count the records that are rejected
+    /// already.
     pub(crate) fn reject_lines(&mut self, lines: Vec<(usize, String)>) -> Result<(), Error> {
         if lines.is_empty() {
             return Ok(());
         }
-        let earlier: Vec<u32> = self.rejections.iter().map(|rejection| rejection.index).collect();
-        let mut indexes = (0..self.count + earlier.len() as u32).filter(|index| earlier.binary_search(index).is_err());
-        let (mut kept, mut rejected) = (Vec::with_capacity(self.bytes.len()), lines.into_iter().peekable());
-        for (number, line) in self.bytes.split_inclusive(|byte| *byte == b'\n').enumerate() {
-            let index = indexes.next().ok_or_else(|| broken("a batch has more lines than records"))?;
+        let earlier: Vec<u32> = self
+            .rejections
+            .iter()
+            .map(|rejection| rejection.index)
+            .collect();
+        let mut indexes = (0..self.count + earlier.len() as u32)
+            .filter(|index| earlier.binary_search(index).is_err());
+        let (mut kept, mut rejected) = (
+            Vec::with_capacity(self.bytes.len()),
+            lines.into_iter().peekable(),
+        );
+        for (number, line) in self
+            .bytes
+            .split_inclusive(|byte| *byte == b'\n')
+            .enumerate()
+        {
+            let index = indexes
+                .next()
+                .ok_or_else(|| broken("a batch has more lines than records"))?;
             match rejected.next_if(|(bad, _)| *bad == number) {
                 Some((_, reason)) => self.rejections.push(Rejection { index, reason }),
                 None => kept.extend_from_slice(line),
@@ -53,18 +71,36 @@ pub(crate) const NO_VALUE: &str = "the record has no value (null), and a row nee
 const EMPTY: &str = "the record is empty, and Doris skips empty lines";
 
 /// Makes rows of a batch.
-pub(crate) fn rows<'a>(format: RowFormat, fields: &Fields, batch: Batch<'a>) -> Result<Rows<'a>, Error> {
-    let Batch { count, framing, bytes: records, ends, absent, .. } = batch;
+pub(crate) fn rows<'a>(
+    format: RowFormat,
+    fields: &Fields,
+    batch: Batch<'a>,
+) -> Result<Rows<'a>, Error> {
+    let Batch {
+        count,
+        framing,
+        bytes: records,
+        ends,
+        absent,
+        ..
+    } = batch;
     let lines = framing == Framing::LineFeed;
     if lines && format != RowFormat::Csv && absent.is_empty() && !has_blank_line(records, ends)? {
         if count > 0 && records.last() != Some(&b'\n') {
             return Err(broken("a batch framed by line feeds does not end in one"));
         }
-        return Ok(Rows { bytes: records.into(), count, rejections: vec![] });
+        return Ok(Rows {
+            bytes: records.into(),
+            count,
+            rejections: vec![],
+        });
     }
     let ends = ends_of(batch);
     if ends.len() != count as usize {
-        return Err(broken(format!("a batch of {count} records has {} ends", ends.len())));
+        return Err(broken(format!(
+            "a batch of {count} records has {} ends",
+            ends.len()
+        )));
     }
     let (mut bytes, mut rejections) = (Vec::with_capacity(records.len() + ends.len()), Vec::new());
     let mut absent = absent.iter().copied().peekable();
@@ -72,7 +108,11 @@ pub(crate) fn rows<'a>(format: RowFormat, fields: &Fields, batch: Batch<'a>) -> 
     for (index, &end) in (0..count).zip(ends.iter()) {
         let record = slice(records, start, end)?;
         start = end;
-        let record = if lines { record.strip_suffix(b"\n").unwrap_or(record) } else { record };
+        let record = if lines {
+            record.strip_suffix(b"\n").unwrap_or(record)
+        } else {
+            record
+        };
         let pushed = if absent.next_if_eq(&index).is_some() {
             Err(NO_VALUE)
         } else if is_blank(record) {
@@ -81,20 +121,34 @@ pub(crate) fn rows<'a>(format: RowFormat, fields: &Fields, batch: Batch<'a>) -> 
             push_row(&mut bytes, format, fields, record)
         };
         if let Err(reason) = pushed {
-            rejections.push(Rejection { index, reason: reason.into() });
+            rejections.push(Rejection {
+                index,
+                reason: reason.into(),
+            });
         }
     }
-    Ok(Rows { bytes: bytes.into(), count: count - rejections.len() as u32, rejections })
+    Ok(Rows {
+        bytes: bytes.into(),
+        count: count - rejections.len() as u32,
+        rejections,
+    })
 }
 
 /// Appends one record as one row, or returns the reason for rejecting it.
-fn push_row(bytes: &mut Vec<u8>, format: RowFormat, fields: &Fields, record: &[u8]) -> Result<(), &'static str> {
+fn push_row(
+    bytes: &mut Vec<u8>,
+    format: RowFormat,
+    fields: &Fields,
+    record: &[u8],
+) -> Result<(), &'static str> {
     match format {
         RowFormat::Csv => return csv::push_row(bytes, record, fields),
         // Valid JSON has line feeds only as white space, so a space is equivalent.
-        RowFormat::Json if weir_formats::short::find(record, b'\n').is_some() => {
-            bytes.extend(record.iter().map(|byte| if *byte == b'\n' { b' ' } else { *byte }))
-        }
+        RowFormat::Json if weir_formats::short::find(record, b'\n').is_some() => bytes.extend(
+            record
+                .iter()
+                .map(|byte| if *byte == b'\n' { b' ' } else { *byte }),
+        ),
         // In CSV, a line feed is inside quotes, where Doris treats it as part of the value.
         RowFormat::Json | RowFormat::CsvAsGiven => bytes.extend_from_slice(record),
     }
@@ -121,15 +175,26 @@ fn is_blank(record: &[u8]) -> bool {
 
 /// The host leaves out the ends of lines, unless the profile asks for them.
 pub(crate) fn ends_of(batch: Batch<'_>) -> Cow<'_, [u32]> {
-    if batch.framing == Framing::LineFeed && batch.ends.is_empty() { line_ends(batch.bytes).into() } else { batch.ends.into() }
+    if batch.framing == Framing::LineFeed && batch.ends.is_empty() {
+        line_ends(batch.bytes).into()
+    } else {
+        batch.ends.into()
+    }
 }
 
 fn line_ends(bytes: &[u8]) -> Vec<u32> {
-    bytes.iter().enumerate().filter(|(_, byte)| **byte == b'\n').map(|(at, _)| at as u32 + 1).collect()
+    bytes
+        .iter()
+        .enumerate()
+        .filter(|(_, byte)| **byte == b'\n')
+        .map(|(at, _)| at as u32 + 1)
+        .collect()
 }
 
 fn slice(bytes: &[u8], start: u32, end: u32) -> Result<&[u8], Error> {
-    bytes.get(start as usize..end as usize).ok_or_else(|| broken("a batch's ends do not fit its bytes"))
+    bytes
+        .get(start as usize..end as usize)
+        .ok_or_else(|| broken("a batch's ends do not fit its bytes"))
 }
 
 #[cfg(test)]
@@ -145,7 +210,11 @@ mod tests {
             bytes.extend_from_slice(record.as_bytes());
             ends.push(bytes.len() as u32);
         }
-        let values = Column { bytes, ends: if with_ends { ends } else { vec![] }, absent: absent.to_vec() };
+        let values = Column {
+            bytes,
+            ends: if with_ends { ends } else { vec![] },
+            absent: absent.to_vec(),
+        };
         RecordBatch {
             split: "s".into(),
             first: 0,
@@ -158,7 +227,11 @@ mod tests {
         }
     }
 
-    fn rows(format: RowFormat, fields: &Fields, batch: RecordBatch) -> Result<Rows<'static>, Error> {
+    fn rows(
+        format: RowFormat,
+        fields: &Fields,
+        batch: RecordBatch,
+    ) -> Result<Rows<'static>, Error> {
         super::rows(format, fields, Batch::from(&*Box::leak(Box::new(batch))))
     }
 
@@ -177,42 +250,97 @@ mod tests {
 
     #[test]
     fn blank_lines_are_rejected_where_ends_tell() {
-        for (format, expected) in [(RowFormat::Json, "a\nb\n"), (RowFormat::Csv, "a\x1eb\x1e"), (RowFormat::CsvAsGiven, "a\nb\n")] {
-            let rows = rows(format, &Fields::default(), batch(Framing::LineFeed, &["a\n", "\n", "\r\n", "b\n"], true, &[])).unwrap();
+        for (format, expected) in [
+            (RowFormat::Json, "a\nb\n"),
+            (RowFormat::Csv, "a\x1eb\x1e"),
+            (RowFormat::CsvAsGiven, "a\nb\n"),
+        ] {
+            let rows = rows(
+                format,
+                &Fields::default(),
+                batch(Framing::LineFeed, &["a\n", "\n", "\r\n", "b\n"], true, &[]),
+            )
+            .unwrap();
             assert_eq!((text(&rows), rows.count), (expected, 2));
-            assert_eq!(rows.rejections.iter().map(|rejection| rejection.index).collect::<Vec<_>>(), [1, 2]);
+            assert_eq!(
+                rows.rejections
+                    .iter()
+                    .map(|rejection| rejection.index)
+                    .collect::<Vec<_>>(),
+                [1, 2]
+            );
         }
     }
 
     #[test]
     fn bare_records_become_lines() {
-        let rows = rows(RowFormat::Json, &Fields::default(), batch(Framing::Bare, &["{\n \"a\": 1\n}", "", "2"], true, &[])).unwrap();
+        let rows = rows(
+            RowFormat::Json,
+            &Fields::default(),
+            batch(Framing::Bare, &["{\n \"a\": 1\n}", "", "2"], true, &[]),
+        )
+        .unwrap();
         assert_eq!((text(&rows), rows.count), ("{  \"a\": 1 }\n2\n", 2));
-        assert_eq!(rows.rejections.iter().map(|rejection| rejection.index).collect::<Vec<_>>(), [1]);
-        let rows =
-            self::rows(RowFormat::CsvAsGiven, &Fields::default(), batch(Framing::Bare, &["1,\"two\nlines\"", "2,x"], true, &[])).unwrap();
+        assert_eq!(
+            rows.rejections
+                .iter()
+                .map(|rejection| rejection.index)
+                .collect::<Vec<_>>(),
+            [1]
+        );
+        let rows = self::rows(
+            RowFormat::CsvAsGiven,
+            &Fields::default(),
+            batch(Framing::Bare, &["1,\"two\nlines\"", "2,x"], true, &[]),
+        )
+        .unwrap();
         assert_eq!((text(&rows), rows.count), ("1,\"two\nlines\"\n2,x\n", 2));
     }
 
     #[test]
     fn csv_rows_are_taken_apart_and_those_that_cannot_be_are_rejected() {
         for (framing, end) in [(Framing::Bare, ""), (Framing::LineFeed, "\n")] {
-            let records = ["1,\"two\nlines\"", "2,a\x1fb", "3,x"].map(|record| format!("{record}{end}"));
-            let rows =
-                rows(RowFormat::Csv, &Fields::default(), batch(framing, &records.each_ref().map(String::as_str), true, &[])).unwrap();
-            assert_eq!((text(&rows), rows.count), ("1\x1ftwo\nlines\x1e3\x1fx\x1e", 2));
-            assert_eq!(rows.rejections.iter().map(|rejection| rejection.index).collect::<Vec<_>>(), [1]);
+            let records =
+                ["1,\"two\nlines\"", "2,a\x1fb", "3,x"].map(|record| format!("{record}{end}"));
+            let rows = rows(
+                RowFormat::Csv,
+                &Fields::default(),
+                batch(framing, &records.each_ref().map(String::as_str), true, &[]),
+            )
+            .unwrap();
+            assert_eq!(
+                (text(&rows), rows.count),
+                ("1\x1ftwo\nlines\x1e3\x1fx\x1e", 2)
+            );
+            assert_eq!(
+                rows.rejections
+                    .iter()
+                    .map(|rejection| rejection.index)
+                    .collect::<Vec<_>>(),
+                [1]
+            );
         }
     }
 
     #[test]
     fn records_without_a_value_are_rejected() {
-        for (framing, records) in [(Framing::Bare, ["1", "", "3"]), (Framing::LineFeed, ["1\n", "\n", "3\n"])] {
+        for (framing, records) in [
+            (Framing::Bare, ["1", "", "3"]),
+            (Framing::LineFeed, ["1\n", "\n", "3\n"]),
+        ] {
             for with_ends in [true, framing == Framing::Bare] {
-                let rows = rows(RowFormat::Json, &Fields::default(), batch(framing, &records, with_ends, &[1])).unwrap();
+                let rows = rows(
+                    RowFormat::Json,
+                    &Fields::default(),
+                    batch(framing, &records, with_ends, &[1]),
+                )
+                .unwrap();
                 assert_eq!((text(&rows), rows.count), ("1\n3\n", 2));
                 assert_eq!(rows.rejections.len(), 1);
-                assert_eq!((rows.rejections[0].index, rows.rejections[0].reason.as_str()), (1, NO_VALUE));
+                assert_eq!(
+                    (rows.rejections[0].index, rows.rejections[0].reason.as_str()),
+                    (1, NO_VALUE)
+                );
             }
         }
     }
@@ -220,7 +348,12 @@ mod tests {
     #[test]
     fn no_records_are_no_bytes() {
         for format in [RowFormat::Csv, RowFormat::CsvAsGiven] {
-            let rows = rows(format, &Fields::default(), batch(Framing::LineFeed, &[], false, &[])).unwrap();
+            let rows = rows(
+                format,
+                &Fields::default(),
+                batch(Framing::LineFeed, &[], false, &[]),
+            )
+            .unwrap();
             assert_eq!((rows.bytes.len(), rows.count), (0, 0));
         }
     }
@@ -235,7 +368,12 @@ mod tests {
         short.values.ends.pop();
         let open = batch(Framing::LineFeed, &["a"], false, &[]);
         for bad in [long, falling, short, open] {
-            assert_eq!(rows(RowFormat::Json, &Fields::default(), bad).unwrap_err().kind, ErrorKind::Broken);
+            assert_eq!(
+                rows(RowFormat::Json, &Fields::default(), bad)
+                    .unwrap_err()
+                    .kind,
+                ErrorKind::Broken
+            );
         }
     }
 }

@@ -8,7 +8,9 @@ use crate::client::{Client, Deadline};
 use crate::headers::{abort_headers, commit_by_label_headers, commit_headers};
 use crate::prepared::Handle;
 use crate::reply::LabelState;
-use crate::verdict::{AbortAnswer, CommitAnswer, StatementAnswer, abort_answer, commit_answer, statement_answer};
+use crate::verdict::{
+    AbortAnswer, CommitAnswer, StatementAnswer, abort_answer, commit_answer, statement_answer,
+};
 
 impl<T: Transport> Client<T> {
     /// Commits only the handle's transaction. A recreated or restored cluster reuses transaction
@@ -18,12 +20,21 @@ impl<T: Transport> Client<T> {
     pub(crate) fn commit(&mut self, handle: &Handle, deadline: Deadline) -> Result<Verdict, Error> {
         let mut by_id = match self.label_state(&handle.db, &handle.label, deadline) {
             Ok(LabelState::Visible) => return Ok(Verdict::AlreadyCommitted),
-            Ok(LabelState::Prepare | LabelState::Precommitted | LabelState::Committed | LabelState::Aborted) => true,
+            Ok(
+                LabelState::Prepare
+                | LabelState::Precommitted
+                | LabelState::Committed
+                | LabelState::Aborted,
+            ) => true,
             Ok(LabelState::Unknown) | Err(_) => false,
         };
         let mut attempt = 0;
         let last = loop {
-            let headers = self.headers(if by_id { commit_headers(handle.txn) } else { commit_by_label_headers(&handle.label) });
+            let headers = self.headers(if by_id {
+                commit_headers(handle.txn)
+            } else {
+                commit_by_label_headers(&handle.label)
+            });
             let error = match self.two_phase(&handle.db, &headers, deadline) {
                 Ok(reply) => match commit_answer(&reply) {
                     CommitAnswer::Committed => return Ok(Verdict::Committed),
@@ -35,24 +46,30 @@ impl<T: Transport> Client<T> {
                         continue;
                     }
                     CommitAnswer::Missing => {
-                        return Ok(match self.label_state(&handle.db, &handle.label, deadline)? {
-                            LabelState::Visible => Verdict::AlreadyCommitted,
-                            LabelState::Aborted => lost(handle, "not reported"),
-                            LabelState::Prepare | LabelState::Precommitted | LabelState::Committed | LabelState::Unknown => {
-                                forgotten(handle)
-                            }
-                        });
+                        return Ok(
+                            match self.label_state(&handle.db, &handle.label, deadline)? {
+                                LabelState::Visible => Verdict::AlreadyCommitted,
+                                LabelState::Aborted => lost(handle, "not reported"),
+                                LabelState::Prepare
+                                | LabelState::Precommitted
+                                | LabelState::Committed
+                                | LabelState::Unknown => forgotten(handle),
+                            },
+                        );
                     }
                     CommitAnswer::TableGone(words) => {
                         return Err(refused(format!(
-                            "{words}. If the table was dropped, RECOVER TABLE brings it back, and the rows that are prepared for it can be committed then, \
-                             as long as Doris keeps them ({} s)",
+                            "{words}. If the table was dropped, RECOVER TABLE brings it back, and \
+                             the rows that are prepared for it can be committed then, as long as \
+                             Doris keeps them ({} s)",
                             self.config.prepared_lifetime_s
                         )));
                     }
                     CommitAnswer::Outdated(words) => return self.give_up(handle, &words, deadline),
                     CommitAnswer::Refused(words) => return Err(refused(words)),
-                    CommitAnswer::NothingPrepared(words) | CommitAnswer::Again(words) => unavailable(words),
+                    CommitAnswer::NothingPrepared(words) | CommitAnswer::Again(words) => {
+                        unavailable(words)
+                    }
                 },
                 Err(error) if error.kind == ErrorKind::Unavailable => error,
                 Err(error) => return Err(error),
@@ -60,7 +77,11 @@ impl<T: Transport> Client<T> {
             if !self.wait_for_another_try(attempt, deadline) {
                 break error;
             }
-            weir_sdk::info!("commit of {} is tried again: {}", handle.label, error.message);
+            weir_sdk::info!(
+                "commit of {} is tried again: {}",
+                handle.label,
+                error.message
+            );
             attempt += 1;
         };
         match self.label_state(&handle.db, &handle.label, deadline) {
@@ -68,18 +89,35 @@ impl<T: Transport> Client<T> {
             Ok(LabelState::Aborted) => Ok(lost(handle, "not reported")),
             // A master reports COMMITTED before that is durable, and the next master may see the
             // transaction as prepared again (apache/doris#59990).
-            Ok(LabelState::Prepare | LabelState::Precommitted | LabelState::Committed | LabelState::Unknown) | Err(_) => {
-                Err(last.while_doing(&format!("commit of {}", handle.label)))
-            }
+            Ok(
+                LabelState::Prepare
+                | LabelState::Precommitted
+                | LabelState::Committed
+                | LabelState::Unknown,
+            )
+            | Err(_) => Err(last.while_doing(&format!("commit of {}", handle.label))),
         }
     }
 
-    /// Aborts a transaction that Doris will never commit. Weir writes a lost one again, so only Doris's own word counts.
-    fn give_up(&mut self, handle: &Handle, why: &str, deadline: Deadline) -> Result<Verdict, Error> {
-        self.two_phase(&handle.db, &self.headers(abort_headers(&handle.label)), deadline)?;
+    /// Aborts a transaction that Doris will never commit. Weir writes a lost one again, so only
+    /// Doris's own word counts.
+    fn give_up(
+        &mut self,
+        handle: &Handle,
+        why: &str,
+        deadline: Deadline,
+    ) -> Result<Verdict, Error> {
+        self.two_phase(
+            &handle.db,
+            &self.headers(abort_headers(&handle.label)),
+            deadline,
+        )?;
         match self.label_state(&handle.db, &handle.label, deadline)? {
             LabelState::Aborted => Ok(lost(handle, why)),
-            state => Err(unavailable(format!("{why}; after its abort, {} is still {state:?}", handle.label))),
+            state => Err(unavailable(format!(
+                "{why}; after its abort, {} is still {state:?}",
+                handle.label
+            ))),
         }
     }
 
@@ -91,10 +129,17 @@ impl<T: Transport> Client<T> {
         loop {
             let said = match self.two_phase(&database, &headers, deadline) {
                 // A crash can come before the first writer has made the database.
-                Ok(reply) if self.config.create_database && statement_answer(&reply) == StatementAnswer::NoDatabase => return Ok(()),
+                Ok(reply)
+                    if self.config.create_database
+                        && statement_answer(&reply) == StatementAnswer::NoDatabase =>
+                {
+                    return Ok(());
+                }
                 Ok(reply) => match abort_answer(&reply) {
                     AbortAnswer::Gone => return Ok(()),
-                    AbortAnswer::Committed(words) => return Err(conflict(format!("{label} is committed: {words}"))),
+                    AbortAnswer::Committed(words) => {
+                        return Err(conflict(format!("{label} is committed: {words}")));
+                    }
                     AbortAnswer::Refused(words) => return Err(refused(words)),
                     AbortAnswer::CheckState => reply.words(),
                     AbortAnswer::Again(words) => words,
@@ -104,11 +149,14 @@ impl<T: Transport> Client<T> {
             };
             let error = match self.label_state(&database, label, deadline) {
                 Ok(LabelState::Aborted | LabelState::Unknown) => return Ok(()),
-                Ok(LabelState::Visible) => return Err(conflict(format!("{label} is visible: {said}"))),
-                // COMMITTED becomes visible, or is prepared again under the next master.
-                Ok(state @ (LabelState::Prepare | LabelState::Precommitted | LabelState::Committed)) => {
-                    unavailable(format!("{said}; {label} is still {state:?}"))
+                Ok(LabelState::Visible) => {
+                    return Err(conflict(format!("{label} is visible: {said}")));
                 }
+                // COMMITTED becomes visible, or is prepared again under the next master.
+                Ok(
+                    state
+                    @ (LabelState::Prepare | LabelState::Precommitted | LabelState::Committed),
+                ) => unavailable(format!("{said}; {label} is still {state:?}")),
                 // Retry even a refusal. One address can serve several front ends, and the next try
                 // may reach another.
                 Err(error) => error.while_doing(&said),
@@ -131,14 +179,19 @@ impl<T: Transport> Client<T> {
 /// The verdict on an aborted transaction. Logs the reason, such as a Doris timeout or a manual
 /// abort.
 fn lost(handle: &Handle, reason: &str) -> Verdict {
-    weir_sdk::info!("Doris has aborted transaction {} of {}; its reason: {reason}", handle.txn, handle.label);
+    weir_sdk::info!(
+        "Doris has aborted transaction {} of {}; its reason: {reason}",
+        handle.txn,
+        handle.label
+    );
     Verdict::Lost
 }
 
 /// The verdict on a transaction that Doris does not know.
 fn forgotten(handle: &Handle) -> Verdict {
     weir_sdk::info!(
-        "Doris does not know transaction {} of {}: it has ended and forgotten it, or the cluster was recreated or restored from a backup",
+        "Doris does not know transaction {} of {}: it has ended and forgotten it, or the cluster \
+         was recreated or restored from a backup",
         handle.txn,
         handle.label
     );

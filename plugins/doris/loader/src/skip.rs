@@ -1,14 +1,14 @@
-//! The fast path for JSON lines. Most lines differ from the one before only in their values, and then
-//! have the same keys and nothing behind their object. The shared reader also validates each value, which
-//! the benchmark cannot afford and Doris does anyway. A test compares the two.
+//! The fast path for JSON lines. Most lines differ from the one before only in their values, and
+//! then have the same keys and nothing behind their object. The shared reader also validates each
+//! value, which the benchmark cannot afford and Doris does anyway. A test compares the two.
 
 use weir_sdk::formats::json::Layout;
 
 /// Room for a quote and three words of a value.
 const WINDOW_BYTES: usize = 25;
 
-/// Skips the lines of a layout, which includes the line feed. Returns their number and the other bytes.
-/// It reads ahead, so it may leave the last lines.
+/// Skips the lines of a layout, which includes the line feed. Returns their number and the other
+/// bytes. It reads ahead, so it may leave the last lines.
 #[inline(never)]
 pub(crate) fn skip_lines<'a>(layout: &Layout, lines: &'a [u8]) -> (usize, &'a [u8]) {
     let (mut count, mut done) = (0, 0);
@@ -18,7 +18,8 @@ pub(crate) fn skip_lines<'a>(layout: &Layout, lines: &'a [u8]) -> (usize, &'a [u
     (count, lines.get(done..).unwrap_or_default())
 }
 
-/// A short value needs no inner loop. In the sandbox, each turn of a loop also checks the time limit.
+/// A short value needs no inner loop. In the sandbox, each turn of a loop also checks the time
+/// limit.
 #[inline(always)]
 fn value_end(lines: &[u8], at: usize) -> Option<usize> {
     let value = lines.get(at..)?;
@@ -31,7 +32,9 @@ fn value_end(lines: &[u8], at: usize) -> Option<usize> {
 /// The length of a short number, word or string without escapes. 0 for any other value.
 #[inline(always)]
 fn short_value(value: &[u8]) -> usize {
-    let [b'"', text @ ..] = value else { return first_end::<false>(value).unwrap_or(0) };
+    let [b'"', text @ ..] = value else {
+        return first_end::<false>(value).unwrap_or(0);
+    };
     match first_end::<true>(text) {
         Some(end) if text.get(end) == Some(&b'"') => end + 2,
         _ => 0,
@@ -41,7 +44,9 @@ fn short_value(value: &[u8]) -> usize {
 /// Searches three words.
 #[inline(always)]
 fn first_end<const IS_TEXT: bool>(bytes: &[u8]) -> Option<usize> {
-    let ([one, two, three, ..], _) = bytes.as_chunks::<8>() else { return None };
+    let ([one, two, three, ..], _) = bytes.as_chunks::<8>() else {
+        return None;
+    };
     if let Some(end) = end_in::<IS_TEXT>(one) {
         return Some(end);
     }
@@ -56,9 +61,11 @@ fn first_end<const IS_TEXT: bool>(bytes: &[u8]) -> Option<usize> {
 fn end_in<const IS_TEXT: bool>(bytes: &[u8; 8]) -> Option<usize> {
     let word = u64::from_le_bytes(*bytes);
     let marks = match IS_TEXT {
-        // A quote, a backslash or a control character. Flipping one bit puts the quote directly above those.
+        // A quote, a backslash or a control character. Flipping one bit puts the quote directly
+        // above those.
         true => below(word ^ every(b'"' ^ b' '), b'!') | below(word ^ every(b'\\'), 1),
-        // White space, a comma, a quote, a brace or a bracket. Setting one bit makes braces of brackets.
+        // White space, a comma, a quote, a brace or a bracket. Setting one bit makes braces of
+        // brackets.
         false => below(word, b'-') | (word | every(b'{' ^ b'[')).wrapping_add(every(0x80 - b'{')),
     };
     match marks & every(0x80) {
@@ -135,26 +142,62 @@ mod tests {
 
     use super::*;
 
-    const LINE: &str = r#"{"id":-17.5, "a key of more than sixteen bytes":"ü \"x\\","n":{"a":["}",{}]},"t":true}"#;
+    const LINE: &str =
+        r#"{"id":-17.5, "a key of more than sixteen bytes":"ü \"x\\","n":{"a":["}",{}]},"t":true}"#;
 
     fn is_skipped(line: &[u8]) -> bool {
         let (mut layout, learnt) = (Layout::default(), format!("{LINE}\n"));
-        layout.learn_members(learnt.as_bytes(), json::members(learnt.as_bytes()).unwrap().map(|(_, value)| value));
+        layout.learn_members(
+            learnt.as_bytes(),
+            json::members(learnt.as_bytes())
+                .unwrap()
+                .map(|(_, value)| value),
+        );
         let lines = [line, b"\n", &[b' '; WINDOW_BYTES]].concat();
         let (count, rest) = skip_lines(&layout, &lines);
-        assert_eq!(count, lines.strip_suffix(rest).unwrap().iter().filter(|byte| **byte == b'\n').count());
+        assert_eq!(
+            count,
+            lines
+                .strip_suffix(rest)
+                .unwrap()
+                .iter()
+                .filter(|byte| **byte == b'\n')
+                .count()
+        );
         count > 0 && rest.len() == WINDOW_BYTES
     }
 
     #[test]
     fn other_values_keep_the_layout() {
         for length in 1..40 {
-            for value in ["7".repeat(length), format!("\"{}\"", "x".repeat(length)), format!("\"{}\\\"\"", "x".repeat(length))] {
-                assert!(is_skipped(LINE.replace("-17.5", &value).as_bytes()), "{value}");
+            for value in [
+                "7".repeat(length),
+                format!("\"{}\"", "x".repeat(length)),
+                format!("\"{}\\\"\"", "x".repeat(length)),
+            ] {
+                assert!(
+                    is_skipped(LINE.replace("-17.5", &value).as_bytes()),
+                    "{value}"
+                );
             }
         }
-        for value in ["0", "null", "12345678901234567", r#""""#, r#""!#, {日本} \u00e4 \\""#, "[]", r#"[[1],{"x":"]"}]"#] {
-            assert!(is_skipped(LINE.replace("-17.5", value).replace("true", value).as_bytes()), "{value}");
+        for value in [
+            "0",
+            "null",
+            "12345678901234567",
+            r#""""#,
+            r#""!#, {日本} \u00e4 \\""#,
+            "[]",
+            r#"[[1],{"x":"]"}]"#,
+        ] {
+            assert!(
+                is_skipped(
+                    LINE.replace("-17.5", value)
+                        .replace("true", value)
+                        .as_bytes()
+                ),
+                "{value}"
+            );
         }
     }
 
@@ -166,12 +209,23 @@ mod tests {
     #[test]
     fn so_has_a_flat_line_at_each_place_in_a_block() {
         for shift in (0..64).step_by(7) {
-            let first = format!(r#"{{"id":-17.5, "a key of sixteen bytes":"ü {{\"x\\","n":["{}"],"t":true}}"#, "x".repeat(shift));
+            let first = format!(
+                r#"{{"id":-17.5, "a key of sixteen bytes":"ü {{\"x\\","n":["{}"],"t":true}}"#,
+                "x".repeat(shift)
+            );
             compare_changed_lines(&first, |line| {
                 let first = format!("{first}\n").into_bytes();
                 let lines = [&first, line, b"\n", &first.repeat(3)].concat();
                 let (count, rest) = crate::flat::skip_lines(&first, &lines);
-                assert_eq!(count, lines.strip_suffix(rest).unwrap().iter().filter(|byte| **byte == b'\n').count());
+                assert_eq!(
+                    count,
+                    lines
+                        .strip_suffix(rest)
+                        .unwrap()
+                        .iter()
+                        .filter(|byte| **byte == b'\n')
+                        .count()
+                );
                 count > 1
             });
         }
@@ -179,15 +233,50 @@ mod tests {
 
     fn compare_changed_lines(learnt: &str, is_skipped: impl Fn(&[u8]) -> bool) {
         assert!(is_skipped(learnt.as_bytes()));
-        let keys = |line: &[u8]| json::members(line).map(|all| all.map(|(key, _)| key.into_owned()).collect::<Vec<_>>());
-        let pieces = ["", "\"", "\\", ",", "{", "}", "[", "]", "\n", " ", "x", "}{", r#","z":1"#, r#"","z":""#, r#"}{"z":1"#, "\\\n"];
-        for (at, gone, piece) in (0..=learnt.len()).flat_map(|at| (0..3).flat_map(move |gone| pieces.map(|piece| (at, gone, piece)))) {
+        let keys = |line: &[u8]| {
+            json::members(line).map(|all| all.map(|(key, _)| key.into_owned()).collect::<Vec<_>>())
+        };
+        let pieces = [
+            "",
+            "\"",
+            "\\",
+            ",",
+            "{",
+            "}",
+            "[",
+            "]",
+            "\n",
+            " ",
+            "x",
+            "}{",
+            r#","z":1"#,
+            r#"","z":""#,
+            r#"}{"z":1"#,
+            "\\\n",
+        ];
+        for (at, gone, piece) in (0..=learnt.len())
+            .flat_map(|at| (0..3).flat_map(move |gone| pieces.map(|piece| (at, gone, piece))))
+        {
             let (before, after) = learnt.as_bytes().split_at(at);
-            let line = [before, piece.as_bytes(), after.get(gone..).unwrap_or_default()].concat();
+            let line = [
+                before,
+                piece.as_bytes(),
+                after.get(gone..).unwrap_or_default(),
+            ]
+            .concat();
             // A line that does not begin with valid JSON is left to Doris.
-            let begins_well = serde_json::Deserializer::from_slice(&line).into_iter::<IgnoredAny>().next().unwrap().is_ok();
+            let begins_well = serde_json::Deserializer::from_slice(&line)
+                .into_iter::<IgnoredAny>()
+                .next()
+                .unwrap()
+                .is_ok();
             if is_skipped(&line) && begins_well && json::utf8(&line).is_ok() {
-                assert_eq!(keys(&line), keys(learnt.as_bytes()), "{}", String::from_utf8_lossy(&line));
+                assert_eq!(
+                    keys(&line),
+                    keys(learnt.as_bytes()),
+                    "{}",
+                    String::from_utf8_lossy(&line)
+                );
             }
         }
     }

@@ -1,5 +1,5 @@
-//! Runs SQL through `POST /api/query` (FE `StmtExecutionAction.java`). A front end runs two statements at a time, and
-//! refuses a third.
+//! Runs SQL through `POST /api/query` (FE `StmtExecutionAction.java`). A front end runs two
+//! statements at a time, and refuses a third.
 
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher as _, RandomState};
@@ -23,12 +23,25 @@ pub(crate) type Row = BTreeMap<String, String>;
 
 impl<T: Transport> Client<T> {
     /// Sends a statement, and waits for its turn.
-    pub(crate) fn ask(&mut self, database: &str, sql: &str, deadline: Deadline) -> Result<Reply, Error> {
+    pub(crate) fn ask(
+        &mut self,
+        database: &str,
+        sql: &str,
+        deadline: Deadline,
+    ) -> Result<Reply, Error> {
         let path = format!("/api/query/default_cluster/{database}");
         let body = json!({ "stmt": sql }).to_string();
         let mut pause_ms = FIRST_PAUSE_MS;
         loop {
-            let reply = self.post(&path, &[("Content-Type", "application/json"), ("X-Doris-Stream", "false")], &body, deadline)?;
+            let reply = self.post(
+                &path,
+                &[
+                    ("Content-Type", "application/json"),
+                    ("X-Doris-Stream", "false"),
+                ],
+                &body,
+                deadline,
+            )?;
             if statement_answer(&reply) != StatementAnswer::Busy {
                 return Ok(reply);
             }
@@ -36,24 +49,34 @@ impl<T: Transport> Client<T> {
                 return Err(unavailable("the front end is busy with other statements"));
             }
             // With equal pauses, all lanes would come back at once.
-            self.transport.pause(RandomState::new().hash_one(pause_ms) % pause_ms);
+            self.transport
+                .pause(RandomState::new().hash_one(pause_ms) % pause_ms);
             pause_ms = LONGEST_PAUSE_MS.min(2 * pause_ms);
         }
     }
 
-    pub(crate) fn run(&mut self, database: &str, sql: &str, deadline: Deadline) -> Result<Vec<Row>, Error> {
+    pub(crate) fn run(
+        &mut self,
+        database: &str,
+        sql: &str,
+        deadline: Deadline,
+    ) -> Result<Vec<Row>, Error> {
         let reply = self.ask(database, sql, deadline)?;
         if let Reply::Entity { code: 0, data, .. } = &reply {
             return Ok(rows_of(data));
         }
         Err(match statement_answer(&reply) {
-            StatementAnswer::TooFewBackEnds if self.misses_back_ends(deadline) => unavailable(reply.words()),
+            StatementAnswer::TooFewBackEnds if self.misses_back_ends(deadline) => {
+                unavailable(reply.words())
+            }
             _ => failure(&reply),
         })
     }
 
     fn misses_back_ends(&mut self, deadline: Deadline) -> bool {
-        let Ok(Reply::Entity { data, .. }) = self.get_any("/api/health", deadline) else { return false };
+        let Ok(Reply::Entity { data, .. }) = self.get_any("/api/health", deadline) else {
+            return false;
+        };
         let count = |key: &str| data.get(key).and_then(Value::as_u64);
         count("online_backend_num") < count("total_backend_num")
     }
@@ -64,20 +87,46 @@ pub(crate) fn failure(reply: &Reply) -> Error {
     let advice = match statement_answer(reply) {
         StatementAnswer::Busy | StatementAnswer::Later => return unavailable(reply.words()),
         StatementAnswer::Other => return refusal(reply),
-        StatementAnswer::Wrong | StatementAnswer::NoTable | StatementAnswer::NoSelect => return refused(reply.words()),
-        StatementAnswer::NoDatabase => "correct `database`, or set `create` and `create_database: true`",
-        StatementAnswer::TooFewBackEnds => "with fewer than three back ends, set `table_properties: { replication_num: \"1\" }`",
-        StatementAnswer::NoAdmin => "with `enable_all_http_auth`, only a user with ADMIN may run statements",
-        StatementAnswer::NoLogin => "for a statement, the front end logs in again from 127.0.0.1, so the user must exist for that host",
-        StatementAnswer::BadName => "rename the field, or set Doris's variable `enable_unicode_name_support`",
+        StatementAnswer::Wrong | StatementAnswer::NoTable | StatementAnswer::NoSelect => {
+            return refused(reply.words());
+        }
+        StatementAnswer::NoDatabase => {
+            "correct `database`, or set `create` and `create_database: true`"
+        }
+        StatementAnswer::TooFewBackEnds => {
+            "with fewer than three back ends, set `table_properties: { replication_num: \"1\" }`"
+        }
+        StatementAnswer::NoAdmin => {
+            "with `enable_all_http_auth`, only a user with ADMIN may run statements"
+        }
+        StatementAnswer::NoLogin => {
+            "for a statement, the front end logs in again from 127.0.0.1, so the user must exist \
+             for that host"
+        }
+        StatementAnswer::BadName => {
+            "rename the field, or set Doris's variable `enable_unicode_name_support`"
+        }
     };
     refused(reply.words()).with_advice(advice)
 }
 
 pub(crate) fn rows_of(data: &Value) -> Vec<Row> {
-    let list = |key: &str| data.get(key).and_then(Value::as_array).into_iter().flatten();
-    let cell = |(column, value): (&Value, &Value)| Some((column.get("name")?.as_str()?.to_owned(), value.as_str()?.to_owned()));
-    list("data").filter_map(Value::as_array).map(|row| list("meta").zip(row).filter_map(cell).collect()).collect()
+    let list = |key: &str| {
+        data.get(key)
+            .and_then(Value::as_array)
+            .into_iter()
+            .flatten()
+    };
+    let cell = |(column, value): (&Value, &Value)| {
+        Some((
+            column.get("name")?.as_str()?.to_owned(),
+            value.as_str()?.to_owned(),
+        ))
+    };
+    list("data")
+        .filter_map(Value::as_array)
+        .map(|row| list("meta").zip(row).filter_map(cell).collect())
+        .collect()
 }
 
 /// Quotes a name.

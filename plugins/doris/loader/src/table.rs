@@ -1,5 +1,5 @@
-//! What the sink knows of its table. `shown` reads that from the answers to statements, and `schema` reads a part of it
-//! from `_schema`.
+//! What the sink knows of its table. `shown` reads that from the answers to statements, and
+//! `schema` reads a part of it from `_schema`.
 
 mod kind;
 mod names;
@@ -13,7 +13,8 @@ use weir_sdk::table::model;
 pub(crate) use kind::{Kind, Shape};
 
 pub(crate) const DELETE_SIGN: &str = "__DORIS_DELETE_SIGN__";
-/// Columns of a unique-key table that a load may name, and that Doris lists only under `show_hidden_columns`.
+/// Columns of a unique-key table that a load may name, and that Doris lists only under
+/// `show_hidden_columns`.
 const HIDDEN_COLUMNS: [&str; 2] = [DELETE_SIGN, "__DORIS_SEQUENCE_COL__"];
 const HIDDEN_PREFIX: &str = "__DORIS_";
 
@@ -62,7 +63,8 @@ pub(crate) struct Storage {
     pub(crate) partitioned_by: Vec<String>,
     /// Those that choose its bucket.
     pub(crate) distributed_by: Vec<String>,
-    /// Whether these clauses and the columns tell everything. An index or a generated column is more.
+    /// Whether these clauses and the columns tell everything. An index or a generated column is
+    /// more.
     pub(crate) is_complete: bool,
 }
 
@@ -84,7 +86,8 @@ pub(crate) struct Column {
 impl Column {
     /// Whether the column has a type such as a number or a time.
     pub(crate) fn is_no_text(&self) -> bool {
-        !self.kind.sql.is_empty() && !matches!(self.kind.shape, Shape::Single(model::Scalar::Text(_)))
+        !self.kind.sql.is_empty()
+            && !matches!(self.kind.shape, Shape::Single(model::Scalar::Text(_)))
     }
 
     pub(crate) fn has_default(&self) -> bool {
@@ -95,24 +98,44 @@ impl Column {
 impl Table {
     /// The column that SQL means by this name.
     pub(crate) fn column(&self, name: &str) -> Option<&Column> {
-        self.columns.iter().find(|column| column.name.eq_ignore_ascii_case(name))
+        self.columns
+            .iter()
+            .find(|column| column.name.eq_ignore_ascii_case(name))
     }
 
     pub(crate) fn key(&self) -> Vec<String> {
-        self.columns.iter().filter(|column| column.is_key == Some(true)).map(|column| column.name.clone()).collect()
+        self.columns
+            .iter()
+            .filter(|column| column.is_key == Some(true))
+            .map(|column| column.name.clone())
+            .collect()
     }
 
     /// The table in the SDK's terms.
     pub(crate) fn to_model(&self) -> model::Table {
         // No statement lets a partition take null, so such a record is rejected, and stops nothing.
-        let has_partitions = |column: &Column| self.storage.as_ref().is_some_and(|storage| storage.partitioned_by.contains(&column.name));
+        let has_partitions = |column: &Column| {
+            self.storage
+                .as_ref()
+                .is_some_and(|storage| storage.partitioned_by.contains(&column.name))
+        };
         let column = |column: &Column| model::Column {
-            not_null: column.is_nullable == Some(false) && !column.is_computed && !has_partitions(column),
+            not_null: column.is_nullable == Some(false)
+                && !column.is_computed
+                && !has_partitions(column),
             has_default: column.has_default() || self.storage.is_none(),
             ..column.kind.to_model(&column.name)
         };
-        let key = if self.model == Model::Duplicate { Vec::new() } else { self.key() };
-        model::Table { columns: self.columns.iter().map(column).collect(), key, ..model::Table::default() }
+        let key = if self.model == Model::Duplicate {
+            Vec::new()
+        } else {
+            self.key()
+        };
+        model::Table {
+            columns: self.columns.iter().map(column).collect(),
+            key,
+            ..model::Table::default()
+        }
     }
 }
 

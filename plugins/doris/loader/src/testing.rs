@@ -1,7 +1,11 @@
 //! A scripted target. It answers from a list and records the requests. Its clock advances only
 //! during waits.
 
-#![allow(clippy::panic, clippy::expect_used, reason = "a request that the script does not expect fails the test")]
+#![allow(
+    clippy::panic,
+    clippy::expect_used,
+    reason = "a request that the script does not expect fails the test"
+)]
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
@@ -60,17 +64,29 @@ impl Script {
 
     /// Requests so far, as `METHOD server path`.
     pub(crate) fn lines(&self) -> Vec<String> {
-        self.0.seen.borrow().iter().map(|request| format!("{:?} {}{}", request.method, request.server, request.path)).collect()
+        self.0
+            .seen
+            .borrow()
+            .iter()
+            .map(|request| format!("{:?} {}{}", request.method, request.server, request.path))
+            .collect()
     }
 
     /// Headers of request number `index`, names in lower case.
     pub(crate) fn headers(&self, index: usize) -> Vec<(String, String)> {
         let seen = self.0.seen.borrow();
-        seen[index].headers.iter().map(|(name, value)| (name.to_ascii_lowercase(), value.clone())).collect()
+        seen[index]
+            .headers
+            .iter()
+            .map(|(name, value)| (name.to_ascii_lowercase(), value.clone()))
+            .collect()
     }
 
     pub(crate) fn header(&self, index: usize, name: &str) -> Option<String> {
-        self.headers(index).into_iter().find(|(given, _)| given == name).map(|(_, value)| value)
+        self.headers(index)
+            .into_iter()
+            .find(|(given, _)| given == name)
+            .map(|(_, value)| value)
     }
 
     /// Bytes of all bodies so far.
@@ -89,13 +105,22 @@ impl Script {
     }
 
     pub(crate) fn assert_used_up(&self) {
-        assert_eq!(self.0.steps.borrow().len(), 0, "steps are left; asked so far: {:#?}", self.lines());
+        assert_eq!(
+            self.0.steps.borrow().len(),
+            0,
+            "steps are left; asked so far: {:#?}",
+            self.lines()
+        );
     }
 
     fn next(&self, request: &Request) -> Step {
         self.0.seen.borrow_mut().push(request.clone());
         self.advance(1);
-        self.0.steps.borrow_mut().pop_front().unwrap_or_else(|| panic!("no step for the last of {:#?}", self.lines()))
+        self.0
+            .steps
+            .borrow_mut()
+            .pop_front()
+            .unwrap_or_else(|| panic!("no step for the last of {:#?}", self.lines()))
     }
 
     fn advance(&self, ms: u64) {
@@ -131,10 +156,20 @@ impl Transport for Script {
         // The scripted user may run no statements. The emulator has those.
         if request.path.starts_with("/api/query/") {
             let denied = r#"{"msg":"Unauthorized","code":401,"data":"Access denied; you need the Admin_priv privilege"}"#;
-            return Self::new([load(denied)]).upload(&Request { path: String::new(), ..request.clone() }, _limits);
+            return Self::new([load(denied)]).upload(
+                &Request {
+                    path: String::new(),
+                    ..request.clone()
+                },
+                _limits,
+            );
         }
         match self.next(request) {
-            Step::Upload(script) => Ok(ScriptUpload { target: self.clone(), script: Some(script), written: 0 }),
+            Step::Upload(script) => Ok(ScriptUpload {
+                target: self.clone(),
+                script: Some(script),
+                written: 0,
+            }),
             Step::Fail(error) => Err(error),
             Step::Answer(_) => panic!("a load was not expected: {:?}", self.lines().last()),
         }
@@ -171,7 +206,11 @@ impl Upload for ScriptUpload {
             self.target.0.now_ms.set(until_ms);
             return Written::Stalled;
         }
-        if self.written >= self.script().ends_after { Written::Ended } else { Written::All }
+        if self.written >= self.script().ends_after {
+            Written::Ended
+        } else {
+            Written::All
+        }
     }
 
     fn finish(mut self, _until_ms: u64) -> Result<Response, TransportError> {
@@ -195,7 +234,11 @@ impl Drop for ScriptUpload {
 
 /// A reply with HTTP status 200.
 pub(crate) fn ok(body: &str) -> Response {
-    Response { status: 200, location: None, body: body.as_bytes().to_vec() }
+    Response {
+        status: 200,
+        location: None,
+        body: body.as_bytes().to_vec(),
+    }
 }
 
 pub(crate) fn answer(body: &str) -> Step {
@@ -205,31 +248,54 @@ pub(crate) fn answer(body: &str) -> Step {
 /// A redirect as a front end writes it, with credentials and a query that is empty.
 pub(crate) fn redirect(server: &str, path: &str) -> Step {
     let (scheme, rest) = server.split_once("://").expect("a URL");
-    Step::Answer(Response { status: 307, location: Some(format!("{scheme}://root:s3cret@{rest}{path}?")), body: vec![] })
+    Step::Answer(Response {
+        status: 307,
+        location: Some(format!("{scheme}://root:s3cret@{rest}{path}?")),
+        body: vec![],
+    })
 }
 
 /// A load that is answered after its complete body.
 pub(crate) fn load(reply: &str) -> Step {
-    Step::Upload(UploadScript { ends_after: usize::MAX, stalls_after: usize::MAX, response: Ok(ok(reply)) })
+    Step::Upload(UploadScript {
+        ends_after: usize::MAX,
+        stalls_after: usize::MAX,
+        response: Ok(ok(reply)),
+    })
 }
 
 /// A load that is answered after the given number of body bytes.
 pub(crate) fn load_ended(ends_after: usize, response: Result<Response, TransportError>) -> Step {
-    Step::Upload(UploadScript { ends_after, stalls_after: usize::MAX, response })
+    Step::Upload(UploadScript {
+        ends_after,
+        stalls_after: usize::MAX,
+        response,
+    })
 }
 
 pub(crate) fn unreachable(authority: &str) -> TransportError {
-    TransportError::Unreachable { authority: authority.into(), why: "connection refused".into() }
+    TransportError::Unreachable {
+        authority: authority.into(),
+        why: "connection refused".into(),
+    }
 }
 
 pub(crate) fn connection_broke(authority: &str) -> TransportError {
-    TransportError::Broken { authority: authority.into(), why: "connection terminated".into() }
+    TransportError::Broken {
+        authority: authority.into(),
+        why: "connection terminated".into(),
+    }
 }
 
 pub(crate) fn timed_out(authority: &str) -> TransportError {
-    TransportError::TimedOut { authority: authority.into(), after_ms: 0 }
+    TransportError::TimedOut {
+        authority: authority.into(),
+        after_ms: 0,
+    }
 }
 
 pub(crate) fn not_granted(authority: &str) -> TransportError {
-    TransportError::NotGranted { authority: authority.into() }
+    TransportError::NotGranted {
+        authority: authority.into(),
+    }
 }

@@ -4,7 +4,10 @@ use weir_sdk::error::{broken, refused};
 use weir_sdk::http::{Transport, WasiHttp};
 use weir_sdk::schema::table::Fit;
 use weir_sdk::schema::{self, Schema};
-use weir_sdk::{About, Batch, Error, Guarantee, Look, Plugin, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict, Wishes};
+use weir_sdk::{
+    About, Batch, Error, Guarantee, Look, Plugin, Prepared, Profile, Rejection, Role, Setup,
+    Transaction, Verdict, Wishes,
+};
 
 use crate::catalogue::Missing;
 use crate::client::{Client, Deadline};
@@ -49,13 +52,20 @@ impl Plugin for TwoPhase<WasiHttp> {
 }
 
 impl<T: Transport> TwoPhase<T> {
-    /// A probe runs all checks, a writer checks that it can use the target, and a committer sends no request.
+    /// A probe runs all checks, a writer checks that it can use the target, and a committer sends
+    /// no request.
     fn new(keys: Keys, setup: &Setup, transport: T) -> Result<(Self, Profile), Error> {
         let config = Config::check(keys).map_err(refused)?;
         let writer = Writer::new(&config, setup);
-        let parses = |Writer { format, .. }: &Writer| *format == RowFormat::Csv || config.ddl.are_set() || always_encodes(*format, &config);
+        let parses = |Writer { format, .. }: &Writer| {
+            *format == RowFormat::Csv || config.ddl.are_set() || always_encodes(*format, &config)
+        };
         let profile = profile(&config, writer.as_ref().is_ok_and(parses));
-        let mut sink = Self { client: Client::new(transport, config, setup.call_limit_ms, setup.lane), writer: None, is_integrated: false };
+        let mut sink = Self {
+            client: Client::new(transport, config, setup.call_limit_ms, setup.lane),
+            writer: None,
+            is_integrated: false,
+        };
         // A committer settles debts regardless of the pipeline's current input.
         if setup.role != Role::Committer {
             sink.check(writer?, setup)?;
@@ -68,16 +78,23 @@ impl<T: Transport> TwoPhase<T> {
         writer.set_input(&setup.input, &self.client.config)?;
         if setup.role == Role::Probe {
             self.client.probe_table(&mut writer, setup, deadline)?;
-            return if writer.catalogue.missing == Some(Missing::Database) { Ok(()) } else { self.client.probe_cluster(deadline) };
+            return if writer.catalogue.missing == Some(Missing::Database) {
+                Ok(())
+            } else {
+                self.client.probe_cluster(deadline)
+            };
         }
         self.writer = Some(writer);
         let (writer, client) = self.checked_writer(deadline)?;
         writer.open(&client.config, setup).map(drop)
     }
 
-    /// Refuses a cluster that cannot abort prepared loads, and looks at the table. If the cluster is unavailable, the load
-    /// reports that.
-    fn checked_writer(&mut self, deadline: Deadline) -> Result<(&mut Writer, &mut Client<T>), Error> {
+    /// Refuses a cluster that cannot abort prepared loads, and looks at the table. If the cluster
+    /// is unavailable, the load reports that.
+    fn checked_writer(
+        &mut self,
+        deadline: Deadline,
+    ) -> Result<(&mut Writer, &mut Client<T>), Error> {
         let writer = self.writer.as_mut().ok_or_else(no_writer)?;
         if !self.is_integrated {
             match self.client.storage(deadline) {
@@ -96,7 +113,9 @@ impl<T: Transport> TwoPhase<T> {
 
 impl<T: Transport> Look for TwoPhase<T> {
     fn look(&self, schema: &Schema) -> Fit {
-        self.writer.as_ref().map_or(Fit::Fits, |writer| writer.look(schema))
+        self.writer
+            .as_ref()
+            .map_or(Fit::Fits, |writer| writer.look(schema))
     }
 }
 
@@ -117,11 +136,27 @@ impl<T: Transport> weir_sdk::Sink for TwoPhase<T> {
         client.begin_stream(&transaction.label, &headers, deadline)
     }
 
-    fn invoke(&mut self, load: Self::Open, batch: Batch<'_>) -> Result<(Self::Open, Vec<Rejection>), Error> {
+    fn invoke(
+        &mut self,
+        load: Self::Open,
+        batch: Batch<'_>,
+    ) -> Result<(Self::Open, Vec<Rejection>), Error> {
         let deadline = self.client.start_call();
         let writer = self.writer.as_mut().ok_or_else(no_writer)?;
-        let Rows { bytes, count, rejections } = writer.rows(&mut self.client, schema::of_batch().as_deref(), batch, deadline)?;
-        Ok((self.client.write_rows(load, &bytes, count, deadline)?, rejections))
+        let Rows {
+            bytes,
+            count,
+            rejections,
+        } = writer.rows(
+            &mut self.client,
+            schema::of_batch().as_deref(),
+            batch,
+            deadline,
+        )?;
+        Ok((
+            self.client.write_rows(load, &bytes, count, deadline)?,
+            rejections,
+        ))
     }
 
     fn precommit(&mut self, load: Self::Open) -> Result<Prepared, Error> {
@@ -129,11 +164,18 @@ impl<T: Transport> weir_sdk::Sink for TwoPhase<T> {
         self.client.finish_load(load, deadline)
     }
 
-    fn commit(&mut self, Transaction { label, .. }: &Transaction, handle: &[u8]) -> Result<Verdict, Error> {
+    fn commit(
+        &mut self,
+        Transaction { label, .. }: &Transaction,
+        handle: &[u8],
+    ) -> Result<Verdict, Error> {
         let deadline = self.client.start_call();
         let handle = Handle::decode(handle)?;
         if handle.label != *label {
-            return Err(broken(format!("the handle belongs to {}, not to {label}", handle.label)));
+            return Err(broken(format!(
+                "the handle belongs to {}, not to {label}",
+                handle.label
+            )));
         }
         self.client.commit(&handle, deadline)
     }

@@ -31,7 +31,8 @@ pub(crate) enum CommitAnswer {
     Missing,
     /// Its table was dropped.
     TableGone(String),
-    /// It is a partial update, and a VARCHAR has got another length since. Doris will never commit it.
+    /// It is a partial update, and a VARCHAR has got another length since. Doris will never commit
+    /// it.
     Outdated(String),
     /// A temporary failure or an unknown outcome. Retry.
     Again(String),
@@ -96,29 +97,45 @@ const PHRASES: &[(&str, Meaning)] = &[
 fn meaning(msg: &str) -> Option<Meaning> {
     let lower = msg.to_ascii_lowercase();
     let missing = missing_transaction(&lower).map(|at| (at, Meaning::NoSuchTransaction));
-    let phrases = PHRASES.iter().filter_map(|(phrase, meaning)| lower.find(phrase).map(|at| (at, *meaning)));
+    let phrases = PHRASES
+        .iter()
+        .filter_map(|(phrase, meaning)| lower.find(phrase).map(|at| (at, *meaning)));
     // `min_by_key` keeps the first of equals, which is the table's order.
-    phrases.chain(missing).min_by_key(|(at, _)| *at).map(|(_, meaning)| meaning)
+    phrases
+        .chain(missing)
+        .min_by_key(|(at, _)| *at)
+        .map(|(_, meaning)| meaning)
 }
 
 /// The offset of `transaction [N] not found`.
 fn missing_transaction(lower: &str) -> Option<usize> {
-    lower.match_indices("transaction [").find_map(|(at, opening)| {
-        let (id, rest) = lower.get(at + opening.len()..)?.split_once(']')?;
-        let number = !id.is_empty() && id.bytes().all(|byte| byte.is_ascii_digit());
-        (number && rest.starts_with(" not found")).then_some(at)
-    })
+    lower
+        .match_indices("transaction [")
+        .find_map(|(at, opening)| {
+            let (id, rest) = lower.get(at + opening.len()..)?.split_once(']')?;
+            let number = !id.is_empty() && id.bytes().all(|byte| byte.is_ascii_digit());
+            (number && rest.starts_with(" not found")).then_some(at)
+        })
 }
 
 /// The text after `abort reason:`, or else the whole message.
 fn abort_reason(words: &str) -> String {
-    words.split_once("abort reason: ").map_or(words, |(_, reason)| reason).to_owned()
+    words
+        .split_once("abort reason: ")
+        .map_or(words, |(_, reason)| reason)
+        .to_owned()
 }
 
 /// Reads the answer to a commit.
 pub(crate) fn commit_answer(reply: &Reply) -> CommitAnswer {
     let words = reply.words();
-    let Some(msg) = short(reply) else { return if is_refusal(reply) { CommitAnswer::Refused(words) } else { CommitAnswer::Again(words) } };
+    let Some(msg) = short(reply) else {
+        return if is_refusal(reply) {
+            CommitAnswer::Refused(words)
+        } else {
+            CommitAnswer::Again(words)
+        };
+    };
     if is_success(reply) {
         return CommitAnswer::Committed;
     }
@@ -137,13 +154,21 @@ pub(crate) fn commit_answer(reply: &Reply) -> CommitAnswer {
 /// Reads the answer to an abort by label.
 pub(crate) fn abort_answer(reply: &Reply) -> AbortAnswer {
     let words = reply.words();
-    let Some(msg) = short(reply) else { return if is_refusal(reply) { AbortAnswer::Refused(words) } else { AbortAnswer::Again(words) } };
+    let Some(msg) = short(reply) else {
+        return if is_refusal(reply) {
+            AbortAnswer::Refused(words)
+        } else {
+            AbortAnswer::Again(words)
+        };
+    };
     if is_success(reply) {
         return AbortAnswer::CheckState;
     }
     match meaning(msg) {
         Some(Meaning::Finished) => AbortAnswer::Committed(words),
-        Some(Meaning::Aborted | Meaning::NoSuchLabel | Meaning::NoSuchTransaction) => AbortAnswer::Gone,
+        Some(Meaning::Aborted | Meaning::NoSuchLabel | Meaning::NoSuchTransaction) => {
+            AbortAnswer::Gone
+        }
         Some(Meaning::NothingRuns) => AbortAnswer::CheckState,
         Some(Meaning::Denied | Meaning::NoTable | Meaning::Outdated) => AbortAnswer::Refused(words),
         Some(Meaning::NotPrepared | Meaning::Again) | None => AbortAnswer::Again(words),
@@ -167,7 +192,9 @@ fn is_refusal(reply: &Reply) -> bool {
     match reply {
         Reply::Load(_) | Reply::Short { .. } => false,
         Reply::Entity { code, .. } => matches!(code, 401 | 403 | 404),
-        Reply::Other { http_status, .. } => (400..500).contains(http_status) && !matches!(http_status, 408 | 425 | 429),
+        Reply::Other { http_status, .. } => {
+            (400..500).contains(http_status) && !matches!(http_status, 408 | 425 | 429)
+        }
     }
 }
 
@@ -183,8 +210,14 @@ pub(crate) fn refusal(reply: &Reply) -> Error {
     // A missing back end and a refusal have the same reply format. Only the text differs.
     let text = words.to_ascii_lowercase();
     let later = LATER.iter().any(|phrase| text.contains(phrase));
-    let person = is_refusal(reply) || matches!(reply, Reply::Short { .. }) || PERSON.iter().any(|phrase| text.contains(phrase));
-    let error = if person && !later { refused(words) } else { unavailable(words) };
+    let person = is_refusal(reply)
+        || matches!(reply, Reply::Short { .. })
+        || PERSON.iter().any(|phrase| text.contains(phrase));
+    let error = if person && !later {
+        refused(words)
+    } else {
+        unavailable(words)
+    };
     error.with_code(code)
 }
 
@@ -271,9 +304,16 @@ pub(crate) fn load_failure(load: &LoadReply) -> Error {
         "Label Already Exists" => conflict(format!(
             "Doris knows the label {} already{}: {said}",
             load.label,
-            if load.existing_job_status.is_empty() { String::new() } else { format!(", and it is {}", load.existing_job_status) }
+            if load.existing_job_status.is_empty() {
+                String::new()
+            } else {
+                format!(", and it is {}", load.existing_job_status)
+            }
         )),
-        "Publish Timeout" => conflict(format!("Doris committed {} without being asked: {said}", load.label)),
+        "Publish Timeout" => conflict(format!(
+            "Doris committed {} without being asked: {said}",
+            load.label
+        )),
         _ => {
             let text = said.to_ascii_lowercase();
             let has = |phrases: &[&str]| phrases.iter().any(|phrase| text.contains(phrase));
@@ -293,15 +333,17 @@ pub(crate) fn load_failure(load: &LoadReply) -> Error {
     error.with_code(load.status.clone())
 }
 
-/// Whether Doris has refused a load for its compression, before it took the label (BE `stream_load.cpp`, until
-/// apache/doris#48990).
+/// Whether Doris has refused a load for its compression, before it took the label (BE
+/// `stream_load.cpp`, until apache/doris#48990).
 pub(crate) fn refuses_compression(reply: &Reply) -> bool {
     matches!(reply, Reply::Load(load) if load.txn_id < 0 && load.message.contains("compress data of JSON format is not supported"))
 }
 
 /// Whether decoupled storage says that it does not know a label (cloud `meta_service_txn.cpp`).
 pub(crate) fn lacks_label(reply: &Reply, label: &str) -> bool {
-    reply.words().contains(&format!("Label [{label}] has not found"))
+    reply
+        .words()
+        .contains(&format!("Label [{label}] has not found"))
 }
 
 #[cfg(test)]

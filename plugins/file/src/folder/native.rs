@@ -16,15 +16,27 @@ impl Folder for NativeFolder {
     type File = File;
 
     fn create(&self, name: &str) -> Result<File, Fault> {
-        OpenOptions::new().write(true).create_new(true).open(self.0.join(name)).map_err(fault)
+        OpenOptions::new()
+            .write(true)
+            .create_new(true)
+            .open(self.0.join(name))
+            .map_err(fault)
     }
 
     fn open(&self, name: &str) -> Result<File, Fault> {
-        OpenOptions::new().write(true).create(true).truncate(false).open(self.0.join(name)).map_err(fault)
+        OpenOptions::new()
+            .write(true)
+            .create(true)
+            .truncate(false)
+            .open(self.0.join(name))
+            .map_err(fault)
     }
 
     fn reopen(&self, name: &str) -> Result<File, Fault> {
-        OpenOptions::new().write(true).open(self.0.join(name)).map_err(fault)
+        OpenOptions::new()
+            .write(true)
+            .open(self.0.join(name))
+            .map_err(fault)
     }
 
     fn size(&self, name: &str) -> Result<Option<u64>, Fault> {
@@ -47,7 +59,9 @@ impl Folder for NativeFolder {
     }
 
     fn touch(&self, name: &str) -> Result<(), Fault> {
-        File::open(self.0.join(name)).and_then(|file| file.set_modified(SystemTime::now())).map_err(fault)
+        File::open(self.0.join(name))
+            .and_then(|file| file.set_modified(SystemTime::now()))
+            .map_err(fault)
     }
 
     fn rename(&self, from: &str, to: &str) -> Result<(), Fault> {
@@ -77,7 +91,9 @@ impl Folder for NativeFolder {
     }
 
     fn sync(&self) -> Result<(), Fault> {
-        File::open(&self.0).and_then(|folder| folder.sync_all()).map_err(fault)
+        File::open(&self.0)
+            .and_then(|folder| folder.sync_all())
+            .map_err(fault)
     }
 
     fn make_folder(&self, name: &str) -> Result<(), Fault> {

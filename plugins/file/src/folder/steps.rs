@@ -26,11 +26,16 @@ pub(crate) fn list(folder: &impl Folder, path: &str) -> Result<Vec<String>, Erro
 
 /// Syncs a folder, unless a reader or another committer has removed it.
 pub(crate) fn sync(folder: &impl Folder, path: &str) -> Result<(), Error> {
-    if_present(folder.sync_folder(path)).map(drop).during(|| format!("sync the folder {path}"))
+    if_present(folder.sync_folder(path))
+        .map(drop)
+        .during(|| format!("sync the folder {path}"))
 }
 
 /// Makes folders and their parents. Syncs existing ones too: their maker may have crashed.
-pub(crate) fn make_folders<'a>(folder: &impl Folder, paths: impl IntoIterator<Item = &'a str>) -> Result<(), Error> {
+pub(crate) fn make_folders<'a>(
+    folder: &impl Folder,
+    paths: impl IntoIterator<Item = &'a str>,
+) -> Result<(), Error> {
     let mut all = BTreeSet::new();
     for mut path in paths {
         while path != ROOT && all.insert(path) {
@@ -47,28 +52,41 @@ pub(crate) fn make_folders<'a>(folder: &impl Folder, paths: impl IntoIterator<It
 }
 
 /// Makes these names durable, with one sync for each folder.
-pub(crate) fn sync_parents<'a>(folder: &impl Folder, paths: impl IntoIterator<Item = &'a str>) -> Result<(), Error> {
+pub(crate) fn sync_parents<'a>(
+    folder: &impl Folder,
+    paths: impl IntoIterator<Item = &'a str>,
+) -> Result<(), Error> {
     let mut seen = BTreeSet::new();
-    paths.into_iter().map(parent).filter(|path| seen.insert(*path)).try_for_each(|path| sync(folder, path))
+    paths
+        .into_iter()
+        .map(parent)
+        .filter(|path| seen.insert(*path))
+        .try_for_each(|path| sync(folder, path))
 }
 
 /// Returns false if `from` is gone. A missing folder of `to` has the same code, but is an error.
 pub(crate) fn rename(folder: &impl Folder, from: &str, to: &str) -> Result<bool, Error> {
     match folder.rename(from, to) {
         Err(fault) if fault.cause == Cause::Missing && size(folder, from)?.is_none() => Ok(false),
-        renamed => renamed.map(|()| true).during(|| format!("rename {from} to {to}")),
+        renamed => renamed
+            .map(|()| true)
+            .during(|| format!("rename {from} to {to}")),
     }
 }
 
 pub(crate) fn remove(folder: &impl Folder, path: &str) -> Result<(), Error> {
-    if_present(folder.remove(path)).map(drop).during(|| format!("remove {path}"))
+    if_present(folder.remove(path))
+        .map(drop)
+        .during(|| format!("remove {path}"))
 }
 
 /// Returns false if the folder still has entries.
 pub(crate) fn remove_if_empty(folder: &impl Folder, path: &str) -> Result<bool, Error> {
     match if_present(folder.remove_folder(path)) {
         Err(fault) if fault.cause == Cause::Exists => Ok(false),
-        removed => removed.map(|_| true).during(|| format!("remove the folder {path}")),
+        removed => removed
+            .map(|_| true)
+            .during(|| format!("remove the folder {path}")),
     }
 }
 
@@ -77,5 +95,7 @@ pub(crate) fn remove_with_files(folder: &impl Folder, path: &str) -> Result<(), 
     for name in list(folder, path)? {
         remove(folder, &format!("{path}/{name}"))?;
     }
-    if_present(folder.remove_folder(path)).map(drop).during(|| format!("remove the folder {path}"))
+    if_present(folder.remove_folder(path))
+        .map(drop)
+        .during(|| format!("remove the folder {path}"))
 }

@@ -4,7 +4,9 @@
 //! `descriptor.write` takes 1 MiB in one call (wasmtime-wasi 48, `p2/host/filesystem.rs`).
 
 use wasip2::filesystem::preopens;
-use wasip2::filesystem::types::{Descriptor, DescriptorFlags, ErrorCode, NewTimestamp, OpenFlags, PathFlags};
+use wasip2::filesystem::types::{
+    Descriptor, DescriptorFlags, ErrorCode, NewTimestamp, OpenFlags, PathFlags,
+};
 
 use super::{Cause, Fault, Folder, OutputFile};
 use crate::config::Directory;
@@ -26,19 +28,37 @@ impl WasiFolder {
             .into_iter()
             .filter_map(|(descriptor, granted)| Some((descriptor, directory.inside(&granted)?)))
             .min_by_key(|(_, rest)| rest.len())
-            .ok_or_else(|| Error::NotGranted { directory: directory.clone() })?;
+            .ok_or_else(|| Error::NotGranted {
+                directory: directory.clone(),
+            })?;
         if rest.is_empty() {
             return Ok(Self(root));
         }
         let flags = DescriptorFlags::READ | DescriptorFlags::MUTATE_DIRECTORY;
-        match root.open_at(PathFlags::SYMLINK_FOLLOW, &rest, OpenFlags::DIRECTORY, flags) {
+        match root.open_at(
+            PathFlags::SYMLINK_FOLLOW,
+            &rest,
+            OpenFlags::DIRECTORY,
+            flags,
+        ) {
             Ok(folder) => Ok(Self(folder)),
-            Err(code) => Err(Error::NoFolder { directory: directory.clone(), fault: fault(code) }),
+            Err(code) => Err(Error::NoFolder {
+                directory: directory.clone(),
+                fault: fault(code),
+            }),
         }
     }
 
     fn subfolder(&self, name: &str) -> Result<Self, Fault> {
-        self.0.open_at(PathFlags::SYMLINK_FOLLOW, name, OpenFlags::DIRECTORY, DescriptorFlags::READ).map(Self).map_err(fault)
+        self.0
+            .open_at(
+                PathFlags::SYMLINK_FOLLOW,
+                name,
+                OpenFlags::DIRECTORY,
+                DescriptorFlags::READ,
+            )
+            .map(Self)
+            .map_err(fault)
     }
 }
 
@@ -47,15 +67,21 @@ impl Folder for WasiFolder {
 
     fn create(&self, name: &str) -> Result<Descriptor, Fault> {
         let how = OpenFlags::CREATE | OpenFlags::EXCLUSIVE;
-        self.0.open_at(NO_FOLLOW, name, how, DescriptorFlags::WRITE).map_err(fault)
+        self.0
+            .open_at(NO_FOLLOW, name, how, DescriptorFlags::WRITE)
+            .map_err(fault)
     }
 
     fn open(&self, name: &str) -> Result<Descriptor, Fault> {
-        self.0.open_at(NO_FOLLOW, name, OpenFlags::CREATE, DescriptorFlags::WRITE).map_err(fault)
+        self.0
+            .open_at(NO_FOLLOW, name, OpenFlags::CREATE, DescriptorFlags::WRITE)
+            .map_err(fault)
     }
 
     fn reopen(&self, name: &str) -> Result<Descriptor, Fault> {
-        self.0.open_at(NO_FOLLOW, name, OpenFlags::empty(), DescriptorFlags::WRITE).map_err(fault)
+        self.0
+            .open_at(NO_FOLLOW, name, OpenFlags::empty(), DescriptorFlags::WRITE)
+            .map_err(fault)
     }
 
     fn size(&self, name: &str) -> Result<Option<u64>, Fault> {
@@ -67,7 +93,10 @@ impl Folder for WasiFolder {
     }
 
     fn read(&self, name: &str, offset: u64, limit: u64) -> Result<Option<Vec<u8>>, Fault> {
-        let file = match self.0.open_at(NO_FOLLOW, name, OpenFlags::empty(), DescriptorFlags::READ) {
+        let file = match self
+            .0
+            .open_at(NO_FOLLOW, name, OpenFlags::empty(), DescriptorFlags::READ)
+        {
             Ok(file) => file,
             Err(ErrorCode::NoEntry) => return Ok(None),
             Err(code) => return Err(fault(code)),
@@ -75,7 +104,12 @@ impl Folder for WasiFolder {
         let mut bytes = Vec::new();
         loop {
             let done = bytes.len() as u64;
-            let (piece, ended) = file.read(limit.saturating_sub(done).min(READ_PIECE_BYTES), offset + done).map_err(fault)?;
+            let (piece, ended) = file
+                .read(
+                    limit.saturating_sub(done).min(READ_PIECE_BYTES),
+                    offset + done,
+                )
+                .map_err(fault)?;
             bytes.extend_from_slice(&piece);
             if ended || piece.is_empty() || bytes.len() as u64 >= limit {
                 return Ok(Some(bytes));
@@ -84,7 +118,9 @@ impl Folder for WasiFolder {
     }
 
     fn touch(&self, name: &str) -> Result<(), Fault> {
-        self.0.set_times_at(NO_FOLLOW, name, NewTimestamp::NoChange, NewTimestamp::Now).map_err(fault)
+        self.0
+            .set_times_at(NO_FOLLOW, name, NewTimestamp::NoChange, NewTimestamp::Now)
+            .map_err(fault)
     }
 
     fn rename(&self, from: &str, to: &str) -> Result<(), Fault> {
@@ -149,7 +185,9 @@ impl Folder for WasiFolder {
         // Linux also checks the permission before it notices that the entry is a file. So this call
         // tests the permission and removes nothing. WASI 0.2 has no `access`.
         match present.map(|file| self.0.remove_directory_at(file)) {
-            Some(Err(code @ (ErrorCode::Access | ErrorCode::NotPermitted | ErrorCode::ReadOnly))) => Err(fault(code)),
+            Some(Err(
+                code @ (ErrorCode::Access | ErrorCode::NotPermitted | ErrorCode::ReadOnly),
+            )) => Err(fault(code)),
             _ => Ok(()),
         }
     }
@@ -158,7 +196,9 @@ impl Folder for WasiFolder {
 impl OutputFile for Descriptor {
     fn write_at(&mut self, bytes: &[u8], offset: u64) -> Result<usize, Fault> {
         // The caller refuses a count that is larger than its input.
-        self.write(bytes, offset).map(|taken| usize::try_from(taken).unwrap_or(usize::MAX)).map_err(fault)
+        self.write(bytes, offset)
+            .map(|taken| usize::try_from(taken).unwrap_or(usize::MAX))
+            .map_err(fault)
     }
 
     fn sync(&mut self) -> Result<(), Fault> {
@@ -173,9 +213,11 @@ fn fault(code: ErrorCode) -> Fault {
         ErrorCode::InsufficientSpace | ErrorCode::Quota => Cause::Full,
         ErrorCode::Access | ErrorCode::NotPermitted | ErrorCode::ReadOnly => Cause::Denied,
         ErrorCode::NotDirectory | ErrorCode::IsDirectory | ErrorCode::Loop => Cause::WrongKind,
-        ErrorCode::FileTooLarge | ErrorCode::NameTooLong | ErrorCode::TooManyLinks | ErrorCode::Unsupported | ErrorCode::CrossDevice => {
-            Cause::Unsupported
-        }
+        ErrorCode::FileTooLarge
+        | ErrorCode::NameTooLong
+        | ErrorCode::TooManyLinks
+        | ErrorCode::Unsupported
+        | ErrorCode::CrossDevice => Cause::Unsupported,
         _ => Cause::Failed,
     };
     Fault::new(cause, code.name())

@@ -35,13 +35,40 @@ enum Progress {
 
 impl<F: Folder> Attempt<F> {
     /// Plans to join the segments that are in the roll already, and those in `queued`.
-    pub(super) fn new(folder: &F, queue: &Queue, roll: Roll, id: u128, queued: Vec<Segment>) -> Result<Self, Error> {
+    pub(super) fn new(
+        folder: &F,
+        queue: &Queue,
+        roll: Roll,
+        id: u128,
+        queued: Vec<Segment>,
+    ) -> Result<Self, Error> {
         let path = queue.at(&roll);
         let mut waiting = BTreeMap::new();
-        for segment in steps::list(folder, &path)?.iter().filter_map(|name| Segment::parse(name)).chain(queued) {
-            waiting.insert((segment.label.around_epoch().map_or(0, |(_, epoch, _)| epoch), segment.to_string()), segment);
+        for segment in steps::list(folder, &path)?
+            .iter()
+            .filter_map(|name| Segment::parse(name))
+            .chain(queued)
+        {
+            waiting.insert(
+                (
+                    segment
+                        .label
+                        .around_epoch()
+                        .map_or(0, |(_, epoch, _)| epoch),
+                    segment.to_string(),
+                ),
+                segment,
+            );
         }
-        Ok(Self { queue: queue.clone(), roll, id, waiting, reading: None, copied: Vec::new(), files: Files::new(manifest_of(&path, id)) })
+        Ok(Self {
+            queue: queue.clone(),
+            roll,
+            id,
+            waiting,
+            reading: None,
+            copied: Vec::new(),
+            files: Files::new(manifest_of(&path, id)),
+        })
     }
 
     pub(super) fn queue(&self) -> &Queue {
@@ -56,7 +83,14 @@ impl<F: Folder> Attempt<F> {
             Ok(Progress::Complete) => match self.files.finish(folder, self.copied) {
                 Ok(_) => {
                     // The files stay even if this fails: the rename may have happened.
-                    steps::rename(folder, &path, &self.queue.at(&Roll { state: State::Joined { attempt: self.id }, ..self.roll }))?;
+                    steps::rename(
+                        folder,
+                        &path,
+                        &self.queue.at(&Roll {
+                            state: State::Joined { attempt: self.id },
+                            ..self.roll
+                        }),
+                    )?;
                     return Ok(None);
                 }
                 Err(error) => Some(error),
@@ -66,8 +100,12 @@ impl<F: Folder> Attempt<F> {
         };
         // Frees the space now, or each retry on a full disk would leave another copy.
         let own = manifest_of(&path, self.id);
-        let copies = steps::list(folder, &path)?.into_iter().filter(|name| Segment::parse(name).is_none());
-        let (own, others): (Vec<_>, Vec<_>) = copies.map(|name| format!("{path}/{name}")).partition(|file| file.starts_with(&own));
+        let copies = steps::list(folder, &path)?
+            .into_iter()
+            .filter(|name| Segment::parse(name).is_none());
+        let (own, others): (Vec<_>, Vec<_>) = copies
+            .map(|name| format!("{path}/{name}"))
+            .partition(|file| file.starts_with(&own));
         for file in own {
             steps::remove(folder, &file)?;
         }
@@ -77,7 +115,14 @@ impl<F: Folder> Attempt<F> {
                 // The copies of cut-off attempts may fill the disk. They can be removed only when
                 // no attempt can win, so this gives the roll up.
                 if !others.is_empty() {
-                    steps::rename(folder, &path, &self.queue.at(&Roll { state: State::Done, ..self.roll }))?;
+                    steps::rename(
+                        folder,
+                        &path,
+                        &self.queue.at(&Roll {
+                            state: State::Done,
+                            ..self.roll
+                        }),
+                    )?;
                 }
                 Err(error)
             }
@@ -91,9 +136,11 @@ impl<F: Folder> Attempt<F> {
                 self.copied.push(segment.to_string());
                 self.reading = None;
             } else if let Some((stem, chunk)) = reader.frame(folder)? {
-                self.files.append(folder, &segment.label, layout, stem, chunk)?;
+                self.files
+                    .append(folder, &segment.label, layout, stem, chunk)?;
             } else {
-                self.queue.set_aside(folder, &format!("{path}/{segment}"), segment)?;
+                self.queue
+                    .set_aside(folder, &format!("{path}/{segment}"), segment)?;
                 return Ok(Progress::Spoiled);
             }
         } else if self.copied.len() < SEGMENTS
@@ -110,7 +157,8 @@ impl<F: Folder> Attempt<F> {
     /// Moves a segment into the roll and opens it there. Skips it if another roll has it.
     fn claim(&mut self, folder: &F, path: &str, segment: Segment) -> Result<(), Error> {
         let claimed = format!("{path}/{segment}");
-        if_present(folder.rename(&self.queue.at(&segment), &claimed)).during(|| format!("move {segment} into {path}"))?;
+        if_present(folder.rename(&self.queue.at(&segment), &claimed))
+            .during(|| format!("move {segment} into {path}"))?;
         if steps::size(folder, &claimed)?.is_some() {
             match Reader::open(folder, &claimed, segment.bytes)? {
                 Some((reader, layout)) => self.reading = Some((segment, reader, layout)),

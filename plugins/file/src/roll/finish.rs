@@ -6,7 +6,12 @@ use crate::folder::{Folder, steps};
 use crate::staged::manifest::Manifest;
 
 /// Publishes the winner's files, and removes the segments that they replace.
-pub(super) fn publish(folder: &impl Folder, queue: &Queue, roll: Roll, attempt: u128) -> Result<(), Error> {
+pub(super) fn publish(
+    folder: &impl Folder,
+    queue: &Queue,
+    roll: Roll,
+    attempt: u128,
+) -> Result<(), Error> {
     let path = queue.at(&roll);
     let Some(manifest) = Manifest::read(folder, manifest_of(&path, attempt))? else {
         return queue.set_aside(folder, &path, &roll);
@@ -22,7 +27,15 @@ pub(super) fn publish(folder: &impl Folder, queue: &Queue, roll: Roll, attempt: 
     }
     // A segment that came back after a power loss would return to the queue.
     steps::sync(folder, &path)?;
-    steps::rename(folder, &path, &queue.at(&Roll { state: State::Done, ..roll })).map(drop)
+    steps::rename(
+        folder,
+        &path,
+        &queue.at(&Roll {
+            state: State::Done,
+            ..roll
+        }),
+    )
+    .map(drop)
 }
 
 /// Removes a roll that is done. Segments that the winner did not copy return to the queue.

@@ -32,7 +32,11 @@ impl Queue {
     }
 
     pub(super) fn all(folder: &impl Folder) -> Result<Vec<Self>, Error> {
-        Ok(steps::list(folder, NAME)?.iter().filter(|name| !name.starts_with('.')).map(|name| Self(format!("{NAME}/{name}"))).collect())
+        Ok(steps::list(folder, NAME)?
+            .iter()
+            .filter(|name| !name.starts_with('.'))
+            .map(|name| Self(format!("{NAME}/{name}")))
+            .collect())
     }
 
     pub(crate) fn path(&self) -> &str {
@@ -47,14 +51,26 @@ impl Queue {
     pub(super) fn list(&self, folder: &impl Folder) -> Result<Listing, Error> {
         let names = steps::list(folder, &self.0)?;
         Ok(Listing {
-            segments: names.iter().filter_map(|name| Segment::parse(name)).collect(),
+            segments: names
+                .iter()
+                .filter_map(|name| Segment::parse(name))
+                .collect(),
             rolls: names.iter().filter_map(|name| Roll::parse(name)).collect(),
-            damaged: names.iter().filter(|name| name.ends_with(DAMAGED)).map(|name| self.at(name)).collect(),
+            damaged: names
+                .iter()
+                .filter(|name| name.ends_with(DAMAGED))
+                .map(|name| self.at(name))
+                .collect(),
         })
     }
 
     /// Keeps an unreadable entry for the operator. Does nothing if another process has moved it.
-    pub(super) fn set_aside(&self, folder: &impl Folder, path: &str, entry: &dyn fmt::Display) -> Result<(), Error> {
+    pub(super) fn set_aside(
+        &self,
+        folder: &impl Folder,
+        path: &str,
+        entry: &dyn fmt::Display,
+    ) -> Result<(), Error> {
         if steps::rename(folder, path, &(self.at(entry) + DAMAGED))? {
             steps::sync(folder, &self.0)?;
         }
@@ -72,8 +88,14 @@ pub(crate) struct Segment {
 
 impl Segment {
     pub(super) fn parse(name: &str) -> Option<Self> {
-        let [label, due_ms, bytes, "segment"] = *name.split('.').collect::<Vec<_>>() else { return None };
-        Some(Self { due_ms: due_ms.parse().ok()?, bytes: bytes.parse().ok()?, label: Label::parse(label)? })
+        let [label, due_ms, bytes, "segment"] = *name.split('.').collect::<Vec<_>>() else {
+            return None;
+        };
+        Some(Self {
+            due_ms: due_ms.parse().ok()?,
+            bytes: bytes.parse().ok()?,
+            label: Label::parse(label)?,
+        })
     }
 }
 
@@ -107,11 +129,21 @@ impl Roll {
         let hex = |text| u128::from_str_radix(text, 16).ok();
         let (id, due_ms, state) = match *name.split('.').collect::<Vec<_>>() {
             [id, due_ms, "joining"] => (id, due_ms, State::Joining),
-            [id, due_ms, attempt, "joined"] => (id, due_ms, State::Joined { attempt: hex(attempt)? }),
+            [id, due_ms, attempt, "joined"] => (
+                id,
+                due_ms,
+                State::Joined {
+                    attempt: hex(attempt)?,
+                },
+            ),
             [id, due_ms, "done"] => (id, due_ms, State::Done),
             _ => return None,
         };
-        Some(Self { id: hex(id)?, due_ms: due_ms.parse().ok()?, state })
+        Some(Self {
+            id: hex(id)?,
+            due_ms: due_ms.parse().ok()?,
+            state,
+        })
     }
 }
 

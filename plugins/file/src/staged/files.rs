@@ -47,7 +47,13 @@ struct Newest {
 
 impl<F: Folder> Files<F> {
     pub(crate) fn new(manifest: String) -> Self {
-        Self { manifest, entries: Vec::new(), newest: Vec::new(), open: None, synced: 0 }
+        Self {
+            manifest,
+            entries: Vec::new(),
+            newest: Vec::new(),
+            open: None,
+            synced: 0,
+        }
     }
 
     pub(crate) fn count(&self) -> u64 {
@@ -55,10 +61,23 @@ impl<F: Folder> Files<F> {
     }
 
     /// Appends a chunk of text to its stem's newest file, or begins another if that is full.
-    pub(crate) fn append(&mut self, folder: &F, label: &Label, layout: &Layout, stem: &str, chunk: &[u8]) -> Result<(), Error> {
-        let newest = self.newest.iter().find(|(known, _)| known == layout).and_then(|(_, stems)| stems.get(stem));
+    pub(crate) fn append(
+        &mut self,
+        folder: &F,
+        label: &Label,
+        layout: &Layout,
+        stem: &str,
+        chunk: &[u8],
+    ) -> Result<(), Error> {
+        let newest = self
+            .newest
+            .iter()
+            .find(|(known, _)| known == layout)
+            .and_then(|(_, stems)| stems.get(stem));
         let entry = newest.and_then(|newest| self.entries.get(newest.index));
-        let is_full = entry.zip(layout.roll_bytes).is_some_and(|(entry, limit)| entry.bytes >= limit);
+        let is_full = entry
+            .zip(layout.roll_bytes)
+            .is_some_and(|(entry, limit)| entry.bytes >= limit);
         self.put(folder, label, layout, stem, chunk, is_full)
     }
 
@@ -72,7 +91,11 @@ impl<F: Folder> Files<F> {
         chunk: &[u8],
         begins_file: bool,
     ) -> Result<(), Error> {
-        let stems = self.newest.iter_mut().find(|(known, _)| known == layout).map(|(_, stems)| stems);
+        let stems = self
+            .newest
+            .iter_mut()
+            .find(|(known, _)| known == layout)
+            .map(|(_, stems)| stems);
         let Some(stems) = stems else {
             self.newest.push((layout.clone(), BTreeMap::new()));
             return self.put(folder, label, layout, stem, chunk, begins_file);
@@ -95,16 +118,37 @@ impl<F: Folder> Files<F> {
             return Ok(());
         }
         let number = newest.map_or(0, |full| full.number + 1);
-        stems.insert(stem.to_owned(), Newest { index: self.entries.len(), number });
-        // Without `roll_bytes`, a stem has a second file only if Parquet ran out of buffers, or got a new schema.
+        stems.insert(
+            stem.to_owned(),
+            Newest {
+                index: self.entries.len(),
+                number,
+            },
+        );
+        // Without `roll_bytes`, a stem has a second file only if Parquet ran out of buffers, or got
+        // a new schema.
         let number = (layout.roll_bytes.is_some() || number > 0).then_some(number);
-        self.create(folder, files::name(stem, label.as_str(), number, &layout.extension), &layout.header, chunk)
+        self.create(
+            folder,
+            files::name(stem, label.as_str(), number, &layout.extension),
+            &layout.header,
+            chunk,
+        )
     }
 
-    fn create(&mut self, folder: &F, name: String, header: &[u8], chunk: &[u8]) -> Result<(), Error> {
+    fn create(
+        &mut self,
+        folder: &F,
+        name: String,
+        header: &[u8],
+        chunk: &[u8],
+    ) -> Result<(), Error> {
         let index = self.entries.len();
         let path = manifest::hidden(&self.manifest, index);
-        self.entries.push(Entry { name, bytes: (header.len() + chunk.len()) as u64 });
+        self.entries.push(Entry {
+            name,
+            bytes: (header.len() + chunk.len()) as u64,
+        });
         self.open = None;
         let mut file = folder.create(&path).during(|| format!("create {path}"))?;
         write_all(&mut file, header, 0)
@@ -121,7 +165,10 @@ impl<F: Folder> Files<F> {
             return Ok(false);
         }
         let path = manifest::hidden(&self.manifest, self.synced);
-        folder.reopen(&path).and_then(|mut file| file.sync()).during(|| format!("sync {path}"))?;
+        folder
+            .reopen(&path)
+            .and_then(|mut file| file.sync())
+            .during(|| format!("sync {path}"))?;
         self.synced += 1;
         Ok(true)
     }
@@ -129,11 +176,17 @@ impl<F: Folder> Files<F> {
     /// Makes the files and their manifest durable. Returns the manifest's size in bytes.
     pub(crate) fn finish(mut self, folder: &F, segments: Vec<String>) -> Result<u64, Error> {
         while self.sync_next(folder)? {}
-        let manifest = Manifest { path: self.manifest, files: self.entries, segments };
+        let manifest = Manifest {
+            path: self.manifest,
+            files: self.entries,
+            segments,
+        };
         let bytes = manifest.write(folder)?;
         steps::sync(folder, steps::parent(&manifest.path))?;
         if !manifest.is_whole(folder)? {
-            return Err(Error::Disturbed { name: format!("a file in {}", steps::parent(&manifest.path)) });
+            return Err(Error::Disturbed {
+                name: format!("a file in {}", steps::parent(&manifest.path)),
+            });
         }
         Ok(bytes)
     }

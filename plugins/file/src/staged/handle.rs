@@ -22,8 +22,19 @@ pub(crate) struct StagedHandle {
 }
 
 impl StagedHandle {
-    pub(super) fn new(label: &Label, folder: &FolderId, bytes: u64, roll_interval_ms: Option<u32>) -> Self {
-        Self { format: FORMAT.to_owned(), label: label.to_string(), folder: folder.as_str().to_owned(), bytes, roll_interval_ms }
+    pub(super) fn new(
+        label: &Label,
+        folder: &FolderId,
+        bytes: u64,
+        roll_interval_ms: Option<u32>,
+    ) -> Self {
+        Self {
+            format: FORMAT.to_owned(),
+            label: label.to_string(),
+            folder: folder.as_str().to_owned(),
+            bytes,
+            roll_interval_ms,
+        }
     }
 
     pub(super) fn to_bytes(&self) -> Result<Vec<u8>, Error> {
@@ -32,6 +43,8 @@ impl StagedHandle {
 
     /// Returns none for any other kind of handle.
     pub(crate) fn parse(bytes: &[u8]) -> Option<Self> {
-        serde_json::from_slice::<Self>(bytes).ok().filter(|handle| handle.format == FORMAT)
+        serde_json::from_slice::<Self>(bytes)
+            .ok()
+            .filter(|handle| handle.format == FORMAT)
     }
 }

@@ -18,12 +18,19 @@ const NOTED: u8 = b'c';
 
 pub(crate) fn has(folder: &impl Folder, label: &Label) -> Result<bool, Error> {
     let (path, offset) = place(label);
-    Ok(folder.read(&path, offset, 1).during(|| format!("read {path}"))?.is_some_and(|bytes| bytes == [NOTED]))
+    Ok(folder
+        .read(&path, offset, 1)
+        .during(|| format!("read {path}"))?
+        .is_some_and(|bytes| bytes == [NOTED]))
 }
 
 /// Notes durably that a commit begins. Makes its `targets` folders first: after the note, a deleted
 /// file looks like a published one.
-pub(super) fn note<'a>(folder: &impl Folder, label: &Label, targets: impl IntoIterator<Item = &'a str>) -> Result<(), Error> {
+pub(super) fn note<'a>(
+    folder: &impl Folder,
+    label: &Label,
+    targets: impl IntoIterator<Item = &'a str>,
+) -> Result<(), Error> {
     steps::make_folders(folder, targets.into_iter().chain([NAME]))?;
     write(folder, label, NOTED)?;
     steps::sync(folder, NAME)
@@ -38,13 +45,18 @@ fn write(folder: &impl Folder, label: &Label, byte: u8) -> Result<(), Error> {
     let (path, offset) = place(label);
     let step = || format!("write {path}");
     let mut file = folder.open(&path).during(step)?;
-    write_all(&mut file, &[byte], offset).and_then(|()| file.sync()).during(step)
+    write_all(&mut file, &[byte], offset)
+        .and_then(|()| file.sync())
+        .during(step)
 }
 
 /// No two labels share a place. A label of an unknown form gets a file of its own.
 fn place(label: &Label) -> (String, u64) {
     match label.around_epoch() {
-        Some((before, epoch, after)) => (format!("{NAME}/.{before}.{}.{after}", epoch / EPOCHS_PER_FILE), epoch % EPOCHS_PER_FILE),
+        Some((before, epoch, after)) => (
+            format!("{NAME}/.{before}.{}.{after}", epoch / EPOCHS_PER_FILE),
+            epoch % EPOCHS_PER_FILE,
+        ),
         None => (format!("{NAME}/.{label}"), 0),
     }
 }

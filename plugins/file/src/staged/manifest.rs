@@ -52,9 +52,18 @@ pub(crate) fn hidden(manifest: &str, index: usize) -> String {
 impl Manifest {
     /// Returns none if the manifest is missing or damaged.
     pub(crate) fn read(folder: &impl Folder, path: String) -> Result<Option<Self>, Error> {
-        let bytes = folder.read(&path, 0, u64::MAX).during(|| format!("read {path}"))?;
+        let bytes = folder
+            .read(&path, 0, u64::MAX)
+            .during(|| format!("read {path}"))?;
         let manifest = bytes.and_then(|bytes| serde_json::from_slice::<Self>(&bytes).ok());
-        let sound = |found: &Self| found.files.iter().map(|file| &file.name).chain(&found.segments).all(|path| name::is_visible(path));
+        let sound = |found: &Self| {
+            found
+                .files
+                .iter()
+                .map(|file| &file.name)
+                .chain(&found.segments)
+                .all(|path| name::is_visible(path))
+        };
         Ok(manifest.filter(sound).map(|found| Self { path, ..found }))
     }
 
@@ -62,7 +71,9 @@ impl Manifest {
         let bytes = serde_json::to_vec(self).map_err(|error| Error::Encode(error.to_string()))?;
         let step = || format!("write {}", self.path);
         let mut file = folder.create(&self.path).during(step)?;
-        write_all(&mut file, &bytes, 0).and_then(|()| file.sync()).during(step)?;
+        write_all(&mut file, &bytes, 0)
+            .and_then(|()| file.sync())
+            .during(step)?;
         Ok(bytes.len() as u64)
     }
 
@@ -81,7 +92,13 @@ impl Manifest {
         for (index, file) in self.files.iter().enumerate() {
             let path = hidden(&self.path, index);
             match steps::size(folder, &path)? {
-                Some(found) if found != file.bytes => pending.resized = Some(Error::Resized { name: path, expected: file.bytes, found }),
+                Some(found) if found != file.bytes => {
+                    pending.resized = Some(Error::Resized {
+                        name: path,
+                        expected: file.bytes,
+                        found,
+                    })
+                }
                 Some(_) => pending.files.push((path, file.name.as_str())),
                 None => {}
             }
@@ -90,17 +107,30 @@ impl Manifest {
     }
 
     /// Gives the pending files their final names, durably. Returns whether this call renamed one.
-    pub(crate) fn publish(&self, folder: &impl Folder, pending: &Pending<'_>) -> Result<bool, Error> {
+    pub(crate) fn publish(
+        &self,
+        folder: &impl Folder,
+        pending: &Pending<'_>,
+    ) -> Result<bool, Error> {
         let mut renamed = false;
         for (path, name) in &pending.files {
             if steps::size(folder, name)?.is_none() {
                 renamed |= steps::rename(folder, path, name)?;
             } else if steps::size(folder, path)?.is_some() {
-                return Err(Error::Both { temporary: path.clone(), published: (*name).to_owned() });
+                return Err(Error::Both {
+                    temporary: path.clone(),
+                    published: (*name).to_owned(),
+                });
             }
         }
         // This covers all files, because an earlier call may have crashed before its sync.
-        steps::sync_parents(folder, self.files.iter().map(|file| file.name.as_str()).chain([self.path.as_str()]))?;
+        steps::sync_parents(
+            folder,
+            self.files
+                .iter()
+                .map(|file| file.name.as_str())
+                .chain([self.path.as_str()]),
+        )?;
         Ok(renamed)
     }
 }

@@ -30,24 +30,39 @@ impl<F: Folder> Writer<F> {
     pub(crate) fn create(folder: &F, stage: &str, layout: &Layout) -> Result<Self, Error> {
         let path = records(stage);
         let file = folder.create(&path).during(|| format!("create {path}"))?;
-        let mut writer = Self { output: Output::new(path.clone(), file), path, frames: 0 };
-        let json = serde_json::to_string(layout).map_err(|error| Error::Encode(error.to_string()))?;
+        let mut writer = Self {
+            output: Output::new(path.clone(), file),
+            path,
+            frames: 0,
+        };
+        let json =
+            serde_json::to_string(layout).map_err(|error| Error::Encode(error.to_string()))?;
         writer.append(&format!("{FORMAT}{json}"), &layout.header)?;
         Ok(writer)
     }
 
     pub(crate) fn append(&mut self, text: &str, body: &[u8]) -> Result<(), Error> {
         if body.len() as u64 > FRAME_BYTES {
-            return Err(Error::Contract(format!("a batch has about {} bytes", body.len())));
+            return Err(Error::Contract(format!(
+                "a batch has about {} bytes",
+                body.len()
+            )));
         }
         self.frames += 1;
-        let [text_bytes, body_bytes] = [text.len(), body.len()].map(|length| (length as u32).to_le_bytes());
-        [&text_bytes, &body_bytes, text.as_bytes(), body].into_iter().try_for_each(|bytes| self.output.append(bytes))
+        let [text_bytes, body_bytes] =
+            [text.len(), body.len()].map(|length| (length as u32).to_le_bytes());
+        [&text_bytes, &body_bytes, text.as_bytes(), body]
+            .into_iter()
+            .try_for_each(|bytes| self.output.append(bytes))
     }
 
     /// An upper bound for the number of files that a roll makes of this segment.
     pub(crate) fn most_files(&self, stems: u64, layout: &Layout) -> u64 {
-        let room = layout.roll_bytes.unwrap_or(u64::MAX).saturating_sub(layout.header.len() as u64).max(1);
+        let room = layout
+            .roll_bytes
+            .unwrap_or(u64::MAX)
+            .saturating_sub(layout.header.len() as u64)
+            .max(1);
         (stems + self.output.size() / room).min(self.frames - 1)
     }
 
@@ -55,7 +70,11 @@ impl<F: Folder> Writer<F> {
     pub(crate) fn finish(self, folder: &F) -> Result<u64, Error> {
         let bytes = self.output.finish()?;
         steps::sync(folder, steps::parent(&self.path))?;
-        if steps::size(folder, &self.path)? == Some(bytes) { Ok(bytes) } else { Err(Error::Disturbed { name: self.path }) }
+        if steps::size(folder, &self.path)? == Some(bytes) {
+            Ok(bytes)
+        } else {
+            Err(Error::Disturbed { name: self.path })
+        }
     }
 }
 
@@ -69,10 +88,22 @@ pub(crate) struct Reader {
 }
 
 impl Reader {
-    pub(crate) fn open(folder: &impl Folder, segment: &str, bytes: u64) -> Result<Option<(Self, Layout)>, Error> {
-        let mut reader = Self { path: records(segment), bytes, position: 0, window: (Vec::new(), 0) };
+    pub(crate) fn open(
+        folder: &impl Folder,
+        segment: &str,
+        bytes: u64,
+    ) -> Result<Option<(Self, Layout)>, Error> {
+        let mut reader = Self {
+            path: records(segment),
+            bytes,
+            position: 0,
+            window: (Vec::new(), 0),
+        };
         let layout = reader.frame(folder)?.and_then(|(text, header)| {
-            Some(Layout { header: header.to_vec(), ..serde_json::from_slice(text.strip_prefix(FORMAT)?.as_bytes()).ok()? })
+            Some(Layout {
+                header: header.to_vec(),
+                ..serde_json::from_slice(text.strip_prefix(FORMAT)?.as_bytes()).ok()?
+            })
         });
         Ok(layout.map(|layout| (reader, layout)))
     }
@@ -82,28 +113,45 @@ impl Reader {
     }
 
     pub(crate) fn frame(&mut self, folder: &impl Folder) -> Result<Option<(&str, &[u8])>, Error> {
-        let Some((&[text_bytes, body_bytes], _)) = self.take(folder, 8)?.map(<[u8]>::as_chunks) else { return Ok(None) };
-        let [text_bytes, body_bytes] = [text_bytes, body_bytes].map(|length| u64::from(u32::from_le_bytes(length)));
+        let Some((&[text_bytes, body_bytes], _)) = self.take(folder, 8)?.map(<[u8]>::as_chunks)
+        else {
+            return Ok(None);
+        };
+        let [text_bytes, body_bytes] =
+            [text_bytes, body_bytes].map(|length| u64::from(u32::from_le_bytes(length)));
         if text_bytes.max(body_bytes) > FRAME_BYTES {
             return Ok(None);
         }
-        Ok(self.take(folder, text_bytes + body_bytes)?.and_then(|frame| {
-            let (text, body) = frame.split_at_checked(text_bytes as usize)?;
-            Some((str::from_utf8(text).ok().filter(|text| name::is_visible(text))?, body))
-        }))
+        Ok(self
+            .take(folder, text_bytes + body_bytes)?
+            .and_then(|frame| {
+                let (text, body) = frame.split_at_checked(text_bytes as usize)?;
+                Some((
+                    str::from_utf8(text)
+                        .ok()
+                        .filter(|text| name::is_visible(text))?,
+                    body,
+                ))
+            }))
     }
 
     fn take(&mut self, folder: &impl Folder, count: u64) -> Result<Option<&[u8]>, Error> {
         let (window, offset) = &mut self.window;
         let buffered_to = *offset + window.len() as u64;
         if self.position + count > buffered_to {
-            let limit = (self.position + count - buffered_to).max(READ_BYTES).min(self.bytes - buffered_to);
-            let more = folder.read(&self.path, buffered_to, limit).during(|| format!("read {}", self.path))?;
+            let limit = (self.position + count - buffered_to)
+                .max(READ_BYTES)
+                .min(self.bytes - buffered_to);
+            let more = folder
+                .read(&self.path, buffered_to, limit)
+                .during(|| format!("read {}", self.path))?;
             window.drain(..(self.position - *offset) as usize);
             window.append(&mut more.unwrap_or_default());
             *offset = self.position;
         }
         let start = (self.position - *offset) as usize;
-        Ok(window.get(start..start + count as usize).inspect(|_| self.position += count))
+        Ok(window
+            .get(start..start + count as usize)
+            .inspect(|_| self.position += count))
     }
 }

@@ -22,12 +22,21 @@ pub(crate) fn commit(
     now_ms: i64,
 ) -> Result<Verdict, Error> {
     if handle.label != label.as_str() {
-        return Err(Error::Handle(format!("it belongs to the transaction {:?}", handle.label)));
+        return Err(Error::Handle(format!(
+            "it belongs to the transaction {:?}",
+            handle.label
+        )));
     }
     let verdict = match handle.roll_interval_ms {
-        Some(interval_ms) => {
-            enqueue(folder, queue, &Segment { due_ms: now_ms + i64::from(interval_ms), bytes: handle.bytes, label: label.clone() })?
-        }
+        Some(interval_ms) => enqueue(
+            folder,
+            queue,
+            &Segment {
+                due_ms: now_ms + i64::from(interval_ms),
+                bytes: handle.bytes,
+                label: label.clone(),
+            },
+        )?,
         None => publish(folder, label, handle.bytes)?,
     };
     if verdict == Verdict::Unknown {
@@ -41,10 +50,18 @@ pub(crate) fn commit(
 fn publish(folder: &impl Folder, label: &Label, bytes: u64) -> Result<Verdict, Error> {
     let stage = label.stage();
     let path = manifest::of_stage(&stage);
-    let manifest = if is_present(folder, &path, bytes)? { Manifest::read(folder, path)? } else { None };
+    let manifest = if is_present(folder, &path, bytes)? {
+        Manifest::read(folder, path)?
+    } else {
+        None
+    };
     let Some(manifest) = manifest else {
         let done = history::has(folder, label)? && steps::remove_if_empty(folder, &stage)?;
-        return Ok(if done { Verdict::AlreadyCommitted } else { Verdict::Unknown });
+        return Ok(if done {
+            Verdict::AlreadyCommitted
+        } else {
+            Verdict::Unknown
+        });
     };
     let pending = manifest.pending(folder)?;
     if let Some(error) = pending.resized {
@@ -57,7 +74,11 @@ fn publish(folder: &impl Folder, label: &Label, bytes: u64) -> Result<Verdict, E
     let renamed = manifest.publish(folder, &pending)?;
     steps::remove(folder, &manifest.path)?;
     steps::remove_if_empty(folder, &stage)?;
-    Ok(if renamed || manifest.files.is_empty() { Verdict::Committed } else { Verdict::AlreadyCommitted })
+    Ok(if renamed || manifest.files.is_empty() {
+        Verdict::Committed
+    } else {
+        Verdict::AlreadyCommitted
+    })
 }
 
 fn enqueue(folder: &impl Folder, queue: &Queue, segment: &Segment) -> Result<Verdict, Error> {
@@ -78,7 +99,11 @@ fn enqueue(folder: &impl Folder, queue: &Queue, segment: &Segment) -> Result<Ver
 /// Fails if the file is present with another size.
 fn is_present(folder: &impl Folder, path: &str, expected: u64) -> Result<bool, Error> {
     match steps::size(folder, path)? {
-        Some(found) if found != expected => Err(Error::Resized { name: path.to_owned(), expected, found }),
+        Some(found) if found != expected => Err(Error::Resized {
+            name: path.to_owned(),
+            expected,
+            found,
+        }),
         found => Ok(found.is_some()),
     }
 }
@@ -92,7 +117,10 @@ pub(crate) fn abort(folder: &impl Folder, label: &Label) -> Result<(), Error> {
             None => steps::size(folder, &segment::records(&stage))?.is_some(),
         };
         if !untouched {
-            return Err(Error::Committed { label: label.clone(), name: history::EVIDENCE.to_owned() });
+            return Err(Error::Committed {
+                label: label.clone(),
+                name: history::EVIDENCE.to_owned(),
+            });
         }
         history::take_back(folder, label)?;
     }

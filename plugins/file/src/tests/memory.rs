@@ -64,23 +64,39 @@ struct Content {
 
 impl Memory {
     pub(super) fn new() -> Self {
-        Self { disk: Arc::default(), process: Arc::new(Mutex::new((Plan::Live, 0))), turns: None, freeze: None }
+        Self {
+            disk: Arc::default(),
+            process: Arc::new(Mutex::new((Plan::Live, 0))),
+            turns: None,
+            freeze: None,
+        }
     }
 
     /// Another process on the same disk.
     pub(super) fn process(&self, plan: Plan) -> Self {
-        Self { disk: self.disk.clone(), process: Arc::new(Mutex::new((plan, 0))), turns: None, freeze: None }
+        Self {
+            disk: self.disk.clone(),
+            process: Arc::new(Mutex::new((plan, 0))),
+            turns: None,
+            freeze: None,
+        }
     }
 
     /// Another process on the same disk that takes its steps when it is its turn.
     pub(super) fn in_turns(&self, turns: &Arc<Turns>, actor: usize) -> Self {
-        Self { turns: Some((turns.clone(), actor)), ..self.process(Plan::Live) }
+        Self {
+            turns: Some((turns.clone(), actor)),
+            ..self.process(Plan::Live)
+        }
     }
 
     /// A disk of its own with the same content.
     pub(super) fn copy(&self) -> Self {
         let disk = self.disk.lock().unwrap().clone();
-        Self { disk: Arc::new(Mutex::new(disk)), ..Self::new() }
+        Self {
+            disk: Arc::new(Mutex::new(disk)),
+            ..Self::new()
+        }
     }
 
     /// How many steps this process was asked for.
@@ -108,7 +124,8 @@ impl Memory {
                 file.synced.copy_from_slice(&file.bytes[..written_over]);
             }
             let kept = file.synced.len() + keep(file.bytes.len() - file.synced.len());
-            file.synced.extend_from_slice(&file.bytes[file.synced.len()..kept]);
+            file.synced
+                .extend_from_slice(&file.bytes[file.synced.len()..kept]);
             file.bytes = file.synced.clone();
         }
         disk.names = names.clone();
@@ -120,7 +137,11 @@ impl Memory {
         let mut disk = self.disk.lock().unwrap();
         disk.sync();
         let mut taken = Vec::new();
-        for path in disk.walk(ROOT).iter().filter(|path| crate::name::is_visible(path)) {
+        for path in disk
+            .walk(ROOT)
+            .iter()
+            .filter(|path| crate::name::is_visible(path))
+        {
             let key = disk.key(path).unwrap();
             let file = disk.names.remove(&key).unwrap();
             disk.files[file].taken = true;
@@ -136,8 +157,15 @@ impl Memory {
     }
 
     /// Another process on the same disk. It freezes before `step`, while `meanwhile` runs.
-    pub(super) fn frozen_at(&self, step: u32, meanwhile: impl Fn() + Send + Sync + 'static) -> Self {
-        Self { freeze: Some((step, Arc::new(meanwhile))), ..self.process(Plan::Live) }
+    pub(super) fn frozen_at(
+        &self,
+        step: u32,
+        meanwhile: impl Fn() + Send + Sync + 'static,
+    ) -> Self {
+        Self {
+            freeze: Some((step, Arc::new(meanwhile))),
+            ..self.process(Plan::Live)
+        }
     }
 
     /// One step: counted, in its turn, and subject to the plan.
@@ -154,7 +182,11 @@ impl Memory {
         let mut disk = self.disk.lock().unwrap();
         match plan {
             Plan::Crash(at) if step >= at => Err(Fault::new(Cause::Failed, "crashed")),
-            Plan::Fail { step: at, cause, done } if step == at => {
+            Plan::Fail {
+                step: at,
+                cause,
+                done,
+            } if step == at => {
                 if done {
                     action(&mut disk)?;
                 }
@@ -192,7 +224,10 @@ impl Disk {
             }
         }
         self.pending.reverse();
-        durable.iter().rev().for_each(|change| change.apply(&mut self.durable_names));
+        durable
+            .iter()
+            .rev()
+            .for_each(|change| change.apply(&mut self.durable_names));
     }
 
     fn key(&self, path: &str) -> Result<Key, Fault> {
@@ -204,16 +239,27 @@ impl Disk {
         if name == "." {
             return Ok(ROOT);
         }
-        self.names.get(&self.key(name)?).copied().ok_or_else(|| Fault::new(Cause::Missing, "no-entry"))
+        self.names
+            .get(&self.key(name)?)
+            .copied()
+            .ok_or_else(|| Fault::new(Cause::Missing, "no-entry"))
     }
 
     fn entries(&self, folder: usize) -> Vec<String> {
-        self.names.range((folder, String::new())..).take_while(|(key, _)| key.0 == folder).map(|(key, _)| key.1.clone()).collect()
+        self.names
+            .range((folder, String::new())..)
+            .take_while(|(key, _)| key.0 == folder)
+            .map(|(key, _)| key.1.clone())
+            .collect()
     }
 
     fn walk(&self, folder: usize) -> Vec<String> {
         let paths = |name: String| match self.names[&(folder, name.clone())] {
-            inner if self.files[inner].is_folder => self.walk(inner).iter().map(|path| format!("{name}/{path}")).collect(),
+            inner if self.files[inner].is_folder => self
+                .walk(inner)
+                .iter()
+                .map(|path| format!("{name}/{path}"))
+                .collect(),
             _ => vec![name],
         };
         self.entries(folder).into_iter().flat_map(paths).collect()
@@ -223,12 +269,19 @@ impl Disk {
         self.check_free(name)?;
         let index = self.files.len();
         self.change(Change::Add(self.key(name)?, index));
-        self.files.push(Content { is_folder, ..Content::default() });
+        self.files.push(Content {
+            is_folder,
+            ..Content::default()
+        });
         Ok(index)
     }
 
     fn check_free(&self, name: &str) -> Result<(), Fault> {
-        if self.file(name).is_ok() { Err(Fault::new(Cause::Exists, "exist")) } else { Ok(()) }
+        if self.file(name).is_ok() {
+            Err(Fault::new(Cause::Exists, "exist"))
+        } else {
+            Ok(())
+        }
     }
 }
 
@@ -257,28 +310,54 @@ impl Folder for Memory {
 
     fn create(&self, name: &str) -> Result<MemoryFile, Fault> {
         let index = self.step(|disk| disk.add(name, false))?;
-        Ok(MemoryFile { folder: self.clone(), index, in_order: true })
+        Ok(MemoryFile {
+            folder: self.clone(),
+            index,
+            in_order: true,
+        })
     }
 
     fn open(&self, name: &str) -> Result<MemoryFile, Fault> {
         let index = self.step(|disk| disk.file(name).or_else(|_| disk.add(name, false)))?;
-        Ok(MemoryFile { folder: self.clone(), index, in_order: false })
+        Ok(MemoryFile {
+            folder: self.clone(),
+            index,
+            in_order: false,
+        })
     }
 
     fn reopen(&self, name: &str) -> Result<MemoryFile, Fault> {
         let index = self.step(|disk| disk.file(name))?;
-        Ok(MemoryFile { folder: self.clone(), index, in_order: true })
+        Ok(MemoryFile {
+            folder: self.clone(),
+            index,
+            in_order: true,
+        })
     }
 
     fn size(&self, name: &str) -> Result<Option<u64>, Fault> {
-        self.step(|disk| Ok(disk.file(name).ok().map(|file| disk.files[file].bytes.len() as u64)))
+        self.step(|disk| {
+            Ok(disk
+                .file(name)
+                .ok()
+                .map(|file| disk.files[file].bytes.len() as u64))
+        })
     }
 
     fn read(&self, name: &str, offset: u64, limit: u64) -> Result<Option<Vec<u8>>, Fault> {
         self.step(|disk| {
-            let bytes = disk.file(name).ok().map(|file| disk.files[file].bytes.clone());
+            let bytes = disk
+                .file(name)
+                .ok()
+                .map(|file| disk.files[file].bytes.clone());
             let limit = usize::try_from(limit).unwrap_or(usize::MAX);
-            Ok(bytes.map(|bytes| bytes.into_iter().skip(offset as usize).take(limit).collect()))
+            Ok(bytes.map(|bytes| {
+                bytes
+                    .into_iter()
+                    .skip(offset as usize)
+                    .take(limit)
+                    .collect()
+            }))
         })
     }
 
@@ -313,7 +392,13 @@ impl Folder for Memory {
     }
 
     fn names(&self, wanted: &dyn Fn(&str) -> bool) -> Result<Vec<String>, Fault> {
-        self.step(|disk| Ok(disk.entries(ROOT).into_iter().filter(|name| wanted(name)).collect()))
+        self.step(|disk| {
+            Ok(disk
+                .entries(ROOT)
+                .into_iter()
+                .filter(|name| wanted(name))
+                .collect())
+        })
     }
 
     fn sync(&self) -> Result<(), Fault> {
@@ -363,14 +448,21 @@ pub(super) struct MemoryFile {
 impl OutputFile for MemoryFile {
     fn write_at(&mut self, bytes: &[u8], offset: u64) -> Result<usize, Fault> {
         self.folder.step(|disk| {
-            let fits = disk.space.unwrap_or(usize::MAX).min(WRITE_BYTES).min(bytes.len());
+            let fits = disk
+                .space
+                .unwrap_or(usize::MAX)
+                .min(WRITE_BYTES)
+                .min(bytes.len());
             if fits == 0 {
                 return Err(Fault::new(Cause::Full, "insufficient-space"));
             }
             let file = &mut disk.files[self.index];
             assert!(!file.taken, "a visible file never changes");
             let offset = offset as usize;
-            assert!(!self.in_order || offset == file.bytes.len(), "the sink writes in order and leaves no hole");
+            assert!(
+                !self.in_order || offset == file.bytes.len(),
+                "the sink writes in order and leaves no hole"
+            );
             let end = file.bytes.len().max(offset + fits);
             file.bytes.resize(end, 0);
             file.bytes[offset..offset + fits].copy_from_slice(&bytes[..fits]);
@@ -405,14 +497,24 @@ impl Turns {
     /// `planned`: the actors in the order of their steps.
     pub(super) fn new(mut planned: Vec<usize>) -> Arc<Self> {
         planned.reverse();
-        Arc::new(Self { state: Mutex::new(TurnState { planned, ended: Vec::new() }), changed: Condvar::new() })
+        Arc::new(Self {
+            state: Mutex::new(TurnState {
+                planned,
+                ended: Vec::new(),
+            }),
+            changed: Condvar::new(),
+        })
     }
 
     /// Waits for the actor's turn. It lasts until the value is dropped.
     pub(super) fn take(&self, actor: usize) -> Turn<'_> {
         let mut state = self.state.lock().unwrap();
         loop {
-            while state.planned.last().is_some_and(|next| state.ended.contains(next)) {
+            while state
+                .planned
+                .last()
+                .is_some_and(|next| state.ended.contains(next))
+            {
                 state.planned.pop();
             }
             if state.planned.last().is_none_or(|&next| next == actor) {

@@ -26,7 +26,12 @@ fn orders(steps: usize) -> Vec<Vec<usize>> {
         for (actor, left) in [(FIRST, first), (SECOND, second)] {
             if left > 0 {
                 so_far.push(actor);
-                arrange(first - usize::from(actor == FIRST), second - usize::from(actor == SECOND), so_far, found);
+                arrange(
+                    first - usize::from(actor == FIRST),
+                    second - usize::from(actor == SECOND),
+                    so_far,
+                    found,
+                );
                 so_far.pop();
             }
         }
@@ -54,9 +59,15 @@ fn race(start: &Memory, handle: &[u8], order: Vec<usize>) -> (Vec<String>, [Verd
         taken
     };
     let (mut taken, verdicts) = thread::scope(|scope| {
-        let (first, second) = (scope.spawn(|| commit(FIRST)), scope.spawn(|| commit(SECOND)));
+        let (first, second) = (
+            scope.spawn(|| commit(FIRST)),
+            scope.spawn(|| commit(SECOND)),
+        );
         let reader = scope.spawn(read);
-        (reader.join().unwrap(), [first.join().unwrap(), second.join().unwrap()])
+        (
+            reader.join().unwrap(),
+            [first.join().unwrap(), second.join().unwrap()],
+        )
     });
     assert_eq!(hidden(&folder), [""; 0]);
     taken.extend(folder.take_visible());
@@ -69,13 +80,18 @@ fn two_committers_and_a_reader_in_any_order_show_one_file_once() {
     let start = Memory::new();
     let prepared = prepare(&mut open(PLAIN, Role::Writer, start.clone()), "l", &["1\n"]).unwrap();
     let alone = start.copy();
-    open(PLAIN, Role::Committer, alone.clone()).commit("l", &prepared.handle).unwrap();
+    open(PLAIN, Role::Committer, alone.clone())
+        .commit("l", &prepared.handle)
+        .unwrap();
     let orders = orders(alone.steps() as usize);
     assert!(orders.len() > 10_000, "{} orders", orders.len());
     for order in orders {
         let (read, verdicts) = race(&start, &prepared.handle, order.clone());
         assert_eq!(read, ["1\n"], "{order:?}");
-        let committed = verdicts.iter().filter(|&&verdict| verdict == Verdict::Committed).count();
+        let committed = verdicts
+            .iter()
+            .filter(|&&verdict| verdict == Verdict::Committed)
+            .count();
         assert_eq!(committed, 1, "one of the two did the work: {order:?}");
     }
 }

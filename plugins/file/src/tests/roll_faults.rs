@@ -14,7 +14,12 @@ use super::*;
 use crate::folder::Cause;
 
 const CONFIG: &str = r#"{"directory":"/out","prefix":"{k}/o","roll_interval":"10m"}"#;
-const RECORDS: [&str; 4] = [r#"{"k":1}"#, r#"{"k":2}"#, r#"{"k":1,"n":2}"#, r#"{"k":2,"n":2}"#];
+const RECORDS: [&str; 4] = [
+    r#"{"k":1}"#,
+    r#"{"k":2}"#,
+    r#"{"k":1,"n":2}"#,
+    r#"{"k":2,"n":2}"#,
+];
 
 /// A folder in which all records but the last are committed, and the number of steps of its roll.
 fn queued() -> (Memory, u32) {
@@ -36,10 +41,20 @@ fn a_roll_that_crashes_at_any_step_is_finished_by_the_next() {
         &queued().0,
         |folder| roll(&folder).is_ok(),
         |after, step| {
-            assert_once(&after.copy(), Vec::new(), &RECORDS[..3], &format!("step {step}"));
+            assert_once(
+                &after.copy(),
+                Vec::new(),
+                &RECORDS[..3],
+                &format!("step {step}"),
+            );
             let taken = after.take_visible();
             commit(CONFIG, after, "c", &RECORDS[3..]);
-            assert_once(after, taken, &RECORDS, &format!("step {step}, with a reader"));
+            assert_once(
+                after,
+                taken,
+                &RECORDS,
+                &format!("step {step}, with a reader"),
+            );
         },
     );
 }
@@ -50,7 +65,9 @@ fn a_segment_that_the_winner_did_not_copy_survives_a_crash_on_its_way_back() {
     let segment = start.names_in(queue).unwrap().remove(0);
     let done = format!("{queue}/1.0.done");
     start.make_folder(&done).unwrap();
-    start.rename(&format!("{queue}/{segment}"), &format!("{done}/{segment}")).unwrap();
+    start
+        .rename(&format!("{queue}/{segment}"), &format!("{done}/{segment}"))
+        .unwrap();
     start.lose_power(|all| all);
     crash_everywhere(
         &start,
@@ -64,16 +81,27 @@ fn an_error_at_any_step_of_a_roll_loses_nothing_even_if_the_step_happened() {
     let (start, steps) = queued();
     for (step, done) in (0..steps).flat_map(|step| [(step, false), (step, true)]) {
         let folder = start.copy();
-        let outcome = roll(&folder.process(Plan::Fail { step, cause: Cause::Failed, done }));
+        let outcome = roll(&folder.process(Plan::Fail {
+            step,
+            cause: Cause::Failed,
+            done,
+        }));
         assert!(outcome.is_err(), "step {step}");
-        assert_once(&folder, folder.take_visible(), &RECORDS[..3], &format!("step {step}"));
+        assert_once(
+            &folder,
+            folder.take_visible(),
+            &RECORDS[..3],
+            &format!("step {step}"),
+        );
     }
 }
 
 #[test]
 fn a_host_that_freezes_at_any_step_can_wake_up_at_any_step_of_its_successor() {
     let (start, steps) = queued();
-    for (frozen, reached) in (0..steps).flat_map(|frozen| (0..2 * steps).map(move |reached| (frozen, reached))) {
+    for (frozen, reached) in
+        (0..steps).flat_map(|frozen| (0..2 * steps).map(move |reached| (frozen, reached)))
+    {
         let (folder, taken) = (start.copy(), Arc::new(Mutex::new(Vec::new())));
         let (successor, reader) = (folder.clone(), taken.clone());
         let old = folder.frozen_at(frozen, move || {
@@ -93,7 +121,11 @@ fn deleting_the_hidden_files_after_a_crash_is_reported_unless_all_records_were_p
     for step in 0..steps {
         let folder = start.copy();
         roll(&folder.process(Plan::Crash(step))).unwrap_err();
-        folder.paths().iter().filter(|path| path.starts_with('.')).for_each(|path| folder.remove(path).unwrap());
+        folder
+            .paths()
+            .iter()
+            .filter(|path| path.starts_with('.'))
+            .for_each(|path| folder.remove(path).unwrap());
         if !matches!(roll(&folder), Err(Error::Damaged { .. })) {
             assert_once(&folder, Vec::new(), &RECORDS[..3], &format!("step {step}"));
         }
@@ -106,7 +138,11 @@ fn crashed_with_copy(state: &str) -> (Memory, String) {
     let crash = |step| {
         let folder = start.copy();
         roll(&folder.process(Plan::Crash(step))).unwrap_err();
-        folder.paths().into_iter().find(|path| path.contains(state) && path.ends_with(".0")).map(|path| (folder, path))
+        folder
+            .paths()
+            .into_iter()
+            .find(|path| path.contains(state) && path.ends_with(".0"))
+            .map(|path| (folder, path))
     };
     (0..steps).find_map(crash).unwrap()
 }
@@ -151,11 +187,15 @@ fn a_truncated_joined_file_is_reported_until_it_is_restored_and_blocks_no_other(
     folder.remove(&path).unwrap();
     let mut truncated = folder.create(&path).unwrap();
     commit(CONFIG, &folder, "c", &RECORDS[3..]);
-    let Err(Error::Damaged { first, count: 1 }) = roll(&folder) else { panic!("the roll was not set aside") };
+    let Err(Error::Damaged { first, count: 1 }) = roll(&folder) else {
+        panic!("the roll was not set aside")
+    };
     assert_eq!(shown(&folder).len(), 2);
     crate::folder::write_all(&mut truncated, &bytes, 0).unwrap();
     crate::folder::OutputFile::sync(&mut truncated).unwrap();
-    folder.rename(&first, first.trim_end_matches(".damaged")).unwrap();
+    folder
+        .rename(&first, first.trim_end_matches(".damaged"))
+        .unwrap();
     assert_once(&folder, Vec::new(), &RECORDS, "restored");
 }
 

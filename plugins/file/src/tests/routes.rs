@@ -8,14 +8,29 @@ use super::rig::config;
 use super::*;
 
 fn stem(template: &str, time_field: Option<&str>, record: &str) -> Result<String, String> {
-    let mut router = Router::new(&Template::parse(template).unwrap(), time_field, Format::Json, &[]).unwrap();
-    router.stem(record.as_bytes(), NOW_MS.get()).map(str::to_owned)
+    let mut router = Router::new(
+        &Template::parse(template).unwrap(),
+        time_field,
+        Format::Json,
+        &[],
+    )
+    .unwrap();
+    router
+        .stem(record.as_bytes(), NOW_MS.get())
+        .map(str::to_owned)
 }
 
 #[test]
 fn date_parts_mean_the_same_as_in_strftime() {
-    let found = stem("%Y/%y/%m/%d/%F/%j/%G-%V/%H%M%S/%s", Some("t"), r#"{"t":"2021-01-02T03:04:05Z"}"#);
-    assert_eq!(found.unwrap(), "2021/21/01/02/2021-01-02/002/2020-53/030405/1609556645");
+    let found = stem(
+        "%Y/%y/%m/%d/%F/%j/%G-%V/%H%M%S/%s",
+        Some("t"),
+        r#"{"t":"2021-01-02T03:04:05Z"}"#,
+    );
+    assert_eq!(
+        found.unwrap(),
+        "2021/21/01/02/2021-01-02/002/2020-53/030405/1609556645"
+    );
 }
 
 #[test]
@@ -38,9 +53,20 @@ fn common_spellings_of_a_time_give_the_same_moment_in_utc() {
         "March 1, 2026 12:00 PM",
         "1772366400",
     ] {
-        assert_eq!(time(&format!("{text:?}")).as_deref(), Ok("2026-03-01_1200"), "{text}");
+        assert_eq!(
+            time(&format!("{text:?}")).as_deref(),
+            Ok("2026-03-01_1200"),
+            "{text}"
+        );
     }
-    for number in ["1772366400", "1772366400.25", "1.7723664e9", "1772366400000", "1772366400000000", "1772366400000000000"] {
+    for number in [
+        "1772366400",
+        "1772366400.25",
+        "1.7723664e9",
+        "1772366400000",
+        "1772366400000000",
+        "1772366400000000000",
+    ] {
         assert_eq!(time(number).as_deref(), Ok("2026-03-01_1200"), "{number}");
     }
     for date in ["\"2026-03-01\"", "\"2026.3.1\"", "20260301"] {
@@ -65,50 +91,133 @@ fn common_spellings_of_a_time_give_the_same_moment_in_utc() {
 
 /// For CSV with the one column `t`.
 fn router(config: &Config) -> Router {
-    config.files.router(&Input { format: Format::Csv, columns: vec!["t".to_owned()] }).unwrap()
+    config
+        .files
+        .router(&Input {
+            format: Format::Csv,
+            columns: vec!["t".to_owned()],
+        })
+        .unwrap()
 }
 
 #[test]
 fn a_number_that_is_no_plausible_time_needs_a_unit() {
     let stem = |unit: Option<&str>, number: &str| {
-        let config = Config::parse(&config(json!({ "prefix": "%F", "time_field": "t", "time_unit": unit }))).unwrap();
-        router(&config).stem(number.as_bytes(), 0).map(str::to_owned)
+        let config = Config::parse(&config(
+            json!({ "prefix": "%F", "time_field": "t", "time_unit": unit }),
+        ))
+        .unwrap();
+        router(&config)
+            .stem(number.as_bytes(), 0)
+            .map(str::to_owned)
     };
-    for number in ["45356", "45356.5", "0", "-1", "2024030", "63072000000", "2026030112", "202603011200"] {
-        assert!(stem(None, number).expect_err(number).contains("set `time_unit`"), "{number}");
+    for number in [
+        "45356",
+        "45356.5",
+        "0",
+        "-1",
+        "2024030",
+        "63072000000",
+        "2026030112",
+        "202603011200",
+    ] {
+        assert!(
+            stem(None, number)
+                .expect_err(number)
+                .contains("set `time_unit`"),
+            "{number}"
+        );
     }
     assert_eq!(stem(Some("s"), "0").unwrap(), "1970-01-01");
     assert_eq!(stem(Some("ms"), "63072000000").unwrap(), "1972-01-01");
     assert_eq!(stem(Some("ms"), "2026-03-01").unwrap(), "2026-03-01");
-    assert!(stem(Some("s"), "1772366400000").unwrap_err().contains("Check `time_unit`"));
+    assert!(
+        stem(Some("s"), "1772366400000")
+            .unwrap_err()
+            .contains("Check `time_unit`")
+    );
 }
 
 #[test]
 fn seconds_that_spell_a_date_are_a_count_while_they_are_current() {
     let config = Config::parse(&config(json!({ "prefix": "%F", "time_field": "t" }))).unwrap();
     let mut router = router(&config);
-    assert_eq!(router.stem(b"2026030112", 2_026_100_000_000).unwrap(), "2034-03-15");
-    assert!(router.stem(b"2026030112", 1_772_366_400_000).unwrap_err().contains("a date with an hour"));
+    assert_eq!(
+        router.stem(b"2026030112", 2_026_100_000_000).unwrap(),
+        "2034-03-15"
+    );
+    assert!(
+        router
+            .stem(b"2026030112", 1_772_366_400_000)
+            .unwrap_err()
+            .contains("a date with an hour")
+    );
 }
 
 #[test]
 fn dates_follow_the_zone_also_when_the_clocks_change() {
     let parse = |zone: &str, of_text: Option<&str>| {
-        Config::parse(&config(json!({ "prefix": "%F_%H_%s", "time_field": "t", "zone": zone, "time_zone": of_text })))
+        Config::parse(&config(
+            json!({ "prefix": "%F_%H_%s", "time_field": "t", "zone": zone, "time_zone": of_text }),
+        ))
     };
     for (zone, of_text, time, expected) in [
-        ("Asia/Shanghai", None, "2024-02-29T16:00:00Z", "2024-03-01_00_1709222400"),
-        ("+08:00", None, "2024-03-01 00:00:00", "2024-03-01_00_1709222400"),
-        ("+08:00", Some("UTC"), "2024-02-29 16:00:00", "2024-03-01_00_1709222400"),
-        ("America/New_York", None, "2024-03-01", "2024-03-01_00_1709269200"),
-        ("America/New_York", None, "2024-11-03T05:00:00Z", "2024-11-03_01_1730610000"),
-        ("America/New_York", None, "2024-11-03T06:00:00Z", "2024-11-03_01_1730613600"),
+        (
+            "Asia/Shanghai",
+            None,
+            "2024-02-29T16:00:00Z",
+            "2024-03-01_00_1709222400",
+        ),
+        (
+            "+08:00",
+            None,
+            "2024-03-01 00:00:00",
+            "2024-03-01_00_1709222400",
+        ),
+        (
+            "+08:00",
+            Some("UTC"),
+            "2024-02-29 16:00:00",
+            "2024-03-01_00_1709222400",
+        ),
+        (
+            "America/New_York",
+            None,
+            "2024-03-01",
+            "2024-03-01_00_1709269200",
+        ),
+        (
+            "America/New_York",
+            None,
+            "2024-11-03T05:00:00Z",
+            "2024-11-03_01_1730610000",
+        ),
+        (
+            "America/New_York",
+            None,
+            "2024-11-03T06:00:00Z",
+            "2024-11-03_01_1730613600",
+        ),
     ] {
         let mut router = router(&parse(zone, of_text).unwrap());
-        assert_eq!(router.stem(time.as_bytes(), 0), Ok(expected), "{time} in {zone}");
+        assert_eq!(
+            router.stem(time.as_bytes(), 0),
+            Ok(expected),
+            "{time} in {zone}"
+        );
     }
-    assert!(parse("Shanghai", None).unwrap_err().to_string().contains("`Asia/Shanghai`"));
-    assert!(Config::parse(&config(json!({ "zone": "UTC" }))).unwrap_err().to_string().contains("zone needs a date"));
+    assert!(
+        parse("Shanghai", None)
+            .unwrap_err()
+            .to_string()
+            .contains("`Asia/Shanghai`")
+    );
+    assert!(
+        Config::parse(&config(json!({ "zone": "UTC" })))
+            .unwrap_err()
+            .to_string()
+            .contains("zone needs a date")
+    );
 }
 
 #[test]
@@ -123,18 +232,36 @@ fn values_stay_text() {
         ("null", "k=__HIVE_DEFAULT_PARTITION__/null"),
         (r#""""#, "k=__HIVE_DEFAULT_PARTITION__/null"),
     ] {
-        assert_eq!(stem("k={k}/{k}", None, &format!(r#"{{"k": {json} }}"#)).unwrap(), expected);
+        assert_eq!(
+            stem("k={k}/{k}", None, &format!(r#"{{"k": {json} }}"#)).unwrap(),
+            expected
+        );
     }
-    assert_eq!(stem("{a.b}/{c.d}/{a.x}", None, r#"{"a":{"b":1},"c.d":2}"#).unwrap(), "1/2/null");
+    assert_eq!(
+        stem("{a.b}/{c.d}/{a.x}", None, r#"{"a":{"b":1},"c.d":2}"#).unwrap(),
+        "1/2/null"
+    );
     assert!(stem("{k}/o", None, &json!({ "k": "x".repeat(255) }).to_string()).is_ok());
-    for (record, words) in [(json!({ "k": "x".repeat(256) }), "too long"), (json!({ "k": [] }), "`k`"), (json!(3), "not a JSON object")] {
-        assert!(stem("{k}/o", None, &record.to_string()).unwrap_err().contains(words), "{record}");
+    for (record, words) in [
+        (json!({ "k": "x".repeat(256) }), "too long"),
+        (json!({ "k": [] }), "`k`"),
+        (json!(3), "not a JSON object"),
+    ] {
+        assert!(
+            stem("{k}/o", None, &record.to_string())
+                .unwrap_err()
+                .contains(words),
+            "{record}"
+        );
     }
 }
 
 #[test]
 fn csv_fields_are_found_by_the_header() {
-    let (template, columns) = (Template::parse("{b}/{a}").unwrap(), ["a".to_owned(), "b".to_owned()]);
+    let (template, columns) = (
+        Template::parse("{b}/{a}").unwrap(),
+        ["a".to_owned(), "b".to_owned()],
+    );
     let mut router = Router::new(&template, None, Format::Csv, &columns).unwrap();
     for (row, expected) in [
         (&b"1,2\n"[..], "2/1"),
@@ -148,16 +275,27 @@ fn csv_fields_are_found_by_the_header() {
     ] {
         assert_eq!(router.stem(row, 0).unwrap(), expected);
     }
-    for (format, columns, words) in
-        [(Format::Csv, &columns[..1], "no column `b`"), (Format::Csv, &[], "with a header"), (Format::Lines, &[], "needs JSON")]
-    {
-        assert!(Router::new(&template, None, format, columns).err().unwrap().message.contains(words));
+    for (format, columns, words) in [
+        (Format::Csv, &columns[..1], "no column `b`"),
+        (Format::Csv, &[], "with a header"),
+        (Format::Lines, &[], "needs JSON"),
+    ] {
+        assert!(
+            Router::new(&template, None, format, columns)
+                .err()
+                .unwrap()
+                .message
+                .contains(words)
+        );
     }
 }
 
 #[test]
 fn a_config_that_cannot_work_is_refused_with_its_key() {
-    let prefixes = ["../%Y", "/%Y", "%Y/", "%Y//a", "%Y/.a", "%Q", "a%", "{a", "{}", "{{a}}", "%Y a"].map(|text| ("prefix", text));
+    let prefixes = [
+        "../%Y", "/%Y", "%Y/", "%Y//a", "%Y/.a", "%Q", "a%", "{a", "{}", "{{a}}", "%Y a",
+    ]
+    .map(|text| ("prefix", text));
     for (key, value) in prefixes.into_iter().chain([
         ("time_field", "t"),
         ("time_unit", "s"),
@@ -165,7 +303,13 @@ fn a_config_that_cannot_work_is_refused_with_its_key() {
         ("roll_interval", "25h"),
         ("roll_interval", "10"),
     ]) {
-        assert!(Config::parse(&config(json!({ key: value }))).unwrap_err().to_string().contains(key), "{value}");
+        assert!(
+            Config::parse(&config(json!({ key: value })))
+                .unwrap_err()
+                .to_string()
+                .contains(key),
+            "{value}"
+        );
     }
 }
 

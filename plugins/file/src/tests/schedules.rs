@@ -22,38 +22,80 @@ struct Epoch {
 fn epoch() -> impl Strategy<Value = Epoch> {
     let batches = proptest::collection::vec(1..4_u8, 1..4);
     let power = proptest::collection::vec(proptest::option::of(any::<u64>()), 8);
-    (batches, 0..40_u32, proptest::collection::vec(0..14_u32, 0..3), power, any::<bool>()).prop_map(
-        |(batches, writer_ends, committers_end, power, reader_comes)| Epoch { batches, writer_ends, committers_end, power, reader_comes },
+    (
+        batches,
+        0..40_u32,
+        proptest::collection::vec(0..14_u32, 0..3),
+        power,
+        any::<bool>(),
     )
+        .prop_map(
+            |(batches, writer_ends, committers_end, power, reader_comes)| Epoch {
+                batches,
+                writer_ends,
+                committers_end,
+                power,
+                reader_comes,
+            },
+        )
 }
 
 pub(super) fn lose(folder: &Memory, seed: Option<u64>) {
     let Some(mut state) = seed else { return };
     folder.lose_power(|most| {
-        state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        state = state
+            .wrapping_mul(6_364_136_223_846_793_005)
+            .wrapping_add(1_442_695_040_888_963_407);
         (state >> 33) as usize % (most + 1)
     });
 }
 
 /// Plays the host for one epoch; returns the records that it decided, if it did.
-fn run(folder: &Memory, config: &str, number: usize, epoch: &Epoch, read: &mut Vec<String>) -> Option<Vec<String>> {
+fn run(
+    folder: &Memory,
+    config: &str,
+    number: usize,
+    epoch: &Epoch,
+    read: &mut Vec<String>,
+) -> Option<Vec<String>> {
     let label = format!("g1-e{number}-a0");
-    let record = |batch: usize, index: u8| format!("{{\"epoch\":{number},\"batch\":{batch},\"record\":{index}}}");
-    let records: Vec<Vec<String>> =
-        epoch.batches.iter().enumerate().map(|(batch, &count)| (0..count).map(|index| record(batch, index)).collect()).collect();
-    let texts: Vec<String> = records.iter().map(|batch| batch.join("\n") + "\n").collect();
+    let record = |batch: usize, index: u8| {
+        format!("{{\"epoch\":{number},\"batch\":{batch},\"record\":{index}}}")
+    };
+    let records: Vec<Vec<String>> = epoch
+        .batches
+        .iter()
+        .enumerate()
+        .map(|(batch, &count)| (0..count).map(|index| record(batch, index)).collect())
+        .collect();
+    let texts: Vec<String> = records
+        .iter()
+        .map(|batch| batch.join("\n") + "\n")
+        .collect();
     let texts: Vec<&str> = texts.iter().map(String::as_str).collect();
     let mut power = epoch.power.iter().copied();
 
-    let mut writer = open(config, Role::Writer, folder.process(Plan::Crash(epoch.writer_ends)));
+    let mut writer = open(
+        config,
+        Role::Writer,
+        folder.process(Plan::Crash(epoch.writer_ends)),
+    );
     let Ok(prepared) = prepare(&mut writer, &label, &texts) else {
         lose(folder, power.next().flatten());
-        assert!(!visible(folder).iter().any(|(name, _)| name.contains(&label)), "undecided records are visible");
-        open(config, Role::Writer, folder.clone()).abort(&label).unwrap();
+        assert!(
+            !visible(folder)
+                .iter()
+                .any(|(name, _)| name.contains(&label)),
+            "undecided records are visible"
+        );
+        open(config, Role::Writer, folder.clone())
+            .abort(&label)
+            .unwrap();
         return None;
     };
     for &step in &epoch.committers_end {
-        let outcome = open(config, Role::Committer, folder.process(Plan::Crash(step))).commit(&label, &prepared.handle);
+        let outcome = open(config, Role::Committer, folder.process(Plan::Crash(step)))
+            .commit(&label, &prepared.handle);
         lose(folder, power.next().flatten());
         if epoch.reader_comes {
             read.extend(folder.take_visible());
@@ -63,7 +105,9 @@ fn run(folder: &Memory, config: &str, number: usize, epoch: &Epoch, read: &mut V
             continue;
         }
     }
-    open(config, Role::Committer, folder.clone()).commit(&label, &prepared.handle).unwrap();
+    open(config, Role::Committer, folder.clone())
+        .commit(&label, &prepared.handle)
+        .unwrap();
     lose(folder, power.next().flatten());
     Some(records.concat())
 }
@@ -109,7 +153,11 @@ fn event() -> impl Strategy<Value = Event> {
         (0..20_u32).prop_map(Event::CommitterEnds),
         Just(Event::ReaderComes),
         any::<u64>().prop_map(Event::PowerGoes),
-        any::<(bool, bool, bool)>().prop_map(|(marker, record, prepared)| Event::Cleaned { marker, record, prepared }),
+        any::<(bool, bool, bool)>().prop_map(|(marker, record, prepared)| Event::Cleaned {
+            marker,
+            record,
+            prepared
+        }),
     ]
 }
 

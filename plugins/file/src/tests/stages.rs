@@ -12,7 +12,10 @@ use super::*;
 const RECORDS: [&str; 3] = [r#"{"k":1}"#, r#"{"k":2}"#, r#"{"k":1,"n":2}"#];
 
 fn modes() -> [String; 2] {
-    [config(json!({ "prefix": "%Y/{k}/o" })), config(json!({ "prefix": "%Y/{k}/o", "roll_interval": "10m" }))]
+    [
+        config(json!({ "prefix": "%Y/{k}/o" })),
+        config(json!({ "prefix": "%Y/{k}/o", "roll_interval": "10m" })),
+    ]
 }
 
 fn prepared(config: &str) -> (Memory, Vec<u8>) {
@@ -24,31 +27,78 @@ fn prepared(config: &str) -> (Memory, Vec<u8>) {
 
 #[test]
 fn the_date_is_the_timestamp_or_else_the_clock_and_a_bad_one_rejects_only_its_record() {
-    let (folder, config) = (Memory::new(), config(json!({ "prefix": "dt=%F/o", "compression": "gzip", "extension": "log.gz" })));
+    let (folder, config) = (
+        Memory::new(),
+        config(json!({ "prefix": "dt=%F/o", "compression": "gzip", "extension": "log.gz" })),
+    );
     let mut writer = open(&config, Role::Writer, folder.clone());
     writer.begin("l").unwrap();
-    let rejected = writer.invoke("l", Batch { ends: &[2, 4, 6], timestamps: &[-1, i64::MAX, i64::MIN], ..lines("1\n2\n3\n") }).unwrap();
+    let rejected = writer
+        .invoke(
+            "l",
+            Batch {
+                ends: &[2, 4, 6],
+                timestamps: &[-1, i64::MAX, i64::MIN],
+                ..lines("1\n2\n3\n")
+            },
+        )
+        .unwrap();
     let prepared = writer.precommit("l").unwrap();
-    assert_eq!((rejected[0].index, prepared.records, shown(&folder).len()), (1, Some(2), 0));
-    committer(PLAIN, &folder).commit("l", &prepared.handle).unwrap();
-    assert_eq!(shown(&folder), ["dt=1969-12-31/o-l.log.gz: 1\n", "dt=2026-03-01/o-l.log.gz: 3\n"]);
+    assert_eq!(
+        (rejected[0].index, prepared.records, shown(&folder).len()),
+        (1, Some(2), 0)
+    );
+    committer(PLAIN, &folder)
+        .commit("l", &prepared.handle)
+        .unwrap();
+    assert_eq!(
+        shown(&folder),
+        [
+            "dt=1969-12-31/o-l.log.gz: 1\n",
+            "dt=2026-03-01/o-l.log.gz: 3\n"
+        ]
+    );
 }
 
 #[test]
 fn ten_years_by_day_fit_one_transaction_with_a_small_handle() {
-    let (folder, config) = (Memory::new(), config(json!({ "prefix": "%F-o", "time_field": "t" })));
-    let records: Vec<_> = (0..7_300).map(|n| json!({ "t": 1_000_000_000 + n % 3_650 * 86_400 }).to_string()).collect();
-    let handle = stage(&config, &folder, "l", &records.iter().map(String::as_str).collect::<Vec<_>>()).unwrap();
+    let (folder, config) = (
+        Memory::new(),
+        config(json!({ "prefix": "%F-o", "time_field": "t" })),
+    );
+    let records: Vec<_> = (0..7_300)
+        .map(|n| json!({ "t": 1_000_000_000 + n % 3_650 * 86_400 }).to_string())
+        .collect();
+    let handle = stage(
+        &config,
+        &folder,
+        "l",
+        &records.iter().map(String::as_str).collect::<Vec<_>>(),
+    )
+    .unwrap();
     assert!(handle.len() < 256);
     committer(&config, &folder).commit("l", &handle).unwrap();
-    assert_eq!(shown(&folder).iter().map(|file| file.lines().count()).collect::<Vec<_>>(), [2; 3_650]);
+    assert_eq!(
+        shown(&folder)
+            .iter()
+            .map(|file| file.lines().count())
+            .collect::<Vec<_>>(),
+        [2; 3_650]
+    );
 }
 
 #[test]
 fn too_many_names_are_refused_before_the_decision() {
-    let records: Vec<_> = (0..=crate::staged::FILES).map(|k| json!({ "k": k }).to_string()).collect();
+    let records: Vec<_> = (0..=crate::staged::FILES)
+        .map(|k| json!({ "k": k }).to_string())
+        .collect();
     for config in modes() {
-        let outcome = stage(&config, &Memory::new(), "l", &records.iter().map(String::as_str).collect::<Vec<_>>());
+        let outcome = stage(
+            &config,
+            &Memory::new(),
+            "l",
+            &records.iter().map(String::as_str).collect::<Vec<_>>(),
+        );
         assert!(matches!(outcome, Err(Error::TooManyFiles { .. })));
     }
 }
@@ -76,17 +126,26 @@ fn a_commit_that_crashes_at_any_step_can_be_repeated_and_an_abort_tells_the_trut
             &folder,
             |folder| committer(&config, &folder).commit("l", &handle).is_ok(),
             |after, step| {
-                let (case, aborted, read) = (format!("{config}, step {step}"), after.copy(), after.copy());
+                let (case, aborted, read) =
+                    (format!("{config}, step {step}"), after.copy(), after.copy());
                 match committer(PLAIN, &aborted).abort("l") {
                     Ok(()) => {
-                        assert_eq!(committer(PLAIN, &aborted).commit("l", &handle).unwrap(), Verdict::Unknown, "{case}");
+                        assert_eq!(
+                            committer(PLAIN, &aborted).commit("l", &handle).unwrap(),
+                            Verdict::Unknown,
+                            "{case}"
+                        );
                         assert_once(&aborted, Vec::new(), &[], &case);
                     }
                     Err(error) => assert_eq!(error.kind(), ErrorKind::Conflict, "{case}"),
                 }
                 committer(PLAIN, &read).tick(true).unwrap();
                 for (folder, taken) in [(after, Vec::new()), (&read, read.take_visible())] {
-                    assert_ne!(committer(PLAIN, folder).commit("l", &handle).unwrap(), Verdict::Unknown, "{case}");
+                    assert_ne!(
+                        committer(PLAIN, folder).commit("l", &handle).unwrap(),
+                        Verdict::Unknown,
+                        "{case}"
+                    );
                     folder.lose_power(|_| 0);
                     assert_once(folder, taken, &RECORDS, &case);
                 }
@@ -104,9 +163,15 @@ fn a_reader_that_removes_empty_folders_at_any_step_of_a_commit_causes_no_loss() 
         for step in 0..alone.steps() {
             let folder = start.copy();
             let reader = folder.clone();
-            let process =
-                folder.frozen_at(step, move || drop(["2026/1", ".weir-queue/orders.archive"].map(|path| reader.remove_folder(path))));
-            committer(&config, &process).commit("l", &handle).or_else(|_| committer(&config, &folder).commit("l", &handle)).unwrap();
+            let process = folder.frozen_at(step, move || {
+                drop(
+                    ["2026/1", ".weir-queue/orders.archive"].map(|path| reader.remove_folder(path)),
+                )
+            });
+            committer(&config, &process)
+                .commit("l", &handle)
+                .or_else(|_| committer(&config, &folder).commit("l", &handle))
+                .unwrap();
             assert_once(&folder, Vec::new(), &RECORDS, &format!("step {step}"));
         }
     }
@@ -119,14 +184,31 @@ fn a_deleted_file_a_wrong_folder_or_a_wrong_handle_is_never_a_success() {
         for name in start.names_in(".l.stage").unwrap() {
             let (folder, path) = (start.copy(), format!(".l.stage/{name}"));
             folder.remove(&path).unwrap();
-            assert_eq!(committer(&config, &folder).commit("l", &handle).unwrap(), Verdict::Unknown, "{path}");
+            assert_eq!(
+                committer(&config, &folder).commit("l", &handle).unwrap(),
+                Verdict::Unknown,
+                "{path}"
+            );
             folder.create(&path).unwrap();
-            assert_eq!(committer(&config, &folder).commit("l", &handle).unwrap_err().kind(), ErrorKind::Refused, "{path}");
+            assert_eq!(
+                committer(&config, &folder)
+                    .commit("l", &handle)
+                    .unwrap_err()
+                    .kind(),
+                ErrorKind::Refused,
+                "{path}"
+            );
             assert_eq!(shown(&folder), [""; 0]);
         }
-        assert!(matches!(committer(&config, &Memory::new()).commit("l", &handle), Err(Error::OtherFolder { .. })));
+        assert!(matches!(
+            committer(&config, &Memory::new()).commit("l", &handle),
+            Err(Error::OtherFolder { .. })
+        ));
         stage(&config, &start, "m", &RECORDS).unwrap();
-        assert!(matches!(committer(&config, &start).commit("m", &handle), Err(Error::Handle(_))));
+        assert!(matches!(
+            committer(&config, &start).commit("m", &handle),
+            Err(Error::Handle(_))
+        ));
     }
 }
 
@@ -134,12 +216,19 @@ fn a_deleted_file_a_wrong_folder_or_a_wrong_handle_is_never_a_success() {
 fn an_older_ledger_is_a_conflict_with_any_config_after_readers_took_the_files() {
     for config in modes() {
         let (folder, used) = (Memory::new(), ["g1-e7-l0", "g1-e65544-l0", "other"]);
-        used.iter().for_each(|label| commit(&config, &folder, label, &RECORDS));
+        used.iter()
+            .for_each(|label| commit(&config, &folder, label, &RECORDS));
         assert_once(&folder, Vec::new(), &RECORDS.repeat(3), &config);
         for config in [&config, PLAIN] {
             for label in used {
-                assert_eq!(stage(config, &folder, label, &RECORDS).unwrap_err().kind(), ErrorKind::Conflict);
-                assert_eq!(committer(config, &folder).abort(label).unwrap_err().kind(), ErrorKind::Conflict);
+                assert_eq!(
+                    stage(config, &folder, label, &RECORDS).unwrap_err().kind(),
+                    ErrorKind::Conflict
+                );
+                assert_eq!(
+                    committer(config, &folder).abort(label).unwrap_err().kind(),
+                    ErrorKind::Conflict
+                );
             }
         }
         for label in ["g1-e6-l0", "g1-e8-l0", "g1-e07-l0", "g1-e7-l1", "g2-e7-l0"] {
@@ -154,26 +243,53 @@ fn files_deleted_after_a_commit_failed_to_make_their_folders_are_never_a_success
     let (start, handle) = prepared(&config);
     for step in 0.. {
         let folder = start.copy();
-        let failing = folder.process(Plan::Fail { step, cause: crate::folder::Cause::Denied, done: false });
-        committer(&config, &failing).commit("l", &handle).unwrap_err();
+        let failing = folder.process(Plan::Fail {
+            step,
+            cause: crate::folder::Cause::Denied,
+            done: false,
+        });
+        committer(&config, &failing)
+            .commit("l", &handle)
+            .unwrap_err();
         if folder.size("2026/2").unwrap().is_some() {
             break;
         }
         crate::folder::steps::remove_with_files(&folder, ".l.stage").unwrap();
-        assert_eq!(committer(&config, &folder).commit("l", &handle).unwrap(), Verdict::Unknown, "step {step}");
+        assert_eq!(
+            committer(&config, &folder).commit("l", &handle).unwrap(),
+            Verdict::Unknown,
+            "step {step}"
+        );
     }
 }
 
 #[test]
 fn many_tiny_batches_take_no_more_steps_than_one() {
-    for keys in [json!({}), json!({ "compression": "gzip" }), json!({ "prefix": "{k}/o" }), json!({ "roll_interval": "1m" })] {
+    for keys in [
+        json!({}),
+        json!({ "compression": "gzip" }),
+        json!({ "prefix": "{k}/o" }),
+        json!({ "roll_interval": "1m" }),
+    ] {
         let (config, records) = (config(keys), [r#"{"k":1}"#, r#"{"k":2}"#].repeat(10_000));
         let (whole, tiny) = (Memory::new(), Memory::new());
         stage(&config, &whole, "a", &records).unwrap();
         let mut writer = open(&config, Role::Writer, tiny.clone());
         writer.begin("a").unwrap();
         for record in &records {
-            assert_eq!(writer.invoke("a", Batch { framing: Framing::Bare, ends: &[7], ..lines(record) }).unwrap(), []);
+            assert_eq!(
+                writer
+                    .invoke(
+                        "a",
+                        Batch {
+                            framing: Framing::Bare,
+                            ends: &[7],
+                            ..lines(record)
+                        }
+                    )
+                    .unwrap(),
+                []
+            );
         }
         assert_eq!(writer.precommit("a").unwrap().records, Some(20_000));
         assert_eq!(tiny.steps(), whole.steps(), "{config}");

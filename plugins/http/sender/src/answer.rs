@@ -1,4 +1,5 @@
-//! Says what an answer means for its part. Every doubt is an error, so the host sends the part again.
+//! Says what an answer means for its part. Every doubt is an error, so the host sends the part
+//! again.
 
 use std::time::{Duration, SystemTime};
 
@@ -16,8 +17,9 @@ use crate::url::Url;
 const REJECTED: [u16; 4] = [400, 413, 415, 422];
 /// How much of an answer a message shows.
 const EXCERPT_CHARS: usize = 500;
-const PARTLY_TAKEN: &str = "the target reports a status for each record, and the sink finds only the usual forms of a failure; \
-                            records that failed in another way are lost";
+const PARTLY_TAKEN: &str = "the target reports a status for each record, and the sink finds only \
+                            the usual forms of a failure; records that failed in another way are \
+                            lost";
 
 /// The keys `accept` and `reject`. A status that the user names wins over `2xx` and the defaults.
 pub(crate) struct Statuses {
@@ -29,20 +31,42 @@ pub(crate) struct Statuses {
 impl Statuses {
     pub(crate) fn new(accept: Option<&[Value]>, reject: Option<&[u16]>) -> Result<Self, Error> {
         let in_range = |key: &str, status: Option<u64>| {
-            let status = status.and_then(|status| u16::try_from(status).ok()).filter(|status| (200..600).contains(status));
+            let status = status
+                .and_then(|status| u16::try_from(status).ok())
+                .filter(|status| (200..600).contains(status));
             status.ok_or_else(|| refused(format!("`{key}` takes statuses from 200 to 599")))
         };
         if accept.is_some_and(<[Value]>::is_empty) {
-            return Err(refused("`accept` is empty, so no request could succeed; write for example [2xx]"));
+            return Err(refused(
+                "`accept` is empty, so no request could succeed; write for example [2xx]",
+            ));
         }
         let accepts_2xx = accept.is_none_or(|all| all.iter().any(|status| status == "2xx"));
-        let named = accept.unwrap_or_default().iter().filter(|status| *status != "2xx");
-        let accepted = named.map(|status| in_range("accept", status.as_u64())).collect::<Result<Vec<_>, _>>()?;
-        let rejected = reject.unwrap_or(&REJECTED).iter().map(|&status| in_range("reject", Some(status.into())));
-        if let Some(both) = reject.unwrap_or_default().iter().find(|status| accepted.contains(status)) {
-            return Err(refused(format!("{both} is in both `accept` and `reject`; remove it from one of them")));
+        let named = accept
+            .unwrap_or_default()
+            .iter()
+            .filter(|status| *status != "2xx");
+        let accepted = named
+            .map(|status| in_range("accept", status.as_u64()))
+            .collect::<Result<Vec<_>, _>>()?;
+        let rejected = reject
+            .unwrap_or(&REJECTED)
+            .iter()
+            .map(|&status| in_range("reject", Some(status.into())));
+        if let Some(both) = reject
+            .unwrap_or_default()
+            .iter()
+            .find(|status| accepted.contains(status))
+        {
+            return Err(refused(format!(
+                "{both} is in both `accept` and `reject`; remove it from one of them"
+            )));
         }
-        Ok(Self { accepts_2xx, accepted, rejected: rejected.collect::<Result<_, _>>()? })
+        Ok(Self {
+            accepts_2xx,
+            accepted,
+            rejected: rejected.collect::<Result<_, _>>()?,
+        })
     }
 
     /// None is success.
@@ -60,26 +84,47 @@ impl Statuses {
 
 /// Succeeds if the answer says that the target holds the part.
 pub(crate) fn judge(config: &Config, answer: &Answer) -> Result<(), Error> {
-    let (exception, by_status) = (clickhouse::exception(answer), config.statuses.failure(answer.status));
+    let (exception, by_status) = (
+        clickhouse::exception(answer),
+        config.statuses.failure(answer.status),
+    );
     let (kind, stored_nothing) = match (&exception, by_status, items::failed(answer)) {
-        (Some(exception), ..) => (exception.kind.or(by_status).unwrap_or(ErrorKind::Unavailable), exception.stored_nothing),
+        (Some(exception), ..) => (
+            exception
+                .kind
+                .or(by_status)
+                .unwrap_or(ErrorKind::Unavailable),
+            exception.stored_nothing,
+        ),
         (None, Some(ErrorKind::BadData), _) if blames_key(answer) => (ErrorKind::Refused, false),
-        (None, Some(kind), _) => (kind, kind == ErrorKind::BadData || matches!(answer.status, 401 | 403 | 404 | 429)),
+        (None, Some(kind), _) => (
+            kind,
+            kind == ErrorKind::BadData || matches!(answer.status, 401 | 403 | 404 | 429),
+        ),
         (None, None, Some(Failed::AllForNow)) => (ErrorKind::Unavailable, true),
         (None, None, Some(Failed::Some)) => (ErrorKind::BadData, false),
         (None, None, None) => return Ok(()),
     };
-    let secrets = config.secrets.with(config.login.as_ref().and_then(|login| login.token.as_ref()).map_or("", |(token, _)| token));
+    let secrets = config.secrets.with(
+        config
+            .login
+            .as_ref()
+            .and_then(|login| login.token.as_ref())
+            .map_or("", |(token, _)| token),
+    );
     let error = Error::new(kind, excerpt(&config.url, &secrets, answer))
         .with_code(answer.status)
         .with_retry_after(retry_after(answer).unwrap_or_default());
-    let error = match advice(config, answer).filter(|_| exception.is_none() && by_status.is_some()) {
+    let error = match advice(config, answer).filter(|_| exception.is_none() && by_status.is_some())
+    {
         Some(advice) => error.with_advice(&advice),
         None => error,
     };
     Err(match () {
         () if stored_nothing && config.splits => error.with_cause(Cause::StoredNothing),
-        () if kind == ErrorKind::BadData && by_status.is_none() && exception.is_none() => error.with_cause(Cause::PartlyStored),
+        () if kind == ErrorKind::BadData && by_status.is_none() && exception.is_none() => {
+            error.with_cause(Cause::PartlyStored)
+        }
         () => error,
     })
 }
@@ -89,7 +134,9 @@ fn blames_key(answer: &Answer) -> bool {
     let said = String::from_utf8_lossy(&answer.body).to_lowercase();
     matches!(answer.status, 400 | 422)
         && said.contains("idempoten")
-        && ["used", "reuse", "different", "mismatch"].iter().any(|word| said.contains(word))
+        && ["used", "reuse", "different", "mismatch"]
+            .iter()
+            .any(|word| said.contains(word))
 }
 
 /// The status and the start of the body, on one line.
@@ -101,7 +148,9 @@ pub(crate) fn excerpt_of(url: &Url, secrets: &Secrets, status: u16, body: &[u8])
     let mut message = format!("{} answered {status}", url.origin());
     // Masks first, because a cut could hide a secret from the search.
     let said = secrets.hide(&String::from_utf8_lossy(body));
-    let words = said.split(|letter: char| letter.is_whitespace() || letter.is_control()).filter(|word| !word.is_empty());
+    let words = said
+        .split(|letter: char| letter.is_whitespace() || letter.is_control())
+        .filter(|word| !word.is_empty());
     for (index, word) in words.take(EXCERPT_CHARS).enumerate() {
         message.extend([if index == 0 { ": " } else { " " }, word]);
     }
@@ -119,24 +168,42 @@ pub(crate) fn hazard(answer: &Answer) -> Option<&'static str> {
 fn advice(config: &Config, answer: &Answer) -> Option<String> {
     Some(match answer.status {
         200..300 => "if this status means success, add it to `accept`".into(),
-        307 | 308 if !config.redirects && config.url.redirected(answer).is_some_and(|place| place.origin() == config.url.origin()) => {
+        307 | 308
+            if !config.redirects
+                && config
+                    .url
+                    .redirected(answer)
+                    .is_some_and(|place| place.origin() == config.url.origin()) =>
+        {
             "put the final path into `url`, or set `redirects: true`".into()
         }
         300..=399 => {
             let place = config.url.redirected(answer).map(|place| place.origin());
-            let owed =
-                if place.iter().any(|place| *place != config.url.origin()) { ", and name both servers in `same_target`" } else { "" };
-            let server = place.map(|place| format!(", which is at {place}")).unwrap_or_default();
-            format!("the sink follows no such redirect, so put the final address{server} into `url`{owed}")
+            let owed = if place.iter().any(|place| *place != config.url.origin()) {
+                ", and name both servers in `same_target`"
+            } else {
+                ""
+            };
+            let server = place
+                .map(|place| format!(", which is at {place}"))
+                .unwrap_or_default();
+            format!(
+                "the sink follows no such redirect, so put the final address{server} into \
+                 `url`{owed}"
+            )
         }
-        _ if blames_key(answer) => {
-            "the target knows this key with another body; undo any change of `body`, `wrap`, `csv_header` or `nulls`".into()
+        _ if blames_key(answer) => "the target knows this key with another body; undo any change \
+                                    of `body`, `wrap`, `csv_header` or `nulls`"
+            .into(),
+        401 | 403 if config.login.is_some() => {
+            "check the client's rights, and `oauth.fields`".into()
         }
-        401 | 403 if config.login.is_some() => "check the client's rights, and `oauth.fields`".into(),
         401 | 403 => "check the credentials in `headers`".into(),
         404 | 405 => "check `method`, and the path of `url`".into(),
         411 => "set `chunked: false`".into(),
-        413 => "lower `max_bytes`, run `weir resolve --as lost`, and restart the host to get smaller parts".into(),
+        413 => "lower `max_bytes`, run `weir resolve --as lost`, and restart the host to get \
+                smaller parts"
+            .into(),
         415 => "check `body`, `gzip` and the header `Content-Type`".into(),
         _ => return None,
     })
@@ -149,6 +216,12 @@ pub fn retry_after(answer: &Answer) -> Option<Duration> {
     if let Ok(seconds) = written.parse::<f64>() {
         return Duration::try_from_secs_f64(seconds.clamp(0.0, u32::MAX.into())).ok();
     }
-    let now = answer.header("date").and_then(|date| httpdate::parse_http_date(date).ok()).unwrap_or_else(SystemTime::now);
-    httpdate::parse_http_date(written).ok()?.duration_since(now).ok()
+    let now = answer
+        .header("date")
+        .and_then(|date| httpdate::parse_http_date(date).ok())
+        .unwrap_or_else(SystemTime::now);
+    httpdate::parse_http_date(written)
+        .ok()?
+        .duration_since(now)
+        .ok()
 }

@@ -11,7 +11,8 @@ use weir_sdk::formats::{csv, json};
 use weir_sdk::{Batch, Error, Format, Framing};
 
 const NULL: &str = "its value is null; set `nulls: skip` to leave such records out";
-const LINE_FEED: &str = "it has a line feed inside, so the target would read two records; use `body: record`";
+const LINE_FEED: &str =
+    "it has a line feed inside, so the target would read two records; use `body: record`";
 
 #[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
@@ -41,7 +42,13 @@ pub(crate) struct Encoding {
 }
 
 impl Encoding {
-    pub(crate) fn new(shape: Shape, wrap: Option<&str>, csv_header: bool, nulls: Nulls, gzip: bool) -> Self {
+    pub(crate) fn new(
+        shape: Shape,
+        wrap: Option<&str>,
+        csv_header: bool,
+        nulls: Nulls,
+        gzip: bool,
+    ) -> Self {
         let (opening, closing): (_, &[u8]) = match (shape, wrap) {
             (Shape::Lines | Shape::Record, _) => (Vec::new(), b""),
             (Shape::Array, None) => (b"[".to_vec(), b"]"),
@@ -52,7 +59,14 @@ impl Encoding {
                 (opening, b"]}")
             }
         };
-        Self { shape, opening, closing, csv_header, nulls, gzip }
+        Self {
+            shape,
+            opening,
+            closing,
+            csv_header,
+            nulls,
+            gzip,
+        }
     }
 
     /// The headers that describe a body.
@@ -64,7 +78,10 @@ impl Encoding {
             Format::Lines => "text/plain; charset=utf-8",
             Format::Opaque => "application/octet-stream",
         };
-        [("content-type", media_type)].into_iter().chain(self.gzip.then_some(("content-encoding", "gzip"))).collect()
+        [("content-type", media_type)]
+            .into_iter()
+            .chain(self.gzip.then_some(("content-encoding", "gzip")))
+            .collect()
     }
 
     /// The bytes of values that fit into a body of `max_bytes`. The host does not count separators,
@@ -79,13 +96,23 @@ impl Encoding {
     pub(crate) fn body(&self, part: Part<'_>) -> Result<Option<Vec<u8>>, Error> {
         if self.shape == Shape::Record && part.count() > 1 {
             return Err(refused(format!(
-                "a part of {} records is still owed, and `body: record` cannot send it; use the earlier `body` until it has arrived",
+                "a part of {} records is still owed, and `body: record` cannot send it; use the \
+                 earlier `body` until it has arrived",
                 part.count()
             )));
         }
-        let has_header = self.csv_header && part.input.format == Format::Csv && !part.input.columns.is_empty();
-        let mut body = if has_header { lines::header_line(&part.input.columns) } else { self.opening.clone() };
-        body.reserve(part.batches().map(|batch| batch.bytes.len()).sum::<usize>() + part.count() + self.closing.len());
+        let has_header =
+            self.csv_header && part.input.format == Format::Csv && !part.input.columns.is_empty();
+        let mut body = if has_header {
+            lines::header_line(&part.input.columns)
+        } else {
+            self.opening.clone()
+        };
+        body.reserve(
+            part.batches().map(|batch| batch.bytes.len()).sum::<usize>()
+                + part.count()
+                + self.closing.len(),
+        );
         let mut records = 0;
         for batch in part.batches() {
             records += self.add_batch(batch, part.input.format, &mut body)?;
@@ -97,13 +124,26 @@ impl Encoding {
             body.pop();
             body.extend_from_slice(self.closing);
         }
-        Ok(Some(if self.gzip { Compression::Gzip.apply(body)? } else { body }))
+        Ok(Some(if self.gzip {
+            Compression::Gzip.apply(body)?
+        } else {
+            body
+        }))
     }
 
     /// Returns the number of records that were not skipped.
-    fn add_batch(&self, batch: Batch<'_>, format: Format, body: &mut Vec<u8>) -> Result<u32, Error> {
+    fn add_batch(
+        &self,
+        batch: Batch<'_>,
+        format: Format,
+        body: &mut Vec<u8>,
+    ) -> Result<u32, Error> {
         // Such a batch is a text file already.
-        if self.shape == Shape::Lines && batch.framing == Framing::LineFeed && batch.absent.is_empty() && format != Format::Csv {
+        if self.shape == Shape::Lines
+            && batch.framing == Framing::LineFeed
+            && batch.absent.is_empty()
+            && format != Format::Csv
+        {
             body.extend_from_slice(batch.bytes);
             return Ok(batch.count);
         }
@@ -114,7 +154,12 @@ impl Encoding {
                 None if self.nulls == Nulls::Skip => continue,
                 None => Err(NULL.to_owned()),
             };
-            added.map_err(|reason| bad_data(format!("the record {} cannot be sent: {reason}", batch.id(index))))?;
+            added.map_err(|reason| {
+                bad_data(format!(
+                    "the record {} cannot be sent: {reason}",
+                    batch.id(index)
+                ))
+            })?;
             records += 1;
         }
         Ok(records)
@@ -130,17 +175,27 @@ impl Encoding {
         let value = value.strip_suffix(b"\n").unwrap_or(value);
         let has_line_feed = value.contains(&b'\n');
         match format {
-            Format::Json if has_line_feed || self.shape == Shape::Array => json::check(value, json::Depth::Any)?,
+            Format::Json if has_line_feed || self.shape == Shape::Array => {
+                json::check(value, json::Depth::Any)?
+            }
             Format::Csv => csv::check_quotes(value)?,
             Format::Lines | Format::Opaque if has_line_feed => return Err(LINE_FEED.to_owned()),
             Format::Json | Format::Lines | Format::Opaque => {}
         }
         if has_line_feed && format == Format::Json {
-            body.extend(value.iter().map(|&byte| if byte == b'\n' { b' ' } else { byte }));
+            body.extend(
+                value
+                    .iter()
+                    .map(|&byte| if byte == b'\n' { b' ' } else { byte }),
+            );
         } else {
             body.extend_from_slice(value);
         }
-        body.push(if self.shape == Shape::Array { b',' } else { b'\n' });
+        body.push(if self.shape == Shape::Array {
+            b','
+        } else {
+            b'\n'
+        });
         Ok(())
     }
 }

@@ -8,30 +8,41 @@ use crate::config::Config;
 use crate::url::{Url, decode};
 
 const TOKEN: &str = "insert_deduplication_token";
-const NO_TOKEN: &str = "ClickHouse ignores this key, so a repeat can double records; set `key: { query: insert_deduplication_token }`";
-const MAY_BUFFER: &str = "an asynchronous insert of ClickHouse may ignore the key; add `async_insert=0` to the query of `url`";
-const NOT_CHUNKED: &str = "some versions of ClickHouse insert the start of an interrupted body, and drop the repeat; set `chunked: true`";
+const NO_TOKEN: &str = "ClickHouse ignores this key, so a repeat can double records; set `key: { \
+                        query: insert_deduplication_token }`";
+const MAY_BUFFER: &str = "an asynchronous insert of ClickHouse may ignore the key; add \
+                          `async_insert=0` to the query of `url`";
+const NOT_CHUNKED: &str = "some versions of ClickHouse insert the start of an interrupted body, \
+                           and drop the repeat; set `chunked: true`";
 const IN_VIEWS: &str = "deduplicate_blocks_in_dependent_materialized_views";
-const VIEWS: &str =
-    "before ClickHouse 26.2, a view counts a repeat twice; add `deduplicate_blocks_in_dependent_materialized_views=1` to `url`";
-const SKIPS: &str = "ClickHouse drops unknown fields, and stores zeros; add `input_format_skip_unknown_fields=0` to `url`";
-const UNCHECKED: &str = "a plain table of ClickHouse doubles repeats, unless it has a `non_replicated_deduplication_window`; \
-                         `plugin: clickhouse` checks that, and chooses the settings";
+const VIEWS: &str = "before ClickHouse 26.2, a view counts a repeat twice; add \
+                     `deduplicate_blocks_in_dependent_materialized_views=1` to `url`";
+const SKIPS: &str = "ClickHouse drops unknown fields, and stores zeros; add \
+                     `input_format_skip_unknown_fields=0` to `url`";
+const UNCHECKED: &str = "a plain table of ClickHouse doubles repeats, unless it has a \
+                         `non_replicated_deduplication_window`; `plugin: clickhouse` checks that, \
+                         and chooses the settings";
 
 /// Refuses an insert that ClickHouse confirms before it has parsed or stored the rows.
 pub(crate) fn check(url: &Url) -> Result<(), Error> {
     if is_off(url, "wait_for_async_insert") && !is_off(url, "async_insert") {
         return Err(refused(
-            "with `wait_for_async_insert=0`, ClickHouse confirms records that it may lose; write `async_insert=0` in `url`",
+            "with `wait_for_async_insert=0`, ClickHouse confirms records that it may lose; write \
+             `async_insert=0` in `url`",
         ));
     }
     Ok(())
 }
 
-/// How much of the answer to an insert of so many bytes is read. An exception quotes the rest of the insert, with
-/// escapes, before it names the row.
+/// How much of the answer to an insert of so many bytes is read. An exception quotes the rest of
+/// the insert, with escapes, before it names the row.
 pub(crate) fn answer_limit(config: &Config, sent: usize) -> usize {
-    REPLY_LIMIT + if config.head.key_parameter() == Some(TOKEN) { 2 * sent } else { 0 }
+    REPLY_LIMIT
+        + if config.head.key_parameter() == Some(TOKEN) {
+            2 * sent
+        } else {
+            0
+        }
 }
 
 /// An exception, which ClickHouse can also report behind a status of 200.
@@ -44,54 +55,90 @@ pub(crate) struct Exception {
 /// The codes are those of the table `system.errors`.
 pub(crate) fn exception(answer: &Answer) -> Option<Exception> {
     let text = String::from_utf8_lossy(&answer.body);
-    let in_body = || text.split_once("Code: ").filter(|_| text.contains("DB::Exception") && is_from_server(answer))?.1.split('.').next();
-    let code = answer.header("x-clickhouse-exception-code").or_else(in_body).or_else(|| text.contains("__exception__").then_some(""))?;
+    let in_body = || {
+        text.split_once("Code: ")
+            .filter(|_| text.contains("DB::Exception") && is_from_server(answer))?
+            .1
+            .split('.')
+            .next()
+    };
+    let code = answer
+        .header("x-clickhouse-exception-code")
+        .or_else(in_body)
+        .or_else(|| text.contains("__exception__").then_some(""))?;
     let says = |words: &[&str]| words.iter().any(|word| text.contains(word));
     let (kind, is_early) = match code.trim().parse().unwrap_or(0) {
         // A login, a right, a name or a setting.
-        16 | 47 | 60 | 81 | 115 | 164 | 192..=194 | 452 | 497 | 516 => (Some(ErrorKind::Refused), true),
+        16 | 47 | 60 | 81 | 115 | 164 | 192..=194 | 452 | 497 | 516 => {
+            (Some(ErrorKind::Refused), true)
+        }
         // Too many queries.
         202 => (Some(ErrorKind::Unavailable), true),
-        // A time-out, the network, or a lack of memory, which can also interrupt the reading of a row.
+        // A time-out, the network, or a lack of memory, which can also interrupt the reading of a
+        // row.
         159 | 209 | 210 | 241 | 394 => (Some(ErrorKind::Unavailable), false),
         252 if says(&["Too many partitions"]) => (Some(ErrorKind::BadData), true),
         // A constraint.
         469 => (Some(ErrorKind::BadData), true),
-        _ if says(&["(at row ", "(while reading the value of key "]) => (Some(ErrorKind::BadData), true),
-        // A bad value in an expression, perhaps after the rows of another partition.
-        6 | 26 | 27 | 38 | 41 | 69 | 70 | 72 | 117 | 131 | 153 | 190 | 349 | 376 | 395 | 407 | 467 | 675 | 676 | 691 => {
-            (Some(ErrorKind::BadData), false)
+        _ if says(&["(at row ", "(while reading the value of key "]) => {
+            (Some(ErrorKind::BadData), true)
         }
+        // A bad value in an expression, perhaps after the rows of another partition.
+        6 | 26 | 27 | 38 | 41 | 69 | 70 | 72 | 117 | 131 | 153 | 190 | 349 | 376 | 395 | 407
+        | 467 | 675 | 676 | 691 => (Some(ErrorKind::BadData), false),
         _ => (None, false),
     };
-    Some(Exception { kind, stored_nothing: is_early && !says(&["pushing to view"]) })
+    Some(Exception {
+        kind,
+        stored_nothing: is_early && !says(&["pushing to view"]),
+    })
 }
 
-/// Whether a parameter of a URL names a table, which an exception may then show. A table function can have a login.
+/// Whether a parameter of a URL names a table, which an exception may then show. A table function
+/// can have a login.
 pub(crate) fn is_public(name: &str, value: &str) -> bool {
     let value = decode(value).to_ascii_lowercase();
-    name == "database" || name == "query" && value.starts_with("insert into ") && !value.contains('\'')
+    name == "database"
+        || name == "query" && value.starts_with("insert into ") && !value.contains('\'')
 }
 
 fn is_from_server(answer: &Answer) -> bool {
-    answer.headers.iter().any(|(name, _)| name.to_ascii_lowercase().starts_with("x-clickhouse-"))
+    answer
+        .headers
+        .iter()
+        .any(|(name, _)| name.to_ascii_lowercase().starts_with("x-clickhouse-"))
 }
 
 /// The warnings about a config, if it or the answer shows that the target is ClickHouse.
-pub(crate) fn hazards(config: &Config, answer: &Answer) -> impl Iterator<Item = &'static str> + use<> {
+pub(crate) fn hazards(
+    config: &Config,
+    answer: &Answer,
+) -> impl Iterator<Item = &'static str> + use<> {
     let has_token = config.head.key_parameter() == Some(TOKEN);
     let is_clickhouse = has_token || is_from_server(answer);
     let hazards = [
         (!has_token, NO_TOKEN),
         (!is_off(&config.url, "async_insert"), MAY_BUFFER),
         (!config.chunked, NOT_CHUNKED),
-        (config.url.parameter(IN_VIEWS).is_none() || is_off(&config.url, IN_VIEWS), VIEWS),
-        (config.url.parameter("input_format_skip_unknown_fields").is_none(), SKIPS),
+        (
+            config.url.parameter(IN_VIEWS).is_none() || is_off(&config.url, IN_VIEWS),
+            VIEWS,
+        ),
+        (
+            config
+                .url
+                .parameter("input_format_skip_unknown_fields")
+                .is_none(),
+            SKIPS,
+        ),
         (true, UNCHECKED),
     ];
-    hazards.into_iter().filter_map(move |(applies, hazard)| (is_clickhouse && applies).then_some(hazard))
+    hazards
+        .into_iter()
+        .filter_map(move |(applies, hazard)| (is_clickhouse && applies).then_some(hazard))
 }
 
 fn is_off(url: &Url, setting: &str) -> bool {
-    url.parameter(setting).is_some_and(|value| value == "0" || value.eq_ignore_ascii_case("false"))
+    url.parameter(setting)
+        .is_some_and(|value| value == "0" || value.eq_ignore_ascii_case("false"))
 }

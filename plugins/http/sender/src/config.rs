@@ -42,7 +42,8 @@ pub struct Raw {
     /// More headers for each request. Take a secret from a file or a variable.
     #[serde(default)]
     headers: BTreeMap<String, String>,
-    /// `lines`: one record on each line. `array`: a JSON array. `record`: one record in each request.
+    /// `lines`: one record on each line. `array`: a JSON array. `record`: one record in each
+    /// request.
     #[serde(default)]
     body: Shape,
     /// With `body: array`: send an object, whose field of this name holds the array.
@@ -80,14 +81,15 @@ pub struct Raw {
     /// For a record whose value is null. `reject` refuses its whole part, and `skip` leaves it out.
     #[serde(default)]
     nulls: Nulls,
-    /// You promise that an answer in `reject` has stored no record. Weir then splits a refused part, until only the
-    /// bad records remain.
+    /// You promise that an answer in `reject` has stored no record. Weir then splits a refused
+    /// part, until only the bad records remain.
     #[serde(default)]
     split: bool,
     /// Follow the redirects 307 and 308 within the server of `url`.
     #[serde(default)]
     redirects: bool,
-    /// The target answers a key that it knows before it has read the body. Weir then takes each early success.
+    /// The target answers a key that it knows before it has read the body. Weir then takes each
+    /// early success.
     #[serde(default)]
     accept_early: bool,
     /// Get a bearer token by OAuth2's client credentials.
@@ -118,12 +120,29 @@ impl Config {
         let url = Url::parse(&raw.url).map_err(|problem| refused(format!("`url` {problem}")))?;
         clickhouse::check(&url)?;
         let encoding = raw.encoding(setup.input.format)?;
-        let head = Head::new(raw.method, &url, &raw.headers, raw.key.as_ref(), encoding.headers(setup.input.format))?;
+        let head = Head::new(
+            raw.method,
+            &url,
+            &raw.headers,
+            raw.key.as_ref(),
+            encoding.headers(setup.input.format),
+        )?;
         let (max_records, max_bytes) = (raw.max_records()?, raw.max_bytes()?);
-        let keys_kept_s = raw.keys_kept.as_ref().map(|time| time.seconds::<u32>(1..).ok_or(time));
+        let keys_kept_s = raw
+            .keys_kept
+            .as_ref()
+            .map(|time| time.seconds::<u32>(1..).ok_or(time));
         let total_ms = raw.timeout_ms(setup.call_limit_ms.into())?;
-        if raw.oauth.is_some() && head.headers("").iter().any(|(name, _)| name == "authorization") {
-            return Err(refused("`oauth` sets the header `Authorization`; remove that header, or the login in `url`"));
+        if raw.oauth.is_some()
+            && head
+                .headers("")
+                .iter()
+                .any(|(name, _)| name == "authorization")
+        {
+            return Err(refused(
+                "`oauth` sets the header `Authorization`; remove that header, or the login in \
+                 `url`",
+            ));
         }
         Ok(Self {
             login: raw.oauth.as_ref().map(RawLogin::check).transpose()?,
@@ -132,9 +151,14 @@ impl Config {
             accepts_early: raw.accept_early,
             secrets: Secrets::new(&url, &raw.headers),
             statuses: Statuses::new(raw.accept.as_deref(), raw.reject.as_deref())?,
-            limits: Limits { connect_ms: total_ms.min(CONNECT_MS), total_ms },
+            limits: Limits {
+                connect_ms: total_ms.min(CONNECT_MS),
+                total_ms,
+            },
             max_value_bytes: encoding.room(max_bytes, max_records),
-            keys_kept_s: keys_kept_s.transpose().map_err(|time| invalid("keys_kept", &time.0, "a time of 1s or more, such as 24h"))?,
+            keys_kept_s: keys_kept_s.transpose().map_err(|time| {
+                invalid("keys_kept", &time.0, "a time of 1s or more, such as 24h")
+            })?,
             chunked: raw.chunked,
             max_records,
             url,
@@ -147,28 +171,50 @@ impl Config {
 impl Raw {
     fn encoding(&self, format: Format) -> Result<Encoding, Error> {
         if self.body == Shape::Array && format != Format::Json {
-            return Err(refused("`body: array` needs JSON records; set `format: json` at the source, or use `body: lines`"));
+            return Err(refused(
+                "`body: array` needs JSON records; set `format: json` at the source, or use \
+                 `body: lines`",
+            ));
         }
         if self.wrap.is_some() && self.body != Shape::Array {
             return Err(refused("`wrap` needs `body: array`"));
         }
-        Ok(Encoding::new(self.body, self.wrap.as_deref(), self.csv_header.unwrap_or(true), self.nulls, self.gzip))
+        Ok(Encoding::new(
+            self.body,
+            self.wrap.as_deref(),
+            self.csv_header.unwrap_or(true),
+            self.nulls,
+            self.gzip,
+        ))
     }
 
     fn max_records(&self) -> Result<u32, Error> {
         match (self.body, self.max_records) {
             (Shape::Record, None | Some(1)) => Ok(1),
-            (Shape::Record, Some(_)) => Err(refused("`body: record` sends one record in each request; remove `max_records`")),
+            (Shape::Record, Some(_)) => Err(refused(
+                "`body: record` sends one record in each request; remove `max_records`",
+            )),
             (_, None) => Ok(DEFAULT_RECORDS),
             (_, Some(records @ 1..=MOST_RECORDS)) => Ok(records),
-            (_, Some(records)) => Err(invalid("max_records", &records.to_string(), "a number from 1 to 65536")),
+            (_, Some(records)) => Err(invalid(
+                "max_records",
+                &records.to_string(),
+                "a number from 1 to 65536",
+            )),
         }
     }
 
     fn max_bytes(&self) -> Result<u32, Error> {
-        let Some(written) = &self.max_bytes else { return Ok(DEFAULT_BYTES) };
-        let text = written.as_str().map_or_else(|| written.to_string(), str::to_owned);
-        let bytes = text.parse::<ByteSize>().ok().and_then(|size| u32::try_from(size.as_u64()).ok());
+        let Some(written) = &self.max_bytes else {
+            return Ok(DEFAULT_BYTES);
+        };
+        let text = written
+            .as_str()
+            .map_or_else(|| written.to_string(), str::to_owned);
+        let bytes = text
+            .parse::<ByteSize>()
+            .ok()
+            .and_then(|size| u32::try_from(size.as_u64()).ok());
         bytes
             .filter(|bytes| (1..=MOST_BYTES).contains(bytes))
             .ok_or_else(|| invalid("max_bytes", &text, "a size up to 4MiB, such as 256KiB"))
@@ -176,9 +222,15 @@ impl Raw {
 
     /// The host ends a call that reaches its limit, and cannot say why the call was slow.
     fn timeout_ms(&self, call_limit_ms: u64) -> Result<u64, Error> {
-        let Some(time) = &self.timeout else { return Ok(DEFAULT_TIMEOUT_MS.min(call_limit_ms * 4 / 5)) };
-        let wanted = format!("a time below the sink's `limits.call`, which is {call_limit_ms}ms, or raise that limit");
-        time.ms(1..call_limit_ms).ok_or_else(|| invalid("timeout", &time.0, &wanted))
+        let Some(time) = &self.timeout else {
+            return Ok(DEFAULT_TIMEOUT_MS.min(call_limit_ms * 4 / 5));
+        };
+        let wanted = format!(
+            "a time below the sink's `limits.call`, which is {call_limit_ms}ms, or raise that \
+             limit"
+        );
+        time.ms(1..call_limit_ms)
+            .ok_or_else(|| invalid("timeout", &time.0, &wanted))
     }
 }
 

@@ -30,7 +30,11 @@ const RESERVED: [&str; 10] = [
 /// The sink's own headers that the user may replace.
 pub(crate) const DEFAULTS: [&str; 2] = ["content-type", "user-agent"];
 /// All but the unreserved characters of RFC 3986.
-const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
+const ENCODED: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'-')
+    .remove(b'_')
+    .remove(b'.')
+    .remove(b'~');
 
 #[derive(Clone, Copy, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "UPPERCASE")]
@@ -76,34 +80,61 @@ impl Head {
         of_body: Vec<(&str, &str)>,
     ) -> Result<Self, Error> {
         let mut fixed = checked(given)?;
-        let login = url.login.as_ref().map(|login| format!("Basic {}", BASE64.encode(login)));
-        let own = of_body.into_iter().chain([("user-agent", "weir")]).chain(login.as_deref().map(|login| ("authorization", login)));
+        let login = url
+            .login
+            .as_ref()
+            .map(|login| format!("Basic {}", BASE64.encode(login)));
+        let own = of_body
+            .into_iter()
+            .chain([("user-agent", "weir")])
+            .chain(login.as_deref().map(|login| ("authorization", login)));
         for (name, value) in own {
             if fixed.contains_key(name) && !DEFAULTS.contains(&name) {
-                let cause = if name == "authorization" { "the login in `url`" } else { "`gzip: true`" };
-                return Err(refused(format!("`headers` has `{name}`, which {cause} also sets; remove one of them")));
+                let cause = if name == "authorization" {
+                    "the login in `url`"
+                } else {
+                    "`gzip: true`"
+                };
+                return Err(refused(format!(
+                    "`headers` has `{name}`, which {cause} also sets; remove one of them"
+                )));
             }
-            fixed.entry(name.to_owned()).or_insert_with(|| value.to_owned());
+            fixed
+                .entry(name.to_owned())
+                .or_insert_with(|| value.to_owned());
         }
         let place = Place::new(key.unwrap_or(&RawKey::default()), url, &fixed)?;
-        let quoted = key.and_then(|key| key.quoted).unwrap_or(matches!(&place, Place::Header(name) if name == KEY_HEADER));
+        let quoted = key
+            .and_then(|key| key.quoted)
+            .unwrap_or(matches!(&place, Place::Header(name) if name == KEY_HEADER));
         let method = match method {
             Method::Post => "POST",
             Method::Put => "PUT",
             Method::Patch => "PATCH",
         };
-        Ok(Self { method, fixed, place, quoted })
+        Ok(Self {
+            method,
+            fixed,
+            place,
+            quoted,
+        })
     }
 
     pub(crate) fn headers(&self, key: &str) -> Vec<(String, String)> {
-        let keyed = if let Place::Header(name) = &self.place { Some((name.clone(), self.written(key))) } else { None };
+        let keyed = if let Place::Header(name) = &self.place {
+            Some((name.clone(), self.written(key)))
+        } else {
+            None
+        };
         self.fixed.clone().into_iter().chain(keyed).collect()
     }
 
     /// The path with the query.
     pub(crate) fn path(&self, url: &Url, key: &str) -> String {
         let encode = |text: &str| utf8_percent_encode(text, ENCODED).to_string();
-        let keyed = self.key_parameter().map(|name| format!("{}={}", encode(name), encode(&self.written(key))));
+        let keyed = self
+            .key_parameter()
+            .map(|name| format!("{}={}", encode(name), encode(&self.written(key))));
         match (url.query.as_str(), keyed) {
             ("", None) => url.path.clone(),
             (query, None) => format!("{}?{query}", url.path),
@@ -114,27 +145,47 @@ impl Head {
 
     /// The name of the query parameter that carries the key.
     pub(crate) fn key_parameter(&self) -> Option<&str> {
-        if let Place::Query(name) = &self.place { Some(name) } else { None }
+        if let Place::Query(name) = &self.place {
+            Some(name)
+        } else {
+            None
+        }
     }
 
     fn written(&self, key: &str) -> String {
-        if self.quoted { format!("\"{key}\"") } else { key.to_owned() }
+        if self.quoted {
+            format!("\"{key}\"")
+        } else {
+            key.to_owned()
+        }
     }
 }
 
 impl Place {
     fn new(key: &RawKey, url: &Url, headers: &BTreeMap<String, String>) -> Result<Self, Error> {
         // With one key for all requests, the target would drop all but the first.
-        let taken = |place: &str, name: &str| refused(format!("{place} has `{name}`, which carries the key of each part; remove it there"));
+        let taken = |place: &str, name: &str| {
+            refused(format!(
+                "{place} has `{name}`, which carries the key of each part; remove it there"
+            ))
+        };
         match (&key.header, &key.query) {
-            (Some(_), Some(_)) => Err(refused("`key` has both `header` and `query`; remove one of them")),
-            (None, Some(name)) if name.is_empty() => Err(refused("`key.query` is empty; write the name of a parameter")),
-            (None, Some(name)) if url.parameter(name).is_some() => Err(taken("the query of `url`", name)),
+            (Some(_), Some(_)) => Err(refused(
+                "`key` has both `header` and `query`; remove one of them",
+            )),
+            (None, Some(name)) if name.is_empty() => Err(refused(
+                "`key.query` is empty; write the name of a parameter",
+            )),
+            (None, Some(name)) if url.parameter(name).is_some() => {
+                Err(taken("the query of `url`", name))
+            }
             (None, Some(name)) => Ok(Self::Query(name.clone())),
-            (name, None) => match header_name("`key.header`", name.as_deref().unwrap_or(KEY_HEADER))? {
-                name if headers.contains_key(&name) => Err(taken("`headers`", &name)),
-                name => Ok(Self::Header(name)),
-            },
+            (name, None) => {
+                match header_name("`key.header`", name.as_deref().unwrap_or(KEY_HEADER))? {
+                    name if headers.contains_key(&name) => Err(taken("`headers`", &name)),
+                    name => Ok(Self::Header(name)),
+                }
+            }
         }
     }
 }
@@ -144,10 +195,15 @@ fn checked(given: &BTreeMap<String, String>) -> Result<BTreeMap<String, String>,
     for (written, value) in given {
         let name = header_name("a name in `headers`", written)?;
         if HeaderValue::from_bytes(value.as_bytes()).is_err() {
-            return Err(refused(format!("the header `{written}` has a line break or a control character; remove it from the value")));
+            return Err(refused(format!(
+                "the header `{written}` has a line break or a control character; remove it from \
+                 the value"
+            )));
         }
         if headers.insert(name, value.trim().to_owned()).is_some() {
-            return Err(refused(format!("`headers` has `{written}` twice, in different case; remove one of them")));
+            return Err(refused(format!(
+                "`headers` has `{written}` twice, in different case; remove one of them"
+            )));
         }
     }
     Ok(headers)
@@ -155,10 +211,16 @@ fn checked(given: &BTreeMap<String, String>) -> Result<BTreeMap<String, String>,
 
 /// An invalid name may be a whole header with its secret, so the error does not quote it.
 fn header_name(what: &str, written: &str) -> Result<String, Error> {
-    let invalid = |_| refused(format!("{what} is no name of a header; use letters, digits and `-`"));
+    let invalid = |_| {
+        refused(format!(
+            "{what} is no name of a header; use letters, digits and `-`"
+        ))
+    };
     let name = HeaderName::from_bytes(written.as_bytes()).map_err(invalid)?;
     if RESERVED.contains(&name.as_str()) {
-        return Err(refused(format!("{what} is `{written}`, which only Weir may set; remove it")));
+        return Err(refused(format!(
+            "{what} is `{written}`, which only Weir may set; remove it"
+        )));
     }
     Ok(name.as_str().to_owned())
 }

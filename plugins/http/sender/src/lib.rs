@@ -1,8 +1,8 @@
 //! The HTTP sink: one request for each part, with the part's key.
 //!
-//! In reading order: `sink` joins the other modules. `config` has the keys, and `url` and `head` check
-//! those that make a request's head. `body` encodes the records, and `answer` reads the verdict.
-//! `secrets` keeps the config out of messages, and `clickhouse` knows that server's traps.
+//! In reading order: `sink` joins the other modules. `config` has the keys, and `url` and `head`
+//! check those that make a request's head. `body` encodes the records, and `answer` reads the
+//! verdict. `secrets` keeps the config out of messages, and `clickhouse` knows that server's traps.
 //! `items` finds failures inside a success, and `oauth` gets tokens.
 
 mod answer;

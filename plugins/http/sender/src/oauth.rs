@@ -55,7 +55,11 @@ impl RawLogin {
             id: self.client_id.clone(),
             secret: self.client_secret.clone(),
             fields: self.fields.clone().into_iter().collect(),
-            first_in: if self.in_body { Place::Body } else { Place::Header },
+            first_in: if self.in_body {
+                Place::Body
+            } else {
+                Place::Header
+            },
         };
         Login::new("oauth", &self.token_url, client)
     }
@@ -64,15 +68,34 @@ impl RawLogin {
 impl Login {
     /// `key` names the login in messages.
     pub fn new(key: &'static str, token_url: &str, client: Client) -> Result<Self, Error> {
-        let url = Url::parse(token_url).map_err(|problem| refused(format!("`{key}.token_url` {problem}")))?;
-        let secrets = client.secrets().iter().fold(Secrets::new(&url, &BTreeMap::new()), |secrets, secret| secrets.with(secret));
-        Ok(Self { key, url, client, secrets, headers: BTreeMap::new(), token: None })
+        let url = Url::parse(token_url)
+            .map_err(|problem| refused(format!("`{key}.token_url` {problem}")))?;
+        let secrets = client
+            .secrets()
+            .iter()
+            .fold(Secrets::new(&url, &BTreeMap::new()), |secrets, secret| {
+                secrets.with(secret)
+            });
+        Ok(Self {
+            key,
+            url,
+            client,
+            secrets,
+            headers: BTreeMap::new(),
+            token: None,
+        })
     }
 
     /// For each request. Their names are in lower case.
     pub fn with_headers(self, headers: &BTreeMap<String, String>) -> Self {
-        let secrets = headers.values().fold(self.secrets, |secrets, value| secrets.with(value));
-        Self { secrets, headers: headers.clone(), ..self }
+        let secrets = headers
+            .values()
+            .fold(self.secrets, |secrets, value| secrets.with(value));
+        Self {
+            secrets,
+            headers: headers.clone(),
+            ..self
+        }
     }
 
     /// Asks for a new one if the last is near its end.
@@ -84,21 +107,49 @@ impl Login {
         let token = match answer.token() {
             Ok(token) if token.text.bytes().all(|byte| byte.is_ascii_graphic()) => token,
             Err(why) if answer.status != 200 => {
-                let kind = if why == NoToken::Unavailable { ErrorKind::Unavailable } else { ErrorKind::Refused };
+                let kind = if why == NoToken::Unavailable {
+                    ErrorKind::Unavailable
+                } else {
+                    ErrorKind::Refused
+                };
                 let said = excerpt_of(&self.url, &self.secrets, answer.status, &answer.body);
-                return Err(Error::new(kind, said).with_advice(&format!("check the keys under `{}`", self.key)));
+                return Err(Error::new(kind, said)
+                    .with_advice(&format!("check the keys under `{}`", self.key)));
             }
-            _ => return Err(refused(format!("{} answered without a token; check `{}.token_url`", self.url.origin(), self.key))),
+            _ => {
+                return Err(refused(format!(
+                    "{} answered without a token; check `{}.token_url`",
+                    self.url.origin(),
+                    self.key
+                )));
+            }
         };
-        let lifetime = token.lifetime.unwrap_or(USUAL_LIFETIME).min(LONGEST_LIFETIME);
+        let lifetime = token
+            .lifetime
+            .unwrap_or(USUAL_LIFETIME)
+            .min(LONGEST_LIFETIME);
         self.token = Some((token.text.clone(), Instant::now() + lifetime * 4 / 5));
         Ok(token.text)
     }
 
     fn post(&self, Request { headers, body }: Request, limits: Limits) -> Result<Answer, Error> {
-        let call = Call::new("POST", self.url.server.clone(), &self.url.path_and_query(), limits);
-        let headers = BTreeMap::from_iter(self.headers.clone().into_iter().chain(headers)).into_iter().collect();
-        let answer = self.url.exchange(&Call { headers, body: Body::Sized(Rc::new(body.into())), ..call })?;
-        Ok(Answer { status: answer.status, body: answer.body })
+        let call = Call::new(
+            "POST",
+            self.url.server.clone(),
+            &self.url.path_and_query(),
+            limits,
+        );
+        let headers = BTreeMap::from_iter(self.headers.clone().into_iter().chain(headers))
+            .into_iter()
+            .collect();
+        let answer = self.url.exchange(&Call {
+            headers,
+            body: Body::Sized(Rc::new(body.into())),
+            ..call
+        })?;
+        Ok(Answer {
+            status: answer.status,
+            body: answer.body,
+        })
     }
 }

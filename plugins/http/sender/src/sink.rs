@@ -25,21 +25,37 @@ pub struct Http {
 
 impl DeferredSink for Http {
     const NAME: &str = "http";
-    const SUMMARY: &str = "Sends records to an HTTP server, exactly once if the server remembers idempotency keys";
+    const SUMMARY: &str =
+        "Sends records to an HTTP server, exactly once if the server remembers idempotency keys";
     const DOCUMENTATION: &str = include_str!("../../README.md");
-    const NEEDS: &[(&str, &str)] = &[("wasi:http/outgoing-handler", "to send requests: grant the host and port of `url`")];
+    const NEEDS: &[(&str, &str)] = &[(
+        "wasi:http/outgoing-handler",
+        "to send requests: grant the host and port of `url`",
+    )];
     type Config = Raw;
 
     fn open(raw: Raw, setup: &Setup) -> Result<Self, Error> {
-        let mut sink =
-            Self { pipeline: setup.pipeline.clone(), config: Config::check(raw, setup)?, warned: BTreeSet::new(), unanswered: None };
+        let mut sink = Self {
+            pipeline: setup.pipeline.clone(),
+            config: Config::check(raw, setup)?,
+            warned: BTreeSet::new(),
+            unanswered: None,
+        };
         if setup.role == Role::Probe {
             // Any status will do. The request has no secret, and cannot change anything.
-            let answer = sink.config.url.exchange(&Call::new("HEAD", sink.config.url.server.clone(), "/", sink.config.limits))?;
+            let answer = sink.config.url.exchange(&Call::new(
+                "HEAD",
+                sink.config.url.server.clone(),
+                "/",
+                sink.config.limits,
+            ))?;
             clickhouse::hazards(&sink.config, &answer).for_each(|hazard| warn!("{hazard}"));
             sink.token()?;
             if sink.config.head.method == "PUT" {
-                warn!("all parts go to one URL, so with `method: PUT` each may replace the one before");
+                warn!(
+                    "all parts go to one URL, so with `method: PUT` each may replace the one \
+                     before"
+                );
             }
         }
         Ok(sink)
@@ -50,56 +66,129 @@ impl DeferredSink for Http {
     }
 
     fn profile(&self, default: Profile) -> Profile {
-        let Config { max_records, max_value_bytes, keys_kept_s, .. } = self.config;
-        Profile { max_batch_records: max_records, max_batch_bytes: max_value_bytes, labels_kept_s: keys_kept_s, ..default }
+        let Config {
+            max_records,
+            max_value_bytes,
+            keys_kept_s,
+            ..
+        } = self.config;
+        Profile {
+            max_batch_records: max_records,
+            max_batch_bytes: max_value_bytes,
+            labels_kept_s: keys_kept_s,
+            ..default
+        }
     }
 
     fn send(&mut self, key: &str, part: Part<'_>) -> Result<(), Error> {
-        let Some(answer) = self.deliver(key, part)? else { return Ok(()) };
+        let Some(answer) = self.deliver(key, part)? else {
+            return Ok(());
+        };
         let hazards = clickhouse::hazards(&self.config, &answer).chain(answer::hazard(&answer));
-        hazards.filter(|hazard| self.warned.insert(hazard)).for_each(|hazard| warn!("{hazard}"));
+        hazards
+            .filter(|hazard| self.warned.insert(hazard))
+            .for_each(|hazard| warn!("{hazard}"));
         Ok(())
     }
 }
 
 impl Http {
-    /// Sends a part without a warning about the target. There is no answer if all its records are skipped.
+    /// Sends a part without a warning about the target. There is no answer if all its records are
+    /// skipped.
     pub fn deliver(&mut self, key: &str, part: Part<'_>) -> Result<Option<Answer>, Error> {
-        let Some(mut call) = self.call(key, part).map_err(|error| self.unsent(error))? else { return Ok(None) };
+        let Some(mut call) = self.call(key, part).map_err(|error| self.unsent(error))? else {
+            return Ok(None);
+        };
         let mut answer = self.exchange(call.clone(), Some(key))?;
         for _ in 0..MAX_REDIRECTS {
-            let Some(path) = self.redirected(&answer, key) else { break };
+            let Some(path) = self.redirected(&answer, key) else {
+                break;
+            };
             call.path = path;
             answer = self.exchange(call.clone(), Some(key))?;
         }
-        if let Some(login) = self.config.login.as_mut().filter(|_| matches!(answer.status, 401 | 403)) {
+        if let Some(login) = self
+            .config
+            .login
+            .as_mut()
+            .filter(|_| matches!(answer.status, 401 | 403))
+        {
             login.token = None;
             answer = self.exchange(call, Some(key))?;
         }
-        let may_be_stored =
-            (answer.status == 500 || answer.header("idempotent-replayed").is_some()) && clickhouse::exception(&answer).is_none();
-        let advice = || format!("if the target only repeats an old error, `weir rekey {} {key}` gives the part a new key", self.pipeline);
-        self.judge(&answer).map_err(|error| if may_be_stored { error.with_advice(&advice()) } else { error })?;
+        let may_be_stored = (answer.status == 500
+            || answer.header("idempotent-replayed").is_some())
+            && clickhouse::exception(&answer).is_none();
+        let advice = || {
+            format!(
+                "if the target only repeats an old error, `weir rekey {} {key}` gives the part a \
+                 new key",
+                self.pipeline
+            )
+        };
+        self.judge(&answer).map_err(|error| {
+            if may_be_stored {
+                error.with_advice(&advice())
+            } else {
+                error
+            }
+        })?;
         Ok(Some(answer))
     }
 
-    /// Posts a text to `url`, with the sink's headers and without a key, and returns the answer's body.
+    /// Posts a text to `url`, with the sink's headers and without a key, and returns the answer's
+    /// body.
     pub fn ask(&mut self, text: &str) -> Result<Vec<u8>, Error> {
-        let Config { url, head, limits, .. } = &self.config;
-        let (call, body) = (Call::new("POST", url.server.clone(), &url.path_and_query(), *limits), Body::Sized(Rc::new(text.into())));
-        let answer =
-            self.exchange(Call { headers: head.fixed.clone().into_iter().collect(), body, answer_limit: 16 << 20, ..call }, None)?;
+        let Config {
+            url, head, limits, ..
+        } = &self.config;
+        let (call, body) = (
+            Call::new("POST", url.server.clone(), &url.path_and_query(), *limits),
+            Body::Sized(Rc::new(text.into())),
+        );
+        let answer = self.exchange(
+            Call {
+                headers: head.fixed.clone().into_iter().collect(),
+                body,
+                answer_limit: 16 << 20,
+                ..call
+            },
+            None,
+        )?;
         self.judge(&answer).map(|()| answer.body)
     }
 
     /// The request for a part, unless all its records are skipped. The records reach only its body.
     pub(crate) fn call(&self, key: &str, part: Part<'_>) -> Result<Option<Call>, Error> {
-        let Config { url, head, encoding, chunked, limits, .. } = &self.config;
-        let Some(bytes) = encoding.body(part)?.map(Rc::new) else { return Ok(None) };
+        let Config {
+            url,
+            head,
+            encoding,
+            chunked,
+            limits,
+            ..
+        } = &self.config;
+        let Some(bytes) = encoding.body(part)?.map(Rc::new) else {
+            return Ok(None);
+        };
         let answer_limit = clickhouse::answer_limit(&self.config, bytes.len());
-        let body = if *chunked { Body::Chunked(bytes) } else { Body::Sized(bytes) };
-        let call = Call::new(head.method, url.server.clone(), &head.path(url, key), *limits);
-        Ok(Some(Call { headers: head.headers(key), body, answer_limit, ..call }))
+        let body = if *chunked {
+            Body::Chunked(bytes)
+        } else {
+            Body::Sized(bytes)
+        };
+        let call = Call::new(
+            head.method,
+            url.server.clone(),
+            &head.path(url, key),
+            *limits,
+        );
+        Ok(Some(Call {
+            headers: head.headers(key),
+            body,
+            answer_limit,
+            ..call
+        }))
     }
 
     /// Succeeds if the answer says that the target holds the part.
@@ -109,17 +198,33 @@ impl Http {
 
     /// The path for the next request. Another server never gets the records or the login.
     fn redirected(&self, answer: &Answer, key: &str) -> Option<String> {
-        let Config { url, head, redirects, .. } = &self.config;
-        let place =
-            url.redirected(answer).filter(|place| *redirects && matches!(answer.status, 307 | 308) && place.origin() == url.origin())?;
-        Some(if place.query.contains(key) { place.path_and_query() } else { head.path(&place, key) })
+        let Config {
+            url,
+            head,
+            redirects,
+            ..
+        } = &self.config;
+        let place = url.redirected(answer).filter(|place| {
+            *redirects && matches!(answer.status, 307 | 308) && place.origin() == url.origin()
+        })?;
+        Some(if place.query.contains(key) {
+            place.path_and_query()
+        } else {
+            head.path(&place, key)
+        })
     }
 
     fn exchange(&mut self, mut call: Call, key: Option<&str>) -> Result<Answer, Error> {
         let token = self.token().map_err(|error| self.unsent(error))?;
-        call.headers.extend(token.map(|token| ("authorization".to_owned(), format!("Bearer {token}"))));
-        let is_repeat = key.is_some() && (self.config.accepts_early || self.unanswered.as_deref() == key);
-        let answer = if is_repeat { WasiClient.repeat(&call) } else { self.config.url.exchange(&call) };
+        call.headers
+            .extend(token.map(|token| ("authorization".to_owned(), format!("Bearer {token}"))));
+        let is_repeat =
+            key.is_some() && (self.config.accepts_early || self.unanswered.as_deref() == key);
+        let answer = if is_repeat {
+            WasiClient.repeat(&call)
+        } else {
+            self.config.url.exchange(&call)
+        };
         answer.map_err(|error| self.failed(error, key))
     }
 
@@ -131,17 +236,28 @@ impl Http {
             return error.into();
         }
         if error.is_early_answer() {
-            return Error::from(error).with_advice("if it does so only for a key that it knows, give the `http` sink `accept_early: true`");
+            return Error::from(error).with_advice(
+                "if it does so only for a key that it knows, give the `http` sink `accept_early: \
+                 true`",
+            );
         }
         self.unanswered = key.map(str::to_owned);
         Error::from(error).with_cause(Cause::AnswerLost)
     }
 
     fn token(&mut self) -> Result<Option<String>, Error> {
-        self.config.login.as_mut().map(|login| login.token(self.config.limits)).transpose()
+        self.config
+            .login
+            .as_mut()
+            .map(|login| login.token(self.config.limits))
+            .transpose()
     }
 
     fn unsent(&self, error: Error) -> Error {
-        if self.config.splits { error.with_cause(Cause::StoredNothing) } else { error }
+        if self.config.splits {
+            error.with_cause(Cause::StoredNothing)
+        } else {
+            error
+        }
     }
 }

@@ -16,8 +16,17 @@ use crate::sink::Http;
 /// A config with a URL, unless `keys` has one.
 fn setup(format: Format, keys: &Value) -> Setup {
     let mut config = json!({ "url": "https://api.example.com/orders" });
-    config.as_object_mut().unwrap().extend(keys.as_object().unwrap().clone());
-    Setup { input: Input { format, columns: Vec::new() }, ..testing::setup(config) }
+    config
+        .as_object_mut()
+        .unwrap()
+        .extend(keys.as_object().unwrap().clone());
+    Setup {
+        input: Input {
+            format,
+            columns: Vec::new(),
+        },
+        ..testing::setup(config)
+    }
 }
 
 fn open(keys: &Value) -> Result<(Http, Profile), Error> {
@@ -27,5 +36,14 @@ fn open(keys: &Value) -> Result<(Http, Profile), Error> {
 /// The request with the key `k`. CSV has the columns `id` and `a,b`.
 fn call(format: Format, keys: &Value, batches: &[RecordBatch]) -> Result<Option<Call>, Error> {
     let (sink, _) = deferred::open::<Http>(&setup(format, keys))?;
-    sink.call("k", Part::new(&Input { format, columns: vec!["id".into(), "a,b".into()] }, batches))
+    sink.call(
+        "k",
+        Part::new(
+            &Input {
+                format,
+                columns: vec!["id".into(), "a,b".into()],
+            },
+            batches,
+        ),
+    )
 }

@@ -16,17 +16,33 @@ pub(crate) struct NewSchema {
 impl NewSchema {
     pub(crate) fn of(table: Option<&Table>) -> Self {
         match table {
-            Some(table) => Self { json: table.schema.clone(), last_id: table.last_column_id },
-            None => Self { json: json!({ "type": "struct", "schema-id": 0, "fields": [] }), last_id: 0 },
+            Some(table) => Self {
+                json: table.schema.clone(),
+                last_id: table.last_column_id,
+            },
+            None => Self {
+                json: json!({ "type": "struct", "schema-id": 0, "fields": [] }),
+                last_id: 0,
+            },
         }
     }
 
     /// The new field is optional.
     pub(crate) fn add(&mut self, outer: &[String], column: &Column) -> Result<(), Error> {
         let new = self.field(column);
-        let all = self.type_at(outer).and_then(|around| around.get_mut("fields")?.as_array_mut()).ok_or_else(no_place)?;
-        if let Some(old) = all.iter().filter_map(|own| own["name"].as_str()).find(|old| old.to_lowercase() == column.name.to_lowercase()) {
-            return Err(refused(format!("the field {:?} differs from the column {old:?} only in case; rename one of them", column.name)));
+        let all = self
+            .type_at(outer)
+            .and_then(|around| around.get_mut("fields")?.as_array_mut())
+            .ok_or_else(no_place)?;
+        if let Some(old) = all
+            .iter()
+            .filter_map(|own| own["name"].as_str())
+            .find(|old| old.to_lowercase() == column.name.to_lowercase())
+        {
+            return Err(refused(format!(
+                "the field {:?} differs from the column {old:?} only in case; rename one of them",
+                column.name
+            )));
         }
         all.push(new);
         Ok(())
@@ -35,7 +51,9 @@ impl NewSchema {
     pub(crate) fn widen(&mut self, Change { outer, old, new }: &Change) -> Result<(), Error> {
         let around = self.type_at(outer).ok_or_else(no_place)?;
         if old.as_ref().is_some_and(|old| old.sql == new.sql) {
-            *member(around, &new.name).and_then(|field| field.get_mut("required")).ok_or_else(no_place)? = false.into();
+            *member(around, &new.name)
+                .and_then(|field| field.get_mut("required"))
+                .ok_or_else(no_place)? = false.into();
         } else {
             *part(around, &new.name).ok_or_else(no_place)? = new.sql.clone().into();
         }
@@ -43,7 +61,8 @@ impl NewSchema {
     }
 
     fn type_at(&mut self, path: &[String]) -> Option<&mut Value> {
-        path.iter().try_fold(&mut self.json, |around, name| part(around, name))
+        path.iter()
+            .try_fold(&mut self.json, |around, name| part(around, name))
     }
 
     fn field(&mut self, column: &Column) -> Value {
@@ -60,7 +79,9 @@ impl NewSchema {
                 let (key_id, id, value) = (self.next_id(), self.next_id(), self.kind(value));
                 json!({ "type": "map", "key-id": key_id, "key": "string", "value-id": id, "value-required": false, "value": value })
             }
-            Domain::Struct(all) => json!({ "type": "struct", "fields": Value::from_iter(all.iter().map(|part| self.field(part))) }),
+            Domain::Struct(all) => {
+                json!({ "type": "struct", "fields": Value::from_iter(all.iter().map(|part| self.field(part))) })
+            }
         }
     }
 
@@ -71,12 +92,20 @@ impl NewSchema {
 }
 
 fn member<'a>(around: &'a mut Value, name: &str) -> Option<&'a mut Value> {
-    around.get_mut("fields")?.as_array_mut()?.iter_mut().find(|field| field["name"] == name)
+    around
+        .get_mut("fields")?
+        .as_array_mut()?
+        .iter_mut()
+        .find(|field| field["name"] == name)
 }
 
 /// The type of a struct's field, a list's `element` or a map's `value`.
 fn part<'a>(around: &'a mut Value, name: &str) -> Option<&'a mut Value> {
-    if around.get("fields").is_some() { member(around, name)?.get_mut("type") } else { around.get_mut(name) }
+    if around.get("fields").is_some() {
+        member(around, name)?.get_mut("type")
+    } else {
+        around.get_mut(name)
+    }
 }
 
 fn no_place() -> Error {

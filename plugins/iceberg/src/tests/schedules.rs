@@ -11,18 +11,26 @@ const TRANSACTIONS: i64 = 75;
 
 /// As a host does.
 fn retried<T>(mut call: impl FnMut() -> Result<T, Error>) -> Result<T, Error> {
-    (0..100).map(|_| call()).find(|answer| !matches!(answer, Err(error) if error.kind == ErrorKind::Unavailable)).unwrap()
+    (0..100)
+        .map(|_| call())
+        .find(|answer| !matches!(answer, Err(error) if error.kind == ErrorKind::Unavailable))
+        .unwrap()
 }
 
 fn run(seed: u64, ignores_requirements: bool) {
     let (world, mut draw, mut attempts) = (World::default(), Rng::with_seed(seed), 0..);
     world.state().chaos = Some(draw.fork());
     world.state().ignores_requirements = ignores_requirements;
-    let commit = |transaction: &Transaction, handle: &[u8]| retried(|| sink(&world).commit(transaction, handle)).unwrap();
+    let commit = |transaction: &Transaction, handle: &[u8]| {
+        retried(|| sink(&world).commit(transaction, handle)).unwrap()
+    };
     let abort = |transaction: &Transaction| retried(|| sink(&world).abort(transaction));
     let (mut id, mut settled) = (0, Vec::new());
     while id < TRANSACTIONS {
-        let transaction = Transaction { label: format!("t{}", attempts.next().unwrap()), epoch: id as u64 / 2 };
+        let transaction = Transaction {
+            label: format!("t{}", attempts.next().unwrap()),
+            epoch: id as u64 / 2,
+        };
         let Ok(handle) = prepare(&mut sink(&world), &transaction, &[json!({ "id": id })]) else {
             assert_eq!(abort(&transaction), Ok(()));
             continue;
@@ -30,27 +38,55 @@ fn run(seed: u64, ignores_requirements: bool) {
         let fate = draw.u8(..8);
         match fate {
             0 => assert_eq!(abort(&transaction), Ok(())),
-            1 => world.state().objects.retain(|location, _| !location.contains(&format!("/{}-", transaction.label))),
+            1 => world
+                .state()
+                .objects
+                .retain(|location, _| !location.contains(&format!("/{}-", transaction.label))),
             _ => id += 1,
         }
-        let (verdict, lasting) = (commit(&transaction, &handle), if fate < 2 { Verdict::Lost } else { Verdict::AlreadyCommitted });
-        assert!(verdict == lasting || verdict == Verdict::Committed && fate >= 2, "seed {seed}: {verdict:?}");
+        let (verdict, lasting) = (
+            commit(&transaction, &handle),
+            if fate < 2 {
+                Verdict::Lost
+            } else {
+                Verdict::AlreadyCommitted
+            },
+        );
+        assert!(
+            verdict == lasting || verdict == Verdict::Committed && fate >= 2,
+            "seed {seed}: {verdict:?}"
+        );
         settled.push((transaction, handle, lasting));
 
         // A frozen host wakes up.
         let (old, handle, lasting) = draw.choice(&settled).unwrap();
         let (verdict, is_conflict) = (commit(old, handle), abort(old).is_err());
         let is_recent = old.epoch + 8 > id as u64 / 2;
-        assert!(verdict == *lasting || verdict == Verdict::Unknown && !is_recent, "seed {seed}: {verdict:?}");
-        assert!(is_conflict == (*lasting == Verdict::AlreadyCommitted) || !is_recent, "seed {seed}");
+        assert!(
+            verdict == *lasting || verdict == Verdict::Unknown && !is_recent,
+            "seed {seed}: {verdict:?}"
+        );
+        assert!(
+            is_conflict == (*lasting == Verdict::AlreadyCommitted) || !is_recent,
+            "seed {seed}"
+        );
     }
     world.state().deliver_late();
-    assert_eq!(world.state().ids(), Vec::from_iter(0..TRANSACTIONS), "seed {seed}");
+    assert_eq!(
+        world.state().ids(),
+        Vec::from_iter(0..TRANSACTIONS),
+        "seed {seed}"
+    );
 }
 
 #[test]
 fn each_row_arrives_once() {
-    (0..if std::env::var_os("WEIR_SOAK").is_some() { 2000 } else { 4 }).for_each(|seed| run(seed, false));
+    (0..if std::env::var_os("WEIR_SOAK").is_some() {
+        2000
+    } else {
+        4
+    })
+        .for_each(|seed| run(seed, false));
 }
 
 #[test]

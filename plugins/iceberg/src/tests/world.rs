@@ -44,7 +44,10 @@ pub(super) struct State {
 }
 
 impl World {
-    pub(super) fn intercept(&self, rule: impl FnMut(&mut State, &Call) -> Option<(u16, Vec<u8>)> + 'static) {
+    pub(super) fn intercept(
+        &self,
+        rule: impl FnMut(&mut State, &Call) -> Option<(u16, Vec<u8>)> + 'static,
+    ) {
         self.state().rule = Some(Box::new(rule));
     }
 
@@ -64,19 +67,35 @@ impl State {
 
     /// Each visible file, behind its manifest.
     pub(super) fn files(&self) -> Vec<(Datum, Datum)> {
-        let files = |manifest: Datum| self.entries(&manifest).into_iter().map(move |entry| (manifest.clone(), entry.get(2).clone()));
+        let files = |manifest: Datum| {
+            self.entries(&manifest)
+                .into_iter()
+                .map(move |entry| (manifest.clone(), entry.get(2).clone()))
+        };
         self.manifests().into_iter().flat_map(files).collect()
     }
 
     /// The first column of a file.
     pub(super) fn ids_in(&self, file: &Datum) -> Vec<i64> {
-        let reader = SerializedFileReader::new(weir_s3::Bytes::from(self.objects[file.get(100).text().unwrap()].clone()));
-        reader.unwrap().get_row_iter(None).unwrap().map(|row| row.unwrap().get_long(0).unwrap()).collect()
+        let reader = SerializedFileReader::new(weir_s3::Bytes::from(
+            self.objects[file.get(100).text().unwrap()].clone(),
+        ));
+        reader
+            .unwrap()
+            .get_row_iter(None)
+            .unwrap()
+            .map(|row| row.unwrap().get_long(0).unwrap())
+            .collect()
     }
 
     /// Those of the table, sorted.
     pub(super) fn ids(&self) -> Vec<i64> {
-        let mut ids: Vec<_> = self.files().iter().flat_map(|(_, file)| self.ids_in(file)).chain(self.compacted.clone()).collect();
+        let mut ids: Vec<_> = self
+            .files()
+            .iter()
+            .flat_map(|(_, file)| self.ids_in(file))
+            .chain(self.compacted.clone())
+            .collect();
         ids.sort_unstable();
         ids
     }
@@ -88,13 +107,19 @@ impl State {
     }
 
     pub(super) fn head(&self) -> &Value {
-        self.table["snapshots"].as_array().and_then(|all| all.last()).unwrap_or(&Value::Null)
+        self.table["snapshots"]
+            .as_array()
+            .and_then(|all| all.last())
+            .unwrap_or(&Value::Null)
     }
 
     fn add_snapshot(&mut self, snapshot: Value) {
         self.table["last-sequence-number"] = snapshot["sequence-number"].clone();
         self.table["refs"]["main"]["snapshot-id"] = snapshot["snapshot-id"].clone();
-        self.table["snapshots"].as_array_mut().unwrap().push(snapshot);
+        self.table["snapshots"]
+            .as_array_mut()
+            .unwrap()
+            .push(snapshot);
     }
 
     pub(super) fn write_beside(&mut self, list: Value) {
@@ -106,24 +131,45 @@ impl State {
         self.compacted = self.ids();
         let files = self.files();
         self.replaced.extend(
-            files.iter().flat_map(|(manifest, file)| [manifest.get(500), file.get(100)]).map(|location| location.text().unwrap().into()),
+            files
+                .iter()
+                .flat_map(|(manifest, file)| [manifest.get(500), file.get(100)])
+                .map(|location| location.text().unwrap().into()),
         );
-        self.objects.insert(EMPTY_LIST.into(), avro::Writer::new(&avro::record("r", [])).unwrap().finish(&[]).unwrap());
+        self.objects.insert(
+            EMPTY_LIST.into(),
+            avro::Writer::new(&avro::record("r", []))
+                .unwrap()
+                .finish(&[])
+                .unwrap(),
+        );
         self.write_beside(EMPTY_LIST.into());
     }
 
     fn expire(&mut self) {
         let head = self.head().clone();
         let old = std::mem::replace(&mut self.table["snapshots"], json!([head]));
-        let lists = old.as_array().unwrap().iter().map(|one| &one["manifest-list"]).filter(|list| **list != head["manifest-list"]);
-        self.replaced.extend(lists.map(|list| list.as_str().unwrap().into()));
-        self.replaced.drain(..).for_each(|location| drop(self.objects.remove(&location)));
+        let lists = old
+            .as_array()
+            .unwrap()
+            .iter()
+            .map(|one| &one["manifest-list"])
+            .filter(|list| **list != head["manifest-list"]);
+        self.replaced
+            .extend(lists.map(|list| list.as_str().unwrap().into()));
+        self.replaced
+            .drain(..)
+            .for_each(|location| drop(self.objects.remove(&location)));
     }
 
     /// `None` if the connection breaks.
     fn travel(&mut self, call: &Call) -> Option<Answer> {
-        let Some((event, fate)) = self.chaos.as_mut().map(|draw| (draw.u8(..40), draw.u8(..if call.method == "POST" { 8 } else { 80 })))
-        else {
+        let Some((event, fate)) = self.chaos.as_mut().map(|draw| {
+            (
+                draw.u8(..40),
+                draw.u8(..if call.method == "POST" { 8 } else { 80 }),
+            )
+        }) else {
             return Some(self.answer(call));
         };
         match event {
@@ -146,12 +192,27 @@ impl State {
         let mut rule = self.rule.take();
         let ruled = rule.as_mut().and_then(|rule| rule(self, call));
         self.rule = rule;
-        let (status, body) = ruled.unwrap_or_else(|| if call.server.authority == "store" { self.store(call) } else { self.catalog(call) });
-        Answer { status, body, headers: vec![("etag".into(), "1".into())], is_cut: false }
+        let (status, body) = ruled.unwrap_or_else(|| {
+            if call.server.authority == "store" {
+                self.store(call)
+            } else {
+                self.catalog(call)
+            }
+        });
+        Answer {
+            status,
+            body,
+            headers: vec![("etag".into(), "1".into())],
+            is_cut: false,
+        }
     }
 
     fn store(&mut self, call: &Call) -> (u16, Vec<u8>) {
-        let (_, end_ms) = call.headers.iter().find(|(name, _)| name == "x-amz-security-token").unwrap();
+        let (_, end_ms) = call
+            .headers
+            .iter()
+            .find(|(name, _)| name == "x-amz-security-token")
+            .unwrap();
         assert!(self.now_ms < end_ms.parse().unwrap(), "the keys have ended");
         let location = format!("s3:/{}", call.path);
         match (&*call.method, self.objects.get(&location)) {
@@ -165,8 +226,14 @@ impl State {
 
     fn catalog(&mut self, call: &Call) -> (u16, Vec<u8>) {
         let body: Value = serde_json::from_slice(call.body.bytes()).unwrap_or_default();
-        let status = match (&*call.method, call.path.rsplit('/').next().unwrap(), self.table.is_null()) {
-            (_, "config", _) => return (200, r#"{"defaults":{"s3.endpoint":"http://store"}}"#.into()),
+        let status = match (
+            &*call.method,
+            call.path.rsplit('/').next().unwrap(),
+            self.table.is_null(),
+        ) {
+            (_, "config", _) => {
+                return (200, r#"{"defaults":{"s3.endpoint":"http://store"}}"#.into());
+            }
             (_, "orders", true) => 404,
             ("GET", ..) => 200,
             (_, "tables", false) => 409,
@@ -193,16 +260,26 @@ impl State {
     }
 
     fn commit(&mut self, request: &Value) -> u16 {
-        let holds = |one: &Value| one["type"] != "assert-ref-snapshot-id" || one["snapshot-id"] == self.head()["snapshot-id"];
-        if !self.ignores_requirements && !request["requirements"].as_array().unwrap().iter().all(holds) {
+        let holds = |one: &Value| {
+            one["type"] != "assert-ref-snapshot-id"
+                || one["snapshot-id"] == self.head()["snapshot-id"]
+        };
+        if !self.ignores_requirements
+            && !request["requirements"]
+                .as_array()
+                .unwrap()
+                .iter()
+                .all(holds)
+        {
             return 409;
         }
         for update in request["updates"].as_array().unwrap() {
             match update["action"].as_str().unwrap() {
                 "add-snapshot" => self.add_snapshot(update["snapshot"].clone()),
-                "set-properties" => {
-                    self.table["properties"].as_object_mut().unwrap().extend(update["updates"].as_object().unwrap().clone())
-                }
+                "set-properties" => self.table["properties"]
+                    .as_object_mut()
+                    .unwrap()
+                    .extend(update["updates"].as_object().unwrap().clone()),
                 "add-schema" => {
                     self.table["schemas"] = json!([update["schema"]]);
                     self.table["current-schema-id"] = update["schema"]["schema-id"].clone();
@@ -219,7 +296,10 @@ pub(super) struct Arrived(Option<Answer>);
 
 impl Flight for Arrived {
     fn poll(&mut self) -> Option<Result<Answer, TransportError>> {
-        Some(self.0.take().ok_or_else(|| TransportError::Broken { authority: "it".into(), why: "as the test wants".into() }))
+        Some(self.0.take().ok_or_else(|| TransportError::Broken {
+            authority: "it".into(),
+            why: "as the test wants".into(),
+        }))
     }
 
     fn is_sending(&self) -> bool {

@@ -21,9 +21,23 @@ pub(super) struct Held {
 
 impl Default for Held {
     fn default() -> Self {
-        let column = || Column { bytes: Vec::new(), ends: Vec::new(), absent: Vec::new() };
-        let headers = HeaderColumns { ends: Vec::new(), names: column(), values: column() };
-        Self { values: column(), keys: column(), headers, timestamps: Vec::new(), routes: BTreeMap::new() }
+        let column = || Column {
+            bytes: Vec::new(),
+            ends: Vec::new(),
+            absent: Vec::new(),
+        };
+        let headers = HeaderColumns {
+            ends: Vec::new(),
+            names: column(),
+            values: column(),
+        };
+        Self {
+            values: column(),
+            keys: column(),
+            headers,
+            timestamps: Vec::new(),
+            routes: BTreeMap::new(),
+        }
     }
 }
 
@@ -46,22 +60,66 @@ impl Held {
     }
 
     pub(super) fn bytes(&self) -> usize {
-        let Self { values, keys, headers: HeaderColumns { names, values: header_values, .. }, timestamps, .. } = self;
-        let text: usize = [values, keys, names, header_values].iter().map(|column| column.bytes.len()).sum();
+        let Self {
+            values,
+            keys,
+            headers:
+                HeaderColumns {
+                    names,
+                    values: header_values,
+                    ..
+                },
+            timestamps,
+            ..
+        } = self;
+        let text: usize = [values, keys, names, header_values]
+            .iter()
+            .map(|column| column.bytes.len())
+            .sum();
         text + (timestamps.len() + names.ends.len()) * RECORD_BYTES
     }
 
     /// All records as one batch, and their routes. Call [`Held::clear`] next.
     pub(super) fn take(&mut self) -> (Batch<'_>, Routes) {
-        let Self { values: Column { bytes, ends, absent }, keys, headers, timestamps, routes } = self;
+        let Self {
+            values:
+                Column {
+                    bytes,
+                    ends,
+                    absent,
+                },
+            keys,
+            headers,
+            timestamps,
+            routes,
+        } = self;
         let (count, keys, headers) = (ends.len() as u32, Some(&*keys), Some(&*headers));
-        let batch = Batch { count, framing: Framing::Bare, bytes, ends, absent, timestamps, keys, headers, ..Batch::EMPTY };
+        let batch = Batch {
+            count,
+            framing: Framing::Bare,
+            bytes,
+            ends,
+            absent,
+            timestamps,
+            keys,
+            headers,
+            ..Batch::EMPTY
+        };
         (batch, std::mem::take(routes).into_iter().collect())
     }
 
     /// Keeps the memory for the next records.
     pub(super) fn clear(&mut self) {
-        for Column { bytes, ends, absent } in [&mut self.values, &mut self.keys, &mut self.headers.names, &mut self.headers.values] {
+        for Column {
+            bytes,
+            ends,
+            absent,
+        } in [
+            &mut self.values,
+            &mut self.keys,
+            &mut self.headers.names,
+            &mut self.headers.values,
+        ] {
             bytes.clear();
             ends.clear();
             absent.clear();

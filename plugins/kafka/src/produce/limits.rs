@@ -1,5 +1,5 @@
-//! What a topic is known to take. The sink may hold a record back only if the broker will not refuse
-//! it, because a rejection must be the answer to the record's own call.
+//! What a topic is known to take. The sink may hold a record back only if the broker will not
+//! refuse it, because a rejection must be the answer to the record's own call.
 //!
 //! A broker refuses a record for its size, for its timestamp, or for its [`Shape`]. Reading the
 //! topic's settings would need another right, so the sink learns from the acknowledged records.
@@ -48,7 +48,10 @@ fn shape(records: &Records<'_>, index: u32) -> Shape {
 impl Limits {
     /// Notes the sizes of an acknowledged batch.
     pub(super) fn took_batch(&mut self, plain_bytes: usize, wire_bytes: usize) {
-        (self.plain_bytes, self.wire_bytes) = (self.plain_bytes.max(plain_bytes), self.wire_bytes.max(wire_bytes));
+        (self.plain_bytes, self.wire_bytes) = (
+            self.plain_bytes.max(plain_bytes),
+            self.wire_bytes.max(wire_bytes),
+        );
     }
 
     /// Notes acknowledged records.
@@ -65,10 +68,18 @@ impl Limits {
 
     /// Whether the topic will take a record that is held for up to `hold_ms`, and ages meanwhile.
     pub(super) fn cover(&self, records: &Records<'_>, index: u32, hold_ms: i32) -> bool {
-        let margin_ms = if self.has_time_limit { i64::from(hold_ms) } else { 0 };
+        let margin_ms = if self.has_time_limit {
+            i64::from(hold_ms)
+        } else {
+            0
+        };
         let time = records.timestamp_ms(index);
-        let is_in_time = |(oldest, newest): (i64, i64)| time - margin_ms >= oldest && (time <= newest || time <= records.now_ms());
-        self.times_ms.is_some_and(is_in_time) && self.shapes.contains(&shape(records, index)) && self.fit(records, index)
+        let is_in_time = |(oldest, newest): (i64, i64)| {
+            time - margin_ms >= oldest && (time <= newest || time <= records.now_ms())
+        };
+        self.times_ms.is_some_and(is_in_time)
+            && self.shapes.contains(&shape(records, index))
+            && self.fit(records, index)
     }
 
     fn fit(&self, records: &Records<'_>, index: u32) -> bool {
@@ -78,6 +89,9 @@ impl Limits {
         }
         let (alone, _) = records.build(&[index], 0);
         alone.size() <= self.plain_bytes
-            && (records.codec == Codec::None || alone.finish(records.codec, None).is_ok_and(|batch| batch.len() <= self.wire_bytes))
+            && (records.codec == Codec::None
+                || alone
+                    .finish(records.codec, None)
+                    .is_ok_and(|batch| batch.len() <= self.wire_bytes))
     }
 }

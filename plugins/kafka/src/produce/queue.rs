@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use weir_kafka::ResponseError::{InvalidRecord, InvalidTimestamp, MessageTooLarge, RecordListTooLarge};
+use weir_kafka::ResponseError::{
+    InvalidRecord, InvalidTimestamp, MessageTooLarge, RecordListTooLarge,
+};
 use weir_kafka::batch::Producer;
 use weir_kafka::messages::produce_request::PartitionProduceData;
 use weir_kafka::messages::produce_response::PartitionProduceResponse as Answer;
@@ -28,7 +30,11 @@ pub(super) struct Log {
 
 impl Default for Log {
     fn default() -> Self {
-        Self { records: 0, span: None, limit: BATCH_BYTES }
+        Self {
+            records: 0,
+            span: None,
+            limit: BATCH_BYTES,
+        }
     }
 }
 
@@ -53,26 +59,50 @@ pub(super) struct Queue {
 
 impl Queue {
     pub(super) fn new(log: Log, partition: Partition, indexes: Vec<u32>) -> Self {
-        Self { partition, log, leader_epoch: -1, indexes, sent: (0, 0, 0), in_doubt: false }
+        Self {
+            partition,
+            log,
+            leader_epoch: -1,
+            indexes,
+            sent: (0, 0, 0),
+            in_doubt: false,
+        }
     }
 
     pub(super) fn has_more(&self) -> bool {
         !self.indexes.is_empty()
     }
 
-    pub(super) fn next_batch(&mut self, records: &Records<'_>, producer: Producer) -> Result<PartitionProduceData, Error> {
+    pub(super) fn next_batch(
+        &mut self,
+        records: &Records<'_>,
+        producer: Producer,
+    ) -> Result<PartitionProduceData, Error> {
         let (builder, count) = records.build(&self.indexes, self.log.limit);
-        let (plain_bytes, batch) = (builder.size(), builder.finish(records.codec, Some((producer, self.log.sequence())))?);
+        let (plain_bytes, batch) = (
+            builder.size(),
+            builder.finish(records.codec, Some((producer, self.log.sequence())))?,
+        );
         self.sent = (count, plain_bytes, batch.len());
-        Ok(PartitionProduceData::default().with_index(self.partition.index).with_records(Some(batch)))
+        Ok(PartitionProduceData::default()
+            .with_index(self.partition.index)
+            .with_records(Some(batch)))
     }
 
-    pub(super) fn answered(&mut self, answer: Result<&Answer, Error>, records: &mut Records<'_>, limits: &mut Limits) -> Tried<()> {
+    pub(super) fn answered(
+        &mut self,
+        answer: Result<&Answer, Error>,
+        records: &mut Records<'_>,
+        limits: &mut Limits,
+    ) -> Tried<()> {
         let was_in_doubt = std::mem::replace(&mut self.in_doubt, true);
         let answer = answer?;
         match check(answer.error_code, &self.partition) {
             Ok(()) if answer.base_offset <= self.log.span.map_or(-1, |span| span.last) => {
-                return Ok(Err(unavailable(format!("{} has lost records of the transaction", self.partition))));
+                return Ok(Err(unavailable(format!(
+                    "{} has lost records of the transaction",
+                    self.partition
+                ))));
             }
             Ok(()) => {
                 let (count, plain_bytes, wire_bytes) = self.sent;
@@ -84,7 +114,14 @@ impl Queue {
             }
             Err(error)
                 if !was_in_doubt
-                    && [MessageTooLarge, RecordListTooLarge, InvalidRecord, InvalidTimestamp].iter().any(|bad| error.is(*bad)) =>
+                    && [
+                        MessageTooLarge,
+                        RecordListTooLarge,
+                        InvalidRecord,
+                        InvalidTimestamp,
+                    ]
+                    .iter()
+                    .any(|bad| error.is(*bad)) =>
             {
                 limits.has_time_limit |= error.is(InvalidTimestamp);
                 self.refused(&error, answer, records);
@@ -98,7 +135,11 @@ impl Queue {
     fn acknowledged(&mut self, offset: i64) {
         let count = self.indexes.drain(..self.sent.0).len();
         let first = self.log.span.map_or(offset, |span| span.first);
-        self.log.span = Some(Span { first, last: offset + count as i64 - 1, epoch: self.leader_epoch });
+        self.log.span = Some(Span {
+            first,
+            last: offset + count as i64 - 1,
+            epoch: self.leader_epoch,
+        });
         self.log.records += count as u64;
     }
 
@@ -106,24 +147,45 @@ impl Queue {
     /// batch until one is left.
     fn refused(&mut self, error: &Error, answer: &Answer, records: &mut Records<'_>) {
         let (count, bytes, _) = self.sent;
-        let named = answer.record_errors.iter().filter(|one| (one.batch_index as usize) < count);
+        let named = answer
+            .record_errors
+            .iter()
+            .filter(|one| (one.batch_index as usize) < count);
         let mut bad: BTreeMap<u32, String> = named
             .filter_map(|one| {
                 Some((
                     *self.indexes.get(one.batch_index as usize)?,
-                    one.batch_index_error_message.as_deref().unwrap_or_default().to_owned(),
+                    one.batch_index_error_message
+                        .as_deref()
+                        .unwrap_or_default()
+                        .to_owned(),
                 ))
             })
             .collect();
         match self.indexes.first() {
             _ if !bad.is_empty() => {}
             Some(only) if count == 1 && error.is(MessageTooLarge) => {
-                bad.insert(*only, format!("the record takes {bytes} bytes, more than the topic's `max.message.bytes`"));
+                bad.insert(
+                    *only,
+                    format!(
+                        "the record takes {bytes} bytes, more than the topic's `max.message.bytes`"
+                    ),
+                );
             }
-            Some(only) if count == 1 => drop(bad.insert(*only, answer.error_message.as_deref().unwrap_or_default().to_owned())),
+            Some(only) if count == 1 => drop(
+                bad.insert(
+                    *only,
+                    answer
+                        .error_message
+                        .as_deref()
+                        .unwrap_or_default()
+                        .to_owned(),
+                ),
+            ),
             _ => self.log.limit = bytes / 2,
         }
         self.indexes.retain(|index| !bad.contains_key(index));
-        bad.into_iter().for_each(|(index, words)| records.reject(index, format!("{error}: {words}")));
+        bad.into_iter()
+            .for_each(|(index, words)| records.reject(index, format!("{error}: {words}")));
     }
 }

@@ -14,7 +14,9 @@ pub(super) enum Method {
 
 impl Method {
     pub(super) fn named(name: &[u8]) -> Option<Self> {
-        [Self::Native, Self::CachingSha2, Self::Ed25519].into_iter().find(|method| method.name().as_bytes() == name)
+        [Self::Native, Self::CachingSha2, Self::Ed25519]
+            .into_iter()
+            .find(|method| method.name().as_bytes() == name)
     }
 
     pub(super) fn name(self) -> &'static str {
@@ -26,7 +28,11 @@ impl Method {
     }
 
     pub(super) fn nonce_bytes(self) -> usize {
-        if matches!(self, Self::Ed25519) { 32 } else { 20 }
+        if matches!(self, Self::Ed25519) {
+            32
+        } else {
+            20
+        }
     }
 
     pub(super) fn prove(self, password: &[u8], nonce: &[u8]) -> Vec<u8> {
@@ -35,11 +41,23 @@ impl Method {
             _ if password.is_empty() => Vec::new(),
             Self::Native => {
                 let hash = Sha1::digest(password);
-                xor(&hash, &Sha1::new().chain_update(nonce).chain_update(Sha1::digest(hash)).finalize())
+                xor(
+                    &hash,
+                    &Sha1::new()
+                        .chain_update(nonce)
+                        .chain_update(Sha1::digest(hash))
+                        .finalize(),
+                )
             }
             Self::CachingSha2 => {
                 let hash = Sha256::digest(password);
-                xor(&hash, &Sha256::new().chain_update(Sha256::digest(hash)).chain_update(nonce).finalize())
+                xor(
+                    &hash,
+                    &Sha256::new()
+                        .chain_update(Sha256::digest(hash))
+                        .chain_update(nonce)
+                        .finalize(),
+                )
             }
         }
     }
@@ -47,17 +65,26 @@ impl Method {
 
 /// RFC 8032, section 5.1.6, with the password as the private key.
 fn sign(password: &[u8], message: &[u8]) -> Vec<u8> {
-    let hashed = |parts: &[&[u8]]| Scalar::from_bytes_mod_order_wide(&Sha512::digest(parts.concat()).into());
+    let hashed =
+        |parts: &[&[u8]]| Scalar::from_bytes_mod_order_wide(&Sha512::digest(parts.concat()).into());
     let point = |scalar: &Scalar| EdwardsPoint::mul_base(scalar).compress().to_bytes();
     let expanded = Sha512::digest(password);
     let (low, prefix) = expanded.split_at(32);
     let secret = Scalar::from_bytes_mod_order(clamp_integer(low.try_into().unwrap_or_default()));
     let once = hashed(&[prefix, message]);
     let commitment = point(&once);
-    [commitment, (once + hashed(&[&commitment, &point(&secret), message]) * secret).to_bytes()].concat()
+    [
+        commitment,
+        (once + hashed(&[&commitment, &point(&secret), message]) * secret).to_bytes(),
+    ]
+    .concat()
 }
 
 /// Repeats a mask that is shorter than the bytes.
 pub(super) fn xor(bytes: &[u8], mask: &[u8]) -> Vec<u8> {
-    bytes.iter().zip(mask.iter().cycle()).map(|(byte, mask)| byte ^ mask).collect()
+    bytes
+        .iter()
+        .zip(mask.iter().cycle())
+        .map(|(byte, mask)| byte ^ mask)
+        .collect()
 }

@@ -11,44 +11,81 @@ use crate::table::catalogue::{self, Column, Definition, Kind};
 use crate::table::hazards;
 use crate::value::members;
 
-pub(super) fn check(db: &mut Session, config: &Config, names: &Names, layout: &Layout, now: &[Column]) -> Result<(), Error> {
+pub(super) fn check(
+    db: &mut Session,
+    config: &Config,
+    names: &Names,
+    layout: &Layout,
+    now: &[Column],
+) -> Result<(), Error> {
     let definition = Definition::read(db, &names.rows)?;
     let staged = catalogue::columns(db, &names.rows, &definition)?;
     let misfit = |old: &Column| match now.iter().find(|new| new.name == old.name) {
         None => Some(format!("column {} is gone", name(&old.name))),
         Some(new) if keeps_values(&old.kind, &new.kind, db.offset == 0) => None,
-        Some(new) => {
-            Some(format!("column {} went from {} to {}, which could change values", name(&old.name), old.kind.full, new.kind.full))
-        }
+        Some(new) => Some(format!(
+            "column {} went from {} to {}, which could change values",
+            name(&old.name),
+            old.kind.full,
+            new.kind.full
+        )),
     };
-    let mut found: Vec<_> = staged.iter().filter(|column| layout.writes(&column.name)).filter_map(misfit).collect();
+    let mut found: Vec<_> = staged
+        .iter()
+        .filter(|column| layout.writes(&column.name))
+        .filter_map(misfit)
+        .collect();
     // A plain insert fails by itself at a new unique index.
     if !layout.key.is_empty() {
         let uniques = catalogue::uniques(db, &config.keys.table)?;
-        let others = hazards::other_indexes(&uniques, now, &layout.key, |column| !layout.writes(column));
+        let others =
+            hazards::other_indexes(&uniques, now, &layout.key, |column| !layout.writes(column));
         found.extend(
-            hazards::of_key(&layout.key, &uniques).into_iter().chain(others.filter(|_| layout.guard.is_none()).map(hazards::of_index)),
+            hazards::of_key(&layout.key, &uniques).into_iter().chain(
+                others
+                    .filter(|_| layout.guard.is_none())
+                    .map(hazards::of_index),
+            ),
         );
     }
-    if found.is_empty() { Ok(()) } else { Err(refused(format!("{} has changed: {}", config.relation(), found.join("; ")))) }
+    if found.is_empty() {
+        Ok(())
+    } else {
+        Err(refused(format!(
+            "{} has changed: {}",
+            config.relation(),
+            found.join("; ")
+        )))
+    }
 }
 
 /// Whether each value stays as it is, or else makes the server warn.
 fn keeps_values(old: &Kind, new: &Kind, is_utc: bool) -> bool {
-    let is_whole = |kind: &Kind| ["tinyint", "smallint", "mediumint", "int", "bigint"].contains(&kind.base.as_str());
+    let is_whole = |kind: &Kind| {
+        ["tinyint", "smallint", "mediumint", "int", "bigint"].contains(&kind.base.as_str())
+    };
     let is_time = |kind: &Kind| ["date", "datetime", "timestamp"].contains(&kind.base.as_str());
     match new.base.as_str() {
         _ if old.base == new.base && old.full == new.full => true,
         _ if is_whole(new) => is_whole(old),
         "decimal" => is_whole(old) || old.base == "decimal",
         "varchar" | "tinytext" | "text" | "mediumtext" | "longtext" => !old.collation.is_empty(),
-        "varbinary" | "tinyblob" | "blob" | "mediumblob" | "longblob" => old.base.ends_with("binary") || old.base.ends_with("blob"),
+        "varbinary" | "tinyblob" | "blob" | "mediumblob" | "longblob" => {
+            old.base.ends_with("binary") || old.base.ends_with("blob")
+        }
         "char" => old.base == "char",
         "datetime" | "timestamp" => {
-            is_time(old) && old.scale <= new.scale && (is_utc || (old.base == "timestamp") == (new.base == "timestamp"))
+            is_time(old)
+                && old.scale <= new.scale
+                && (is_utc || (old.base == "timestamp") == (new.base == "timestamp"))
         }
         "time" => old.base == "time" && old.scale <= new.scale,
-        "enum" => old.base == "enum" && members(&old.full).iter().all(|member| members(&new.full).contains(member)),
+        "enum" => {
+            old.base == "enum"
+                && members(&old.full)
+                    .iter()
+                    .all(|member| members(&new.full).contains(member))
+        }
         _ => false,
     }
 }

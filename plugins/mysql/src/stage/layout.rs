@@ -1,7 +1,8 @@
 //! The SQL that creates and fills staging tables.
 //!
-//! In an upsert, the staging table usually keeps one row for each key. If a record can lack columns, it
-//! keeps every record instead, and the move applies them in the order of version and arrival.
+//! In an upsert, the staging table usually keeps one row for each key. If a record can lack
+//! columns, it keeps every record instead, and the move applies them in the order of version and
+//! arrival.
 
 use std::collections::BTreeMap;
 
@@ -62,37 +63,61 @@ pub(crate) struct Insert {
 
 impl Insert {
     pub(crate) fn plain(table: &str, columns: &[String]) -> Self {
-        Self { head: format!(";insert into {table} ({}) values ", names(columns)), tail: String::new() }
+        Self {
+            head: format!(";insert into {table} ({}) values ", names(columns)),
+            tail: String::new(),
+        }
     }
 }
 
 impl Layout {
     pub(crate) fn new(config: &Config, target: &Table, has_constraints: bool) -> Self {
-        let Table { mapping, uniques, definition, .. } = target;
-        let (index, itself) = (hazards::index_of(&mapping.key, uniques), format!(" REFERENCES {} (", name(&config.keys.table)));
+        let Table {
+            mapping,
+            uniques,
+            definition,
+            ..
+        } = target;
+        let (index, itself) = (
+            hazards::index_of(&mapping.key, uniques),
+            format!(" REFERENCES {} (", name(&config.keys.table)),
+        );
         let written = || mapping.columns().filter_map(|column| target.column(column));
         let guard = has_constraints.then(|| Guard {
             refused: refused::name(config, &list(written(), ", ", declaration)),
-            is_tree: definition.foreign_keys().any(|(_, rest)| rest.contains(&itself)),
+            is_tree: definition
+                .foreign_keys()
+                .any(|(_, rest)| rest.contains(&itself)),
         });
-        let is_value = |column: &String| mapping.written.iter().any(|one| one.column == *column && one.part == Part::Value);
-        let stamped = written().filter(|column| column.kind.is_stamped && config.keeps_missing() && is_value(&column.name));
+        let is_value = |column: &String| {
+            mapping
+                .written
+                .iter()
+                .any(|one| one.column == *column && one.part == Part::Value)
+        };
+        let stamped = written().filter(|column| {
+            column.kind.is_stamped && config.keeps_missing() && is_value(&column.name)
+        });
         Self {
             columns: mapping.columns().cloned().collect(),
             key: index.map(|index| index.columns.clone()).unwrap_or_default(),
             index: index.map(|index| index.name.clone()).unwrap_or_default(),
             version: config.keys.version.clone(),
             deletes: mapping.deletes.clone(),
-            keeps_all: config.keeps_missing() || matches!(mapping.deletes, Some(Deletes::Soft(_))) || has_constraints && index.is_some(),
+            keeps_all: config.keeps_missing()
+                || matches!(mapping.deletes, Some(Deletes::Soft(_)))
+                || has_constraints && index.is_some(),
             // Without an index, a replica would scan the table for each row that is deleted.
             is_numbered: has_constraints || target.reuses_staging && uniques.is_empty(),
-            stamped: stamped.map(|column| (column.name.clone(), column.kind.scale.unwrap_or_default())).collect(),
+            stamped: stamped
+                .map(|column| (column.name.clone(), column.kind.scale.unwrap_or_default()))
+                .collect(),
             guard,
         }
     }
 
-    /// Whether the move deletes from the staging table. Without a version to remember, a soft delete of an
-    /// absent row leaves nothing.
+    /// Whether the move deletes from the staging table. Without a version to remember, a soft
+    /// delete of an absent row leaves nothing.
     pub(crate) fn drops_marks(&self) -> bool {
         matches!(self.deletes, Some(Deletes::Soft(_))) && self.version.is_none()
     }
@@ -112,33 +137,63 @@ impl Layout {
 
     /// The columns that order the records of a key, each behind a prefix.
     pub(super) fn rank(&self, prefix: &str) -> String {
-        list(self.version.as_deref().into_iter().chain([ORDER]), ", ", |column| format!("{prefix}{}", name(column)))
+        list(
+            self.version.as_deref().into_iter().chain([ORDER]),
+            ", ",
+            |column| format!("{prefix}{}", name(column)),
+        )
     }
 
     pub(super) fn same_key(&self, one: &str, other: &str) -> String {
-        list(&self.key, " and ", |column| format!("{one}.{0} = {other}.{0}", name(column)))
+        list(&self.key, " and ", |column| {
+            format!("{one}.{0} = {other}.{0}", name(column))
+        })
     }
 
     pub(super) fn columns_of_delete(&self) -> impl Iterator<Item = &String> {
-        self.columns.iter().filter(|column| self.key.contains(column) || self.version.as_ref() == Some(column))
+        self.columns
+            .iter()
+            .filter(|column| self.key.contains(column) || self.version.as_ref() == Some(column))
     }
 
     /// The statements that turn a copy of the target into staging tables.
-    pub(super) fn completion(&self, Names { rows, deletes }: &Names, target: &Table) -> Vec<String> {
+    pub(super) fn completion(
+        &self,
+        Names { rows, deletes }: &Names,
+        target: &Table,
+    ) -> Vec<String> {
         let extended = |index: &str, columns: &str| {
-            let unique = if index == "PRIMARY" { "primary key".into() } else { format!("unique {}", name(index)) };
+            let unique = if index == "PRIMARY" {
+                "primary key".into()
+            } else {
+                format!("unique {}", name(index))
+            };
             format!("drop index {}, add {unique} ({columns})", name(index))
         };
-        let (key, mut changes) = (names(&self.key), Vec::from_iter(self.has_order().then(|| format!("add {ORDER} bigint not null"))));
+        let (key, mut changes) = (
+            names(&self.key),
+            Vec::from_iter(
+                self.has_order()
+                    .then(|| format!("add {ORDER} bigint not null")),
+            ),
+        );
         if self.keeps_all {
             changes.extend([
                 format!("add {MISSING} varbinary({})", self.columns.len()),
                 extended(&self.index, &format!("{key}, {}", self.rank(""))),
             ]);
             // A unique value may pass from one key to another. Only the target can judge that.
-            for index in hazards::other_indexes(&target.uniques, &target.columns, &self.key, |column| !self.writes(column)) {
+            for index in
+                hazards::other_indexes(&target.uniques, &target.columns, &self.key, |column| {
+                    !self.writes(column)
+                })
+            {
                 let is_needed = index.name == "PRIMARY"
-                    || index.columns.iter().filter_map(|one| target.column(one)).any(|one| one.fill == Fill::Sequence);
+                    || index
+                        .columns
+                        .iter()
+                        .filter_map(|one| target.column(one))
+                        .any(|one| one.fill == Fill::Sequence);
                 changes.push(if is_needed {
                     extended(&index.name, &format!("{}, {ORDER}", names(&index.columns)))
                 } else {
@@ -147,58 +202,135 @@ impl Layout {
             }
         }
         // Without another index, a unique one holds the rows, and so costs nothing.
-        let unique = if target.definition.text.contains("PARTITION BY") { "" } else { "unique" };
-        changes.extend(self.is_numbered.then(|| format!("add {unique} key {ORDER} ({ORDER})")));
-        changes.extend(self.guard.iter().map(|_| format!("add {REASON} {REASON_TYPE}")));
-        let mut sql = Vec::from_iter((!changes.is_empty()).then(|| format!("alter table {rows} {}", changes.join(", "))));
+        let unique = if target.definition.text.contains("PARTITION BY") {
+            ""
+        } else {
+            "unique"
+        };
+        changes.extend(
+            self.is_numbered
+                .then(|| format!("add {unique} key {ORDER} ({ORDER})")),
+        );
+        changes.extend(
+            self.guard
+                .iter()
+                .map(|_| format!("add {REASON} {REASON_TYPE}")),
+        );
+        let mut sql = Vec::from_iter(
+            (!changes.is_empty()).then(|| format!("alter table {rows} {}", changes.join(", "))),
+        );
         if self.has_hard_deletes() {
             // A delete may be older than a column of the key.
-            let columns =
-                list(self.columns_of_delete().filter_map(|column| target.column(column)), ", ", |column| match &column.kind.default {
-                    default if self.keeps_all && !default.is_empty() => format!("{} not null default {default}", declaration(column)),
+            let columns = list(
+                self.columns_of_delete()
+                    .filter_map(|column| target.column(column)),
+                ", ",
+                |column| match &column.kind.default {
+                    default if self.keeps_all && !default.is_empty() => {
+                        format!("{} not null default {default}", declaration(column))
+                    }
                     _ => declaration(column) + " not null",
-                });
-            let guard = list(&self.guard, "", |_| format!("{REASON} {REASON_TYPE}, key ({ORDER}),"));
-            sql.push(format!("create table {deletes} ({columns}, {ORDER} bigint not null, {guard} primary key ({key})) engine = InnoDB"));
+                },
+            );
+            let guard = list(&self.guard, "", |_| {
+                format!("{REASON} {REASON_TYPE}, key ({ORDER}),")
+            });
+            sql.push(format!(
+                "create table {deletes} ({columns}, {ORDER} bigint not null, {guard} primary key \
+                 ({key})) engine = InnoDB"
+            ));
         }
         sql
     }
 
     /// Those that it uses.
-    pub(super) fn tables<'a>(&self, Names { rows, deletes }: &'a Names) -> impl Iterator<Item = &'a String> + use<'a> {
-        [rows].into_iter().chain(self.has_hard_deletes().then_some(deletes))
+    pub(super) fn tables<'a>(
+        &self,
+        Names { rows, deletes }: &'a Names,
+    ) -> impl Iterator<Item = &'a String> + use<'a> {
+        [rows]
+            .into_iter()
+            .chain(self.has_hard_deletes().then_some(deletes))
     }
 
     /// The statement for rows, and that for hard deletes.
-    pub(crate) fn inserts(&self, Names { rows, deletes }: &Names, is_mariadb: bool) -> (Insert, Option<Insert>) {
+    pub(crate) fn inserts(
+        &self,
+        Names { rows, deletes }: &Names,
+        is_mariadb: bool,
+    ) -> (Insert, Option<Insert>) {
         let folding = |table: &str, columns: &[String]| {
             // MySQL warns of `values()`, and MariaDB has nothing else.
-            let new = |column: &str| if is_mariadb { format!("values({column})") } else { format!("weir_new.{column}") };
+            let new = |column: &str| {
+                if is_mariadb {
+                    format!("values({column})")
+                } else {
+                    format!("weir_new.{column}")
+                }
+            };
             let alias = if is_mariadb { "" } else { " as weir_new" };
-            let tail = format!("{alias} on duplicate key update {}", self.assignments(table, columns, new, false));
-            Insert { tail, ..Insert::plain(table, columns) }
+            let tail = format!(
+                "{alias} on duplicate key update {}",
+                self.assignments(table, columns, new, false)
+            );
+            Insert {
+                tail,
+                ..Insert::plain(table, columns)
+            }
         };
-        let own =
-            [(self.has_order(), ORDER), (self.keeps_all, MISSING)].into_iter().filter(|(has, _)| *has).map(|(_, column)| column.into());
+        let own = [(self.has_order(), ORDER), (self.keeps_all, MISSING)]
+            .into_iter()
+            .filter(|(has, _)| *has)
+            .map(|(_, column)| column.into());
         let columns: Vec<_> = self.columns.iter().cloned().chain(own).collect();
-        let of_delete: Vec<_> = self.columns_of_delete().cloned().chain([ORDER.into()]).collect();
-        let insert = if self.key.is_empty() || self.keeps_all { Insert::plain(rows, &columns) } else { folding(rows, &columns) };
-        (insert, self.has_hard_deletes().then(|| folding(deletes, &of_delete)))
+        let of_delete: Vec<_> = self
+            .columns_of_delete()
+            .cloned()
+            .chain([ORDER.into()])
+            .collect();
+        let insert = if self.key.is_empty() || self.keeps_all {
+            Insert::plain(rows, &columns)
+        } else {
+            folding(rows, &columns)
+        };
+        (
+            insert,
+            self.has_hard_deletes()
+                .then(|| folding(deletes, &of_delete)),
+        )
     }
 
-    /// Sets each column, unless the stored version is greater or the record lacks the column. An assignment
-    /// sees the earlier ones, so stamped columns come first, and the version last. The key is set, too: its
-    /// collation may take two spellings for one.
-    pub(super) fn assignments(&self, table: &str, columns: &[String], new: impl Fn(&str) -> String, may_lack: bool) -> String {
-        let is_stale = self.version.as_deref().map(name).map(|version| format!("{table}.{version} > {}", new(&version)));
+    /// Sets each column, unless the stored version is greater or the record lacks the column. An
+    /// assignment sees the earlier ones, so stamped columns come first, and the version last. The
+    /// key is set, too: its collation may take two spellings for one.
+    pub(super) fn assignments(
+        &self,
+        table: &str,
+        columns: &[String],
+        new: impl Fn(&str) -> String,
+        may_lack: bool,
+    ) -> String {
+        let is_stale = self
+            .version
+            .as_deref()
+            .map(name)
+            .map(|version| format!("{table}.{version} > {}", new(&version)));
         let lacks = |place: usize| format!("substr(weir_new.{MISSING}, {place}, 1) = '1'");
         let sides = |column: &str| (format!("{table}.{}", name(column)), new(&name(column)));
         let mut columns: Vec<_> = (1..).zip(columns).collect();
-        columns.sort_by_key(|(_, column)| (self.version.as_ref() == Some(column), !self.stamped.contains_key(*column)));
+        columns.sort_by_key(|(_, column)| {
+            (
+                self.version.as_ref() == Some(column),
+                !self.stamped.contains_key(*column),
+            )
+        });
         let is_unchanged = || {
             list(&columns, " and ", |(place, column)| {
                 let (old, new) = sides(column);
-                format!("({} or {old} <=> {new} and cast({old} as binary) <=> cast({new} as binary))", lacks(*place))
+                format!(
+                    "({} or {old} <=> {new} and cast({old} as binary) <=> cast({new} as binary))",
+                    lacks(*place)
+                )
             })
         };
         list(&columns, ", ", |&(place, column)| {
@@ -207,9 +339,14 @@ impl Layout {
             if let Some(decimals) = self.stamped.get(column)
                 && let Some(lacks) = lacks.take()
             {
-                new = format!("if({lacks}, if({}, {old}, now({decimals})), {new})", is_unchanged());
+                new = format!(
+                    "if({lacks}, if({}, {old}, now({decimals})), {new})",
+                    is_unchanged()
+                );
             }
-            match list(is_stale.iter().cloned().chain(lacks), " or ", |reason| reason) {
+            match list(is_stale.iter().cloned().chain(lacks), " or ", |reason| {
+                reason
+            }) {
                 stays if stays.is_empty() => format!("{old} = {new}"),
                 stays => format!("{old} = if({stays}, {old}, {new})"),
             }
@@ -217,6 +354,11 @@ impl Layout {
     }
 
     pub(super) fn count(&self, stage: &Names) -> String {
-        format!("select {}", list(self.tables(stage), " + ", |table| format!("(select count(*) from {table})")))
+        format!(
+            "select {}",
+            list(self.tables(stage), " + ", |table| format!(
+                "(select count(*) from {table})"
+            ))
+        )
     }
 }

@@ -1,4 +1,5 @@
-//! The SQL that moves staged rows into the target. `weir_new` is a staged row, and `weir_gone` a staged delete.
+//! The SQL that moves staged rows into the target. `weir_new` is a staged row, and `weir_gone` a
+//! staged delete.
 
 use std::ops::Range;
 
@@ -8,47 +9,98 @@ use super::Names;
 use super::layout::{Layout, ORDER, REASON};
 use crate::sql::{list, name, names};
 
-/// `ON DUPLICATE KEY UPDATE` takes no key, and would update a row that it meets in another unique index. An
-/// expression that begins so overflows there instead.
+/// `ON DUPLICATE KEY UPDATE` takes no key, and would update a row that it meets in another unique
+/// index. An expression that begins so overflows there instead.
 pub(super) const OTHER_ROW: &str = "exp(if(";
 
 impl Layout {
-    /// Deletes first, and then writes the rows that came after their key's delete. With `numbers`, it takes only
-    /// those records, unless they have a [`REASON`].
-    pub(super) fn moves(&self, stage: &Names, target: &str, numbers: Option<&Range<usize>>) -> String {
+    /// Deletes first, and then writes the rows that came after their key's delete. With `numbers`,
+    /// it takes only those records, unless they have a [`REASON`].
+    pub(super) fn moves(
+        &self,
+        stage: &Names,
+        target: &str,
+        numbers: Option<&Range<usize>>,
+    ) -> String {
         let Names { rows, deletes } = stage;
         let is_chosen = |record: &str| match numbers {
-            Some(Range { start, end }) => format!("{record}.{ORDER} >= {start} and {record}.{ORDER} < {end} and {record}.{REASON} is null"),
+            Some(Range { start, end }) => format!(
+                "{record}.{ORDER} >= {start} and {record}.{ORDER} < {end} and {record}.{REASON} \
+                 is null"
+            ),
             None => "true".to_owned(),
         };
-        let values = list(&self.columns, ", ", |column| format!("weir_new.{}", name(column)));
-        let insert = format!("insert into {target} ({}) select {values} from {rows} weir_new", names(&self.columns));
+        let values = list(&self.columns, ", ", |column| {
+            format!("weir_new.{}", name(column))
+        });
+        let insert = format!(
+            "insert into {target} ({}) select {values} from {rows} weir_new",
+            names(&self.columns)
+        );
         let (index, order) = match () {
             () if self.is_numbered => (ORDER.to_owned(), format!("weir_new.{ORDER}")),
             // Without an index, the rows come in the order of their records.
             () if self.key.is_empty() => return format!("{insert} use index ()"),
-            // All commits lock their keys in one order. The index saves a sort, which can fail for long rows.
+            // All commits lock their keys in one order. The index saves a sort, which can fail for
+            // long rows.
             () => {
-                let key = self.key.iter().map(|column| format!("weir_new.{}", name(column)));
-                (name(&self.index), list(key.chain(self.keeps_all.then(|| self.rank("weir_new."))), ", ", |columns| columns))
+                let key = self
+                    .key
+                    .iter()
+                    .map(|column| format!("weir_new.{}", name(column)));
+                (
+                    name(&self.index),
+                    list(
+                        key.chain(self.keeps_all.then(|| self.rank("weir_new."))),
+                        ", ",
+                        |columns| columns,
+                    ),
+                )
             }
         };
         let mut filter = format!("where {}", is_chosen("weir_new"));
         if self.has_hard_deletes() {
-            let (same_key, gone, new) = (self.same_key("weir_gone", "weir_new"), self.rank("weir_gone."), self.rank("weir_new."));
+            let (same_key, gone, new) = (
+                self.same_key("weir_gone", "weir_new"),
+                self.rank("weir_gone."),
+                self.rank("weir_new."),
+            );
             // Other rows may need this one until its delete comes.
-            let has_come = list(numbers, "", |numbers| format!("and weir_gone.{ORDER} < {} and weir_gone.{REASON} is null", numbers.end));
+            let has_come = list(numbers, "", |numbers| {
+                format!(
+                    "and weir_gone.{ORDER} < {} and weir_gone.{REASON} is null",
+                    numbers.end
+                )
+            });
             filter = format!(
-                "left join {deletes} weir_gone on {same_key} and ({gone}) > ({new}) {has_come} {filter} and weir_gone.{ORDER} is null"
+                "left join {deletes} weir_gone on {same_key} and ({gone}) > ({new}) {has_come} \
+                 {filter} and weir_gone.{ORDER} is null"
             );
         }
         let insert = format!("{insert} force index ({index}) {filter} order by {order}");
-        let Some(first) = self.key.first().map(|column| format!("{target}.{}", name(column))) else { return insert };
+        let Some(first) = self
+            .key
+            .first()
+            .map(|column| format!("{target}.{}", name(column)))
+        else {
+            return insert;
+        };
         let guard = list(&self.guard, "", |_| {
-            format!("{first} = if({OTHER_ROW}{}, 0, 1000)) > 0, {first}, null), ", self.same_key(target, "weir_new"))
+            format!(
+                "{first} = if({OTHER_ROW}{}, 0, 1000)) > 0, {first}, null), ",
+                self.same_key(target, "weir_new")
+            )
         });
-        let set = self.assignments(target, &self.columns, |column| format!("weir_new.{column}"), self.keeps_all);
-        format!("{} {insert} on duplicate key update {guard}{set}", self.deletion(stage, target, &is_chosen("weir_gone")))
+        let set = self.assignments(
+            target,
+            &self.columns,
+            |column| format!("weir_new.{column}"),
+            self.keeps_all,
+        );
+        format!(
+            "{} {insert} on duplicate key update {guard}{set}",
+            self.deletion(stage, target, &is_chosen("weir_gone"))
+        )
     }
 
     fn deletion(&self, Names { rows, deletes }: &Names, target: &str, is_chosen: &str) -> String {
@@ -57,15 +109,22 @@ impl Layout {
             Some(Deletes::Hard) => {
                 let is_old = self.is_old(target, "weir_gone");
                 format!(
-                    "delete {target} from {deletes} weir_gone straight_join {target} on {finds_row} where not {is_old} and {is_chosen};"
+                    "delete {target} from {deletes} weir_gone straight_join {target} on \
+                     {finds_row} where not {is_old} and {is_chosen};"
                 )
             }
             Some(Deletes::Soft(mark)) if self.drops_marks() => {
-                let (mark, is_absent, same_key) = (name(mark), self.is_absent(target), self.same_key("weir_new", "weir_gone"));
+                let (mark, is_absent, same_key) = (
+                    name(mark),
+                    self.is_absent(target),
+                    self.same_key("weir_new", "weir_gone"),
+                );
                 format!(
                     "delete weir_gone from {rows} weir_gone left join {target} on {finds_row}
-                     left join {rows} weir_new on {same_key} and weir_new.{ORDER} < weir_gone.{ORDER} and weir_new.{mark} = 0
-                     where weir_gone.{mark} = 1 and {is_absent} and weir_new.{ORDER} is null and {is_chosen};"
+                     left join {rows} weir_new on {same_key} and weir_new.{ORDER} < \
+                     weir_gone.{ORDER} and weir_new.{mark} = 0
+                     where weir_gone.{mark} = 1 and {is_absent} and weir_new.{ORDER} is null and \
+                     {is_chosen};"
                 )
             }
             _ => String::new(),
@@ -78,30 +137,62 @@ impl Layout {
             None => (None, self.version.as_ref().map(|_| "true".to_owned())?),
             Some(Deletes::Hard) => (Some(deletes.clone()), "true".to_owned()),
             Some(Deletes::Soft(mark)) => {
-                let (mark, key, version) =
-                    (name(mark), names(&self.key), list(&self.version, "", |column| format!(", max({0}) {0}", name(column))));
-                (Some(format!("(select {key}{version} from {rows} where {mark} = 1 group by {key})")), format!("weir_new.{mark} = 0"))
+                let (mark, key, version) = (
+                    name(mark),
+                    names(&self.key),
+                    list(&self.version, "", |column| {
+                        format!(", max({0}) {0}", name(column))
+                    }),
+                );
+                (
+                    Some(format!(
+                        "(select {key}{version} from {rows} where {mark} = 1 group by {key})"
+                    )),
+                    format!("weir_new.{mark} = 0"),
+                )
             }
         };
-        let met = |record: &str| format!("{record} left join {target} on {}", self.same_key(target, record));
+        let met = |record: &str| {
+            format!(
+                "{record} left join {target} on {}",
+                self.same_key(target, record)
+            )
+        };
         let of_deletes = gone.map_or("select 0, 0, 0".to_owned(), |gone| {
-            let is_alone =
-                format!("not exists (select 1 from {rows} weir_new where {} and {is_row})", self.same_key("weir_new", "weir_gone"));
+            let is_alone = format!(
+                "not exists (select 1 from {rows} weir_new where {} and {is_row})",
+                self.same_key("weir_new", "weir_gone")
+            );
             let (is_absent, is_old) = (self.is_absent(target), self.is_old(target, "weir_gone"));
-            format!("select count(*), sum({is_absent} and {is_alone}), sum({is_old}) from {gone} {}", met("weir_gone"))
+            format!(
+                "select count(*), sum({is_absent} and {is_alone}), sum({is_old}) from {gone} {}",
+                met("weir_gone")
+            )
         });
-        let of_rows =
-            |_| format!("; select count(*), sum({}) from {rows} {} where {is_row}", self.is_old(target, "weir_new"), met("weir_new"));
+        let of_rows = |_| {
+            format!(
+                "; select count(*), sum({}) from {rows} {} where {is_row}",
+                self.is_old(target, "weir_new"),
+                met("weir_new")
+            )
+        };
         Some(of_deletes + &list(&self.version, "", of_rows))
     }
 
     /// A stored NULL is older than any version.
     fn is_old(&self, target: &str, record: &str) -> String {
-        self.version.as_deref().map(name).map_or("false".to_owned(), |column| format!("(({target}.{column} > {record}.{column}) is true)"))
+        self.version
+            .as_deref()
+            .map(name)
+            .map_or("false".to_owned(), |column| {
+                format!("(({target}.{column} > {record}.{column}) is true)")
+            })
     }
 
     /// After an outer join by the key.
     fn is_absent(&self, target: &str) -> String {
-        list(self.key.first(), "", |column| format!("{target}.{} is null", name(column)))
+        list(self.key.first(), "", |column| {
+            format!("{target}.{} is null", name(column))
+        })
     }
 }

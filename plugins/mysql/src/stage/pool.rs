@@ -1,7 +1,7 @@
 //! Staging tables that outlast their transactions, because DDL breaks dumps and waits for backups.
 //!
-//! A label *claims* a table by a row in `weir_labels`, before it writes there. Only a final label gives it
-//! back, after it has emptied it. So a table never holds the rows of two labels.
+//! A label *claims* a table by a row in `weir_labels`, before it writes there. Only a final label
+//! gives it back, after it has emptied it. So a table never holds the rows of two labels.
 
 use std::time::Duration;
 
@@ -13,7 +13,9 @@ use super::layout::ORDER;
 use super::{Layout, Names, create};
 use crate::config::Config;
 use crate::connection::Connection;
-use crate::error::{self, DEADLOCK, DUPLICATE_KEY, LOCK_TIMEOUT, LOG_CACHE_FULL, NO_SUCH_COLUMN, NO_SUCH_TABLE};
+use crate::error::{
+    self, DEADLOCK, DUPLICATE_KEY, LOCK_TIMEOUT, LOG_CACHE_FULL, NO_SUCH_COLUMN, NO_SUCH_TABLE,
+};
 use crate::session::Session;
 use crate::sql::list;
 use crate::table::Table;
@@ -38,21 +40,36 @@ impl Pool<'_> {
     pub(super) fn take(&self, db: &mut Session, is_first: bool) -> Result<Names, Error> {
         let of_table = format!("weir_stage_{:.8}_", hash(&self.config.keys.table));
         let of_definition = format!("{of_table}{:.12}_", hash(&self.target.definition.text));
-        let family = format!("{of_definition}{:.8}_", hash(&serde_json::to_string(self.layout).map_err(broken)?));
+        let family = format!(
+            "{of_definition}{:.8}_",
+            hash(&serde_json::to_string(self.layout).map_err(broken)?)
+        );
         let names = self.claim_next(db, &family)?;
         if is_first {
             let spare = self.claim_next(db, &family)?;
             db.run(&release(&spare))?;
-            let outdated = catalogue::tables(db, &of_table)?.into_iter().filter(|table| !table.starts_with(&of_definition));
-            outdated.filter_map(Names::lasting).try_for_each(|outdated| self.drop_unused(db, &outdated))?;
+            let outdated = catalogue::tables(db, &of_table)?
+                .into_iter()
+                .filter(|table| !table.starts_with(&of_definition));
+            outdated
+                .filter_map(Names::lasting)
+                .try_for_each(|outdated| self.drop_unused(db, &outdated))?;
         }
         Ok(names)
     }
 
     fn claim_next(&self, db: &mut Session, family: &str) -> Result<Names, Error> {
         // An insert would wait for a claim that is being given back.
-        let taken = db.run(&format!("select label from weir_labels where label like '({family}%'"))?.rows.concat();
-        for names in (self.lane * TABLES_PER_LANE..).take(MAX_TRIES).map(|number| Names::new(format!("{family}{number}"))) {
+        let taken = db
+            .run(&format!(
+                "select label from weir_labels where label like '({family}%'"
+            ))?
+            .rows
+            .concat();
+        for names in (self.lane * TABLES_PER_LANE..)
+            .take(MAX_TRIES)
+            .map(|number| Names::new(format!("{family}{number}")))
+        {
             if taken.contains(&format!("({})", names.rows)) || !self.claim(db, &names)? {
                 continue;
             }
@@ -67,25 +84,39 @@ impl Pool<'_> {
     }
 
     fn claim(&self, db: &mut Connection, names: &Names) -> Result<bool, Error> {
-        let insert = format!("insert into weir_labels values ('({})', {}, utc_timestamp(6), '9999-01-01')", names.rows, owner(self.label));
-        Ok(db.run_unless(&[DUPLICATE_KEY, DEADLOCK], &insert)?.is_some())
+        let insert = format!(
+            "insert into weir_labels values ('({})', {}, utc_timestamp(6), '9999-01-01')",
+            names.rows,
+            owner(self.label)
+        );
+        Ok(db
+            .run_unless(&[DUPLICATE_KEY, DEADLOCK], &insert)?
+            .is_some())
     }
 
     /// `None` if the tables are missing, or if a crash has left them half made.
     fn has_rows(&self, db: &mut Connection, names: &Names) -> Result<Option<bool>, Error> {
         let column = if self.layout.has_order() { ORDER } else { "1" };
-        let queries = list(self.layout.tables(names), ";", |table| format!("select {column} from {table} limit 1"));
-        Ok(db.run_unless(&[NO_SUCH_TABLE, NO_SUCH_COLUMN], &queries)?.map(|reply| !reply.rows.is_empty()))
+        let queries = list(self.layout.tables(names), ";", |table| {
+            format!("select {column} from {table} limit 1")
+        });
+        Ok(db
+            .run_unless(&[NO_SUCH_TABLE, NO_SUCH_COLUMN], &queries)?
+            .map(|reply| !reply.rows.is_empty()))
     }
 
     fn lacks_numbers(&self, db: &mut Connection, names: &Names) -> Result<bool, Error> {
-        self.target.counter.as_ref().map_or(Ok(false), |counter| Ok(counter.is_half_used(&Definition::read(db, &names.rows)?)))
+        self.target.counter.as_ref().map_or(Ok(false), |counter| {
+            Ok(counter.is_half_used(&Definition::read(db, &names.rows)?))
+        })
     }
 
     fn renew(&self, db: &mut Session, names: &Names) -> Result<(), Error> {
         create(db, self.config, self.target, self.layout, names)?;
         // The name promises this definition, and the copy may have a later one.
-        super::unchanged(db, self.config, self.target).map(drop).or_else(|error| db.run(&names.dropping()).and(Err(error)))
+        super::unchanged(db, self.config, self.target)
+            .map(drop)
+            .or_else(|error| db.run(&names.dropping()).and(Err(error)))
     }
 
     /// A dump may hold the table. A later writer then drops it.
@@ -95,8 +126,9 @@ impl Pool<'_> {
         }
         let mut is_empty = true;
         for table in [&names.rows, &names.deletes] {
-            is_empty &=
-                db.run_unless(&[NO_SUCH_TABLE], &format!("select 1 from {table} limit 1"))?.is_none_or(|reply| reply.rows.is_empty());
+            is_empty &= db
+                .run_unless(&[NO_SUCH_TABLE], &format!("select 1 from {table} limit 1"))?
+                .is_none_or(|reply| reply.rows.is_empty());
         }
         match is_empty.then(|| db.run_within(Duration::ZERO, &names.dropping())) {
             Some(Err(error)) if !error::is(&error, &[LOCK_TIMEOUT]) => Err(error),
@@ -107,8 +139,14 @@ impl Pool<'_> {
 
 /// The tables that a label has claimed.
 pub(super) fn claimed(db: &mut Connection, label: &str) -> Result<Vec<Names>, Error> {
-    let rows = db.rows(&format!("select label from weir_labels where label like '(weir%' and state = {}", owner(label)))?;
-    Ok(rows.into_iter().filter_map(|[claim]| Names::lasting(claim.trim_matches(['(', ')']).to_owned())).collect())
+    let rows = db.rows(&format!(
+        "select label from weir_labels where label like '(weir%' and state = {}",
+        owner(label)
+    ))?;
+    Ok(rows
+        .into_iter()
+        .filter_map(|[claim]| Names::lasting(claim.trim_matches(['(', ')']).to_owned()))
+        .collect())
 }
 
 /// Call it only after the label is final.
@@ -135,10 +173,14 @@ fn empty_and_release(db: &mut Connection, names: &Names) -> Result<(), Error> {
     db.run(&format!("{}; commit", release(names))).map(drop)
 }
 
-/// For more rows than one transaction may log. The claim stays meanwhile, so a later call can go on.
+/// For more rows than one transaction may log. The claim stays meanwhile, so a later call can go
+/// on.
 fn empty_in_steps(db: &mut Connection, table: &str) -> Result<(), Error> {
     let mut rows = 1 << 16;
-    while db.run_unless(&[NO_SUCH_TABLE], &format!("select 1 from {table} limit 1"))?.is_some_and(|reply| !reply.rows.is_empty()) {
+    while db
+        .run_unless(&[NO_SUCH_TABLE], &format!("select 1 from {table} limit 1"))?
+        .is_some_and(|reply| !reply.rows.is_empty())
+    {
         match db.run(&format!("delete from {table} limit {rows}")) {
             Err(error) if rows > 1 && error::is(&error, &[LOG_CACHE_FULL]) => rows /= 4,
             done => drop(done?),

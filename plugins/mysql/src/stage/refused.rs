@@ -23,27 +23,50 @@ pub(super) fn name(config: &Config, columns: &str) -> String {
 }
 
 /// Runs outside a transaction, because DDL commits.
-pub(super) fn create_if_missing(db: &mut Connection, layout: &Layout, stage: &Names) -> Result<(), Error> {
-    let Some(Guard { refused, .. }) = &layout.guard else { return Ok(()) };
+pub(super) fn create_if_missing(
+    db: &mut Connection,
+    layout: &Layout,
+    stage: &Names,
+) -> Result<(), Error> {
+    let Some(Guard { refused, .. }) = &layout.guard else {
+        return Ok(());
+    };
     if catalogue::exists(db, refused)? || !catalogue::exists(db, &stage.rows)? {
         return Ok(());
     }
     let definition = Definition::read(db, &stage.rows)?;
     let columns = catalogue::columns(db, &stage.rows, &definition)?;
     db.run(&format!(
-        "create table if not exists {refused} ({}, weir_is_delete boolean not null, {MISSING} blob, {REASON} {REASON_TYPE},
-         weir_label varchar(64) character set ascii, {ORDER} bigint, primary key (weir_label, {ORDER})) engine = InnoDB",
-        list(columns.iter().filter(|column| layout.writes(&column.name)), ", ", |column| declaration(column) + " null")
+        "create table if not exists {refused} ({}, weir_is_delete boolean not null, {MISSING} \
+         blob, {REASON} {REASON_TYPE},
+         weir_label varchar(64) character set ascii, {ORDER} bigint, primary key (weir_label, \
+         {ORDER})) engine = InnoDB",
+        list(
+            columns.iter().filter(|column| layout.writes(&column.name)),
+            ", ",
+            |column| declaration(column) + " null"
+        )
     ))
     .map(drop)
 }
 
-/// Copies the rows with a [`REASON`], unless a later record has replaced all their values. Returns the warning.
-pub(super) fn set_aside(db: &mut Connection, layout: &Layout, refused: &str, stage: &Names, label: &str) -> Result<Option<String>, Error> {
+/// Copies the rows with a [`REASON`], unless a later record has replaced all their values. Returns
+/// the warning.
+pub(super) fn set_aside(
+    db: &mut Connection,
+    layout: &Layout,
+    refused: &str,
+    stage: &Names,
+    label: &str,
+) -> Result<Option<String>, Error> {
     let quoted = text(label);
     for table in layout.tables(stage) {
         let is_delete = *table == stage.deletes;
-        let mut columns = if is_delete { names(layout.columns_of_delete()) } else { names(&layout.columns) };
+        let mut columns = if is_delete {
+            names(layout.columns_of_delete())
+        } else {
+            names(&layout.columns)
+        };
         columns.extend((layout.keeps_all && !is_delete).then(|| format!(", {MISSING}")));
         db.run(&format!(
             "insert into {refused} ({columns}, {REASON}, {ORDER}, weir_is_delete, weir_label)
@@ -51,32 +74,56 @@ pub(super) fn set_aside(db: &mut Connection, layout: &Layout, refused: &str, sta
             latest(layout, stage, table, true)
         ))?;
     }
-    let found =
-        db.rows(&format!("select count(*) over (), {REASON} from {refused} where weir_label = {quoted} order by {ORDER} limit 1"))?;
+    let found = db.rows(&format!(
+        "select count(*) over (), {REASON} from {refused} where weir_label = {quoted} order by \
+         {ORDER} limit 1"
+    ))?;
     Ok(found.first().map(|[count, reason]| {
-        format!("refused {count} decided rows of {label}. They are in {refused}: {ADVICE}. The first reason is: {reason}")
+        format!(
+            "refused {count} decided rows of {label}. They are in {refused}: {ADVICE}. The first \
+             reason is: {reason}"
+        )
     }))
 }
 
-/// The refused records of a staging table whose key has no later record that was applied. With `needs_whole`,
-/// a later one counts only if it has all columns.
+/// The refused records of a staging table whose key has no later record that was applied. With
+/// `needs_whole`, a later one counts only if it has all columns.
 pub(super) fn latest(layout: &Layout, stage: &Names, table: &str, needs_whole: bool) -> String {
-    let (same_key, later, own) = (layout.same_key("weir_later", "weir_own"), layout.rank("weir_later."), layout.rank("weir_own."));
-    let conditions = list(layout.tables(stage).filter(|_| !layout.key.is_empty()), " ", |other| {
-        let is_whole = if needs_whole && *other == stage.rows { format!("and weir_later.{MISSING} not like '%1%'") } else { String::new() };
-        format!(
-            "and not exists (select 1 from {other} weir_later where {same_key} and ({later}) > ({own}) and weir_later.{REASON} is null {is_whole})"
-        )
-    });
+    let (same_key, later, own) = (
+        layout.same_key("weir_later", "weir_own"),
+        layout.rank("weir_later."),
+        layout.rank("weir_own."),
+    );
+    let conditions = list(
+        layout.tables(stage).filter(|_| !layout.key.is_empty()),
+        " ",
+        |other| {
+            let is_whole = if needs_whole && *other == stage.rows {
+                format!("and weir_later.{MISSING} not like '%1%'")
+            } else {
+                String::new()
+            };
+            format!(
+                "and not exists (select 1 from {other} weir_later where {same_key} and ({later}) \
+                 > ({own}) and weir_later.{REASON} is null {is_whole})"
+            )
+        },
+    );
     format!("{table} weir_own where {REASON} is not null {conditions}")
 }
 
 /// The rows outlast a warning that a crash swallows.
 pub(crate) fn warn_of_waiting_rows(db: &mut Connection, config: &Config) -> Result<(), Error> {
     for table in catalogue::tables(db, &prefix(config))? {
-        let found = db.run_unless(&[NO_PRIVILEGE], &format!("select 1 from {} limit 1", crate::sql::name(&table)))?;
+        let found = db.run_unless(
+            &[NO_PRIVILEGE],
+            &format!("select 1 from {} limit 1", crate::sql::name(&table)),
+        )?;
         if found.is_some_and(|found| !found.rows.is_empty()) {
-            warn!("{table} holds rows that {} has refused: {ADVICE}", config.relation());
+            warn!(
+                "{table} holds rows that {} has refused: {ADVICE}",
+                config.relation()
+            );
         }
     }
     Ok(())

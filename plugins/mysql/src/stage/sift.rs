@@ -1,5 +1,5 @@
-//! Moves records into a target whose constraints may refuse some, and marks those in the staging tables.
-//! The records go in their order, so each meets the table as it would have done alone.
+//! Moves records into a target whose constraints may refuse some, and marks those in the staging
+//! tables. The records go in their order, so each meets the table as it would have done alone.
 
 use std::ops::Range;
 use std::time::Instant;
@@ -32,29 +32,55 @@ pub(super) struct Sifter<'a> {
 }
 
 impl<'a> Sifter<'a> {
-    pub(super) fn new(db: &'a mut Session, layout: &'a Layout, stage: &'a Names, target: String, minds_warnings: bool) -> Self {
-        Self { deadline: Instant::now() + db.patience, db, layout, stage, target, minds_warnings, barriers: Vec::new() }
+    pub(super) fn new(
+        db: &'a mut Session,
+        layout: &'a Layout,
+        stage: &'a Names,
+        target: String,
+        minds_warnings: bool,
+    ) -> Self {
+        Self {
+            deadline: Instant::now() + db.patience,
+            db,
+            layout,
+            stage,
+            target,
+            minds_warnings,
+            barriers: Vec::new(),
+        }
     }
 
-    /// Returns whether any record is marked. If the time runs out, it rolls the commit back, and keeps only the
-    /// marks. The next attempt skips those records, so the search ends at last.
+    /// Returns whether any record is marked. If the time runs out, it rolls the commit back, and
+    /// keeps only the marks. The next attempt skips those records, so the search ends at last.
     pub(super) fn run(mut self, guard: &Guard) -> Result<bool, Error> {
         if guard.is_tree && self.layout.has_hard_deletes() {
             self.barriers = self.numbers(&format!("select {ORDER} from {}", self.stage.deletes))?;
         }
-        let end = self.in_each(|table| format!("select max({ORDER}) + 1 from {table}"))?.pop().unwrap_or_default();
+        let end = self
+            .in_each(|table| format!("select max({ORDER}) + 1 from {table}"))?
+            .pop()
+            .unwrap_or_default();
         let (mut found, mut bytes, mut is_paused) = (Vec::new(), 0, false);
         let mut attempt = |numbers: Range<usize>| {
-            is_paused = !found.is_empty() && (Instant::now() >= self.deadline || bytes > MAX_REASON_BYTES);
+            is_paused =
+                !found.is_empty() && (Instant::now() >= self.deadline || bytes > MAX_REASON_BYTES);
             if is_paused {
-                return Err(unavailable("the table refuses many decided rows; the next attempt goes on looking for them"));
+                return Err(unavailable(
+                    "the table refuses many decided rows; the next attempt goes on looking for \
+                     them",
+                ));
             }
-            let Some(reason) = self.attempt("", &numbers)? else { return Ok(None) };
+            let Some(reason) = self.attempt("", &numbers)? else {
+                return Ok(None);
+            };
             if numbers.len() == 1 {
                 bytes += reason.len();
                 found.push((numbers.start, reason));
             }
-            Ok(Some(Refusal { line: None, reason: String::new() }))
+            Ok(Some(Refusal {
+                line: None,
+                reason: String::new(),
+            }))
         };
         match attempt(0..end)?.map(|first| search(end, first, attempt)) {
             Some(Err(pause)) if is_paused => {
@@ -66,20 +92,28 @@ impl<'a> Sifter<'a> {
             _ => self.mark(&found)?,
         }
         self.retry()?;
-        Ok(!self.in_each(|table| format!("select 1 from {table} where {REASON} is not null limit 1"))?.is_empty())
+        Ok(!self
+            .in_each(|table| format!("select 1 from {table} where {REASON} is not null limit 1"))?
+            .is_empty())
     }
 
     /// A record may have needed a later one, which came through another partition.
     fn retry(&mut self) -> Result<(), Error> {
         let (Self { layout, stage, .. }, mut has_moved) = (&*self, true);
-        let query =
-            list(layout.tables(stage), ";", |table| format!("select {ORDER} from {}", refused::latest(layout, stage, table, false)));
+        let query = list(layout.tables(stage), ";", |table| {
+            format!(
+                "select {ORDER} from {}",
+                refused::latest(layout, stage, table, false)
+            )
+        });
         while std::mem::take(&mut has_moved) {
             for number in self.numbers(&query)? {
                 if Instant::now() >= self.deadline {
                     return Ok(());
                 }
-                has_moved |= self.attempt(&self.marking(number, "null"), &(number..number + 1))?.is_none();
+                has_moved |= self
+                    .attempt(&self.marking(number, "null"), &(number..number + 1))?
+                    .is_none();
             }
         }
         Ok(())
@@ -87,16 +121,38 @@ impl<'a> Sifter<'a> {
 
     /// Runs `first` and moves these records, or does nothing and returns the reason.
     fn attempt(&mut self, first: &str, numbers: &Range<usize>) -> Result<Option<String>, Error> {
-        let barriers = self.barriers.iter().copied().filter(|number| (numbers.start + 1..numbers.end).contains(number));
+        let barriers = self
+            .barriers
+            .iter()
+            .copied()
+            .filter(|number| (numbers.start + 1..numbers.end).contains(number));
         let ends: Vec<_> = barriers.chain([numbers.end]).collect();
         let (mut start, mut before) = (numbers.start, format!("savepoint weir; {first}"));
-        for ends in ends.chunks(if self.minds_warnings { 1 } else { STATEMENTS_PER_QUERY }) {
-            let moves =
-                list(ends, ";", |end| self.layout.moves(self.stage, &self.target, Some(&(std::mem::replace(&mut start, *end)..*end))));
-            let reason = match self.db.attempt(&[std::mem::take(&mut before).as_bytes(), moves.as_bytes()])? {
+        for ends in ends.chunks(if self.minds_warnings {
+            1
+        } else {
+            STATEMENTS_PER_QUERY
+        }) {
+            let moves = list(ends, ";", |end| {
+                self.layout.moves(
+                    self.stage,
+                    &self.target,
+                    Some(&(std::mem::replace(&mut start, *end)..*end)),
+                )
+            });
+            let reason = match self
+                .db
+                .attempt(&[std::mem::take(&mut before).as_bytes(), moves.as_bytes()])?
+            {
                 Ok(reply) if reply.warnings == 0 || !self.minds_warnings => continue,
-                Ok(_) => list(self.db.rows("show warnings limit 1")?, "", |[_, number, words]| error::reason(&words, &number)),
-                Err(error) if error.words.contains(OTHER_ROW) => "a row with another key has the same value in a unique index".to_owned(),
+                Ok(_) => list(
+                    self.db.rows("show warnings limit 1")?,
+                    "",
+                    |[_, number, words]| error::reason(&words, &number),
+                ),
+                Err(error) if error.words.contains(OTHER_ROW) => {
+                    "a row with another key has the same value in a unique index".to_owned()
+                }
                 Err(error) if error.blames_a_row() => error.reason(),
                 Err(error) => return Err(error.into()),
             };
@@ -107,7 +163,9 @@ impl<'a> Sifter<'a> {
 
     fn mark(&mut self, found: &[(usize, String)]) -> Result<(), Error> {
         found.chunks(STATEMENTS_PER_QUERY).try_for_each(|some| {
-            let updates = list(some, "", |(number, reason)| self.marking(*number, &text(reason)));
+            let updates = list(some, "", |(number, reason)| {
+                self.marking(*number, &text(reason))
+            });
             self.db.run(&updates).map(drop)
         })
     }
@@ -115,9 +173,14 @@ impl<'a> Sifter<'a> {
     /// It assigns the values to themselves, so that no `ON UPDATE` changes one.
     fn marking(&self, number: usize, reason: &str) -> String {
         list(self.layout.tables(self.stage), "", |table| {
-            let kept = list(self.layout.columns.iter().filter(|_| *table == self.stage.rows), "", |one| {
-                format!(", {0} = {0}", crate::sql::name(one))
-            });
+            let kept = list(
+                self.layout
+                    .columns
+                    .iter()
+                    .filter(|_| *table == self.stage.rows),
+                "",
+                |one| format!(", {0} = {0}", crate::sql::name(one)),
+            );
             format!("update {table} set {REASON} = {reason}{kept} where {ORDER} = {number};")
         })
     }
@@ -128,7 +191,14 @@ impl<'a> Sifter<'a> {
 
     /// Sorted.
     fn numbers(&mut self, queries: &str) -> Result<Vec<usize>, Error> {
-        let mut numbers: Vec<usize> = self.db.run(queries)?.rows.iter().flatten().filter_map(|number| number.parse().ok()).collect();
+        let mut numbers: Vec<usize> = self
+            .db
+            .run(queries)?
+            .rows
+            .iter()
+            .flatten()
+            .filter_map(|number| number.parse().ok())
+            .collect();
         numbers.sort_unstable();
         Ok(numbers)
     }

@@ -49,14 +49,31 @@ pub(crate) struct Definition {
 impl Definition {
     /// Refuses a table without transactions.
     pub(crate) fn read(db: &mut Connection, table: &str) -> Result<Self, Error> {
-        let text = db.run(&format!("show create table {}", name(table)))?.rows.concat().into_iter().nth(1).unwrap_or_default();
+        let text = db
+            .run(&format!("show create table {}", name(table)))?
+            .rows
+            .concat()
+            .into_iter()
+            .nth(1)
+            .unwrap_or_default();
         // A tablespace comes before the engine.
-        let parts = text.split_once("\n)").and_then(|(body, rest)| Some((body, rest.split_once(" ENGINE=")?.1.strip_prefix("InnoDB")?)));
+        let parts = text.split_once("\n)").and_then(|(body, rest)| {
+            Some((body, rest.split_once(" ENGINE=")?.1.strip_prefix("InnoDB")?))
+        });
         let Some((body, options)) = parts else {
-            return Err(refused(format!("{0} is no InnoDB table; name one that is, or run ALTER TABLE {0} ENGINE = InnoDB", name(table))));
+            return Err(refused(format!(
+                "{0} is no InnoDB table; name one that is, or run ALTER TABLE {0} ENGINE = InnoDB",
+                name(table)
+            )));
         };
-        let (number, options) = options.strip_prefix(COUNTER).and_then(|rest| rest.split_once(' ')).unwrap_or(("1", options.trim_start()));
-        Ok(Self { text: format!("{body}{INNODB} {options}"), next_number: number.parse().unwrap_or(1) })
+        let (number, options) = options
+            .strip_prefix(COUNTER)
+            .and_then(|rest| rest.split_once(' '))
+            .unwrap_or(("1", options.trim_start()));
+        Ok(Self {
+            text: format!("{body}{INNODB} {options}"),
+            next_number: number.parse().unwrap_or(1),
+        })
     }
 
     /// The name of each foreign key, and the rest of its line.
@@ -64,20 +81,32 @@ impl Definition {
         self.text.lines().filter_map(foreign_key)
     }
 
-    /// Creates a table of this kind without foreign keys. Unlike `LIKE`, it also works on a replica that
-    /// lacks the original. `None` if the server may have changed a character of the text, or if it names a place.
+    /// Creates a table of this kind without foreign keys. Unlike `LIKE`, it also works on a replica
+    /// that lacks the original. `None` if the server may have changed a character of the text, or
+    /// if it names a place.
     pub(crate) fn copy(&self, table: &str, is_mariadb: bool) -> Option<String> {
-        let is_doubtful = ["?", "\u{fffd}", " DIRECTORY", "TABLESPACE"].iter().any(|sign| self.text.contains(sign));
+        let is_doubtful = ["?", "\u{fffd}", " DIRECTORY", "TABLESPACE"]
+            .iter()
+            .any(|sign| self.text.contains(sign));
         let (body, options) = self.text.split_once(INNODB).filter(|_| !is_doubtful)?;
         // In MySQL, a check's name is unique in its database.
         let renamed = |line: &str| match check(line) {
             Some((_, condition)) if !is_mariadb => format!("CHECK {condition}"),
             _ => line.trim_end_matches(',').to_owned(),
         };
-        let lines = body.split(",\n  ").map(|line| format!("  {}", line.split_once("` (\n  ").map_or(line, |(_, first)| first)));
+        let lines = body.split(",\n  ").map(|line| {
+            format!(
+                "  {}",
+                line.split_once("` (\n  ").map_or(line, |(_, first)| first)
+            )
+        });
         Some(format!(
             "create table {table} ({}{INNODB}{options}",
-            list(lines.filter(|line| foreign_key(line).is_none()), ",\n", |line| renamed(&line))
+            list(
+                lines.filter(|line| foreign_key(line).is_none()),
+                ",\n",
+                |line| renamed(&line)
+            )
         ))
     }
 
@@ -89,34 +118,62 @@ impl Definition {
     /// The expression of each check, generated column and functional index, with its whole line.
     pub(crate) fn expressions(&self) -> impl Iterator<Item = (&str, &str)> {
         self.text.lines().filter_map(|line| {
-            let is_index = line.trim_start().trim_start_matches("UNIQUE ").starts_with("KEY ") && line.contains("((");
-            let (_, expression) = [" GENERATED ALWAYS AS (", " CHECK (", if is_index { " (" } else { "\n" }]
-                .iter()
-                .find_map(|start| line.split_once(start))?;
+            let is_index = line
+                .trim_start()
+                .trim_start_matches("UNIQUE ")
+                .starts_with("KEY ")
+                && line.contains("((");
+            let (_, expression) = [
+                " GENERATED ALWAYS AS (",
+                " CHECK (",
+                if is_index { " (" } else { "\n" },
+            ]
+            .iter()
+            .find_map(|start| line.split_once(start))?;
             Some((expression, line.trim().trim_end_matches(',')))
         })
     }
 }
 
 fn check(line: &str) -> Option<(&str, &str)> {
-    line.strip_prefix("  CONSTRAINT `")?.trim_end_matches(',').split_once("` CHECK ")
+    line.strip_prefix("  CONSTRAINT `")?
+        .trim_end_matches(',')
+        .split_once("` CHECK ")
 }
 
 fn foreign_key(line: &str) -> Option<(&str, &str)> {
-    line.strip_prefix("  CONSTRAINT ")?.split_once(" FOREIGN KEY (")
+    line.strip_prefix("  CONSTRAINT ")?
+        .split_once(" FOREIGN KEY (")
 }
 
 /// The tables whose names begin so. The prefix needs no quotes.
 pub(crate) fn tables(db: &mut Connection, prefix: &str) -> Result<Vec<String>, Error> {
     Ok(db
-        .run(&format!("select table_name from information_schema.tables where table_schema = database() and table_name like '{prefix}%'"))?
+        .run(&format!(
+            "select table_name from information_schema.tables where table_schema = database() and \
+             table_name like '{prefix}%'"
+        ))?
         .rows
         .concat())
 }
 
 /// A column's name and type, for a new table.
-pub(crate) fn declaration(Column { name: column, kind, .. }: &Column) -> String {
-    format!("{} {} {} {}", name(column), kind.full, if kind.collation.is_empty() { "" } else { "collate" }, kind.collation)
+pub(crate) fn declaration(
+    Column {
+        name: column, kind, ..
+    }: &Column,
+) -> String {
+    format!(
+        "{} {} {} {}",
+        name(column),
+        kind.full,
+        if kind.collation.is_empty() {
+            ""
+        } else {
+            "collate"
+        },
+        kind.collation
+    )
 }
 
 /// The server hides a table on which the login has no right.
@@ -124,24 +181,51 @@ pub(crate) fn exists(db: &mut Connection, table: &str) -> Result<bool, Error> {
     db.exists(&about("tables", table))
 }
 
-pub(crate) fn columns(db: &mut Connection, table: &str, definition: &Definition) -> Result<Vec<Column>, Error> {
+pub(crate) fn columns(
+    db: &mut Connection,
+    table: &str,
+    definition: &Definition,
+) -> Result<Vec<Column>, Error> {
     let rows = db.rows(&format!(
-        "select column_name, data_type, column_type, collation_name, character_octet_length, coalesce(numeric_scale, datetime_precision),
-                is_nullable, column_key, extra, column_default <> 'NULL', column_default like '%uuid%()%',
-                case when column_default = 'NULL' or extra like '%GENERATED%' or data_type not regexp 'int$|char|decimal|enum|^date$' then null
-                     when version() like '%MariaDB%' then if(column_default like '%(%' or column_default like '`%', null, column_default)
+        "select column_name, data_type, column_type, collation_name, character_octet_length, \
+         coalesce(numeric_scale, datetime_precision),
+                is_nullable, column_key, extra, column_default <> 'NULL', column_default like \
+         '%uuid%()%',
+                case when column_default = 'NULL' or extra like '%GENERATED%' or data_type not \
+         regexp 'int$|char|decimal|enum|^date$' then null
+                     when version() like '%MariaDB%' then if(column_default like '%(%' or \
+         column_default like '`%', null, column_default)
                      when column_default is not null then quote(column_default) end
          from {} order by ordinal_position",
         about("columns", table)
     ))?;
-    let column = |[column, base, full, collation, bytes, scale, nullable, key, extra, has_default, is_uuid, default]: [String; 12]| {
+    let column = |[
+        column,
+        base,
+        full,
+        collation,
+        bytes,
+        scale,
+        nullable,
+        key,
+        extra,
+        has_default,
+        is_uuid,
+        default,
+    ]: [String; 12]| {
         let fill = match () {
             () if extra.contains("auto_increment") => Fill::Sequence,
-            () if extra.contains("VIRTUAL GENERATED") || extra.contains("STORED GENERATED") => Fill::Generated,
+            () if extra.contains("VIRTUAL GENERATED") || extra.contains("STORED GENERATED") => {
+                Fill::Generated
+            }
             () if has_default == "1" => Fill::Default,
             () => Fill::Null,
         };
-        let base = if base == "longtext" && definition.text.contains(&json_check(&column)) { "json".into() } else { base };
+        let base = if base == "longtext" && definition.text.contains(&json_check(&column)) {
+            "json".into()
+        } else {
+            base
+        };
         let never_repeats = fill == Fill::Sequence || is_uuid == "1";
         let kind = Kind {
             base,
@@ -153,7 +237,13 @@ pub(crate) fn columns(db: &mut Connection, table: &str, definition: &Definition)
             default,
             is_stamped: extra.contains("on update"),
         };
-        Column { name: column, fill, not_null: nullable == "NO", is_primary: key == "PRI", kind }
+        Column {
+            name: column,
+            fill,
+            not_null: nullable == "NO",
+            is_primary: key == "PRI",
+            kind,
+        }
     };
     Ok(rows.into_iter().map(column).collect())
 }
@@ -165,19 +255,29 @@ pub(crate) fn json_check(column: &str) -> String {
 
 pub(crate) fn uniques(db: &mut Connection, table: &str) -> Result<Vec<Unique>, Error> {
     let parts = db.rows(&format!(
-        "select index_name, column_name, column_name is not null and sub_part is null and index_type = 'BTREE'
+        "select index_name, column_name, column_name is not null and sub_part is null and \
+         index_type = 'BTREE'
          from {} and non_unique = 0 order by index_name, seq_in_index",
         about("statistics", table)
     ))?;
     let unique = |parts: &[[String; 3]]| Unique {
-        name: parts.first().map(|[index, ..]| index.clone()).unwrap_or_default(),
+        name: parts
+            .first()
+            .map(|[index, ..]| index.clone())
+            .unwrap_or_default(),
         columns: parts.iter().map(|[_, column, _]| column.clone()).collect(),
         is_plain: parts.iter().all(|[.., is_plain]| is_plain == "1"),
     };
-    Ok(parts.chunk_by(|one, other| one.first() == other.first()).map(unique).collect())
+    Ok(parts
+        .chunk_by(|one, other| one.first() == other.first())
+        .map(unique)
+        .collect())
 }
 
 /// The rows of a catalogue's view about one table.
 fn about(view: &str, table: &str) -> String {
-    format!("information_schema.{view} where table_schema = database() and table_name = {}", text(table))
+    format!(
+        "information_schema.{view} where table_schema = database() and table_name = {}",
+        text(table)
+    )
 }

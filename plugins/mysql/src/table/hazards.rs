@@ -15,17 +15,35 @@ use crate::sql::{name, text};
 const MAX_NAMED: usize = 5;
 
 /// The constraints that depend on other rows. A commit sets the rows that they refuse aside.
-pub(super) fn constraints(db: &mut Session, config: &Config, table: &Table) -> Result<Vec<String>, Error> {
-    let Table { definition, columns, mapping, uniques, .. } = table;
-    let mut found =
-        Vec::from_iter(other_indexes(uniques, columns, &mapping.key, |column| mapping.defaulted.contains(column)).map(of_index));
+pub(super) fn constraints(
+    db: &mut Session,
+    config: &Config,
+    table: &Table,
+) -> Result<Vec<String>, Error> {
+    let Table {
+        definition,
+        columns,
+        mapping,
+        uniques,
+        ..
+    } = table;
+    let mut found = Vec::from_iter(
+        other_indexes(uniques, columns, &mapping.key, |column| {
+            mapping.defaulted.contains(column)
+        })
+        .map(of_index),
+    );
     if !config.ignore_foreign_keys {
-        found.extend(
-            definition
-                .foreign_keys()
-                .map(|(key, _)| format!("it has the foreign key {key} (for a copy, consider `ignore_foreign_keys: true`)")),
-        );
-        found.extend(if mapping.key.is_empty() { Vec::new() } else { of_children(db, config, table)? });
+        found.extend(definition.foreign_keys().map(|(key, _)| {
+            format!(
+                "it has the foreign key {key} (for a copy, consider `ignore_foreign_keys: true`)"
+            )
+        }));
+        found.extend(if mapping.key.is_empty() {
+            Vec::new()
+        } else {
+            of_children(db, config, table)?
+        });
     }
     found.truncate(MAX_NAMED);
     Ok(found)
@@ -33,11 +51,16 @@ pub(super) fn constraints(db: &mut Session, config: &Config, table: &Table) -> R
 
 /// Refuses a table that staging cannot serve.
 pub(super) fn check(db: &mut Session, config: &Config, table: &Table) -> Result<(), Error> {
-    let Table { definition, mapping, uniques, .. } = table;
+    let Table {
+        definition,
+        mapping,
+        uniques,
+        ..
+    } = table;
     let mut found = Vec::from_iter(of_key(&mapping.key, uniques));
-    found.extend(
-        definition.expressions().filter_map(|(expression, line)| Some(format!("{} in {line}", mixture(config, table, expression)?))),
-    );
+    found.extend(definition.expressions().filter_map(|(expression, line)| {
+        Some(format!("{} in {line}", mixture(config, table, expression)?))
+    }));
     found.extend(of_soft_deletes(table));
     if db.server.is_on("sql_require_primary_key") && !definition.text.contains("\n  PRIMARY KEY ") {
         found.push("it has no primary key, which the server demands of the staging table".into());
@@ -46,7 +69,11 @@ pub(super) fn check(db: &mut Session, config: &Config, table: &Table) -> Result<
 }
 
 /// A trigger does not change the table's definition, so each transaction asks.
-pub(crate) fn check_triggers(db: &mut Session, config: &Config, Table { mapping, .. }: &Table) -> Result<(), Error> {
+pub(crate) fn check_triggers(
+    db: &mut Session,
+    config: &Config,
+    Table { mapping, .. }: &Table,
+) -> Result<(), Error> {
     if !config.stages() || config.keys.trust_triggers {
         return Ok(());
     }
@@ -60,8 +87,21 @@ pub(crate) fn check_triggers(db: &mut Session, config: &Config, Table { mapping,
         "DELETE" => mapping.deletes == Some(Deletes::Hard),
         _ => true,
     };
-    let why = |trigger| format!("the trigger {} may raise an error (if it never does, set `trust_triggers: true`)", name(trigger));
-    refuse(db, config, triggers.iter().filter(|[_, event]| fires(event)).map(|[trigger, _]| why(trigger)).collect())
+    let why = |trigger| {
+        format!(
+            "the trigger {} may raise an error (if it never does, set `trust_triggers: true`)",
+            name(trigger)
+        )
+    };
+    refuse(
+        db,
+        config,
+        triggers
+            .iter()
+            .filter(|[_, event]| fires(event))
+            .map(|[trigger, _]| why(trigger))
+            .collect(),
+    )
 }
 
 fn refuse(db: &Session, config: &Config, mut found: Vec<String>) -> Result<(), Error> {
@@ -72,7 +112,11 @@ fn refuse(db: &Session, config: &Config, mut found: Vec<String>) -> Result<(), E
     let may_prepare = config.keys.mode == Mode::Staged && db.server.against_xa().is_none();
     Err(refused(format!(
         "change the table{}; a staged commit could fail for ever in {}: {}",
-        if may_prepare { " or use `mode: prepared`" } else { "" },
+        if may_prepare {
+            " or use `mode: prepared`"
+        } else {
+            ""
+        },
         config.relation(),
         found.join("; ")
     )))
@@ -80,13 +124,16 @@ fn refuse(db: &Session, config: &Config, mut found: Vec<String>) -> Result<(), E
 
 /// The index by which an upsert finds its rows.
 pub(crate) fn index_of<'a>(key: &[String], uniques: &'a [Unique]) -> Option<&'a Unique> {
-    uniques
-        .iter()
-        .find(|index| index.is_plain && index.columns.len() == key.len() && key.iter().all(|column| index.columns.contains(column)))
+    uniques.iter().find(|index| {
+        index.is_plain
+            && index.columns.len() == key.len()
+            && key.iter().all(|column| index.columns.contains(column))
+    })
 }
 
 pub(crate) fn of_key(key: &[String], uniques: &[Unique]) -> Option<String> {
-    (index_of(key, uniques).is_none() && !key.is_empty()).then(|| "it has no plain unique index on exactly the columns of `key`".into())
+    (index_of(key, uniques).is_none() && !key.is_empty())
+        .then(|| "it has no plain unique index on exactly the columns of `key`".into())
 }
 
 /// The unique indexes besides the key's in which a row can meet another.
@@ -98,9 +145,13 @@ pub(crate) fn other_indexes<'a>(
 ) -> impl Iterator<Item = &'a Unique> {
     let own = index_of(key, uniques).map(|index| &index.name);
     let is_fresh = move |index: &Unique| {
-        columns.iter().any(|one| one.kind.never_repeats && is_omitted(&one.name) && index.columns.contains(&one.name))
+        columns.iter().any(|one| {
+            one.kind.never_repeats && is_omitted(&one.name) && index.columns.contains(&one.name)
+        })
     };
-    uniques.iter().filter(move |index| Some(&index.name) != own && !is_fresh(index))
+    uniques
+        .iter()
+        .filter(move |index| Some(&index.name) != own && !is_fresh(index))
 }
 
 pub(crate) fn of_index(index: &Unique) -> String {
@@ -110,14 +161,28 @@ pub(crate) fn of_index(index: &Unique) -> String {
 /// The staging table evaluates an expression only with the record's own values.
 fn mixture(config: &Config, table: &Table, expression: &str) -> Option<&'static str> {
     let used = inputs(&table.definition, &table.columns, expression);
-    let parts: Vec<_> = table.mapping.written.iter().filter(|one| used.contains(&&one.column)).map(|one| one.part).collect();
+    let parts: Vec<_> = table
+        .mapping
+        .written
+        .iter()
+        .filter(|one| used.contains(&&one.column))
+        .map(|one| one.part)
+        .collect();
     let changed = parts.iter().filter(|part| **part != Part::Key).count();
-    let keeps_values =
-        config.keeps_missing() || (matches!(table.mapping.deletes, Some(Deletes::Soft(_))) && parts.iter().any(is_set_by_delete));
-    if !parts.is_empty() && table.mapping.defaulted.iter().any(|column| used.contains(&column)) {
+    let keeps_values = config.keeps_missing()
+        || (matches!(table.mapping.deletes, Some(Deletes::Soft(_)))
+            && parts.iter().any(is_set_by_delete));
+    if !parts.is_empty()
+        && table
+            .mapping
+            .defaulted
+            .iter()
+            .any(|column| used.contains(&column))
+    {
         Some("written and omitted columns are combined")
     } else {
-        (keeps_values && changed > 1 && parts.contains(&Part::Value)).then_some("new and stored values are combined")
+        (keeps_values && changed > 1 && parts.contains(&Part::Value))
+            .then_some("new and stored values are combined")
     }
 }
 
@@ -125,40 +190,86 @@ fn is_set_by_delete(part: &Part) -> bool {
     matches!(part, Part::Version | Part::Mark)
 }
 
-/// The columns that an expression reads, also through generated ones. Those can use only earlier ones.
+/// The columns that an expression reads, also through generated ones. Those can use only earlier
+/// ones.
 fn inputs<'a>(definition: &Definition, columns: &'a [Column], expression: &str) -> Vec<&'a String> {
     let mut all = expression.to_owned();
-    for column in columns.iter().rev().filter(|column| column.fill == Fill::Generated).map(|column| name(&column.name)) {
+    for column in columns
+        .iter()
+        .rev()
+        .filter(|column| column.fill == Fill::Generated)
+        .map(|column| name(&column.name))
+    {
         if all.contains(&column) {
-            all.extend(definition.expressions().filter(|(_, line)| line.starts_with(&column)).map(|(expression, _)| expression));
+            all.extend(
+                definition
+                    .expressions()
+                    .filter(|(_, line)| line.starts_with(&column))
+                    .map(|(expression, _)| expression),
+            );
         }
     }
-    columns.iter().map(|column| &column.name).filter(|column| all.contains(&name(column))).collect()
+    columns
+        .iter()
+        .map(|column| &column.name)
+        .filter(|column| all.contains(&name(column)))
+        .collect()
 }
 
 /// A soft delete of an unknown key inserts a row, and has no values for it.
-fn of_soft_deletes(Table { definition, mapping, .. }: &Table) -> Vec<String> {
+fn of_soft_deletes(
+    Table {
+        definition,
+        mapping,
+        ..
+    }: &Table,
+) -> Vec<String> {
     let is_soft = matches!(mapping.deletes, Some(Deletes::Soft(_)));
     let is_checked = |column: &str| {
-        let mut checks = definition.expressions().filter(|(_, line)| line.contains("CHECK (") && !line.ends_with(&json_check(column)));
+        let mut checks = definition
+            .expressions()
+            .filter(|(_, line)| line.contains("CHECK (") && !line.ends_with(&json_check(column)));
         checks.any(|(expression, _)| expression.contains(&name(column)))
     };
-    let unfilled = mapping.written.iter().filter(|one| is_soft && one.part == Part::Value && one.kind.is_required);
+    let unfilled = mapping
+        .written
+        .iter()
+        .filter(|one| is_soft && one.part == Part::Value && one.kind.is_required);
     let refusing = unfilled.filter(|one| one.kind.zero().is_none() || is_checked(&one.column));
-    refusing.map(|one| format!("a soft delete has no value for {}, so it needs a default", name(&one.column))).collect()
+    refusing
+        .map(|one| {
+            format!(
+                "a soft delete has no value for {}, so it needs a default",
+                name(&one.column)
+            )
+        })
+        .collect()
 }
 
-/// The foreign keys of other tables that could stop an update or a delete. A cascade can meet another one.
-fn of_children(db: &mut Connection, config: &Config, Table { mapping, .. }: &Table) -> Result<Vec<String>, Error> {
+/// The foreign keys of other tables that could stop an update or a delete. A cascade can meet
+/// another one.
+fn of_children(
+    db: &mut Connection,
+    config: &Config,
+    Table { mapping, .. }: &Table,
+) -> Result<Vec<String>, Error> {
     let table = text(&config.keys.table);
     let mut found = Vec::new();
     for [key, child, column] in db.rows(&format!(
-        "select constraint_name, table_name, referenced_column_name from information_schema.key_column_usage
+        "select constraint_name, table_name, referenced_column_name from \
+         information_schema.key_column_usage
          where referenced_table_schema = database() and referenced_table_name = {table}"
     ))? {
         let key_of = format!("the foreign key {} of {}", name(&key), name(&child));
-        if mapping.written.iter().any(|one| one.column == column && one.part != Part::Key) {
-            found.push(format!("{key_of} refers to {}, which an upsert changes", name(&column)));
+        if mapping
+            .written
+            .iter()
+            .any(|one| one.column == column && one.part != Part::Key)
+        {
+            found.push(format!(
+                "{key_of} refers to {}, which an upsert changes",
+                name(&column)
+            ));
         } else if mapping.deletes == Some(Deletes::Hard) {
             found.push(format!("{key_of} may refuse a delete"));
         }

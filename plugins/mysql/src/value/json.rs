@@ -1,5 +1,6 @@
 //! Writes JSON so that MySQL changes no number. It keeps integers of 64 bits, and reads all other
-//! numbers as floats. It does not always find the nearest one: 1.5e-30 becomes 1.5000000000000001e-30.
+//! numbers as floats. It does not always find the nearest one: 1.5e-30 becomes
+//! 1.5000000000000001e-30.
 
 use weir_sdk::formats::json::{items, members};
 use weir_sdk::table::number::{check_float, float};
@@ -7,7 +8,8 @@ use weir_sdk::table::number::{check_float, float};
 use super::Checked;
 use crate::sql::write_text;
 
-const CHANGED: &str = "MySQL's JSON would change the last digits of a number; to allow that, put the column in `round`";
+const CHANGED: &str = "MySQL's JSON would change the last digits of a number; to allow that, put \
+                       the column in `round`";
 /// The server ignores digits behind so many.
 const MAX_DIGITS: usize = 18;
 
@@ -15,7 +17,11 @@ const MAX_DIGITS: usize = 18;
 const MAX_DEPTH: usize = 100;
 
 pub(super) fn write(json: &[u8], out: &mut Vec<u8>) -> Checked {
-    if check_numbers(json).is_ok() { write_text(json, out) } else { build(json.trim_ascii(), 0, out) }
+    if check_numbers(json).is_ok() {
+        write_text(json, out)
+    } else {
+        build(json.trim_ascii(), 0, out)
+    }
 }
 
 /// Builds a document in SQL, whose own parser finds the nearest float.
@@ -23,8 +29,20 @@ fn build(json: &[u8], depth: usize, out: &mut Vec<u8>) -> Checked {
     let is_exact = check_numbers(json).is_ok();
     let (function, parts): (_, Vec<_>) = match json.first() {
         _ if depth > MAX_DEPTH => return Err("MySQL's JSON has at most 100 levels"),
-        Some(b'{') if !is_exact => ("json_object", members(json).map_err(|_| CHANGED)?.map(|(name, part)| (Some(name), part)).collect()),
-        Some(b'[') if !is_exact => ("json_array", items(json).map_err(|_| CHANGED)?.map(|part| (None, part)).collect()),
+        Some(b'{') if !is_exact => (
+            "json_object",
+            members(json)
+                .map_err(|_| CHANGED)?
+                .map(|(name, part)| (Some(name), part))
+                .collect(),
+        ),
+        Some(b'[') if !is_exact => (
+            "json_array",
+            items(json)
+                .map_err(|_| CHANGED)?
+                .map(|part| (None, part))
+                .collect(),
+        ),
         _ => {
             out.extend_from_slice(b"cast(");
             if is_exact {
@@ -61,11 +79,19 @@ fn check_numbers(mut json: &[u8]) -> Checked {
                     is_escaped = *byte == b'\\' && !was_escaped;
                     *byte == b'"' && !was_escaped
                 };
-                rest.iter().position(is_end).map_or(json.len(), |end| end + 2)
+                rest.iter()
+                    .position(is_end)
+                    .map_or(json.len(), |end| end + 2)
             }
             b'-' | b'0'..=b'9' => {
-                let length = json.iter().take_while(|byte| byte.is_ascii_digit() || b"+-.eE".contains(byte)).count();
-                str::from_utf8(json.split_at(length).0).is_ok_and(survives).then_some(length).ok_or(CHANGED)?
+                let length = json
+                    .iter()
+                    .take_while(|byte| byte.is_ascii_digit() || b"+-.eE".contains(byte))
+                    .count();
+                str::from_utf8(json.split_at(length).0)
+                    .is_ok_and(survives)
+                    .then_some(length)
+                    .ok_or(CHANGED)?
             }
             _ => 1,
         };
@@ -75,14 +101,17 @@ fn check_numbers(mut json: &[u8]) -> Checked {
 }
 
 fn survives(number: &str) -> bool {
-    let Ok(nearest) = number.parse::<f64>() else { return true };
+    let Ok(nearest) = number.parse::<f64>() else {
+        return true;
+    };
     number.parse::<i64>().is_ok()
         || number.parse::<u64>().is_ok()
-        || (check_float::<f64>(number.as_bytes(), f64::DIGITS).is_ok() && as_read(number.trim_start_matches('-')) == Some(nearest.abs()))
+        || (check_float::<f64>(number.as_bytes(), f64::DIGITS).is_ok()
+            && as_read(number.trim_start_matches('-')) == Some(nearest.abs()))
 }
 
-/// The server collects the digits in an integer while a float could hold it, and then in a float. It
-/// applies the power of ten in one step.
+/// The server collects the digits in an integer while a float could hold it, and then in a float.
+/// It applies the power of ten in one step.
 fn as_read(number: &str) -> Option<f64> {
     let (digits, exponent) = number.split_once(['e', 'E']).unwrap_or((number, "0"));
     let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
@@ -99,5 +128,9 @@ fn as_read(number: &str) -> Option<f64> {
         (size, power) = (size * 10.0 + f64::from(digit), power.checked_sub(1)?);
     }
     let scale: f64 = format!("1e{}", power.unsigned_abs()).parse().ok()?;
-    Some(if power < 0 { size / scale } else { size * scale })
+    Some(if power < 0 {
+        size / scale
+    } else {
+        size * scale
+    })
 }

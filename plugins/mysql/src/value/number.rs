@@ -48,16 +48,27 @@ impl Numeric {
             Self::Float(scale) | Self::Double(scale) => scale,
         };
         if let Some(scale) = scale.filter(|_| !round) {
-            check_scale(value, scale as i64).or_else(|why| self.is_as_stored(value, scale).then_some(()).ok_or(why))?;
+            check_scale(value, scale as i64)
+                .or_else(|why| self.is_as_stored(value, scale).then_some(()).ok_or(why))?;
         }
         match self {
-            Self::Integer => out.extend_from_slice(integer(value, round).ok_or("the number is out of range")?.as_bytes()),
+            Self::Integer => out.extend_from_slice(
+                integer(value, round)
+                    .ok_or("the number is out of range")?
+                    .as_bytes(),
+            ),
             // Quotes would store the digit's character.
             Self::Bit => out.extend_from_slice(
-                integer(value, round).filter(|bit| bit == "0" || bit == "1").ok_or("a BIT(1) takes only 0 and 1")?.as_bytes(),
+                integer(value, round)
+                    .filter(|bit| bit == "0" || bit == "1")
+                    .ok_or("a BIT(1) takes only 0 and 1")?
+                    .as_bytes(),
             ),
             Self::Bits => out.extend_from_slice(
-                integer(value, round).filter(|bits| bits.parse::<u64>().is_ok()).ok_or("the number is out of range")?.as_bytes(),
+                integer(value, round)
+                    .filter(|bits| bits.parse::<u64>().is_ok())
+                    .ok_or("the number is out of range")?
+                    .as_bytes(),
             ),
             // The server rounds a decimal's halves away from zero, as `round` promises.
             Self::Decimal(scale) => {
@@ -65,17 +76,26 @@ impl Numeric {
                 number.write(out);
                 out.extend_from_slice(format!(",{scale})").as_bytes());
             }
-            Self::Float(_) if !round => check_float::<f32>(value, f32::DIGITS).and_then(|()| write_text(value, out))?,
-            Self::Double(_) if !round => check_float::<f64>(value, f64::DIGITS).and_then(|()| write_text(value, out))?,
+            Self::Float(_) if !round => {
+                check_float::<f32>(value, f32::DIGITS).and_then(|()| write_text(value, out))?
+            }
+            Self::Double(_) if !round => {
+                check_float::<f64>(value, f64::DIGITS).and_then(|()| write_text(value, out))?
+            }
             Self::Float(_) | Self::Double(_) => write_text(value, out)?,
         }
         Ok(())
     }
 
-    /// Whether it is the float that the server keeps for a number with so many decimals. Debezium sends 19.99 in a
-    /// `FLOAT(7,2)` as 19.989999771118164.
+    /// Whether it is the float that the server keeps for a number with so many decimals. Debezium
+    /// sends 19.99 in a `FLOAT(7,2)` as 19.989999771118164.
     fn is_as_stored(self, value: &[u8], scale: usize) -> bool {
-        let Some(given) = str::from_utf8(value).ok().and_then(|text| text.parse::<f64>().ok()) else { return false };
+        let Some(given) = str::from_utf8(value)
+            .ok()
+            .and_then(|text| text.parse::<f64>().ok())
+        else {
+            return false;
+        };
         let unit = 10_f64.powi(scale as i32);
         let stored = ((given - given.floor()) * unit).round_ties_even() / unit + given.floor();
         match self {
@@ -88,7 +108,10 @@ impl Numeric {
 
 pub(crate) fn write_bits(base64: &[u8], out: &mut Vec<u8>) -> Checked {
     out.extend_from_slice(b"0b");
-    out.extend(bits_from_base64(base64, u64::BITS as usize).ok_or("a BIT column takes a number, or Debezium's bits in base64")?);
+    out.extend(
+        bits_from_base64(base64, u64::BITS as usize)
+            .ok_or("a BIT column takes a number, or Debezium's bits in base64")?,
+    );
     Ok(())
 }
 
@@ -100,7 +123,11 @@ fn plain_decimals(value: &[u8]) -> Option<usize> {
     match rest {
         _ if whole.is_empty() || value.len() > MAX_PLAIN_BYTES => None,
         [] => Some(0),
-        [b'.', fraction @ ..] if !fraction.is_empty() && fraction.iter().all(u8::is_ascii_digit) => Some(fraction.len()),
+        [b'.', fraction @ ..]
+            if !fraction.is_empty() && fraction.iter().all(u8::is_ascii_digit) =>
+        {
+            Some(fraction.len())
+        }
         _ => None,
     }
 }

@@ -7,13 +7,22 @@ use super::{Config, PRODUCT};
 
 const PARAMETERS: &str = "it takes host, port, dbname, user, password, sslmode, options and schema";
 /// Settings that the sink chooses by itself, and those that only tune another driver or its pool.
-const IGNORED: &str = "application_name fallback_application_name ApplicationName connect_timeout client_encoding target_session_attrs \
-    gssencmode sslnegotiation keepalives keepalives_idle keepalives_interval keepalives_count tcp_user_timeout connection_limit \
-    pool_timeout pool_max_conns pool_min_conns pgbouncer supa statement_cache_mode default_query_exec_mode prepareThreshold \
-    reWriteBatchedInserts";
+const IGNORED: &str = "application_name fallback_application_name ApplicationName connect_timeout \
+                       client_encoding target_session_attrs gssencmode sslnegotiation keepalives \
+                       keepalives_idle keepalives_interval keepalives_count tcp_user_timeout \
+                       connection_limit pool_timeout pool_max_conns pool_min_conns pgbouncer supa \
+                       statement_cache_mode default_query_exec_mode prepareThreshold \
+                       reWriteBatchedInserts";
 
 /// Sets the keys that the config leaves out.
-pub(super) fn apply(Config { server, given_schema, server_options, .. }: &mut Config) -> Result<(), Error> {
+pub(super) fn apply(
+    Config {
+        server,
+        given_schema,
+        server_options,
+        ..
+    }: &mut Config,
+) -> Result<(), Error> {
     let (has_url, mut schema) = (server.url.is_some(), None);
     server.apply_url(&PRODUCT, |url, name, value| {
         match name {
@@ -36,24 +45,40 @@ fn set(url: &mut Url, name: &str, value: String) -> Result<(), String> {
         ("port", _) => url.port = value,
         ("dbname", _) => url.database = value,
         ("sslmode", "disable" | "allow" | "prefer") | ("ssl", "false") => url.tls = Some(false),
-        ("sslmode", "require" | "verify-ca" | "verify-full") | ("ssl", "true") | ("sslrootcert", "system") => url.tls = Some(true),
+        ("sslmode", "require" | "verify-ca" | "verify-full")
+        | ("ssl", "true")
+        | ("sslrootcert", "system") => url.tls = Some(true),
         ("sslmode", "") => {}
         ("sslmode" | "ssl", "no-verify") => {
             return Err(
-                "asks not to verify the server, which the sink always does; write `sslmode=require`, and set `grant.ca_file`".into()
+                "asks not to verify the server, which the sink always does; write \
+                 `sslmode=require`, and set `grant.ca_file`"
+                    .into(),
             );
         }
-        ("sslmode" | "ssl", _) => return Err("has an unknown `sslmode`; write disable, require or verify-full".into()),
+        ("sslmode" | "ssl", _) => {
+            return Err("has an unknown `sslmode`; write disable, require or verify-full".into());
+        }
         ("sslrootcert" | "sslcert" | "sslkey", _) => {
-            return Err(format!("has `{name}`; remove it, and set `ca_file`, `cert_file` or `key_file` under the sink's `grant`"));
+            return Err(format!(
+                "has `{name}`; remove it, and set `ca_file`, `cert_file` or `key_file` under the \
+                 sink's `grant`"
+            ));
         }
         ("channel_binding", "require") => {
-            warn!("`url` asks for channel binding, which the sink lacks; it verifies the server's certificate instead");
+            warn!(
+                "`url` asks for channel binding, which the sink lacks; it verifies the server's \
+                 certificate instead"
+            );
             url.tls = Some(true);
         }
         ("channel_binding", _) => {}
         _ if IGNORED.split(' ').any(|ignored| ignored == name) => {}
-        _ => return Err(format!("has a parameter that the sink does not know; {PARAMETERS}")),
+        _ => {
+            return Err(format!(
+                "has a parameter that the sink does not know; {PARAMETERS}"
+            ));
+        }
     }
     Ok(())
 }
@@ -65,9 +90,16 @@ mod tests {
     use super::*;
 
     fn read(keys: &str) -> Result<String, String> {
-        let config = weir_sdk::config::parse(&format!(r#"{{"table":"t",{keys}}}"#)).and_then(Config::complete);
+        let config = weir_sdk::config::parse(&format!(r#"{{"table":"t",{keys}}}"#))
+            .and_then(Config::complete);
         let config = config.map_err(|error| error.message)?;
-        let Server { host, database, user, password, .. } = &config.server;
+        let Server {
+            host,
+            database,
+            user,
+            password,
+            ..
+        } = &config.server;
         Ok(format!(
             "{user} {} {host} {} {database} {} {}",
             password.as_deref().unwrap_or("-"),
@@ -81,10 +113,22 @@ mod tests {
     fn the_urls_of_common_services_and_frameworks_work() {
         for (url, expected) in [
             ("postgres://u:p@h/d", "u p h 5432 d public false"),
-            ("postgresql://u.ref:p%2F%40+%@h:6543/d?sslmode=require&channel_binding=require", "u.ref p/@+% h 6543 d public true"),
-            ("postgresql+psycopg2://u@x:$p:@#[]@[::1]:1?schema=s", "u@x $p:@#[] ::1 1 u@x s false"),
-            ("postgres://u:@h/d?sslmode=&supa=base-pooler.x&pgbouncer=true&keepalives_idle=30", "u  h 5432 d public false"),
-            ("jdbc:postgresql://h/d?user=u&password=p&ssl=true&application_name=a", "u p h 5432 d public true"),
+            (
+                "postgresql://u.ref:p%2F%40+%@h:6543/d?sslmode=require&channel_binding=require",
+                "u.ref p/@+% h 6543 d public true",
+            ),
+            (
+                "postgresql+psycopg2://u@x:$p:@#[]@[::1]:1?schema=s",
+                "u@x $p:@#[] ::1 1 u@x s false",
+            ),
+            (
+                "postgres://u:@h/d?sslmode=&supa=base-pooler.x&pgbouncer=true&keepalives_idle=30",
+                "u  h 5432 d public false",
+            ),
+            (
+                "jdbc:postgresql://h/d?user=u&password=p&ssl=true&application_name=a",
+                "u p h 5432 d public true",
+            ),
         ] {
             assert_eq!(read(&format!(r#""url":"{url}\n""#)), Ok(expected.into()));
         }
@@ -101,10 +145,22 @@ mod tests {
             ("url", "mysql://u:secret@h/d", "not a URL of PostgreSQL"),
             ("url", "host=h password=secret", "not a URL of PostgreSQL"),
             ("url", "postgres://u:secret@a,b/d", "several servers"),
-            ("url", "postgres://u@h/d?password=a&secret=b", "does not know"),
-            ("url", "postgres://u:secret@h/d?sslrootcert=ca.pem", "`grant`"),
+            (
+                "url",
+                "postgres://u@h/d?password=a&secret=b",
+                "does not know",
+            ),
+            (
+                "url",
+                "postgres://u:secret@h/d?sslrootcert=ca.pem",
+                "`grant`",
+            ),
             ("url", "postgres://u:secret@/d", "set `url`, or `host`"),
-            ("url", "postgres://u:secret@h/d?sslmode=no-verify", "`grant.ca_file`"),
+            (
+                "url",
+                "postgres://u:secret@h/d?sslmode=no-verify",
+                "`grant.ca_file`",
+            ),
             ("url", "postgres://u:secret@/d?host=%2Ftmp", "Unix socket"),
             ("url", "postgres://u:secret@%2Fvar%2Frun/d", "Unix socket"),
             ("host", "postgres://u:secret@h/d", "into `url`"),
@@ -112,9 +168,18 @@ mod tests {
             ("host", "secret:5432", "into `port`"),
             ("role", "postgres://u:secret@h/d", "into `url`"),
         ] {
-            let others = if key == "url" { "" } else { r#","url":"postgres://u@h/d""# };
+            let others = if key == "url" {
+                ""
+            } else {
+                r#","url":"postgres://u@h/d""#
+            };
             let answer = read(&format!(r#""{key}":"{value}"{others}"#));
-            assert!(answer.as_ref().is_err_and(|said| said.contains(why) && !said.contains("secret")), "{value}: {answer:?}");
+            assert!(
+                answer
+                    .as_ref()
+                    .is_err_and(|said| said.contains(why) && !said.contains("secret")),
+                "{value}: {answer:?}"
+            );
         }
     }
 }

@@ -1,5 +1,5 @@
-//! The statements for deletes and versions. The table ends as if each record had been applied alone,
-//! in the order of the versions, and then of arrival.
+//! The statements for deletes and versions. The table ends as if each record had been applied
+//! alone, in the order of the versions, and then of arrival.
 
 use weir_sdk::Error;
 use weir_sdk::table::changes::Deletes;
@@ -24,7 +24,8 @@ pub(super) struct Changes<'a> {
     pub(super) order: String,
     /// `None` also if a migration has dropped the column.
     version: Option<&'a Pair>,
-    /// The column of soft deletes. If a migration has dropped it, they are hard, as in later epochs.
+    /// The column of soft deletes. If a migration has dropped it, they are hard, as in later
+    /// epochs.
     mark: Option<&'a Pair>,
     has_deletes: bool,
     /// The columns that a marked row needs a value for, and those values.
@@ -33,36 +34,76 @@ pub(super) struct Changes<'a> {
 
 impl<'a> Changes<'a> {
     /// Waits until the commit may change the table.
-    pub(super) fn new(db: &mut Connection, config: &Config, handle: &Handle, fit: &'a Fit) -> Result<Self, Error> {
+    pub(super) fn new(
+        db: &mut Connection,
+        config: &Config,
+        handle: &Handle,
+        fit: &'a Fit,
+    ) -> Result<Self, Error> {
         let (stage, target) = (super::relation(&handle.label), config.relation());
         let pair = |column: &String| fit.pairs.iter().find(|pair| pair.from == *column);
-        let (keys, version): (Vec<_>, _) = (handle.key.iter().filter_map(pair).collect(), handle.version.as_ref().and_then(pair));
-        let mark = if let Some(Deletes::Soft(column)) = &handle.deletes { pair(column) } else { None };
-        let has_deletes = handle.deletes.is_some() && db.value(&format!("exists (select from {stage} where {MARK})"))?;
+        let (keys, version): (Vec<_>, _) = (
+            handle.key.iter().filter_map(pair).collect(),
+            handle.version.as_ref().and_then(pair),
+        );
+        let mark = if let Some(Deletes::Soft(column)) = &handle.deletes {
+            pair(column)
+        } else {
+            None
+        };
+        let has_deletes = handle.deletes.is_some()
+            && db.value(&format!("exists (select from {stage} where {MARK})"))?;
         if handle.deletes.is_some() {
-            // Deletes take a second statement, and two statements cannot lock their keys in one order. So
-            // such a commit runs alone. Commits without deletes, such as those of a snapshot, run together.
+            // Deletes take a second statement, and two statements cannot lock their keys in one
+            // order. So such a commit runs alone. Commits without deletes, such as those of a
+            // snapshot, run together.
             let mode = if has_deletes { "" } else { "_shared" };
-            db.run(&format!("select pg_advisory_xact_lock{mode}({LOCK_CLASS}, {}::regclass::oid::int)", text(&target)))?;
+            db.run(&format!(
+                "select pg_advisory_xact_lock{mode}({LOCK_CLASS}, {}::regclass::oid::int)",
+                text(&target)
+            ))?;
         }
         let mut zeros = Vec::new();
         if has_deletes && mark.is_some() && version.is_some() {
-            let is_given = |column: &str| keys.iter().chain(&version).chain(&mark).any(|pair| pair.to == column);
+            let is_given = |column: &str| {
+                keys.iter()
+                    .chain(&version)
+                    .chain(&mark)
+                    .any(|pair| pair.to == column)
+            };
             zeros = tombstone::zeros(&table::columns(db, config)?, is_given)?;
         }
-        let order = handle.version.iter().map(|column| format!("{} desc, ", name(column))).collect::<String>() + ORDER + " desc";
-        Ok(Self { target, key: names(&handle.key), keys, order, version, mark, has_deletes, zeros })
+        let order = handle
+            .version
+            .iter()
+            .map(|column| format!("{} desc, ", name(column)))
+            .collect::<String>()
+            + ORDER
+            + " desc";
+        Ok(Self {
+            target,
+            key: names(&handle.key),
+            keys,
+            order,
+            version,
+            mark,
+            has_deletes,
+            zeros,
+        })
     }
 
-    /// The records of `rows` that the upsert takes its values from. `are_partial`: some lack columns,
-    /// which must not come from a record that is older than the stored row.
+    /// The records of `rows` that the upsert takes its values from. `are_partial`: some lack
+    /// columns, which must not come from a record that is older than the stored row.
     pub(super) fn live(&self, rows: &str, are_partial: bool) -> String {
-        let Self { target, key, order, .. } = self;
+        let Self {
+            target, key, order, ..
+        } = self;
         let live = match self.mark {
             _ if !self.has_deletes => rows.to_owned(),
             Some(_) => format!("(select * from {rows} staged where not {MARK})"),
             None => format!(
-                "(select * from (select *, bool_or({MARK}) over (partition by {key} order by {order}) as weir_is_gone from {rows} staged) ranked
+                "(select * from (select *, bool_or({MARK}) over (partition by {key} order by \
+                 {order}) as weir_is_gone from {rows} staged) ranked
                   where not weir_is_gone)"
             ),
         };
@@ -70,7 +111,8 @@ impl<'a> Changes<'a> {
             return live;
         }
         format!(
-            "(select * from {live} record where not exists (select from {target} stored where {} and not {}))",
+            "(select * from {live} record where not exists (select from {target} stored where {} \
+             and not {}))",
             self.same(),
             self.applies()
         )
@@ -78,19 +120,44 @@ impl<'a> Changes<'a> {
 
     /// Counts what the records will meet. Call it before the move.
     pub(super) fn effects(&self, db: &mut Connection, stage: &str) -> Result<Effects, Error> {
-        let (Self { target, key, order, .. }, same) = (self, self.same());
+        let (
+            Self {
+                target, key, order, ..
+            },
+            same,
+        ) = (self, self.same());
         let is_stored = format!("exists (select from {target} stored where {same})");
-        let is_old = format!("exists (select from {target} stored where {same} and not {})", self.applies());
-        let count = |rows: &str, condition: &str| format!("select count(*) from {rows} record where {condition};");
+        let is_old = format!(
+            "exists (select from {target} stored where {same} and not {})",
+            self.applies()
+        );
+        let count = |rows: &str, condition: &str| {
+            format!("select count(*) from {rows} record where {condition};")
+        };
         let mut sql = "select 0; select 0; select 0;".to_owned();
         if self.has_deletes {
-            let deletes = format!("(select distinct on ({key}) * from {stage} where {MARK} order by {key}, {order})");
-            let alone = format!("(select {key} from {stage} group by {key} having bool_and({MARK}))");
-            sql = [count(&deletes, "true"), count(&alone, &format!("not {is_stored}")), count(&deletes, &is_old)].concat();
+            let deletes = format!(
+                "(select distinct on ({key}) * from {stage} where {MARK} order by {key}, {order})"
+            );
+            let alone =
+                format!("(select {key} from {stage} group by {key} having bool_and({MARK}))");
+            sql = [
+                count(&deletes, "true"),
+                count(&alone, &format!("not {is_stored}")),
+                count(&deletes, &is_old),
+            ]
+            .concat();
         }
         if self.version.is_some() {
-            let is_row = if self.has_deletes { format!("not {MARK}") } else { "true".into() };
-            sql.extend([count(stage, &is_row), count(stage, &format!("{is_row} and {is_old}"))]);
+            let is_row = if self.has_deletes {
+                format!("not {MARK}")
+            } else {
+                "true".into()
+            };
+            sql.extend([
+                count(stage, &is_row),
+                count(stage, &format!("{is_row} and {is_old}")),
+            ]);
         }
         // After a migration, a value may not fit its cast. The move then finds that row.
         db.queue_query(&format!("savepoint effects; {sql} release effects"))?;
@@ -102,64 +169,111 @@ impl<'a> Changes<'a> {
 
     /// Ends the upsert's `do update`.
     pub(super) fn guard(&self) -> String {
-        self.version.map(|pair| format!(" where (stored.{0} > excluded.{0}) is not true", name(&pair.to))).unwrap_or_default()
+        self.version
+            .map(|pair| {
+                format!(
+                    " where (stored.{0} > excluded.{0}) is not true",
+                    name(&pair.to)
+                )
+            })
+            .unwrap_or_default()
     }
 
-    /// With a version, an upsert leaves out old records. This query answers whether that is all it left out.
+    /// With a version, an upsert leaves out old records. This query answers whether that is all it
+    /// left out.
     pub(super) fn are_stored(&self, live: &str) -> Option<String> {
         let (version, target, same) = (self.version?, &self.target, self.same());
         let is_as_new = format!("stored.{} >= {}", name(&version.to), value(version));
         Some(format!(
-            "select not exists (select from {live} record where not exists (select from {target} stored where {same} and {is_as_new}))"
+            "select not exists (select from {live} record where not exists (select from {target} \
+             stored where {same} and {is_as_new}))"
         ))
     }
 
-    /// Runs before the upsert, which inserts the keys that return. It answers whether no row was skipped.
+    /// Runs before the upsert, which inserts the keys that return. It answers whether no row was
+    /// skipped.
     pub(super) fn hard_deletes(&self, rows: &str) -> Option<String> {
-        let Self { target, key, order, .. } = self;
+        let Self {
+            target, key, order, ..
+        } = self;
         (self.has_deletes && self.mark.is_none()).then(|| {
             let due = format!("{} and {}", self.same(), self.applies());
             format!(
-                "with record as (select distinct on ({key}) * from {rows} staged where {MARK} order by {key}, {order}),
+                "with record as (select distinct on ({key}) * from {rows} staged where {MARK} \
+                 order by {key}, {order}),
                       done as (delete from {target} stored using record where {due} returning 1)
-                 select (select count(*) from done) = (select count(*) from {target} stored, record where {due})"
+                 select (select count(*) from done) = (select count(*) from {target} stored, \
+                 record where {due})"
             )
         })
     }
 
-    /// Runs after the upsert, so a marked row keeps its last values. With a version, a key without a row
-    /// gets one, which stops older records that come later. It answers whether no row was skipped.
+    /// Runs after the upsert, so a marked row keeps its last values. With a version, a key without
+    /// a row gets one, which stops older records that come later. It answers whether no row was
+    /// skipped.
     pub(super) fn soft_deletes(&self, rows: &str) -> Option<String> {
-        let Self { target, key, order, .. } = self;
+        let Self {
+            target, key, order, ..
+        } = self;
         let (mark, same) = (self.mark.filter(|_| self.has_deletes)?, self.same());
         let due = format!("{same} and {}", self.applies());
-        let set: Vec<_> = self.version.iter().chain([&mark]).map(|pair| format!("{} = {}", name(&pair.to), value(pair))).collect();
+        let set: Vec<_> = self
+            .version
+            .iter()
+            .chain([&mark])
+            .map(|pair| format!("{} = {}", name(&pair.to), value(pair)))
+            .collect();
         let mut sql = format!(
-            "with record as (select * from (select distinct on ({key}) * from {rows} staged order by {key}, {order}) latest where {MARK}),
+            "with record as (select * from (select distinct on ({key}) * from {rows} staged order \
+             by {key}, {order}) latest where {MARK}),
                   done as (update {target} stored set {} from record where {due} returning 1)",
             set.join(", ")
         );
         if let Some(version) = self.version {
-            let given = self.keys.iter().copied().chain([version, mark]).map(|pair| (name(&pair.to), value(pair)));
-            let (columns, values): (Vec<_>, Vec<_>) =
-                given.chain(self.zeros.iter().map(|(column, zero)| (name(column), zero.clone()))).unzip();
+            let given = self
+                .keys
+                .iter()
+                .copied()
+                .chain([version, mark])
+                .map(|pair| (name(&pair.to), value(pair)));
+            let (columns, values): (Vec<_>, Vec<_>) = given
+                .chain(
+                    self.zeros
+                        .iter()
+                        .map(|(column, zero)| (name(column), zero.clone())),
+                )
+                .unzip();
             sql += &format!(
-                ", added as (insert into {target} ({}) overriding system value select {} from record
+                ", added as (insert into {target} ({}) overriding system value select {} from \
+                 record
                              where not exists (select from {target} stored where {same}))",
                 columns.join(", "),
                 values.join(", ")
             );
         }
-        Some(format!("{sql} select (select count(*) from done) = (select count(*) from {target} stored, record where {due})"))
+        Some(format!(
+            "{sql} select (select count(*) from done) = (select count(*) from {target} stored, \
+             record where {due})"
+        ))
     }
 
     fn same(&self) -> String {
-        self.keys.iter().map(|pair| format!("stored.{} = {}", name(&pair.to), value(pair))).collect::<Vec<_>>().join(" and ")
+        self.keys
+            .iter()
+            .map(|pair| format!("stored.{} = {}", name(&pair.to), value(pair)))
+            .collect::<Vec<_>>()
+            .join(" and ")
     }
 
     /// A stored NULL is older than any version.
     fn applies(&self) -> String {
-        self.version.map_or("true".into(), |pair| format!("((stored.{} > {}) is not true)", name(&pair.to), value(pair)))
+        self.version.map_or("true".into(), |pair| {
+            format!(
+                "((stored.{} > {}) is not true)",
+                name(&pair.to),
+                value(pair)
+            )
+        })
     }
 }
 

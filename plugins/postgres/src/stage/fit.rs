@@ -1,5 +1,5 @@
-//! Matches the columns of a staging table with those of the target, which a migration may have changed.
-//! The rows arrive as if they had been in the target before the migration.
+//! Matches the columns of a staging table with those of the target, which a migration may have
+//! changed. The rows arrive as if they had been in the target before the migration.
 
 use std::collections::BTreeMap;
 
@@ -24,7 +24,8 @@ pub(super) struct Fit {
     pub(super) pairs: Vec<Pair>,
     /// Written columns that the target no longer has.
     pub(super) dropped: Vec<String>,
-    /// New columns that are NOT NULL and have lost their default, with the value that older rows got.
+    /// New columns that are NOT NULL and have lost their default, with the value that older rows
+    /// got.
     pub(super) added: Vec<(String, String)>,
     /// Whether the staging table has [`MISSING`].
     pub(super) lists_missing: bool,
@@ -61,21 +62,54 @@ pub(super) fn id(db: &mut Connection, table: &str) -> Result<i64, Error> {
 impl Fit {
     pub(super) fn find(db: &mut Connection, stage: &str, target: &str) -> Result<Self, Error> {
         let (staged, now, id) = (columns(db, stage)?, columns(db, target)?, id(db, target)?);
-        let comment: Option<String> = db.value(&format!("obj_description('{stage}'::regclass, 'pg_class')"))?;
-        let note = comment.as_ref().and_then(|note| serde_json::from_str::<Note>(note).ok()).filter(|note| note.table == id);
-        let was = |old: &Column, new: &Column| note.as_ref().is_some_and(|note| note.numbers.get(&old.name) == Some(&new.number));
+        let comment: Option<String> =
+            db.value(&format!("obj_description('{stage}'::regclass, 'pg_class')"))?;
+        let note = comment
+            .as_ref()
+            .and_then(|note| serde_json::from_str::<Note>(note).ok())
+            .filter(|note| note.table == id);
+        let was = |old: &Column, new: &Column| {
+            note.as_ref()
+                .is_some_and(|note| note.numbers.get(&old.name) == Some(&new.number))
+        };
         let has = |name: &str| staged.iter().any(|column| column.name == name);
-        let mut fit = Self { lists_missing: has(MISSING), is_numbered: has(REASON), note: comment, ..Self::default() };
-        for old in staged.iter().filter(|column| !column.is_made && ![MARK, MISSING, ORDER, REASON].contains(&&*column.name)) {
-            let namesake = |new: &&Column| new.name == old.name && !staged.iter().any(|other| was(other, new));
-            match now.iter().find(|new| was(old, new)).or_else(|| now.iter().find(namesake)) {
+        let mut fit = Self {
+            lists_missing: has(MISSING),
+            is_numbered: has(REASON),
+            note: comment,
+            ..Self::default()
+        };
+        for old in staged.iter().filter(|column| {
+            !column.is_made && ![MARK, MISSING, ORDER, REASON].contains(&&*column.name)
+        }) {
+            let namesake =
+                |new: &&Column| new.name == old.name && !staged.iter().any(|other| was(other, new));
+            match now
+                .iter()
+                .find(|new| was(old, new))
+                .or_else(|| now.iter().find(namesake))
+            {
                 Some(new) => fit.pairs.push(pair(db, old, new)?),
                 None if note.is_some() => fit.dropped.push(old.name.clone()),
-                None => return Err(refused(format!("column {:?} of {target} does not exist", old.name))),
+                None => {
+                    return Err(refused(format!(
+                        "column {:?} of {target} does not exist",
+                        old.name
+                    )));
+                }
             }
         }
-        let unwritten = now.into_iter().filter(|new| fit.pairs.iter().all(|pair| pair.to != new.name));
-        fit.added = unwritten.filter_map(|new| Some((new.name, format!("{}::{}", text(&new.filled_with?), new.kind)))).collect();
+        let unwritten = now
+            .into_iter()
+            .filter(|new| fit.pairs.iter().all(|pair| pair.to != new.name));
+        fit.added = unwritten
+            .filter_map(|new| {
+                Some((
+                    new.name,
+                    format!("{}::{}", text(&new.filled_with?), new.kind),
+                ))
+            })
+            .collect();
         Ok(fit)
     }
 }
@@ -84,14 +118,20 @@ fn columns(db: &mut Connection, table: &str) -> Result<Vec<Column>, Error> {
     db.rows(&format!(
         "select attname as name, attnum as number, format_type(atttypid, atttypmod) as kind,
            attgenerated <> '' or attidentity <> '' as is_made,
-           case when attnotnull and not atthasdef and atthasmissing then (attmissingval::text::text[])[1] end as filled_with
-         from pg_attribute where attrelid = {}::regclass and attnum > 0 and not attisdropped order by attnum",
+           case when attnotnull and not atthasdef and atthasmissing then \
+         (attmissingval::text::text[])[1] end as filled_with
+         from pg_attribute where attrelid = {}::regclass and attnum > 0 and not attisdropped order \
+         by attnum",
         text(table)
     ))
 }
 
 fn pair(db: &mut Connection, from: &Column, to: &Column) -> Result<Pair, Error> {
-    let pair = Pair { from: from.name.clone(), to: to.name.clone(), ..Pair::default() };
+    let pair = Pair {
+        from: from.name.clone(),
+        to: to.name.clone(),
+        ..Pair::default()
+    };
     let (column, old, new) = (name(&from.name), &from.kind, &to.kind);
     if old == new {
         return Ok(pair);
@@ -99,7 +139,9 @@ fn pair(db: &mut Connection, from: &Column, to: &Column) -> Result<Pair, Error> 
     // Without a cast of its own, as between two enums, a value goes by way of its text.
     let mut cast = |from: &str, to: &str| {
         let types = format!("({}::regtype, {}::regtype)", text(from), text(to));
-        let is_direct: bool = db.value(&format!("exists (select from pg_cast where (castsource, casttarget) = {types})"))?;
+        let is_direct: bool = db.value(&format!(
+            "exists (select from pg_cast where (castsource, casttarget) = {types})"
+        ))?;
         Ok::<_, Error>(format!("{}::{to}", if is_direct { "" } else { "::text" }))
     };
     let (cast, cast_back) = (cast(old, new)?, cast(new, old)?);
@@ -109,7 +151,13 @@ fn pair(db: &mut Connection, from: &Column, to: &Column) -> Result<Pair, Error> 
         _ if new == "jsonb" => "::text::jsonb",
         _ => "::text",
     };
-    let is_changed = format!("{column}{cast}{cast_back}{compared} is distinct from {column}{compared}");
+    let is_changed =
+        format!("{column}{cast}{cast_back}{compared} is distinct from {column}{compared}");
     let why = format!("column {column} went from {old} to {new}, which would change values");
-    Ok(Pair { cast, cast_back, change: Some((is_changed, why)), ..pair })
+    Ok(Pair {
+        cast,
+        cast_back,
+        change: Some((is_changed, why)),
+        ..pair
+    })
 }

@@ -22,7 +22,8 @@ pub(super) struct Mover<'a> {
     target: String,
     fit: &'a Fit,
     handle: &'a Handle,
-    /// Then a trigger's refusal is not blamed on a row, or every later epoch could be set aside, too.
+    /// Then a trigger's refusal is not blamed on a row, or every later epoch could be set aside,
+    /// too.
     trusts_triggers: bool,
     /// The columns that some records of an upsert lack.
     partial: Vec<String>,
@@ -30,34 +31,76 @@ pub(super) struct Mover<'a> {
 }
 
 impl<'a> Mover<'a> {
-    pub(super) fn new(db: &mut Connection, config: &Config, handle: &'a Handle, fit: &'a Fit) -> Result<Self, Error> {
+    pub(super) fn new(
+        db: &mut Connection,
+        config: &Config,
+        handle: &'a Handle,
+        fit: &'a Fit,
+    ) -> Result<Self, Error> {
         let (stage, target) = (super::relation(&handle.label), config.relation());
         if fit.dropped.iter().any(|column| handle.key.contains(column)) {
-            return Err(refused(format!("a column of `key` does not exist in {target}")).with_code(NO_SUCH_KEY));
+            return Err(
+                refused(format!("a column of `key` does not exist in {target}"))
+                    .with_code(NO_SUCH_KEY),
+            );
         }
         // A deferred constraint would fail at the end, where no row can be blamed.
         let mut sql = "set constraints all immediate;".to_owned();
-        sql.extend(fit.lists_missing.then(|| format!("select distinct unnest({MISSING}) from {stage}")));
+        sql.extend(
+            fit.lists_missing
+                .then(|| format!("select distinct unnest({MISSING}) from {stage}")),
+        );
         let partial = db.run(&sql)?.values;
         if !partial.is_empty() {
-            db.run(&format!("create index if not exists {}_key on {stage} ({})", super::table(&handle.label), names(&handle.key)))?;
+            db.run(&format!(
+                "create index if not exists {}_key on {stage} ({})",
+                super::table(&handle.label),
+                names(&handle.key)
+            ))?;
         }
         let changes = Changes::new(db, config, handle, fit)?;
-        Ok(Self { stage, target, fit, handle, trusts_triggers: config.keys.trust_triggers, partial, changes })
+        Ok(Self {
+            stage,
+            target,
+            fit,
+            handle,
+            trusts_triggers: config.keys.trust_triggers,
+            partial,
+            changes,
+        })
     }
 
-    /// Moves all rows, or those with these numbers that have no [`REASON`] yet. After a refusal, roll back.
+    /// Moves all rows, or those with these numbers that have no [`REASON`] yet. After a refusal,
+    /// roll back.
     pub(super) fn run(&self, db: &mut Connection, numbers: Option<Range<usize>>) -> Moved {
-        let rows = numbers.as_ref().map_or(self.stage.clone(), |Range { start, end }| {
-            format!("(select * from {} where {ORDER} >= {start} and {ORDER} < {end} and {REASON} is null)", self.stage)
-        });
-        for (is_changed, why) in self.fit.pairs.iter().filter_map(|pair| pair.change.as_ref()) {
-            match self.send(db, &format!("select exists (select from {rows} staged where {is_changed})"))? {
+        let rows = numbers
+            .as_ref()
+            .map_or(self.stage.clone(), |Range { start, end }| {
+                format!(
+                    "(select * from {} where {ORDER} >= {start} and {ORDER} < {end} and {REASON} \
+                     is null)",
+                    self.stage
+                )
+            });
+        for (is_changed, why) in self
+            .fit
+            .pairs
+            .iter()
+            .filter_map(|pair| pair.change.as_ref())
+        {
+            match self.send(
+                db,
+                &format!("select exists (select from {rows} staged where {is_changed})"),
+            )? {
                 Ok(reply) if reply.values == ["f"] => {}
                 answer => return Ok(Err(answer.err().unwrap_or_else(|| refused(why)))),
             }
         }
-        let is_complete = if self.handle.key.is_empty() { self.append(db, &rows, numbers.is_some()) } else { self.apply(db, &rows) };
+        let is_complete = if self.handle.key.is_empty() {
+            self.append(db, &rows, numbers.is_some())
+        } else {
+            self.apply(db, &rows)
+        };
         let is_complete = match is_complete? {
             Ok(is_complete) => is_complete,
             Err(refusal) => return Ok(Err(refusal)),
@@ -74,19 +117,37 @@ impl<'a> Mover<'a> {
         db.queue_query(sql)?;
         match db.reply()? {
             Ok(reply) => Ok(Ok(reply)),
-            Err(error) if error.blames_a_staged_row() && !(self.trusts_triggers && error.is_from_a_function()) => Ok(Err(error.into())),
+            Err(error)
+                if error.blames_a_staged_row()
+                    && !(self.trusts_triggers && error.is_from_a_function()) =>
+            {
+                Ok(Err(error.into()))
+            }
             Err(error) => Err(error.into()),
         }
     }
 
     /// Inserts the rows, and answers whether all have arrived.
     fn append(&self, db: &mut Connection, rows: &str, is_part: bool) -> Moved<bool> {
-        let count = if is_part { format!("select count(*) from {rows} staged;") } else { String::new() };
-        let reply = match self.send(db, &format!("{count} {} from {rows} staged", self.insert(|pair| name(&pair.from))))? {
+        let count = if is_part {
+            format!("select count(*) from {rows} staged;")
+        } else {
+            String::new()
+        };
+        let reply = match self.send(
+            db,
+            &format!(
+                "{count} {} from {rows} staged",
+                self.insert(|pair| name(&pair.from))
+            ),
+        )? {
             Ok(reply) => reply,
             Err(refusal) => return Ok(Err(refusal)),
         };
-        let expected = reply.values.first().map_or(Some(self.handle.rows), |count| count.parse().ok());
+        let expected = reply
+            .values
+            .first()
+            .map_or(Some(self.handle.rows), |count| count.parse().ok());
         Ok(Ok(Some(reply.count()?) == expected))
     }
 
@@ -94,7 +155,11 @@ impl<'a> Mover<'a> {
     fn apply(&self, db: &mut Connection, rows: &str) -> Moved<bool> {
         let Self { changes, .. } = self;
         let live = changes.live(rows, !self.partial.is_empty());
-        let mut ask = |sql: Option<String>| sql.map_or(Ok(Ok(true)), |sql| Ok(self.send(db, &sql)?.map(|reply| reply.values == ["t"])));
+        let mut ask = |sql: Option<String>| {
+            sql.map_or(Ok(Ok(true)), |sql| {
+                Ok(self.send(db, &sql)?.map(|reply| reply.values == ["t"]))
+            })
+        };
         let mut answer: Moved<bool> = ask(changes.hard_deletes(rows));
         if matches!(answer, Ok(Ok(true))) {
             answer = match (ask(Some(self.upsert(&live))), changes.are_stored(&live)) {
@@ -102,37 +167,73 @@ impl<'a> Mover<'a> {
                 (answer, _) => answer,
             };
         }
-        if matches!(answer, Ok(Ok(true))) { ask(changes.soft_deletes(rows)) } else { answer }
+        if matches!(answer, Ok(Ok(true))) {
+            ask(changes.soft_deletes(rows))
+        } else {
+            answer
+        }
     }
 
     /// The statement up to its `from`.
     fn insert(&self, value: impl Fn(&Pair) -> String) -> String {
-        let written = self.fit.pairs.iter().map(|pair| (name(&pair.to), format!("({}){}", value(pair), pair.cast)));
-        let added = self.fit.added.iter().map(|(column, value)| (name(column), value.clone()));
+        let written = self
+            .fit
+            .pairs
+            .iter()
+            .map(|pair| (name(&pair.to), format!("({}){}", value(pair), pair.cast)));
+        let added = self
+            .fit
+            .added
+            .iter()
+            .map(|(column, value)| (name(column), value.clone()));
         let (columns, values): (Vec<_>, Vec<_>) = written.chain(added).unzip();
-        let columns = if columns.is_empty() { String::new() } else { format!("({})", columns.join(", ")) };
-        format!("insert into {} as stored {columns} overriding system value select {}", self.target, values.join(", "))
+        let columns = if columns.is_empty() {
+            String::new()
+        } else {
+            format!("({})", columns.join(", "))
+        };
+        format!(
+            "insert into {} as stored {columns} overriding system value select {}",
+            self.target,
+            values.join(", ")
+        )
     }
 
-    /// The newest record of a key wins. A column that it lacks comes from the last record that has it, or
-    /// else keeps its stored value. The staging table holds the default, for a new row. The statement
-    /// answers whether every key has arrived.
+    /// The newest record of a key wins. A column that it lacks comes from the last record that has
+    /// it, or else keeps its stored value. The staging table holds the default, for a new row. The
+    /// statement answers whether every key has arrived.
     fn upsert(&self, rows: &str) -> String {
-        let Self { fit, partial, changes: changes @ Changes { order, .. }, .. } = self;
-        let (keys, others): (Vec<_>, Vec<_>) = fit.pairs.iter().partition(|pair| self.handle.key.contains(&pair.from));
-        let (key, conflict) = (names(&self.handle.key), names(keys.iter().map(|pair| &pair.to)));
+        let Self {
+            fit,
+            partial,
+            changes: changes @ Changes { order, .. },
+            ..
+        } = self;
+        let (keys, others): (Vec<_>, Vec<_>) = fit
+            .pairs
+            .iter()
+            .partition(|pair| self.handle.key.contains(&pair.from));
+        let (key, conflict) = (
+            names(&self.handle.key),
+            names(keys.iter().map(|pair| &pair.to)),
+        );
         let records_of = |key: &dyn Fn(&Pair) -> String| {
-            let same: Vec<_> = keys.iter().map(|pair| format!("record.{} = {}", name(&pair.from), key(pair))).collect();
+            let same: Vec<_> = keys
+                .iter()
+                .map(|pair| format!("record.{} = {}", name(&pair.from), key(pair)))
+                .collect();
             format!("from {rows} record where {}", same.join(" and "))
         };
         let (of_latest, of_excluded) = (
             records_of(&|pair| format!("latest.{}", name(&pair.from))),
             records_of(&|pair| format!("excluded.{}{}", name(&pair.to), pair.cast_back)),
         );
-        let lacks = |row: &str, pair: &Pair| format!("({} = any({row}.{MISSING}))", text(&pair.from));
+        let lacks =
+            |row: &str, pair: &Pair| format!("({} = any({row}.{MISSING}))", text(&pair.from));
         let insert = self.insert(|pair| match name(&pair.from) {
             column if partial.contains(&pair.from) => format!(
-                "case when {} then (select record.{column} {of_latest} order by {}, {order} limit 1) else latest.{column} end",
+                "case when {} then (select record.{column} {of_latest} order by {}, {order} limit \
+                 1) else latest.{column} end",
                 lacks("latest", pair),
                 lacks("record", pair),
             ),
@@ -140,7 +241,8 @@ impl<'a> Mover<'a> {
         });
         let set = others.iter().map(|pair| match name(&pair.to) {
             column if partial.contains(&pair.from) => format!(
-                "{column} = case when exists (select {of_excluded} and not {}) then excluded.{column} else stored.{column} end",
+                "{column} = case when exists (select {of_excluded} and not {}) then \
+                 excluded.{column} else stored.{column} end",
                 lacks("record", pair),
             ),
             column => format!("{column} = excluded.{column}"),
@@ -148,12 +250,22 @@ impl<'a> Mover<'a> {
         let action = if others.is_empty() {
             "nothing".into()
         } else {
-            format!("update set {}{}", set.collect::<Vec<_>>().join(", "), changes.guard())
+            format!(
+                "update set {}{}",
+                set.collect::<Vec<_>>().join(", "),
+                changes.guard()
+            )
         };
-        let missing = if fit.lists_missing { format!(", {MISSING}") } else { String::new() };
-        // Commits that move all rows at once lock their keys in the same order, so they cannot deadlock.
+        let missing = if fit.lists_missing {
+            format!(", {MISSING}")
+        } else {
+            String::new()
+        };
+        // Commits that move all rows at once lock their keys in the same order, so they cannot
+        // deadlock.
         format!(
-            "with latest as (select distinct on ({key}) {}{missing} from {rows} staged order by {key}, {order}),
+            "with latest as (select distinct on ({key}) {}{missing} from {rows} staged order by \
+             {key}, {order}),
                   moved as ({insert} from latest on conflict ({conflict}) do {action} returning 1)
              select {} or (select count(*) from moved) = (select count(*) from latest)",
             names(fit.pairs.iter().map(|pair| &pair.from)),

@@ -31,24 +31,34 @@ pub(super) fn move_fitting(
     fit: &Fit,
     deadline: Instant,
 ) -> Result<Option<String>, Error> {
-    // While the config names the missing key, no later epoch can be written either, so the rows wait.
+    // While the config names the missing key, no later epoch can be written either, so the rows
+    // wait.
     let names_other_key = match config.keys.mode {
-        Mode::Upsert if config.keys.key.is_empty() => ![&[][..], &handle.key].contains(&&*config.keys.key_in(&table::columns(db, config)?)),
+        Mode::Upsert if config.keys.key.is_empty() => {
+            ![&[][..], &handle.key].contains(&&*config.keys.key_in(&table::columns(db, config)?))
+        }
         _ => config.keys.key != handle.key,
     };
-    let is_lasting = |error: &Error| error.code == GENERATED_ALWAYS || (error.code == NO_SUCH_KEY && names_other_key);
+    let is_lasting = |error: &Error| {
+        error.code == GENERATED_ALWAYS || (error.code == NO_SUCH_KEY && names_other_key)
+    };
     let stage = relation(&handle.label);
     if !fit.is_numbered {
         db.run("savepoint whole")?;
         match Mover::new(db, config, handle, fit).and_then(|mover| mover.run(db, None)) {
             Ok(Ok(())) => return Ok(None),
             Err(error) if !is_lasting(&error) => return Err(error),
-            Ok(Err(_)) | Err(_) => db.run(&format!("rollback to whole; {}", numbering(&stage, handle, fit)))?,
+            Ok(Err(_)) | Err(_) => db.run(&format!(
+                "rollback to whole; {}",
+                numbering(&stage, handle, fit)
+            ))?,
         };
     }
     db.run("savepoint sift")?;
     let mut found = Found::default();
-    match Mover::new(db, config, handle, fit).and_then(|mover| found.search(db, &mover, handle, deadline)) {
+    match Mover::new(db, config, handle, fit)
+        .and_then(|mover| found.search(db, &mover, handle, deadline))
+    {
         Ok(()) => found.mark(db, &stage)?,
         Err(pause) if found.is_paused => {
             db.run("rollback to sift")?;
@@ -56,27 +66,48 @@ pub(super) fn move_fitting(
             labels::postpone_commit(db, &handle.label)?;
             return Err(pause);
         }
-        Err(error) if is_lasting(&error) => {
-            drop(db.run(&format!("rollback to sift; update {stage} set {REASON} = {}", text(&reason(&error))))?)
-        }
+        Err(error) if is_lasting(&error) => drop(db.run(&format!(
+            "rollback to sift; update {stage} set {REASON} = {}",
+            text(&reason(&error))
+        ))?),
         Err(error) => return Err(error),
     }
     set_aside(db, config, handle, fit)
 }
 
-/// Replaces the staging table by a copy whose rows count from 0, and can take a [`REASON`]. The copy
-/// has no checks, because one that depends on the time could refuse that update.
+/// Replaces the staging table by a copy whose rows count from 0, and can take a [`REASON`]. The
+/// copy has no checks, because one that depends on the time could refuse that update.
 fn numbering(stage: &str, handle: &Handle, fit: &Fit) -> String {
-    let (mark, missing) = (handle.deletes.is_some().then(|| MARK.to_owned()), fit.lists_missing.then(|| MISSING.to_owned()));
-    let columns = names(fit.pairs.iter().map(|pair| &pair.from).chain(&fit.dropped).chain(&mark).chain(&missing));
-    let (order, note) = (if handle.key.is_empty() { "ctid" } else { ORDER }, fit.note.as_deref().map_or("null".into(), text));
-    let version: String = handle.version.iter().map(|column| format!("{}, ", name(column))).collect();
+    let (mark, missing) = (
+        handle.deletes.is_some().then(|| MARK.to_owned()),
+        fit.lists_missing.then(|| MISSING.to_owned()),
+    );
+    let columns = names(
+        fit.pairs
+            .iter()
+            .map(|pair| &pair.from)
+            .chain(&fit.dropped)
+            .chain(&mark)
+            .chain(&missing),
+    );
+    let (order, note) = (
+        if handle.key.is_empty() { "ctid" } else { ORDER },
+        fit.note.as_deref().map_or("null".into(), text),
+    );
+    let version: String = handle
+        .version
+        .iter()
+        .map(|column| format!("{}, ", name(column)))
+        .collect();
     // In a publication, an update needs a replica identity.
     format!(
         "create table {stage}_copy as
-           select {columns}, row_number() over (order by {version}{order}) - 1 as {ORDER}, null::text as {REASON} from {stage};
-         drop table {stage}; alter table {stage}_copy rename to {}; comment on table {stage} is {note};
-         alter table {stage} replica identity full; create index on {stage} ({ORDER}); analyze {stage}",
+           select {columns}, row_number() over (order by {version}{order}) - 1 as {ORDER}, \
+         null::text as {REASON} from {stage};
+         drop table {stage}; alter table {stage}_copy rename to {}; comment on table {stage} is \
+         {note};
+         alter table {stage} replica identity full; create index on {stage} ({ORDER}); analyze \
+         {stage}",
         super::table(&handle.label)
     )
 }
@@ -92,55 +123,115 @@ struct Found {
 
 impl Found {
     /// Moves the rows in their order, so each one meets the table as it would have done alone.
-    fn search(&mut self, db: &mut Connection, mover: &Mover<'_>, handle: &Handle, deadline: Instant) -> Result<(), Error> {
+    fn search(
+        &mut self,
+        db: &mut Connection,
+        mover: &Mover<'_>,
+        handle: &Handle,
+        deadline: Instant,
+    ) -> Result<(), Error> {
         db.run("savepoint part")?;
         let mut attempt = |numbers: Range<usize>| {
-            if !self.reasons.is_empty() && (Instant::now() >= deadline || self.bytes > MAX_REASON_BYTES) {
+            if !self.reasons.is_empty()
+                && (Instant::now() >= deadline || self.bytes > MAX_REASON_BYTES)
+            {
                 self.is_paused = true;
-                return Err(unavailable("the table refuses many decided rows; the next attempt goes on looking for them"));
+                return Err(unavailable(
+                    "the table refuses many decided rows; the next attempt goes on looking for \
+                     them",
+                ));
             }
             let refusal = mover.run(db, Some(numbers.clone()))?.err();
-            db.run(if refusal.is_some() { "rollback to part" } else { "release part; savepoint part" })?;
+            db.run(if refusal.is_some() {
+                "rollback to part"
+            } else {
+                "release part; savepoint part"
+            })?;
             if let Some(reason) = refusal.as_ref().filter(|_| numbers.len() == 1).map(reason) {
                 self.bytes += reason.len();
                 self.reasons.push((numbers.start, reason));
             }
-            Ok(refusal.map(|_| Refusal { line: None, reason: String::new() }))
+            Ok(refusal.map(|_| Refusal {
+                line: None,
+                reason: String::new(),
+            }))
         };
         let count = handle.rows as usize;
         attempt(0..count)?.map_or(Ok(()), |first| search(count, first, attempt).map(drop))
     }
 
     fn mark(&self, db: &mut Connection, stage: &str) -> Result<(), Error> {
-        self.reasons.chunks(MARKS_PER_STATEMENT).try_for_each(|some| {
-            let marks: Vec<_> = some.iter().map(|(number, reason)| format!("({number}, {})", text(reason))).collect();
-            let marks = format!("(values {}) marks(number, reason)", marks.join(", "));
-            db.run(&format!("update {stage} set {REASON} = marks.reason from {marks} where {ORDER} = marks.number")).map(drop)
-        })
+        self.reasons
+            .chunks(MARKS_PER_STATEMENT)
+            .try_for_each(|some| {
+                let marks: Vec<_> = some
+                    .iter()
+                    .map(|(number, reason)| format!("({number}, {})", text(reason)))
+                    .collect();
+                let marks = format!("(values {}) marks(number, reason)", marks.join(", "));
+                db.run(&format!(
+                    "update {stage} set {REASON} = marks.reason from {marks} where {ORDER} = \
+                     marks.number"
+                ))
+                .map(drop)
+            })
     }
 }
 
 fn reason(Error { message, code, .. }: &Error) -> String {
-    if code.is_empty() { message.clone() } else { format!("{message} ({code})") }
+    if code.is_empty() {
+        message.clone()
+    } else {
+        format!("{message} ({code})")
+    }
 }
 
 /// In an upsert, a refused record is not kept if a later one has replaced all its values.
-fn set_aside(db: &mut Connection, config: &Config, handle: &Handle, fit: &Fit) -> Result<Option<String>, Error> {
-    let (stage, kept, label) = (relation(&handle.label), format!("weir.refused_{}", hash(&handle.label)), &handle.label);
+fn set_aside(
+    db: &mut Connection,
+    config: &Config,
+    handle: &Handle,
+    fit: &Fit,
+) -> Result<Option<String>, Error> {
+    let (stage, kept, label) = (
+        relation(&handle.label),
+        format!("weir.refused_{}", hash(&handle.label)),
+        &handle.label,
+    );
     let mut rows = format!("from {stage} refused where {REASON} is not null");
     if !handle.key.is_empty() {
-        let same: String = handle.key.iter().map(|column| format!(" and later.{0} = refused.{0}", name(column))).collect();
-        let is_full = if fit.lists_missing { format!(" and later.{MISSING} = '{{}}'") } else { String::new() };
+        let same: String = handle
+            .key
+            .iter()
+            .map(|column| format!(" and later.{0} = refused.{0}", name(column)))
+            .collect();
+        let is_full = if fit.lists_missing {
+            format!(" and later.{MISSING} = '{{}}'")
+        } else {
+            String::new()
+        };
         rows += &format!(
-            " and not exists (select from {stage} later where later.{REASON} is null and later.{ORDER} > refused.{ORDER}{same}{is_full})"
+            " and not exists (select from {stage} later where later.{REASON} is null and \
+             later.{ORDER} > refused.{ORDER}{same}{is_full})"
         );
     }
-    let Some(first) = db.value::<Option<String>>(&format!("select {REASON} {rows} order by {ORDER} limit 1"))? else { return Ok(None) };
-    let count = db.run(&format!("create table {kept} as select * {rows} order by {ORDER}"))?.count()?;
-    db.run(&format!("comment on table {kept} is {}; alter table {kept} replica identity full", text(&(caption(config) + label))))?;
+    let Some(first) =
+        db.value::<Option<String>>(&format!("select {REASON} {rows} order by {ORDER} limit 1"))?
+    else {
+        return Ok(None);
+    };
+    let count = db
+        .run(&format!(
+            "create table {kept} as select * {rows} order by {ORDER}"
+        ))?
+        .count()?;
+    db.run(&format!(
+        "comment on table {kept} is {}; alter table {kept} replica identity full",
+        text(&(caption(config) + label))
+    ))?;
     Ok(Some(format!(
-        "{} refused {count} of the {} decided rows of {label}. They are in {kept}: correct and insert them, and drop that table. \
-         The first reason is: {first}",
+        "{} refused {count} of the {} decided rows of {label}. They are in {kept}: correct and \
+         insert them, and drop that table. The first reason is: {first}",
         config.relation(),
         handle.rows,
     )))
@@ -155,7 +246,8 @@ fn caption(config: &Config) -> String {
 pub(crate) fn tables(db: &mut Connection, config: &Config) -> Result<Vec<String>, Error> {
     db.list(&format!(
         "'weir.' || relname from pg_class c join pg_namespace n on n.oid = relnamespace
-         where nspname = 'weir' and relname like 'refused%' and starts_with(obj_description(c.oid, 'pg_class'), {}) order by c.oid",
+         where nspname = 'weir' and relname like 'refused%' and starts_with(obj_description(c.oid, \
+         'pg_class'), {}) order by c.oid",
         text(&caption(config))
     ))
 }

@@ -14,11 +14,18 @@ use crate::value::NUMBERS;
 const WHY: &str = "a soft delete may come before its row, and then inserts a row without values";
 
 /// Each column that needs its zero, with that value as SQL.
-pub(crate) fn zeros(columns: &[Column], is_given: impl Fn(&str) -> bool) -> Result<Vec<(String, String)>, Error> {
-    let needy = columns.iter().filter(|column| column.not_null && column.fill == Fill::Null && !is_given(&column.name));
+pub(crate) fn zeros(
+    columns: &[Column],
+    is_given: impl Fn(&str) -> bool,
+) -> Result<Vec<(String, String)>, Error> {
+    let needy = columns
+        .iter()
+        .filter(|column| column.not_null && column.fill == Fill::Null && !is_given(&column.name));
     let entry = |Column { name, kind, .. }: &Column| match zero(kind) {
         Some(zero) => Ok((name.clone(), format!("{}::{}", text(zero), kind.declared))),
-        None => Err(refused(format!("{WHY}; give column {name:?} a default, or drop its NOT NULL"))),
+        None => Err(refused(format!(
+            "{WHY}; give column {name:?} a default, or drop its NOT NULL"
+        ))),
     };
     needy.map(entry).collect()
 }
@@ -40,25 +47,41 @@ fn zero(kind: &Kind) -> Option<&str> {
 }
 
 /// Refuses a table whose domains or checks do not take these zeros.
-pub(super) fn check(db: &mut Connection, config: &Config, zeros: &[(String, String)]) -> Result<(), Error> {
+pub(super) fn check(
+    db: &mut Connection,
+    config: &Config,
+    zeros: &[(String, String)],
+) -> Result<(), Error> {
     if zeros.is_empty() {
         return Ok(());
     }
     let checks: Vec<(String, String)> = db.list(&format!(
-        "json_build_array(conname, pg_get_expr(conbin, conrelid)) from pg_constraint where conrelid = {}::regclass and contype = 'c'
-         and array(select attname from pg_attribute where attrelid = conrelid and attnum = any(conkey)) <@ {}",
+        "json_build_array(conname, pg_get_expr(conbin, conrelid)) from pg_constraint where \
+         conrelid = {}::regclass and contype = 'c'
+         and array(select attname from pg_attribute where attrelid = conrelid and attnum = \
+         any(conkey)) <@ {}",
         text(&config.relation()),
         name_array(zeros.iter().map(|(column, _)| column))
     ))?;
-    let row: Vec<_> = zeros.iter().map(|(column, zero)| format!("{zero} as {}", name(column))).collect();
+    let row: Vec<_> = zeros
+        .iter()
+        .map(|(column, zero)| format!("{zero} as {}", name(column)))
+        .collect();
     let row = format!("(select {}) zeros", row.join(", "));
-    let failed = checks.iter().map(|(check, holds)| format!("; select {} from {row} where not ({holds})", text(check)));
-    db.queue_query(&format!("select null, zeros from {row}{}", failed.collect::<String>()))?;
+    let failed = checks
+        .iter()
+        .map(|(check, holds)| format!("; select {} from {row} where not ({holds})", text(check)));
+    db.queue_query(&format!(
+        "select null, zeros from {row}{}",
+        failed.collect::<String>()
+    ))?;
     let why = match db.reply()? {
         Ok(reply) if reply.values.is_empty() => return Ok(()),
         Ok(reply) => format!("they break the check {}", reply.values.join(", ")),
         Err(error) if error.blames_a_row() => error.words,
         Err(error) => return Err(error.into()),
     };
-    Err(refused(format!("{WHY}. Its NOT NULL columns get zeros, but {why}; give those columns a valid default")))
+    Err(refused(format!(
+        "{WHY}. Its NOT NULL columns get zeros, but {why}; give those columns a valid default"
+    )))
 }

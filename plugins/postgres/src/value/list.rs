@@ -7,7 +7,8 @@ use super::{Checked, Float, Rule, Type};
 
 /// The server's limit.
 const MAX_DIMENSIONS: usize = 6;
-const NESTED: &str = "a nested value needs a column of type json or jsonb; a list also fits an array or a vector";
+const NESTED: &str =
+    "a nested value needs a column of type json or jsonb; a list also fits an array or a vector";
 
 impl Type {
     /// Appends JSON, without COPY's escapes.
@@ -16,7 +17,10 @@ impl Type {
             _ if self.is_array => self.write_array(value, 1, out),
             Rule::Vector(float) => write_vector(value, float, out),
             Rule::Json => self.rule.write(value.as_bytes(), out),
-            Rule::Object(object) => object.spell(value).map(|text| out.extend_from_slice(text.as_bytes())).ok_or(NESTED),
+            Rule::Object(object) => object
+                .spell(value)
+                .map(|text| out.extend_from_slice(text.as_bytes()))
+                .ok_or(NESTED),
             _ => Err(NESTED),
         }
     }
@@ -26,7 +30,9 @@ impl Type {
         let decoded = self.unknown.and_then(|unknown| unknown.decode(text));
         let text = decoded.as_deref().unwrap_or(text);
         match str::from_utf8(text) {
-            Ok(list) if self.is_array && list.starts_with('[') && json::items(text).is_ok() => self.write_array(list, 1, out),
+            Ok(list) if self.is_array && list.starts_with('[') && json::items(text).is_ok() => {
+                self.write_array(list, 1, out)
+            }
             _ => self.rule.write_elements(text, out),
         }
     }
@@ -34,7 +40,10 @@ impl Type {
     fn write_array(&self, list: &str, dimension: usize, out: &mut Vec<u8>) -> Checked {
         let mut element = Vec::new();
         out.push(b'{');
-        for (index, item) in json::items(list.as_bytes()).map_err(|_| NESTED)?.enumerate() {
+        for (index, item) in json::items(list.as_bytes())
+            .map_err(|_| NESTED)?
+            .enumerate()
+        {
             out.extend((index > 0).then_some(b','));
             element.clear();
             match self.rule {
@@ -43,7 +52,9 @@ impl Type {
                     continue;
                 }
                 Rule::Json => element.extend_from_slice(item.as_bytes()),
-                Rule::Vector(float) if item.starts_with('[') => write_vector(item, float, &mut element)?,
+                Rule::Vector(float) if item.starts_with('[') => {
+                    write_vector(item, float, &mut element)?
+                }
                 _ if item.starts_with('[') && dimension < MAX_DIMENSIONS => {
                     self.write_array(item, dimension + 1, out)?;
                     continue;
@@ -64,7 +75,10 @@ impl Type {
 impl Rule {
     /// Copies an array or a range in PostgreSQL's syntax, and applies the rule to each element.
     fn write_elements(self, list: &[u8], out: &mut Vec<u8>) -> Checked {
-        if matches!(self, Self::Any | Self::Json | Self::Vector(_) | Self::Object(_)) {
+        if matches!(
+            self,
+            Self::Any | Self::Json | Self::Vector(_) | Self::Object(_)
+        ) {
             return self.write(list, out);
         }
         let is_text = matches!(self, Self::Characters(_) | Self::Bytes(_));
@@ -80,7 +94,10 @@ impl Rule {
                 _ if !quoted && (b"{},".contains(byte) || (!is_text && b"[]()".contains(byte))) => {
                     let given = list.split_at(at).0.split_at(start).1;
                     written.clear();
-                    if ["", "null", "empty"].iter().any(|word| element.eq_ignore_ascii_case(word.as_bytes())) {
+                    if ["", "null", "empty"]
+                        .iter()
+                        .any(|word| element.eq_ignore_ascii_case(word.as_bytes()))
+                    {
                         written.extend_from_slice(&element);
                     } else {
                         self.write(&element, &mut written)?;
@@ -107,7 +124,11 @@ fn replace_inside_quotes(given: &[u8], new: &[u8], out: &mut Vec<u8>) {
     let is_mark = |byte: &&u8| b"\"\\ ".contains(byte);
     out.extend(given.iter().take_while(is_mark));
     out.extend_from_slice(new);
-    out.extend_from_slice(given.split_at(given.len() - given.iter().rev().take_while(is_mark).count()).1);
+    out.extend_from_slice(
+        given
+            .split_at(given.len() - given.iter().rev().take_while(is_mark).count())
+            .1,
+    );
 }
 
 fn quote(element: &[u8], out: &mut Vec<u8>) {

@@ -1,5 +1,5 @@
-//! Writes times, also those outside the years 1 to 9999. ISO 8601 gives such a year a sign, and calls 1 BC
-//! the year 0.
+//! Writes times, also those outside the years 1 to 9999. ISO 8601 gives such a year a sign, and
+//! calls 1 BC the year 0.
 
 use weir_sdk::table::time::{Shape, infinity};
 
@@ -11,7 +11,11 @@ const LEAP_YEAR: &str = "2000";
 #[inline]
 pub(super) fn write(shape: Shape, value: &[u8], out: &mut Vec<u8>) -> Checked {
     let is_usual = matches!(value, [b'1'..=b'9', _, _, _, b'-', .., last] if *last != b'C');
-    if is_usual || !shape.date { shape.write(value, out) } else { write_any(shape, value, out) }
+    if is_usual || !shape.date {
+        shape.write(value, out)
+    } else {
+        write_any(shape, value, out)
+    }
 }
 
 fn write_any(shape: Shape, value: &[u8], out: &mut Vec<u8>) -> Checked {
@@ -19,10 +23,15 @@ fn write_any(shape: Shape, value: &[u8], out: &mut Vec<u8>) -> Checked {
         out.extend_from_slice(word.as_bytes());
         return Ok(());
     }
-    let Some((year, rest)) = far_year(value) else { return shape.write(value, out) };
+    let Some((year, rest)) = far_year(value) else {
+        return shape.write(value, out);
+    };
     let start = out.len();
     shape.write(format!("{LEAP_YEAR}{rest}").as_bytes(), out)?;
-    out.splice(start..start + LEAP_YEAR.len(), format!("{:04}", if year > 0 { year } else { 1 - year }).into_bytes());
+    out.splice(
+        start..start + LEAP_YEAR.len(),
+        format!("{:04}", if year > 0 { year } else { 1 - year }).into_bytes(),
+    );
     out.extend_from_slice(if year > 0 { b"" } else { b" BC" });
     Ok(())
 }
@@ -30,8 +39,19 @@ fn write_any(shape: Shape, value: &[u8], out: &mut Vec<u8>) -> Checked {
 /// The year by ISO 8601, and the text behind it.
 fn far_year(value: &[u8]) -> Option<(i64, &str)> {
     let text = str::from_utf8(value).ok()?;
-    let (text, is_bc) = text.strip_suffix(" BC").map_or((text, false), |text| (text, true));
+    let (text, is_bc) = text
+        .strip_suffix(" BC")
+        .map_or((text, false), |text| (text, true));
     let (digits, rest) = text.split_at(text.get(1..)?.find('-')? + 1);
-    let year = i64::from(digits.parse::<i32>().ok().filter(|_| digits.len() >= 4 && rest.get(3..4) == Some("-"))?);
-    if is_bc { (year > 0).then_some((1 - year, rest)) } else { (!(1..=9999).contains(&year)).then_some((year, rest)) }
+    let year = i64::from(
+        digits
+            .parse::<i32>()
+            .ok()
+            .filter(|_| digits.len() >= 4 && rest.get(3..4) == Some("-"))?,
+    );
+    if is_bc {
+        (year > 0).then_some((1 - year, rest))
+    } else {
+        (!(1..=9999).contains(&year)).then_some((year, rest))
+    }
 }

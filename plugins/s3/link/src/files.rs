@@ -1,4 +1,5 @@
-//! The files of an open transaction. It cuts the SDK's pieces into parts, within `buffer_bytes`, and does no I/O.
+//! The files of an open transaction. It cuts the SDK's pieces into parts, within `buffer_bytes`,
+//! and does no I/O.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -45,21 +46,32 @@ pub struct Part {
 
 impl Files {
     pub fn new(writer: Writer, limits: Limits) -> Self {
-        Self { writer, all: Vec::new(), ready: Vec::new(), current: BTreeMap::new(), tails_bytes: 0, limits }
+        Self {
+            writer,
+            all: Vec::new(),
+            ready: Vec::new(),
+            current: BTreeMap::new(),
+            tails_bytes: 0,
+            limits,
+        }
     }
 
     /// Takes the writer's pieces. `fewer` is the sink's advice against too many files.
     pub fn collect(&mut self, fewer: &str) -> Result<(), Error> {
         if self.writer.files() > self.limits.files {
             return Err(refused(format!(
-                "a transaction would have more than {} files; make epochs shorter with `checkpoint.records`, {fewer}, or raise \
-                 `buffer_bytes` and `roll_bytes`",
+                "a transaction would have more than {} files; make epochs shorter with \
+                 `checkpoint.records`, {fewer}, or raise `buffer_bytes` and `roll_bytes`",
                 self.limits.files
             ))
             .with_cause(Cause::EpochTooLarge));
         }
         self.take_pieces()?;
-        if self.held_bytes() > self.limits.buffer_bytes { self.free_half() } else { Ok(()) }
+        if self.held_bytes() > self.limits.buffer_bytes {
+            self.free_half()
+        } else {
+            Ok(())
+        }
     }
 
     pub fn end_all(&mut self) -> Result<(), Error> {
@@ -68,7 +80,10 @@ impl Files {
     }
 
     pub fn end_largest(&mut self, count: usize) -> Result<(), Error> {
-        self.largest().iter().take(count).try_for_each(|stem| self.writer.end(stem))?;
+        self.largest()
+            .iter()
+            .take(count)
+            .try_for_each(|stem| self.writer.end(stem))?;
         self.take_pieces()
     }
 
@@ -82,8 +97,8 @@ impl Files {
         self.writer.held_bytes() + self.tails_bytes
     }
 
-    /// A store takes no short part before the last. So if packing the largest buffers is not enough,
-    /// the largest files end.
+    /// A store takes no short part before the last. So if packing the largest buffers is not
+    /// enough, the largest files end.
     fn free_half(&mut self) -> Result<(), Error> {
         let half = self.limits.buffer_bytes / 2;
         self.writer.shrink(half)?;
@@ -100,28 +115,53 @@ impl Files {
 
     /// The stems of the open files, by their falling memory.
     fn largest(&self) -> Vec<String> {
-        let tail_bytes = |stem: &str| self.current.get(stem).and_then(|index| self.all.get(*index)).map_or(0, |file| file.tail.capacity());
-        let mut largest: Vec<_> = self.writer.open_files().map(|(stem, bytes)| (bytes + tail_bytes(stem), stem)).collect();
+        let tail_bytes = |stem: &str| {
+            self.current
+                .get(stem)
+                .and_then(|index| self.all.get(*index))
+                .map_or(0, |file| file.tail.capacity())
+        };
+        let mut largest: Vec<_> = self
+            .writer
+            .open_files()
+            .map(|(stem, bytes)| (bytes + tail_bytes(stem), stem))
+            .collect();
         largest.sort_by_key(|(bytes, _)| Reverse(*bytes));
-        largest.into_iter().map(|(_, stem)| stem.to_owned()).collect()
+        largest
+            .into_iter()
+            .map(|(_, stem)| stem.to_owned())
+            .collect()
     }
 
     fn take_pieces(&mut self) -> Result<(), Error> {
         for piece in self.writer.take_pieces() {
             let index = self.current.remove(&piece.stem).unwrap_or_else(|| {
-                self.all.push(File { stem: piece.stem.clone(), number: piece.number, ..File::default() });
+                self.all.push(File {
+                    stem: piece.stem.clone(),
+                    number: piece.number,
+                    ..File::default()
+                });
                 self.all.len() - 1
             });
-            let (file, mut rest) = (self.all.get_mut(index).ok_or_else(|| broken("a piece has no file"))?, piece.bytes.as_slice());
+            let (file, mut rest) = (
+                self.all
+                    .get_mut(index)
+                    .ok_or_else(|| broken("a piece has no file"))?,
+                piece.bytes.as_slice(),
+            );
             self.tails_bytes -= file.tail.capacity();
             while !rest.is_empty() {
                 rest = file.fill_tail(rest, self.limits.part_bytes);
-                self.ready.extend((file.tail.len() == self.limits.part_bytes).then(|| file.take_tail(index)));
+                self.ready.extend(
+                    (file.tail.len() == self.limits.part_bytes).then(|| file.take_tail(index)),
+                );
             }
-            self.ready.extend((piece.is_last && !file.tail.is_empty()).then(|| file.take_tail(index)));
+            self.ready
+                .extend((piece.is_last && !file.tail.is_empty()).then(|| file.take_tail(index)));
             self.tails_bytes += file.tail.capacity();
             file.has_ended = piece.is_last;
-            self.current.extend((!piece.is_last).then_some((piece.stem, index)));
+            self.current
+                .extend((!piece.is_last).then_some((piece.stem, index)));
         }
         Ok(())
     }
@@ -134,7 +174,11 @@ impl File {
         let (piece, rest) = bytes.split_at(bytes.len().min(part_bytes - length));
         if length + piece.len() > capacity {
             // A file that has filled one part is likely to fill the next.
-            let wanted = if self.parts > 0 { part_bytes } else { (length + piece.len()).max(capacity + capacity / 2) };
+            let wanted = if self.parts > 0 {
+                part_bytes
+            } else {
+                (length + piece.len()).max(capacity + capacity / 2)
+            };
             self.tail.reserve_exact(wanted.min(part_bytes) - length);
         }
         self.tail.extend_from_slice(piece);
@@ -144,6 +188,10 @@ impl File {
 
     fn take_tail(&mut self, file: usize) -> Part {
         self.parts += 1;
-        Part { file, number: self.parts, bytes: std::mem::take(&mut self.tail).into_boxed_slice().into() }
+        Part {
+            file,
+            number: self.parts,
+            bytes: std::mem::take(&mut self.tail).into_boxed_slice().into(),
+        }
     }
 }

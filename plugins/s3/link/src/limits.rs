@@ -18,5 +18,10 @@ pub struct Limits {
 }
 
 impl Limits {
-    pub const DEFAULT: Self = Self { part_bytes: 8 << 20, file_bytes: 4 << 30, files: 5_000, buffer_bytes: 96 << 20 };
+    pub const DEFAULT: Self = Self {
+        part_bytes: 8 << 20,
+        file_bytes: 4 << 30,
+        files: 5_000,
+        buffer_bytes: 96 << 20,
+    };
 }

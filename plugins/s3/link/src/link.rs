@@ -1,4 +1,5 @@
-//! Connects the S3 client with the host's HTTP client, and keeps each call of the sink within its limit.
+//! Connects the S3 client with the host's HTTP client, and keeps each call of the sink within its
+//! limit.
 
 use std::rc::Rc;
 use std::time::{Duration, SystemTime};
@@ -43,7 +44,11 @@ pub struct Link<P> {
 
 impl<P: Platform> Link<P> {
     pub fn new(platform: P, call_limit_ms: u32) -> Self {
-        let mut link = Self { platform, call_limit_ms: call_limit_ms.into(), until_ms: 0 };
+        let mut link = Self {
+            platform,
+            call_limit_ms: call_limit_ms.into(),
+            until_ms: 0,
+        };
         link.start_call();
         link
     }
@@ -60,12 +65,23 @@ impl<P: Platform> Link<P> {
     /// Sends a request to another service, once. A longer answer is cut.
     pub fn send(&self, request: &Request, answer_limit: usize) -> Result<Answer, Error> {
         let call = self.call(request);
-        let limits = Limits { total_ms: self.left_ms().min(self.call_limit_ms / 2).max(1), ..call.limits };
-        self.platform.send(&Call { answer_limit, limits, ..call }).map_err(|error| from_s3(from_transport(error, &request.server)))
+        let limits = Limits {
+            total_ms: self.left_ms().min(self.call_limit_ms / 2).max(1),
+            ..call.limits
+        };
+        self.platform
+            .send(&Call {
+                answer_limit,
+                limits,
+                ..call
+            })
+            .map_err(|error| from_s3(from_transport(error, &request.server)))
     }
 
     pub fn start(&self, request: &Request) -> Result<P::Flight, weir_s3::Error> {
-        self.platform.start(&self.call(request)).map_err(|error| from_transport(error, &request.server))
+        self.platform
+            .start(&self.call(request))
+            .map_err(|error| from_transport(error, &request.server))
     }
 
     /// Waits for the flights, at most until `due_ms`. Fails if the call's time is over.
@@ -73,7 +89,8 @@ impl<P: Platform> Link<P> {
         if self.platform.now_ms() >= self.until_ms {
             let limit_s = self.call_limit_ms as f64 / 1000.0;
             return Err(unavailable(format!(
-                "the store has not answered within the {limit_s} s of a call; if it is only slow, raise the sink's `limits.call`"
+                "the store has not answered within the {limit_s} s of a call; if it is only slow, \
+                 raise the sink's `limits.call`"
             )));
         }
         self.platform.wait(flights, due_ms.min(self.until_ms));
@@ -91,11 +108,27 @@ impl<P: Platform> Link<P> {
         };
         Call {
             method: request.method.name().to_owned(),
-            server: Endpoint { https: request.server.https, authority: request.server.authority(), prefix: String::new() },
+            server: Endpoint {
+                https: request.server.https,
+                authority: request.server.authority(),
+                prefix: String::new(),
+            },
             path: request.path.clone(),
-            headers: request.headers.iter().filter(|(name, _)| name != "content-length").cloned().collect(),
-            body: if request.method.has_body() { Body::Held(Rc::new(request.body.clone())) } else { Body::None },
-            limits: Limits { connect_ms: small_ms.max(1), total_ms: total_ms.max(1) },
+            headers: request
+                .headers
+                .iter()
+                .filter(|(name, _)| name != "content-length")
+                .cloned()
+                .collect(),
+            body: if request.method.has_body() {
+                Body::Held(Rc::new(request.body.clone()))
+            } else {
+                Body::None
+            },
+            limits: Limits {
+                connect_ms: small_ms.max(1),
+                total_ms: total_ms.max(1),
+            },
             answer_limit: ANSWER_BYTES,
         }
     }
@@ -112,24 +145,43 @@ impl<P: Platform> Transport for Link<P> {
     }
 
     fn pause(&self, time: Duration) {
-        let due_ms = self.until_ms.min(self.platform.now_ms() + time.as_millis() as u64);
+        let due_ms = self
+            .until_ms
+            .min(self.platform.now_ms() + time.as_millis() as u64);
         while self.platform.now_ms() < due_ms {
             self.platform.wait(&mut [], due_ms);
         }
     }
 }
 
-pub(crate) fn response(outcome: Result<Answer, TransportError>, server: &Server) -> Result<Response, weir_s3::Error> {
+pub(crate) fn response(
+    outcome: Result<Answer, TransportError>,
+    server: &Server,
+) -> Result<Response, weir_s3::Error> {
     match outcome.map_err(|error| from_transport(error, server))? {
-        Answer { is_cut: true, .. } => Err(weir_s3::Error::refused(format!("the answer has more than {} MiB", ANSWER_BYTES >> 20))),
-        Answer { status, headers, body, .. } => Ok(Response { status, headers, body }),
+        Answer { is_cut: true, .. } => Err(weir_s3::Error::refused(format!(
+            "the answer has more than {} MiB",
+            ANSWER_BYTES >> 20
+        ))),
+        Answer {
+            status,
+            headers,
+            body,
+            ..
+        } => Ok(Response {
+            status,
+            headers,
+            body,
+        }),
     }
 }
 
 fn from_transport(error: TransportError, server: &Server) -> weir_s3::Error {
     match error {
         // A grant needs the port, which the request may leave out.
-        TransportError::NotGranted { .. } => weir_s3::Error::refused(TransportError::NotGranted { authority: server.address() }),
+        TransportError::NotGranted { .. } => weir_s3::Error::refused(TransportError::NotGranted {
+            authority: server.address(),
+        }),
         TransportError::Malformed { .. } => weir_s3::Error::refused(error),
         _ => weir_s3::Error::unavailable(error),
     }

@@ -31,13 +31,21 @@ struct Job<T, P: Platform> {
 
 impl<T, P: Platform> Default for Requests<T, P> {
     fn default() -> Self {
-        Self { waiting: VecDeque::new(), active: Vec::new() }
+        Self {
+            waiting: VecDeque::new(),
+            active: Vec::new(),
+        }
     }
 }
 
 impl<T, P: Platform> Requests<T, P> {
     pub fn add(&mut self, file: usize, call: Call<T>) {
-        self.waiting.push_back(Job { file, call, flight: None, due_ms: 0 });
+        self.waiting.push_back(Job {
+            file,
+            call,
+            flight: None,
+            due_ms: 0,
+        });
     }
 
     /// Ends at the first failure. The answers are in the order of the calls.
@@ -47,7 +55,9 @@ impl<T, P: Platform> Requests<T, P> {
         calls: impl Iterator<Item = Call<T>>,
         read: impl Fn(Result<T, Error>) -> Result<U, Error>,
     ) -> Result<Vec<U>, Error> {
-        Self::all_signed_by(client, link, calls, read, &mut |call| client.sign(link, call))
+        Self::all_signed_by(client, link, calls, read, &mut |call| {
+            client.sign(link, call)
+        })
     }
 
     /// The same, for a client without keys of its own.
@@ -59,12 +69,15 @@ impl<T, P: Platform> Requests<T, P> {
         sign: &mut Sign<'_, T>,
     ) -> Result<Vec<U>, Error> {
         let (mut requests, mut answers) = (Self::default(), Vec::new());
-        calls.enumerate().for_each(|(index, call)| requests.add(index, call));
+        calls
+            .enumerate()
+            .for_each(|(index, call)| requests.add(index, call));
         while let Some((index, answer)) = requests.next_signed_by(client, link, 0, sign)? {
             match read(answer) {
                 Ok(answer) => answers.push((index, answer)),
                 Err(error) => {
-                    // Those in flight may finish: MinIO can destroy an upload whose completion is broken off.
+                    // Those in flight may finish: MinIO can destroy an upload whose completion is
+                    // broken off.
                     requests.waiting.clear();
                     while let Ok(Some(_)) = requests.next_signed_by(client, link, 0, sign) {}
                     return Err(error);
@@ -77,8 +90,15 @@ impl<T, P: Platform> Requests<T, P> {
 
     /// Works until the next answer. Returns `None` once the host has every request whole, and the
     /// bodies of those without an answer take at most `room_bytes`. With 0, it awaits every answer.
-    pub fn next(&mut self, client: &weir_s3::Client, link: &Link<P>, room_bytes: usize) -> Result<Option<Answered<T>>, Error> {
-        self.next_signed_by(client, link, room_bytes, &mut |call| client.sign(link, call))
+    pub fn next(
+        &mut self,
+        client: &weir_s3::Client,
+        link: &Link<P>,
+        room_bytes: usize,
+    ) -> Result<Option<Answered<T>>, Error> {
+        self.next_signed_by(client, link, room_bytes, &mut |call| {
+            client.sign(link, call)
+        })
     }
 
     fn next_signed_by(
@@ -90,26 +110,65 @@ impl<T, P: Platform> Requests<T, P> {
     ) -> Result<Option<Answered<T>>, Error> {
         loop {
             self.activate();
-            let answered = self.active.iter_mut().enumerate().find_map(|(place, job)| Some((place, job.advance(client, link, sign)?)));
+            let answered = self
+                .active
+                .iter_mut()
+                .enumerate()
+                .find_map(|(place, job)| Some((place, job.advance(client, link, sign)?)));
             if let Some((place, answer)) = answered {
                 return Ok(Some((self.active.remove(place).file, answer)));
             }
-            let is_handed_over = self.active.iter().all(|job| job.flight.as_ref().is_some_and(|flight| !flight.is_sending()));
+            let is_handed_over = self.active.iter().all(|job| {
+                job.flight
+                    .as_ref()
+                    .is_some_and(|flight| !flight.is_sending())
+            });
             if self.waiting.is_empty()
                 && is_handed_over
-                && self.active.iter().map(|job| job.call.size().max(1)).sum::<usize>() <= room_bytes
+                && self
+                    .active
+                    .iter()
+                    .map(|job| job.call.size().max(1))
+                    .sum::<usize>()
+                    <= room_bytes
             {
                 return Ok(None);
             }
-            let due_ms = self.active.iter().filter(|job| job.flight.is_none()).map(|job| job.due_ms).min().unwrap_or(u64::MAX);
-            link.wait(&mut self.active.iter_mut().filter_map(|job| job.flight.as_mut()).collect::<Vec<_>>(), due_ms)?;
+            let due_ms = self
+                .active
+                .iter()
+                .filter(|job| job.flight.is_none())
+                .map(|job| job.due_ms)
+                .min()
+                .unwrap_or(u64::MAX);
+            link.wait(
+                &mut self
+                    .active
+                    .iter_mut()
+                    .filter_map(|job| job.flight.as_mut())
+                    .collect::<Vec<_>>(),
+                due_ms,
+            )?;
         }
     }
 
     fn activate(&mut self) {
         while self.active.len() < REQUESTS {
-            let has_room = |job: &Job<T, P>| self.active.iter().filter(|other| other.file == job.file).count() < PARTS_OF_A_FILE;
-            let Some(job) = self.waiting.iter().position(has_room).and_then(|place| self.waiting.remove(place)) else { return };
+            let has_room = |job: &Job<T, P>| {
+                self.active
+                    .iter()
+                    .filter(|other| other.file == job.file)
+                    .count()
+                    < PARTS_OF_A_FILE
+            };
+            let Some(job) = self
+                .waiting
+                .iter()
+                .position(has_room)
+                .and_then(|place| self.waiting.remove(place))
+            else {
+                return;
+            };
             self.active.push(job);
         }
     }
@@ -117,7 +176,12 @@ impl<T, P: Platform> Requests<T, P> {
 
 impl<T, P: Platform> Job<T, P> {
     /// Does what needs no waiting, except for a login or a signature.
-    fn advance(&mut self, client: &weir_s3::Client, link: &Link<P>, sign: &mut Sign<'_, T>) -> Option<Result<T, Error>> {
+    fn advance(
+        &mut self,
+        client: &weir_s3::Client,
+        link: &Link<P>,
+        sign: &mut Sign<'_, T>,
+    ) -> Option<Result<T, Error>> {
         loop {
             let outcome = match &mut self.flight {
                 Some(flight) => response(flight.poll()?, client.bucket().server()),
@@ -134,7 +198,9 @@ impl<T, P: Platform> Job<T, P> {
             match client.judge(link, &mut self.call, outcome) {
                 Verdict::Done(answer) => return Some(Ok(answer)),
                 Verdict::Failed(error) => return Some(Err(from_s3(error))),
-                Verdict::Retry(pause) => self.due_ms = link.platform.now_ms() + pause.as_millis() as u64,
+                Verdict::Retry(pause) => {
+                    self.due_ms = link.platform.now_ms() + pause.as_millis() as u64
+                }
             }
         }
     }

@@ -12,7 +12,11 @@ use super::{LABEL, Opened, number, once, prepare, records};
 
 /// Each test repeats the transaction for each of its requests, so its time grows with the square.
 fn some_records() -> Vec<String> {
-    if std::env::var_os("WEIR_SOAK").is_some() { records(50, 3) } else { records(4, 7) }
+    if std::env::var_os("WEIR_SOAK").is_some() {
+        records(50, 3)
+    } else {
+        records(4, 7)
+    }
 }
 
 /// Counts the requests of an undisturbed piece of work.
@@ -26,7 +30,10 @@ fn count(world: &World, work: impl FnOnce(&mut Opened)) -> usize {
     count.get()
 }
 
-fn transaction(sink: &mut Opened, records: &[String]) -> Result<Result<Verdict, (Vec<u8>, Error)>, Error> {
+fn transaction(
+    sink: &mut Opened,
+    records: &[String],
+) -> Result<Result<Verdict, (Vec<u8>, Error)>, Error> {
     let handle = prepare(sink, records)?;
     Ok(sink.commit(LABEL, &handle).map_err(|error| (handle, error)))
 }
@@ -34,7 +41,13 @@ fn transaction(sink: &mut Opened, records: &[String]) -> Result<Result<Verdict, 
 #[test]
 fn a_transaction_costs_five_requests_and_four_for_each_small_file() {
     // The first transaction of an instance also checks both conditions.
-    assert_eq!(count(&World::default(), |sink| super::deliver(sink, &records(3, 1))), 2 + 5 + 3 * 4);
+    assert_eq!(
+        count(&World::default(), |sink| super::deliver(
+            sink,
+            &records(3, 1)
+        )),
+        2 + 5 + 3 * 4
+    );
 }
 
 #[test]
@@ -64,9 +77,18 @@ fn after_a_crash_at_any_request_another_instance_settles_the_transaction() {
             };
             let outcome = transaction(&mut world.hooked(hook), &records);
             if let Ok(Err((handle, _))) = &outcome {
-                assert!(matches!(world.sink().commit(LABEL, handle), Ok(Committed | AlreadyCommitted)), "request {index}");
+                assert!(
+                    matches!(
+                        world.sink().commit(LABEL, handle),
+                        Ok(Committed | AlreadyCommitted)
+                    ),
+                    "request {index}"
+                );
             } else {
-                assert!(outcome.is_err() && world.sink().abort(LABEL).is_ok(), "request {index}");
+                assert!(
+                    outcome.is_err() && world.sink().abort(LABEL).is_ok(),
+                    "request {index}"
+                );
             }
             world.deliver(usize::MAX);
             world.shows(if outcome.is_ok() { &records } else { &[] });
@@ -84,7 +106,15 @@ fn a_writer_that_wakes_after_a_sweep_leaves_no_part() {
         let other = world.clone();
         let sweep = move || other.sink().abort(LABEL).map(|()| Fate::Served).unwrap();
         let error = prepare(&mut world.hooked(once(number(index), sweep)), &records).unwrap_err();
-        assert_eq!(error.kind, if index == 0 { ErrorKind::Conflict } else { ErrorKind::Unavailable }, "request {index}: {error:?}");
+        assert_eq!(
+            error.kind,
+            if index == 0 {
+                ErrorKind::Conflict
+            } else {
+                ErrorKind::Unavailable
+            },
+            "request {index}: {error:?}"
+        );
         world.deliver(usize::MAX);
         world.shows(&[]);
         assert_eq!(world.store().uploads.len(), 0, "request {index}");
@@ -105,8 +135,13 @@ fn a_committer_that_wakes_after_a_compaction_brings_nothing_back() {
                 assert_eq!(other.store().take_files(), 3);
                 Fate::Served
             };
-            let verdict = world.hooked(once(number(index), overtake)).commit(LABEL, &handle);
-            assert!(matches!(verdict, Ok(Committed | AlreadyCommitted)), "request {index}: {verdict:?}");
+            let verdict = world
+                .hooked(once(number(index), overtake))
+                .commit(LABEL, &handle);
+            assert!(
+                matches!(verdict, Ok(Committed | AlreadyCommitted)),
+                "request {index}: {verdict:?}"
+            );
             assert_eq!(world.store().take_files(), 0);
             world.shows(&records);
         }

@@ -62,11 +62,21 @@ pub(super) struct Line {
 impl Line {
     /// `hook` runs just before each request reaches the store.
     pub(super) fn new(world: &World, hook: Hook) -> Self {
-        Self { world: world.clone(), hook: hook.into(), now_ms: Cell::new(0), has_crashed: Cell::new(false), started: RefCell::default() }
+        Self {
+            world: world.clone(),
+            hook: hook.into(),
+            now_ms: Cell::new(0),
+            has_crashed: Cell::new(false),
+            started: RefCell::default(),
+        }
     }
 
     fn serve(&self, request: &Request) -> Result<Answer, TransportError> {
-        let fate = if self.has_crashed.get() { Fate::Crashed } else { self.hook.borrow_mut()(request) };
+        let fate = if self.has_crashed.get() {
+            Fate::Crashed
+        } else {
+            self.hook.borrow_mut()(request)
+        };
         match fate {
             Fate::Served => return Ok(self.world.store().answer(request)),
             Fate::Answered(answer) => return Ok(answer),
@@ -75,10 +85,16 @@ impl Line {
             Fate::Late => self.world.late.lock().unwrap().push(request.clone()),
             Fate::Crashed => {
                 self.has_crashed.set(true);
-                return Err(TransportError::Malformed { authority: "store".into(), why: "the instance has crashed".into() });
+                return Err(TransportError::Malformed {
+                    authority: "store".into(),
+                    why: "the instance has crashed".into(),
+                });
             }
         }
-        Err(TransportError::Broken { authority: "store".into(), why: "as the test wants".into() })
+        Err(TransportError::Broken {
+            authority: "store".into(),
+            why: "as the test wants".into(),
+        })
     }
 }
 
@@ -93,15 +109,28 @@ impl Client for Line {
         let (request, mut started) = (Rc::new(Request::of(call)), self.started.borrow_mut());
         started.retain(|request| request.strong_count() > 0);
         started.push(Rc::downgrade(&request));
-        let parts = started.iter().filter_map(Weak::upgrade).filter(|other| other.action == Action::UploadPart && other.key == request.key);
-        assert!(started.len() <= REQUESTS && parts.count() <= PARTS_OF_A_FILE, "too many requests are in flight");
-        Ok(Travelling { request, outcome: None, has_arrived: false, world: self.world.clone() })
+        let parts = started
+            .iter()
+            .filter_map(Weak::upgrade)
+            .filter(|other| other.action == Action::UploadPart && other.key == request.key);
+        assert!(
+            started.len() <= REQUESTS && parts.count() <= PARTS_OF_A_FILE,
+            "too many requests are in flight"
+        );
+        Ok(Travelling {
+            request,
+            outcome: None,
+            has_arrived: false,
+            world: self.world.clone(),
+        })
     }
 
     /// Serves one flight, and not the oldest first.
     fn wait(&self, flights: &mut [&mut Travelling], until_ms: u64) {
         let turn = (self.now_ms.get() as usize).checked_rem(flights.len());
-        let Some(flight) = turn.map(|turn| &mut flights[turn]) else { return self.now_ms.set(until_ms.max(self.now_ms.get())) };
+        let Some(flight) = turn.map(|turn| &mut flights[turn]) else {
+            return self.now_ms.set(until_ms.max(self.now_ms.get()));
+        };
         self.now_ms.set(self.now_ms.get() + 1);
         (flight.outcome, flight.has_arrived) = (Some(self.serve(&flight.request)), true);
     }
@@ -138,7 +167,11 @@ impl Flight for Travelling {
 impl Drop for Travelling {
     fn drop(&mut self) {
         if !self.has_arrived {
-            self.world.late.lock().unwrap().push((*self.request).clone());
+            self.world
+                .late
+                .lock()
+                .unwrap()
+                .push((*self.request).clone());
         }
     }
 }

@@ -56,7 +56,9 @@ impl Schedule {
     }
 
     fn await_turn<'a>(&self, dice: MutexGuard<'a, Dice>, actor: usize) -> MutexGuard<'a, Dice> {
-        self.turn_changed.wait_while(dice, |dice| dice.turn != actor).unwrap_or_else(PoisonError::into_inner)
+        self.turn_changed
+            .wait_while(dice, |dice| dice.turn != actor)
+            .unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Lets the others and the surroundings act, and then draws the request's fate.
@@ -73,8 +75,18 @@ impl Schedule {
         if dice.random.u32(..100) < dice.expiries {
             dice.has_expired |= self.world.store().uploads.pop_first().is_some();
         }
-        let fates = [Fate::Dropped, Fate::Unanswered, Fate::Late, Fate::Answered(failure(503, "SlowDown")), Fate::Crashed];
-        if dice.random.u32(..100) < dice.faults { dice.random.choice(fates).unwrap() } else { Fate::Served }
+        let fates = [
+            Fate::Dropped,
+            Fate::Unanswered,
+            Fate::Late,
+            Fate::Answered(failure(503, "SlowDown")),
+            Fate::Crashed,
+        ];
+        if dice.random.u32(..100) < dice.faults {
+            dice.random.choice(fates).unwrap()
+        } else {
+            Fate::Served
+        }
     }
 
     fn run_together(self: &Arc<Self>, actors: &[Actor<'_>]) -> Vec<Told> {
@@ -87,8 +99,15 @@ impl Schedule {
             actor(&mut sink)
         };
         std::thread::scope(|scope| {
-            let threads: Vec<_> = actors.iter().enumerate().map(|(index, actor)| scope.spawn(move || run(index, *actor))).collect();
-            threads.into_iter().map(|thread| thread.join().unwrap()).collect()
+            let threads: Vec<_> = actors
+                .iter()
+                .enumerate()
+                .map(|(index, actor)| scope.spawn(move || run(index, *actor)))
+                .collect();
+            threads
+                .into_iter()
+                .map(|thread| thread.join().unwrap())
+                .collect()
         })
     }
 }
@@ -107,7 +126,10 @@ impl Drop for Ending<'_> {
 fn abort(sink: &mut Opened) -> Told {
     match sink.abort(LABEL) {
         Ok(()) => Told::Gone,
-        Err(Error { kind: ErrorKind::Conflict, .. }) => Told::Conflict,
+        Err(Error {
+            kind: ErrorKind::Conflict,
+            ..
+        }) => Told::Conflict,
         Err(_) => Told::Failure,
     }
 }
@@ -127,10 +149,28 @@ fn play(seed: u64) -> &'static str {
     world.store().lists_dead_uploads = random.bool();
     let records = records(random.usize(1..4), random.usize(1..6));
     // Only under `at-most-once` can an abort meet a commit.
-    let (is_swept, is_at_most_once, committers) = (random.u32(..5) == 0, random.u32(..5) == 0, random.usize(1..4));
-    let [faults, reads, expiries] = [[0, 5, 20], [0, 0, 20], [0, 0, 4]].map(|chances| random.choice(chances).unwrap());
-    let dice = Dice { random, alive: Vec::new(), turn: 0, faults, reads, expiries, has_taken: false, has_expired: false };
-    let schedule = Arc::new(Schedule { world: world.clone(), dice: dice.into(), turn_changed: Condvar::new() });
+    let (is_swept, is_at_most_once, committers) = (
+        random.u32(..5) == 0,
+        random.u32(..5) == 0,
+        random.usize(1..4),
+    );
+    let [faults, reads, expiries] =
+        [[0, 5, 20], [0, 0, 20], [0, 0, 4]].map(|chances| random.choice(chances).unwrap());
+    let dice = Dice {
+        random,
+        alive: Vec::new(),
+        turn: 0,
+        faults,
+        reads,
+        expiries,
+        has_taken: false,
+        has_expired: false,
+    };
+    let schedule = Arc::new(Schedule {
+        world: world.clone(),
+        dice: dice.into(),
+        turn_changed: Condvar::new(),
+    });
 
     let write = |sink: &mut Opened| prepare(sink, &records).map_or(Told::Failure, Told::Prepared);
     let mut told = schedule.run_together(&[&write as Actor<'_>, &abort][..=usize::from(is_swept)]);
@@ -148,13 +188,29 @@ fn play(seed: u64) -> &'static str {
     world.deliver(usize::MAX);
 
     let (dice, shown) = (schedule.dice(), world.store().records());
-    let check = |holds: bool, rule: &str| assert!(holds, "seed {seed}: {rule}: {told:?}, {shown:?}");
+    let check =
+        |holds: bool, rule: &str| assert!(holds, "seed {seed}: {rule}: {told:?}, {shown:?}");
     check(world.store().parts() == 0, "no part is left");
-    check(shown.windows(2).all(|pair| pair[0] != pair[1]), "no record is doubled");
-    check(!told.contains(&Told::Committed) || shown == records, "a commit shows every record");
-    check(!told.contains(&Told::Conflict) || shown == records || dice.has_expired, "a conflict shows every record that is left");
-    check(!told.contains(&Told::Gone) || shown.is_empty(), "a lost or aborted transaction never shows a record");
-    check(!told.contains(&Told::Unknown) || dice.has_taken || dice.has_expired, "only a reader or an expiry makes it unknown");
+    check(
+        shown.windows(2).all(|pair| pair[0] != pair[1]),
+        "no record is doubled",
+    );
+    check(
+        !told.contains(&Told::Committed) || shown == records,
+        "a commit shows every record",
+    );
+    check(
+        !told.contains(&Told::Conflict) || shown == records || dice.has_expired,
+        "a conflict shows every record that is left",
+    );
+    check(
+        !told.contains(&Told::Gone) || shown.is_empty(),
+        "a lost or aborted transaction never shows a record",
+    );
+    check(
+        !told.contains(&Told::Unknown) || dice.has_taken || dice.has_expired,
+        "only a reader or an expiry makes it unknown",
+    );
     match told.last().unwrap() {
         Told::Committed => "committed",
         Told::Unknown if is_decided => "unknown",
@@ -166,9 +222,16 @@ fn play(seed: u64) -> &'static str {
 
 #[test]
 fn no_schedule_doubles_a_record_or_loses_one_silently() {
-    let seeds = if std::env::var_os("WEIR_SOAK").is_some() { 60_000 } else { 200 };
+    let seeds = if std::env::var_os("WEIR_SOAK").is_some() {
+        60_000
+    } else {
+        200
+    };
     let mut ends = BTreeMap::<_, u64>::new();
     (0..seeds).for_each(|seed| *ends.entry(play(seed)).or_default() += 1);
     println!("{ends:?}");
-    assert!(ends.len() == 4 && ends.values().all(|count| *count >= seeds / 100), "the schedules miss an end: {ends:?}");
+    assert!(
+        ends.len() == 4 && ends.values().all(|count| *count >= seeds / 100),
+        "the schedules miss an end: {ends:?}"
+    );
 }

@@ -11,7 +11,13 @@ use super::{LABEL, NOTE, deliver, fails, once, prepare, records};
 fn cut_commit() -> (World, Vec<u8>) {
     let (world, handle) = World::prepared(&records(3, 3));
     let seen = world.clone();
-    let hook = move |_: &Request| if seen.store().published.is_empty() { Fate::Served } else { Fate::Crashed };
+    let hook = move |_: &Request| {
+        if seen.store().published.is_empty() {
+            Fate::Served
+        } else {
+            Fate::Crashed
+        }
+    };
     assert!(world.hooked(hook).commit(LABEL, &handle).is_err());
     assert_eq!(world.store().published.len(), 1);
     (world, handle)
@@ -23,7 +29,13 @@ fn an_upload_that_expires_before_the_commit_loses_the_whole_transaction() {
         let (world, handle) = World::prepared(&records(3, 3));
         world.store().lists_dead_uploads = lists_dead_uploads;
         world.store().uploads.pop_last();
-        assert_eq!([world.sink().commit(LABEL, &handle), world.sink().commit(LABEL, &handle)], [Ok(Lost), Ok(Lost)]);
+        assert_eq!(
+            [
+                world.sink().commit(LABEL, &handle),
+                world.sink().commit(LABEL, &handle)
+            ],
+            [Ok(Lost), Ok(Lost)]
+        );
         world.shows(&[]);
     }
 }
@@ -32,7 +44,11 @@ fn an_upload_that_expires_before_the_commit_loses_the_whole_transaction() {
 fn an_upload_that_lacks_any_part_is_never_completed() {
     for part in 1..=3 {
         let (world, handle) = World::prepared(&records(1, 5));
-        world.store().uploads.values_mut().for_each(|parts| drop(parts.remove(&part).unwrap()));
+        world
+            .store()
+            .uploads
+            .values_mut()
+            .for_each(|parts| drop(parts.remove(&part).unwrap()));
         assert_eq!(world.sink().commit(LABEL, &handle), Ok(Lost));
         world.shows(&[]);
     }
@@ -43,10 +59,29 @@ fn an_upload_that_expires_during_the_commit_is_unknown_and_the_others_appear() {
     let records = records(3, 3);
     let (world, handle) = World::prepared(&records);
     let other = world.clone();
-    let expire = move || other.store().uploads.pop_last().map(|_| Fate::Served).unwrap();
-    assert_eq!(world.hooked(once(|request| request.action == Action::CompleteUpload, expire)).commit(LABEL, &handle), Ok(Unknown));
+    let expire = move || {
+        other
+            .store()
+            .uploads
+            .pop_last()
+            .map(|_| Fate::Served)
+            .unwrap()
+    };
+    assert_eq!(
+        world
+            .hooked(once(
+                |request| request.action == Action::CompleteUpload,
+                expire
+            ))
+            .commit(LABEL, &handle),
+        Ok(Unknown)
+    );
     assert_eq!(world.sink().commit(LABEL, &handle), Ok(Unknown));
-    fails(world.sink().abort(LABEL), Conflict, "some of its files are missing");
+    fails(
+        world.sink().abort(LABEL),
+        Conflict,
+        "some of its files are missing",
+    );
     let store = world.store();
     assert_eq!((store.published.len(), store.parts()), (2, 0));
 }
@@ -73,22 +108,47 @@ fn a_committed_note_outlasts_the_files_and_keeps_no_list() {
     assert_eq!(world.sink().commit(LABEL, &handle), Ok(Committed));
     world.store().take_files();
     assert_eq!(world.sink().commit(LABEL, &handle), Ok(AlreadyCommitted));
-    fails(world.sink().begin(LABEL), Conflict, "already knows the label");
-    assert_eq!(world.store().objects[NOTE], br#"{"state":"committed","id":"00000000000000000000000000000000"}"#);
+    fails(
+        world.sink().begin(LABEL),
+        Conflict,
+        "already knows the label",
+    );
+    assert_eq!(
+        world.store().objects[NOTE],
+        br#"{"state":"committed","id":"00000000000000000000000000000000"}"#
+    );
 }
 
 #[test]
 fn without_its_own_note_a_commit_publishes_nothing() {
     let (world, handle) = World::prepared(&records(1, 1));
-    fails(world.sink().commit("l-2", &handle), Refused, "does not belong to l-2");
+    fails(
+        world.sink().commit("l-2", &handle),
+        Refused,
+        "does not belong to l-2",
+    );
     world.store().objects.clear();
     assert_eq!(world.sink().commit(LABEL, &handle), Ok(Unknown));
-    assert_eq!((world.sink().abort(LABEL), world.sink().commit(LABEL, &handle)), (Ok(()), Ok(Unknown)));
+    assert_eq!(
+        (
+            world.sink().abort(LABEL),
+            world.sink().commit(LABEL, &handle)
+        ),
+        (Ok(()), Ok(Unknown))
+    );
     world.store().objects.clear();
     prepare(&mut world.sink(), &records(1, 1)).unwrap();
-    fails(world.sink().commit(LABEL, &handle), Refused, "belongs to another transaction");
+    fails(
+        world.sink().commit(LABEL, &handle),
+        Refused,
+        "belongs to another transaction",
+    );
     world.store().objects.insert(NOTE.into(), b"{".into());
-    fails(world.sink().commit(LABEL, &handle), Refused, "s3://lake/orders/_weir/labels/l-1 is no note");
+    fails(
+        world.sink().commit(LABEL, &handle),
+        Refused,
+        "s3://lake/orders/_weir/labels/l-1 is no note",
+    );
     assert_eq!(world.store().published, []);
 }
 

@@ -9,8 +9,10 @@ use serde_json::{Map, Value, json};
 
 use super::ChangesSink;
 
-const DELETED: &str = "The field that marks a delete, such as `__deleted`. With `false`, each record is a row.";
-const VERSION: &str = "The field with the version of a change, such as `__version`. The greatest version of a key wins.";
+const DELETED: &str =
+    "The field that marks a delete, such as `__deleted`. With `false`, each record is a row.";
+const VERSION: &str = "The field with the version of a change, such as `__version`. The greatest \
+                       version of a key wins.";
 
 /// A sink's config, with the keys of the pattern.
 pub struct Config<S: ChangesSink> {
@@ -36,11 +38,26 @@ impl<'de, S: ChangesSink> Deserialize<'de> for Config<S> {
             // An option on Flink is always a string.
             Some(word) if word == false || word == "false" => Marks::Ignored,
             Some(Value::String(field)) => Marks::In(field),
-            Some(_) => return Err(D::Error::custom("`deleted` takes the name of a field, such as `__deleted`, or `false`")),
+            Some(_) => {
+                return Err(D::Error::custom(
+                    "`deleted` takes the name of a field, such as `__deleted`, or `false`",
+                ));
+            }
         };
-        let version = if S::COMPARES_VERSIONS { keys.remove("version") } else { None };
-        let version = version.map(serde_json::from_value).transpose().map_err(D::Error::custom)?;
-        Ok(Self { own: serde_json::from_value(keys.into()).map_err(D::Error::custom)?, marks, version })
+        let version = if S::COMPARES_VERSIONS {
+            keys.remove("version")
+        } else {
+            None
+        };
+        let version = version
+            .map(serde_json::from_value)
+            .transpose()
+            .map_err(D::Error::custom)?;
+        Ok(Self {
+            own: serde_json::from_value(keys.into()).map_err(D::Error::custom)?,
+            marks,
+            version,
+        })
     }
 }
 
@@ -51,9 +68,22 @@ impl<S: ChangesSink> JsonSchema for Config<S> {
 
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
         let mut schema = S::Config::json_schema(generator);
-        if let Some(keys) = schema.ensure_object().entry("properties").or_insert(json!({})).as_object_mut() {
-            keys.insert("deleted".into(), json!({ "type": ["string", "boolean"], "description": DELETED }));
-            keys.extend(S::COMPARES_VERSIONS.then(|| ("version".into(), json!({ "type": "string", "description": VERSION }))));
+        if let Some(keys) = schema
+            .ensure_object()
+            .entry("properties")
+            .or_insert(json!({}))
+            .as_object_mut()
+        {
+            keys.insert(
+                "deleted".into(),
+                json!({ "type": ["string", "boolean"], "description": DELETED }),
+            );
+            keys.extend(S::COMPARES_VERSIONS.then(|| {
+                (
+                    "version".into(),
+                    json!({ "type": "string", "description": VERSION }),
+                )
+            }));
         }
         if S::COMPARES_VERSIONS {
             schema.insert("x-weir-checks-replay".into(), true.into());

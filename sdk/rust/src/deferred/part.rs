@@ -10,8 +10,8 @@ use crate::{Batch, Error, Input, RecordBatch};
 pub struct Part<'a> {
     /// The format, and the names of the CSV columns. The setup of a sender lacks those names.
     pub input: &'a Input,
-    /// The longest time since an earlier call can have stored it. If the target may have forgotten its key since,
-    /// answer with [`Cause::Unknown`](crate::error::Cause).
+    /// The longest time since an earlier call can have stored it. If the target may have forgotten
+    /// its key since, answer with [`Cause::Unknown`](crate::error::Cause).
     pub sent_before: Option<Duration>,
     batches: &'a [RecordBatch],
 }
@@ -19,7 +19,11 @@ pub struct Part<'a> {
 impl<'a> Part<'a> {
     /// Takes one batch for each run of consecutive records.
     pub fn new(input: &'a Input, batches: &'a [RecordBatch]) -> Self {
-        Self { input, sent_before: None, batches }
+        Self {
+            input,
+            sent_before: None,
+            batches,
+        }
     }
 
     /// The number of records.
@@ -35,7 +39,10 @@ impl<'a> Part<'a> {
     /// All records, in order. Fails if the profile has turned `ends` off.
     pub fn records(self) -> Result<impl Iterator<Item = Record<'a>>, Error> {
         self.batches().try_for_each(|batch| batch.check_ends())?;
-        Ok(self.batches.iter().flat_map(|batch| (0..batch.count).map(move |index| Record { batch, index })))
+        Ok(self
+            .batches
+            .iter()
+            .flat_map(|batch| (0..batch.count).map(move |index| Record { batch, index })))
     }
 
     /// The [value](Record::value) of each record.

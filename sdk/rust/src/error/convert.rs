@@ -9,7 +9,10 @@ use crate::error::{refused, unavailable};
 impl Error {
     /// Passes on how long the target wants to be left alone.
     pub fn with_retry_after(self, wait: Duration) -> Self {
-        Self { retry_after_ms: wait.as_millis().try_into().unwrap_or(u32::MAX), ..self }
+        Self {
+            retry_after_ms: wait.as_millis().try_into().unwrap_or(u32::MAX),
+            ..self
+        }
     }
 }
 
@@ -42,21 +45,42 @@ mod tests {
 
     #[test]
     fn only_a_missing_permission_needs_the_operator() {
-        let kinds = [io::ErrorKind::PermissionDenied, io::ErrorKind::ConnectionReset, io::ErrorKind::StorageFull];
-        assert_eq!(kinds.map(|kind| Error::from(io::Error::from(kind)).kind), [Refused, Unavailable, Unavailable]);
+        let kinds = [
+            io::ErrorKind::PermissionDenied,
+            io::ErrorKind::ConnectionReset,
+            io::ErrorKind::StorageFull,
+        ];
+        assert_eq!(
+            kinds.map(|kind| Error::from(io::Error::from(kind)).kind),
+            [Refused, Unavailable, Unavailable]
+        );
     }
 
     #[cfg(feature = "http")]
     #[test]
     fn only_a_request_that_cannot_leave_needs_the_operator() {
         use crate::http::TransportError::{NotGranted, TimedOut};
-        let errors = [NotGranted { authority: "a:1".into() }, TimedOut { authority: "a:1".into(), after_ms: 1 }];
-        assert_eq!(errors.map(|error| Error::from(error).kind), [Refused, Unavailable]);
+        let errors = [
+            NotGranted {
+                authority: "a:1".into(),
+            },
+            TimedOut {
+                authority: "a:1".into(),
+                after_ms: 1,
+            },
+        ];
+        assert_eq!(
+            errors.map(|error| Error::from(error).kind),
+            [Refused, Unavailable]
+        );
     }
 
     #[test]
     fn a_wait_that_is_too_long_becomes_the_longest() {
         let waits = [Duration::from_secs(2), Duration::MAX];
-        assert_eq!(waits.map(|wait| unavailable("busy").with_retry_after(wait).retry_after_ms), [2000, u32::MAX]);
+        assert_eq!(
+            waits.map(|wait| unavailable("busy").with_retry_after(wait).retry_after_ms),
+            [2000, u32::MAX]
+        );
     }
 }

@@ -1,4 +1,5 @@
-//! How sinks named a cause before contract 0.3: by the first words of the message. The host still reads them.
+//! How sinks named a cause before contract 0.3: by the first words of the message. The host still
+//! reads them.
 
 use crate::Error;
 
@@ -13,24 +14,40 @@ pub enum Sign {
     StoredNothing,
     /// With `bad_data`: a repeat of this `send` would double some records.
     PartlyStored,
-    /// The target must change for this batch's schema. The host settles its transactions, and shows the schema in each next `begin`.
+    /// The target must change for this batch's schema. The host settles its transactions, and shows
+    /// the schema in each next `begin`.
     NewColumns,
     /// This `send` may have arrived. The host keeps the instance for the repeat.
     AnswerLost,
 }
 
 /// In the order of the variants.
-const WORDS: [&str; 6] = ["lock conflict: ", "epoch too large: ", "stored nothing: ", "partly stored: ", "new columns: ", "answer lost: "];
+const WORDS: [&str; 6] = [
+    "lock conflict: ",
+    "epoch too large: ",
+    "stored nothing: ",
+    "partly stored: ",
+    "new columns: ",
+    "answer lost: ",
+];
 
 impl Error {
-    /// Begins the message with the sign. Other words before it turn it off, so prefer [`Error::with_cause`].
+    /// Begins the message with the sign. Other words before it turn it off, so prefer
+    /// [`Error::with_cause`].
     pub fn with_sign(self, sign: Sign) -> Self {
         let words = WORDS.get(sign as usize).unwrap_or(&"");
-        Self { message: format!("{words}{}", self.message), code: self.target_code().to_owned(), ..self }
+        Self {
+            message: format!("{words}{}", self.message),
+            code: self.target_code().to_owned(),
+            ..self
+        }
     }
 }
 
 /// The sign, if there is one, and the rest of the message.
 pub(super) fn split(message: &str) -> (&str, &str) {
-    WORDS.into_iter().find_map(|words| Some((words, message.strip_prefix(words)?))).unwrap_or(("", message))
+    WORDS
+        .into_iter()
+        .find_map(|words| Some((words, message.strip_prefix(words)?)))
+        .unwrap_or(("", message))
 }

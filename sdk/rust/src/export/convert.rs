@@ -5,18 +5,58 @@ use crate::{Error, Profile, RecordBatch, Setup, Wishes, context};
 
 /// Also fills the [`context`].
 pub(super) fn setup(setup: wit::Setup) -> Setup {
-    let wit::Setup { pipeline, sink, lane, lanes, role, input, config, call_limit_ms, unordered, updates, replay } = setup;
+    let wit::Setup {
+        pipeline,
+        sink,
+        lane,
+        lanes,
+        role,
+        input,
+        config,
+        call_limit_ms,
+        unordered,
+        updates,
+        replay,
+    } = setup;
     context::set(|context| {
         context.unordered = Some(unordered).filter(|why| !why.is_empty());
         context.updates = updates;
         context.replay = replay;
     });
-    Setup { pipeline, sink, lane, lanes, role, input, config, call_limit_ms }
+    Setup {
+        pipeline,
+        sink,
+        lane,
+        lanes,
+        role,
+        input,
+        config,
+        call_limit_ms,
+    }
 }
 
 pub(super) fn batch(batch: wit::RecordBatch) -> RecordBatch {
-    let wit::RecordBatch { split, first, count, framing, values, keys, timestamps, headers, .. } = batch;
-    RecordBatch { split, first, count, framing, values, keys, timestamps, headers }
+    let wit::RecordBatch {
+        split,
+        first,
+        count,
+        framing,
+        values,
+        keys,
+        timestamps,
+        headers,
+        ..
+    } = batch;
+    RecordBatch {
+        split,
+        first,
+        count,
+        framing,
+        values,
+        keys,
+        timestamps,
+        headers,
+    }
 }
 
 pub(super) fn profile(profile: Profile, wishes: Wishes) -> wit::Profile {
@@ -43,5 +83,11 @@ pub(super) fn profile(profile: Profile, wishes: Wishes) -> wit::Profile {
 pub(super) fn error(error: Error) -> wit::Error {
     let cause = error.known_cause();
     let code = error.target_code().to_owned();
-    wit::Error { kind: error.kind, message: error.message, code, retry_after_ms: error.retry_after_ms, cause }
+    wit::Error {
+        kind: error.kind,
+        message: error.message,
+        code,
+        retry_after_ms: error.retry_after_ms,
+        cause,
+    }
 }

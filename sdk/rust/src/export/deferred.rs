@@ -8,9 +8,16 @@ use crate::deferred::{self, DeferredSink, Part};
 use crate::error::broken;
 use crate::{About, Guarantee, Input};
 
-#[allow(unsafe_code, missing_docs, unreachable_pub, clippy::all, reason = "generated")]
+#[allow(
+    unsafe_code,
+    missing_docs,
+    unreachable_pub,
+    clippy::all,
+    reason = "generated"
+)]
 pub mod bindings {
-    // The generated macros are named after their world, and the sink's world is also called `plugin`.
+    // The generated macros are named after their world, and the sink's world is also called
+    // `plugin`.
     wit_bindgen::generate!({
         path: "../../wit/deferred/since-v0.2.0",
         inline: "package weir:sdk; world deferred { include weir:deferred/plugin@0.2.0; }",
@@ -34,7 +41,10 @@ pub fn describe<S: DeferredSink>(version: &str) -> Description {
     description::<S::Config>(&about, version)
 }
 
-pub fn open<S: DeferredSink>(slot: &'static Slot<S>, setup: wit::Setup) -> Result<wit::Profile, wit::Error> {
+pub fn open<S: DeferredSink>(
+    slot: &'static Slot<S>,
+    setup: wit::Setup,
+) -> Result<wit::Profile, wit::Error> {
     super::open_once(slot, setup, deferred::open, S::wishes).map_err(convert::error)
 }
 
@@ -48,5 +58,10 @@ pub fn send<S: DeferredSink>(
     let batches: Vec<_> = batches.into_iter().map(convert::batch).collect();
     let mut part = Part::new(input, &batches);
     part.sent_before = sent_before_s.map(|seconds| Duration::from_secs(seconds.into()));
-    slot.with_borrow_mut(|sink| sink.as_mut().ok_or_else(|| broken("open was not called"))?.send(key, part)).map_err(convert::error)
+    slot.with_borrow_mut(|sink| {
+        sink.as_mut()
+            .ok_or_else(|| broken("open was not called"))?
+            .send(key, part)
+    })
+    .map_err(convert::error)
 }

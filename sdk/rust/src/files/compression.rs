@@ -33,7 +33,9 @@ impl Compression {
     /// Adds `.gz` or `.zst`, unless the extension already ends with it.
     pub fn extend(self, extension: &str) -> String {
         match (self, extension.rsplit('.').next()) {
-            (Self::None, _) | (Self::Gzip, Some("gz" | "gzip")) | (Self::Zstd, Some("zst" | "zstd")) => extension.to_owned(),
+            (Self::None, _)
+            | (Self::Gzip, Some("gz" | "gzip"))
+            | (Self::Zstd, Some("zst" | "zstd")) => extension.to_owned(),
             (Self::Gzip, _) => format!("{extension}.gz"),
             (Self::Zstd, _) => format!("{extension}.zst"),
         }

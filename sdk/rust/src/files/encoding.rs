@@ -17,7 +17,8 @@ pub(super) struct Seen<'a> {
 }
 
 /// Gets a record's index, the record and its parts. It may return a reason to reject the record.
-pub(super) type Take<'a> = dyn FnMut(u32, &Seen<'_>, Parts<'_>) -> Result<Option<String>, Error> + 'a;
+pub(super) type Take<'a> =
+    dyn FnMut(u32, &Seen<'_>, Parts<'_>) -> Result<Option<String>, Error> + 'a;
 
 /// When a buffer becomes a chunk of its file.
 #[derive(Clone, Copy)]
@@ -37,7 +38,11 @@ pub(super) trait Encoding: Send {
     fn each_record(&self, batch: Batch<'_>, take: &mut Take<'_>) -> Result<Vec<Rejection>, Error>;
 
     /// The same, if all records go into one buffer.
-    fn all_records(&self, batch: Batch<'_>, out: &mut dyn FnMut(Parts<'_>) -> Result<(), Error>) -> Result<Vec<Rejection>, Error> {
+    fn all_records(
+        &self,
+        batch: Batch<'_>,
+        out: &mut dyn FnMut(Parts<'_>) -> Result<(), Error>,
+    ) -> Result<Vec<Rejection>, Error> {
         self.each_record(batch, &mut |_, _, parts| out(parts).map(|()| None))
     }
 
@@ -79,24 +84,55 @@ pub(super) struct Text {
 
 impl Text {
     pub(super) fn new(settings: &Settings, input: &Input) -> Result<Self, Error> {
-        let Settings { separator, compression, .. } = *settings;
-        Ok(Self { format: input.format, separator, compression, header: pack(compression, settings.header_line(input))? })
+        let Settings {
+            separator,
+            compression,
+            ..
+        } = *settings;
+        Ok(Self {
+            format: input.format,
+            separator,
+            compression,
+            header: pack(compression, settings.header_line(input))?,
+        })
     }
 }
 
 impl Encoding for Text {
     fn chunk_size(&self) -> ChunkSize {
-        ChunkSize { due_bytes: 1 << 20, most_bytes: usize::MAX, most_records: usize::MAX }
+        ChunkSize {
+            due_bytes: 1 << 20,
+            most_bytes: usize::MAX,
+            most_records: usize::MAX,
+        }
     }
 
     fn each_record(&self, batch: Batch<'_>, take: &mut Take<'_>) -> Result<Vec<Rejection>, Error> {
-        lines::each_record(batch, self.format, self.separator, |index, record, ending| {
-            take(index, &Seen { record, ..Seen::default() }, [record, ending])
-        })
+        lines::each_record(
+            batch,
+            self.format,
+            self.separator,
+            |index, record, ending| {
+                take(
+                    index,
+                    &Seen {
+                        record,
+                        ..Seen::default()
+                    },
+                    [record, ending],
+                )
+            },
+        )
     }
 
-    fn all_records(&self, batch: Batch<'_>, out: &mut dyn FnMut(Parts<'_>) -> Result<(), Error>) -> Result<Vec<Rejection>, Error> {
-        lines::write(batch, self.format, self.separator, |bytes| out([bytes, &[]]))
+    fn all_records(
+        &self,
+        batch: Batch<'_>,
+        out: &mut dyn FnMut(Parts<'_>) -> Result<(), Error>,
+    ) -> Result<Vec<Rejection>, Error> {
+        lines::write(batch, self.format, self.separator, |bytes| {
+            out([bytes, &[]])
+        })
     }
 
     fn begin_file(&self) -> Result<Box<dyn File>, Error> {
@@ -106,11 +142,20 @@ impl Encoding for Text {
 
 impl File for Text {
     fn chunk(&mut self, buffer: Vec<u8>) -> Result<Vec<u8>, Error> {
-        let (header, chunk) = (std::mem::take(&mut self.header), pack(self.compression, buffer)?);
-        Ok(if header.is_empty() { chunk } else { [header, chunk].concat() })
+        let (header, chunk) = (
+            std::mem::take(&mut self.header),
+            pack(self.compression, buffer)?,
+        );
+        Ok(if header.is_empty() {
+            chunk
+        } else {
+            [header, chunk].concat()
+        })
     }
 }
 
 fn pack(compression: Compression, bytes: Vec<u8>) -> Result<Vec<u8>, Error> {
-    compression.apply(bytes).map_err(|error| broken(format!("cannot compress the records: {error}")))
+    compression
+        .apply(bytes)
+        .map_err(|error| broken(format!("cannot compress the records: {error}")))
 }

@@ -17,14 +17,15 @@ use crate::table;
 /// Flatten it into a sink's config. The sink adds the key `prefix` itself.
 #[derive(Deserialize, JsonSchema)]
 pub struct Keys {
-    /// The format of the files. By default, it is that of the records. `parquet` needs `columns`, or records with types.
+    /// The format of the files. By default, it is that of the records. `parquet` needs `columns`,
+    /// or records with types.
     pub(super) format: Option<FileFormat>,
     #[cfg(feature = "parquet")]
     #[serde(skip)]
     pub(super) is_for_table: bool,
     /// The end of each file's name, without the first dot. The default is `jsonl` for JSON, `csv`
-    /// for CSV, `parquet` for Parquet, `txt` for lines and `bin` for other input. Except for Parquet,
-    /// compression adds `.gz` or `.zst`.
+    /// for CSV, `parquet` for Parquet, `txt` for lines and `bin` for other input. Except for
+    /// Parquet, compression adds `.gz` or `.zst`.
     #[schemars(pattern(r"^[A-Za-z0-9_-]{1,16}(\.[A-Za-z0-9_-]{1,16})?$"), extend("examples" = ["jsonl", "csv"]))]
     extension: Option<String>,
     /// Start a new file when a file has reached this many bytes, after compression. The files are
@@ -35,7 +36,8 @@ pub struct Keys {
     #[serde(default = "yes")]
     header: bool,
     /// For records that arrive without line feeds. `line-feed` adds one to each record, and rejects
-    /// a record that contains one (except in CSV and in valid JSON). `none` writes the records back to back.
+    /// a record that contains one (except in CSV and in valid JSON). `none` writes the records back
+    /// to back.
     #[serde(default)]
     separator: Separator,
     /// The field that gives the date in `prefix`. A record without a readable time in it is
@@ -43,8 +45,8 @@ pub struct Keys {
     /// timestamps.
     #[schemars(extend("examples" = ["created_at"]))]
     pub(super) time_field: Option<String>,
-    /// The unit of a number in `time_field` or in a column for times, counted from 1970. Without it,
-    /// such a column takes no number, and in `time_field` the number's size tells its unit.
+    /// The unit of a number in `time_field` or in a column for times, counted from 1970. Without
+    /// it, such a column takes no number, and in `time_field` the number's size tells its unit.
     #[schemars(extend("enum" = ["s", "ms", "us", "ns"]))]
     time_unit: Option<String>,
     /// The time zone of the dates in `prefix`: a name, or an offset from UTC. The default is UTC.
@@ -54,11 +56,11 @@ pub struct Keys {
     /// default is `zone`.
     #[schemars(extend("examples" = ["UTC"]))]
     time_zone: Option<String>,
-    /// How to compress the files. Parquet takes `snappy`, which is its default, `zstd`, `gzip` or `none`.
-    /// Other formats take `none`, which is their default, `gzip` or `zstd`.
+    /// How to compress the files. Parquet takes `snappy`, which is its default, `zstd`, `gzip` or
+    /// `none`. Other formats take `none`, which is their default, `gzip` or `zstd`.
     pub(super) compression: Option<Codec>,
-    /// For Parquet: the name and the type of each column, in their order. The field of the same name
-    /// fills a column. `weir check --connect --columns` guesses them from the first records.
+    /// For Parquet: the name and the type of each column, in their order. The field of the same
+    /// name fills a column. `weir check --connect --columns` guesses them from the first records.
     #[cfg(feature = "parquet")]
     pub(super) columns: Option<parquet::Columns>,
     /// For Parquet: what to do with a record that has no field for a column.
@@ -76,7 +78,8 @@ pub struct Keys {
     /// For Parquet: columns whose numbers may be rounded, and whose times may be cut.
     #[cfg(feature = "parquet")]
     pub(super) round: Option<Vec<String>>,
-    /// For Parquet: the order of dates such as 01/02/2024. dmy: the day is first. mdy: the month is first.
+    /// For Parquet: the order of dates such as 01/02/2024. dmy: the day is first. mdy: the month is
+    /// first.
     #[cfg(feature = "parquet")]
     pub(super) date_order: Option<table::DateOrder>,
     /// For Parquet: the mark before the decimals of numbers in CSV fields and JSON strings. comma:
@@ -88,8 +91,14 @@ pub struct Keys {
 /// The words of the `compression` key.
 #[derive(Clone, Copy, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-#[cfg_attr(feature = "parquet", expect(missing_docs, reason = "the codecs have their usual names"))]
-#[cfg_attr(not(feature = "parquet"), allow(unreachable_pub, reason = "only tables export it"))]
+#[cfg_attr(
+    feature = "parquet",
+    expect(missing_docs, reason = "the codecs have their usual names")
+)]
+#[cfg_attr(
+    not(feature = "parquet"),
+    allow(unreachable_pub, reason = "only tables export it")
+)]
 pub enum Codec {
     None,
     Gzip,
@@ -109,17 +118,28 @@ impl Keys {
         }
         self.check_times(&prefix)?;
         let zone = time_zone("zone", self.zone.as_deref())?.unwrap_or_default();
-        let time_zone = time_zone("time_zone", self.time_zone.as_deref())?.unwrap_or_else(|| zone.clone());
-        let time_unit: Option<Unit> = self.time_unit.as_deref().map(|text| checked("time_unit", text, text.parse().ok())).transpose()?;
+        let time_zone =
+            time_zone("time_zone", self.time_zone.as_deref())?.unwrap_or_else(|| zone.clone());
+        let time_unit: Option<Unit> = self
+            .time_unit
+            .as_deref()
+            .map(|text| checked("time_unit", text, text.parse().ok()))
+            .transpose()?;
         #[cfg(not(feature = "parquet"))]
         if self.is_parquet() {
-            return Err(refused("this plugin was built without Parquet; turn on the SDK's feature `parquet`"));
+            return Err(refused(
+                "this plugin was built without Parquet; turn on the SDK's feature `parquet`",
+            ));
         }
         Ok(Settings {
             #[cfg(feature = "parquet")]
             table: parquet::Table::of(&self, &time_zone, time_unit)?.map(std::sync::Arc::new),
             compression: self.outer_compression()?,
-            extension: self.extension.as_deref().map(|text| checked("extension", text, Extension::parse(text))).transpose()?,
+            extension: self
+                .extension
+                .as_deref()
+                .map(|text| checked("extension", text, Extension::parse(text)))
+                .transpose()?,
             format: self.format,
             prefix,
             roll_bytes: self.roll_bytes,
@@ -139,10 +159,15 @@ impl Keys {
     fn check_times(&self, prefix: &Template) -> Result<(), Error> {
         for (key, value) in [("time_field", &self.time_field), ("zone", &self.zone)] {
             if value.is_some() && !prefix.has_date() {
-                return Err(refused(format!("{key} needs a date in prefix, for example dt=%Y-%m-%d/orders")));
+                return Err(refused(format!(
+                    "{key} needs a date in prefix, for example dt=%Y-%m-%d/orders"
+                )));
             }
         }
-        for (key, value) in [("time_unit", &self.time_unit), ("time_zone", &self.time_zone)] {
+        for (key, value) in [
+            ("time_unit", &self.time_unit),
+            ("time_zone", &self.time_zone),
+        ] {
             if value.is_some() && self.time_field.is_none() && !self.is_parquet() {
                 return Err(refused(format!("{key} needs time_field")));
             }
@@ -156,15 +181,24 @@ impl Keys {
             None | Some(Codec::None) => Ok(Compression::None),
             Some(Codec::Gzip) => Ok(Compression::Gzip),
             Some(Codec::Zstd) => Ok(Compression::Zstd),
-            Some(Codec::Snappy) => Err(refused("`compression: snappy` needs `format: parquet`; for other files, write gzip or zstd")),
+            Some(Codec::Snappy) => Err(refused(
+                "`compression: snappy` needs `format: parquet`; for other files, write gzip or \
+                 zstd",
+            )),
         }
     }
 }
 
 fn time_zone(key: &str, text: Option<&str>) -> Result<Option<TimeZone>, Error> {
-    text.map(str::parse).transpose().map_err(|problem| refused(format!("{key}: {problem}")))
+    text.map(str::parse)
+        .transpose()
+        .map_err(|problem| refused(format!("{key}: {problem}")))
 }
 
 fn checked<T>(key: &str, text: &str, parsed: Option<T>) -> Result<T, Error> {
-    parsed.ok_or_else(|| refused(format!("{key} cannot be {text:?}; `weir plugins inspect` shows the allowed values")))
+    parsed.ok_or_else(|| {
+        refused(format!(
+            "{key} cannot be {text:?}; `weir plugins inspect` shows the allowed values"
+        ))
+    })
 }

@@ -11,8 +11,10 @@ use crate::{Batch, Error, Format, Framing, Rejection};
 /// The reason for a null value.
 pub const NULL_VALUE: &str = "a file cannot hold a null value";
 /// The reason for a record that would become two.
-pub const LINE_FEED_INSIDE: &str = "the record has a line feed inside, so it would be read as two. Only valid JSON, with `format: json` \
-     at the source, becomes one line. `separator: none` writes records as they are, with nothing between them";
+pub const LINE_FEED_INSIDE: &str = "the record has a line feed inside, so it would be read as \
+                                    two. Only valid JSON, with `format: json` at the source, \
+                                    becomes one line. `separator: none` writes records as they \
+                                    are, with nothing between them";
 
 /// The ending for a record that arrives without a line feed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
@@ -46,7 +48,11 @@ pub fn write<E: From<Error>>(
         }
         // Without the ends a null value cannot be told from an empty one.
         if batch.ends.is_empty() {
-            return Err(bad_data("the batch has null values, which a text file cannot hold, and does not say where the values end").into());
+            return Err(bad_data(
+                "the batch has null values, which a text file cannot hold, and does not say where \
+                 the values end",
+            )
+            .into());
         }
     }
     if separator == Separator::LineFeed
@@ -66,12 +72,19 @@ pub fn write<E: From<Error>>(
 
 /// The fast path, for several bare records without a null or a line feed.
 fn plain_lines(batch: Batch<'_>) -> Option<Vec<u8>> {
-    if batch.count == 1 || !batch.absent.is_empty() || find(batch.bytes, b'\n').is_some() || batch.check_ends().is_err() {
+    if batch.count == 1
+        || !batch.absent.is_empty()
+        || find(batch.bytes, b'\n').is_some()
+        || batch.check_ends().is_err()
+    {
         return None;
     }
     let (mut lines, mut start) = (Vec::with_capacity(batch.bytes.len() + batch.ends.len()), 0);
     for end in batch.ends.iter().map(|end| *end as usize) {
-        append(&mut lines, batch.bytes.get(std::mem::replace(&mut start, end)..end)?);
+        append(
+            &mut lines,
+            batch.bytes.get(std::mem::replace(&mut start, end)..end)?,
+        );
         lines.push(b'\n');
     }
     Some(lines)
@@ -86,13 +99,21 @@ pub fn each_record<E: From<Error>>(
     mut take: impl FnMut(u32, &[u8], &[u8]) -> Result<Option<String>, E>,
 ) -> Result<Vec<Rejection>, E> {
     batch.check_ends()?;
-    let ending: &[u8] = if batch.framing == Framing::LineFeed || separator == Separator::None { b"" } else { b"\n" };
+    let ending: &[u8] = if batch.framing == Framing::LineFeed || separator == Separator::None {
+        b""
+    } else {
+        b"\n"
+    };
     let mut rejections = Vec::new();
     let mut absent = batch.absent.iter().copied().peekable();
     let (mut start, mut line) = (0, Vec::new());
-    let checks_quotes = format == Format::Csv && (batch.framing == Framing::LineFeed || !ending.is_empty());
+    let checks_quotes =
+        format == Format::Csv && (batch.framing == Framing::LineFeed || !ending.is_empty());
     for (index, end) in (0..batch.count).zip(batch.ends.iter().map(|&end| end as usize)) {
-        let record = batch.bytes.get(start..end).ok_or_else(|| broken("the ends of a batch do not rise"))?;
+        let record = batch
+            .bytes
+            .get(start..end)
+            .ok_or_else(|| broken("the ends of a batch do not rise"))?;
         start = end;
         let reason = if absent.next_if_eq(&index).is_some() {
             Some(NULL_VALUE.into())
@@ -111,7 +132,10 @@ pub fn each_record<E: From<Error>>(
     }
     match absent.next() {
         None => Ok(rejections),
-        Some(index) => Err(broken(format!("the null value {index} is out of order or not in the batch")).into()),
+        Some(index) => Err(broken(format!(
+            "the null value {index} is out of order or not in the batch"
+        ))
+        .into()),
     }
 }
 
@@ -138,7 +162,11 @@ mod tests {
     use super::*;
     use crate::ErrorKind;
 
-    fn text(batch: Batch<'_>, format: Format, separator: Separator) -> Result<(String, Vec<Rejection>), Error> {
+    fn text(
+        batch: Batch<'_>,
+        format: Format,
+        separator: Separator,
+    ) -> Result<(String, Vec<Rejection>), Error> {
         let mut bytes = Vec::new();
         let rejections = write::<Error>(batch, format, separator, |piece| {
             bytes.extend_from_slice(piece);
@@ -148,13 +176,25 @@ mod tests {
     }
 
     fn bare<'a>(bytes: &'a str, ends: &'a [u32], absent: &'a [u32]) -> Batch<'a> {
-        Batch { framing: Framing::Bare, count: ends.len() as u32, bytes: bytes.as_bytes(), ends, absent, ..Batch::EMPTY }
+        Batch {
+            framing: Framing::Bare,
+            count: ends.len() as u32,
+            bytes: bytes.as_bytes(),
+            ends,
+            absent,
+            ..Batch::EMPTY
+        }
     }
 
     #[test]
     fn lines_are_forwarded_in_one_piece() {
         let bytes = "a\n\nc\n";
-        let batch = Batch { framing: Framing::LineFeed, count: 3, bytes: bytes.as_bytes(), ..Batch::EMPTY };
+        let batch = Batch {
+            framing: Framing::LineFeed,
+            count: 3,
+            bytes: bytes.as_bytes(),
+            ..Batch::EMPTY
+        };
         let mut pieces = Vec::new();
         for separator in [Separator::LineFeed, Separator::None] {
             write::<Error>(batch, Format::Lines, separator, |piece| {
@@ -169,19 +209,52 @@ mod tests {
     #[test]
     fn bare_records_get_a_line_feed_or_nothing() {
         let batch = bare("abc", &[1, 1, 3], &[]);
-        assert_eq!(text(batch, Format::Json, Separator::LineFeed).unwrap(), ("a\n\nbc\n".to_owned(), Vec::new()));
-        assert_eq!(text(batch, Format::Opaque, Separator::None).unwrap(), ("abc".to_owned(), Vec::new()));
+        assert_eq!(
+            text(batch, Format::Json, Separator::LineFeed).unwrap(),
+            ("a\n\nbc\n".to_owned(), Vec::new())
+        );
+        assert_eq!(
+            text(batch, Format::Opaque, Separator::None).unwrap(),
+            ("abc".to_owned(), Vec::new())
+        );
     }
 
     #[test]
     fn a_null_value_is_rejected_and_an_empty_one_is_not() {
-        let rejected = |index| vec![Rejection { index, reason: NULL_VALUE.into() }];
+        let rejected = |index| {
+            vec![Rejection {
+                index,
+                reason: NULL_VALUE.into(),
+            }]
+        };
         let batch = bare("ab", &[1, 1, 1, 2], &[2]);
-        assert_eq!(text(batch, Format::Json, Separator::LineFeed).unwrap(), ("a\n\nb\n".to_owned(), rejected(2)));
-        let framed = Batch { framing: Framing::LineFeed, count: 3, bytes: b"a\n\nb\n", ends: &[2, 3, 5], absent: &[1], ..Batch::EMPTY };
-        assert_eq!(text(framed, Format::Json, Separator::LineFeed).unwrap(), ("a\nb\n".to_owned(), rejected(1)));
-        let blind = Batch { ends: &[], ..framed };
-        assert!(matches!(text(blind, Format::Json, Separator::LineFeed), Err(Error { kind: ErrorKind::BadData, .. })));
+        assert_eq!(
+            text(batch, Format::Json, Separator::LineFeed).unwrap(),
+            ("a\n\nb\n".to_owned(), rejected(2))
+        );
+        let framed = Batch {
+            framing: Framing::LineFeed,
+            count: 3,
+            bytes: b"a\n\nb\n",
+            ends: &[2, 3, 5],
+            absent: &[1],
+            ..Batch::EMPTY
+        };
+        assert_eq!(
+            text(framed, Format::Json, Separator::LineFeed).unwrap(),
+            ("a\nb\n".to_owned(), rejected(1))
+        );
+        let blind = Batch {
+            ends: &[],
+            ..framed
+        };
+        assert!(matches!(
+            text(blind, Format::Json, Separator::LineFeed),
+            Err(Error {
+                kind: ErrorKind::BadData,
+                ..
+            })
+        ));
     }
 
     #[test]
@@ -189,24 +262,52 @@ mod tests {
         let batch = bare("a\nbc", &[3, 4], &[]);
         for format in [Format::Opaque, Format::Lines, Format::Json] {
             let (bytes, rejections) = text(batch, format, Separator::LineFeed).unwrap();
-            assert_eq!((bytes.as_str(), rejections), ("c\n", vec![Rejection { index: 0, reason: LINE_FEED_INSIDE.into() }]));
-            assert_eq!(text(batch, format, Separator::None).unwrap(), ("a\nbc".to_owned(), Vec::new()));
+            assert_eq!(
+                (bytes.as_str(), rejections),
+                (
+                    "c\n",
+                    vec![Rejection {
+                        index: 0,
+                        reason: LINE_FEED_INSIDE.into()
+                    }]
+                )
+            );
+            assert_eq!(
+                text(batch, format, Separator::None).unwrap(),
+                ("a\nbc".to_owned(), Vec::new())
+            );
         }
-        assert_eq!(text(batch, Format::Csv, Separator::LineFeed).unwrap(), ("a\nb\nc\n".to_owned(), Vec::new()));
+        assert_eq!(
+            text(batch, Format::Csv, Separator::LineFeed).unwrap(),
+            ("a\nb\nc\n".to_owned(), Vec::new())
+        );
     }
 
     #[test]
     fn valid_json_with_line_feeds_becomes_one_line() {
         let batch = bare("[1]\n{\n \"a b\": 1.0\n}[ 3 ]{}\n{}", &[4, 19, 24, 29], &[]);
-        let rejections = vec![Rejection { index: 3, reason: LINE_FEED_INSIDE.into() }];
-        assert_eq!(text(batch, Format::Json, Separator::LineFeed).unwrap(), ("[1]\n{\"a b\":1.0}\n[ 3 ]\n".to_owned(), rejections));
+        let rejections = vec![Rejection {
+            index: 3,
+            reason: LINE_FEED_INSIDE.into(),
+        }];
+        assert_eq!(
+            text(batch, Format::Json, Separator::LineFeed).unwrap(),
+            ("[1]\n{\"a b\":1.0}\n[ 3 ]\n".to_owned(), rejections)
+        );
     }
 
     #[test]
     fn a_misplaced_quote_does_not_swallow_the_next_rows() {
         let batch = bare("1,\"a2,\"b\"3,\"c\"d", &[4, 9, 15], &[]);
-        let rejections = [(0, csv::OPEN_QUOTE), (2, csv::AFTER_QUOTE)].map(|(index, reason)| Rejection { index, reason: reason.into() });
-        assert_eq!(text(batch, Format::Csv, Separator::LineFeed).unwrap(), ("2,\"b\"\n".to_owned(), rejections.into()));
+        let rejections =
+            [(0, csv::OPEN_QUOTE), (2, csv::AFTER_QUOTE)].map(|(index, reason)| Rejection {
+                index,
+                reason: reason.into(),
+            });
+        assert_eq!(
+            text(batch, Format::Csv, Separator::LineFeed).unwrap(),
+            ("2,\"b\"\n".to_owned(), rejections.into())
+        );
         assert_eq!(text(batch, Format::Csv, Separator::None).unwrap().1, []);
     }
 
@@ -218,15 +319,42 @@ mod tests {
             bare("abc", &[4], &[]),
             bare("abc", &[1, 3], &[5]),
             bare("abc", &[1, 3], &[1, 0]),
-            Batch { count: 3, ..bare("abc", &[1, 3], &[]) },
-            Batch { framing: Framing::LineFeed, ..bare("a\nb", &[], &[]) },
+            Batch {
+                count: 3,
+                ..bare("abc", &[1, 3], &[])
+            },
+            Batch {
+                framing: Framing::LineFeed,
+                ..bare("a\nb", &[], &[])
+            },
         ];
         for batch in broken {
-            let batch = if batch.framing == Framing::LineFeed { Batch { count: 2, ..batch } } else { batch };
-            assert!(matches!(text(batch, Format::Json, Separator::LineFeed), Err(Error { kind: ErrorKind::Broken, .. })), "{batch:?}");
+            let batch = if batch.framing == Framing::LineFeed {
+                Batch { count: 2, ..batch }
+            } else {
+                batch
+            };
+            assert!(
+                matches!(
+                    text(batch, Format::Json, Separator::LineFeed),
+                    Err(Error {
+                        kind: ErrorKind::Broken,
+                        ..
+                    })
+                ),
+                "{batch:?}"
+            );
         }
-        let nothing = Batch { framing: Framing::LineFeed, count: 0, bytes: b"", ..Batch::EMPTY };
-        assert_eq!(text(nothing, Format::Json, Separator::LineFeed).unwrap(), (String::new(), Vec::new()));
+        let nothing = Batch {
+            framing: Framing::LineFeed,
+            count: 0,
+            bytes: b"",
+            ..Batch::EMPTY
+        };
+        assert_eq!(
+            text(nothing, Format::Json, Separator::LineFeed).unwrap(),
+            (String::new(), Vec::new())
+        );
     }
 
     #[test]
@@ -236,7 +364,10 @@ mod tests {
             String::from_utf8(header_line(&names)).unwrap()
         };
         assert_eq!(line(&["id", "name"]), "id,name\n");
-        assert_eq!(line(&["a,b", "say \"hi\"", "two\nlines", "ä"]), "\"a,b\",\"say \"\"hi\"\"\",\"two\nlines\",ä\n");
+        assert_eq!(
+            line(&["a,b", "say \"hi\"", "two\nlines", "ä"]),
+            "\"a,b\",\"say \"\"hi\"\"\",\"two\nlines\",ä\n"
+        );
         assert_eq!(line(&[""]), "\"\"\n");
         assert_eq!(line(&["\"\"\"\"", ""]), "\"\"\"\"\"\"\"\"\"\",\n");
     }

@@ -50,7 +50,9 @@ impl ByStem {
                 self.quick.add(stem.as_bytes())
             })
         });
-        self.all.get_mut(place).ok_or_else(|| broken("a stem has no files"))
+        self.all
+            .get_mut(place)
+            .ok_or_else(|| broken("a stem has no files"))
     }
 
     pub(super) fn get_mut(&mut self, stem: &str) -> Option<&mut Series> {
@@ -58,12 +60,16 @@ impl ByStem {
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = (&String, &Series)> {
-        self.places.iter().filter_map(|(stem, place)| Some((stem, self.all.get(*place)?)))
+        self.places
+            .iter()
+            .filter_map(|(stem, place)| Some((stem, self.all.get(*place)?)))
     }
 
     pub(super) fn iter_mut(&mut self) -> impl Iterator<Item = (&String, &mut Series)> {
         let mut all: Vec<_> = self.all.iter_mut().map(Some).collect();
-        self.places.iter().filter_map(move |(stem, place)| Some((stem, all.get_mut(*place)?.take()?)))
+        self.places
+            .iter()
+            .filter_map(move |(stem, place)| Some((stem, all.get_mut(*place)?.take()?)))
     }
 }
 
@@ -90,14 +96,27 @@ impl Series {
     }
 
     #[inline]
-    pub(super) fn append(&mut self, stem: &str, [first, second]: Parts<'_>, shared: &mut Shared<'_>) -> Result<(), Error> {
-        let (before, added, ChunkSize { due_bytes, most_bytes, most_records }) =
-            (self.buffer.len(), first.len() + second.len(), shared.size);
+    pub(super) fn append(
+        &mut self,
+        stem: &str,
+        [first, second]: Parts<'_>,
+        shared: &mut Shared<'_>,
+    ) -> Result<(), Error> {
+        let (
+            before,
+            added,
+            ChunkSize {
+                due_bytes,
+                most_bytes,
+                most_records,
+            },
+        ) = (self.buffer.len(), first.len() + second.len(), shared.size);
         shared.totals.begun_files += usize::from(added > 0 && !self.is_open());
         let capacity = self.buffer.capacity();
         if capacity - before < added {
             // The buffer doubles, but not beyond the largest chunk.
-            self.buffer.reserve_exact(before.min(most_bytes.saturating_sub(before)).max(added));
+            self.buffer
+                .reserve_exact(before.min(most_bytes.saturating_sub(before)).max(added));
             shared.totals.held_bytes += self.buffer.capacity() - capacity;
         }
         append(&mut self.buffer, first);
@@ -115,35 +134,74 @@ impl Series {
     }
 
     /// Like `flush`, unless the buffer has become a chunk since it was due.
-    pub(super) fn flush_if_due(&mut self, stem: &str, shared: &mut Shared<'_>) -> Result<(), Error> {
-        if self.buffer.len() >= shared.size.due_bytes { self.flush(stem, false, shared) } else { Ok(()) }
+    pub(super) fn flush_if_due(
+        &mut self,
+        stem: &str,
+        shared: &mut Shared<'_>,
+    ) -> Result<(), Error> {
+        if self.buffer.len() >= shared.size.due_bytes {
+            self.flush(stem, false, shared)
+        } else {
+            Ok(())
+        }
     }
 
-    /// Turns the buffer into a piece, and frees it. The file ends on request, or if it is large enough.
-    pub(super) fn flush(&mut self, stem: &str, must_end: bool, shared: &mut Shared<'_>) -> Result<(), Error> {
+    /// Turns the buffer into a piece, and frees it. The file ends on request, or if it is large
+    /// enough.
+    pub(super) fn flush(
+        &mut self,
+        stem: &str,
+        must_end: bool,
+        shared: &mut Shared<'_>,
+    ) -> Result<(), Error> {
         if self.buffer.is_empty() && !(must_end && self.is_open()) {
             return Ok(());
         }
         shared.totals.held_bytes -= self.held_bytes();
         let is_first = self.file.is_none();
-        let mut file = self.file.take().map_or_else(|| shared.encoding.begin_file(), Ok)?;
-        let mut bytes = if self.buffer.is_empty() { Vec::new() } else { file.chunk(take(&mut self.buffer))? };
+        let mut file = self
+            .file
+            .take()
+            .map_or_else(|| shared.encoding.begin_file(), Ok)?;
+        let mut bytes = if self.buffer.is_empty() {
+            Vec::new()
+        } else {
+            file.chunk(take(&mut self.buffer))?
+        };
         self.file_bytes += bytes.len() as u64;
         self.records = 0;
-        let (number, is_last) = (self.number, must_end || shared.roll_bytes.is_some_and(|limit| self.file_bytes >= limit));
+        let (number, is_last) = (
+            self.number,
+            must_end
+                || shared
+                    .roll_bytes
+                    .is_some_and(|limit| self.file_bytes >= limit),
+        );
         if is_last {
             let end = file.end()?;
             #[cfg(feature = "parquet")]
-            shared.totals.summaries.extend(file.summary().map(|summary| ((stem.to_owned(), number), summary)));
+            shared.totals.summaries.extend(
+                file.summary()
+                    .map(|summary| ((stem.to_owned(), number), summary)),
+            );
             bytes.reserve_exact(end.len());
             bytes.extend(end);
-            *self = Self { number: number.saturating_add(1), ..Self::default() };
+            *self = Self {
+                number: number.saturating_add(1),
+                ..Self::default()
+            };
             shared.totals.ended_files += 1;
         } else {
             self.file = Some(file);
             shared.totals.held_bytes += self.held_bytes();
         }
-        shared.totals.pieces.push(Piece { stem: stem.to_owned(), number, bytes, is_first, is_last });
+        shared.totals.pieces.push(Piece {
+            stem: stem.to_owned(),
+            number,
+            bytes,
+            is_first,
+            is_last,
+        });
         Ok(())
     }
 }

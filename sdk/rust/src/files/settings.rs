@@ -13,7 +13,8 @@ use crate::{Error, Format, Input, Role};
 /// The result of [`Keys::check`](super::Keys::check).
 #[derive(Debug, Clone)]
 pub struct Settings {
-    /// The size in bytes at which a file is followed by another. A sink may lower it to a limit of its own.
+    /// The size in bytes at which a file is followed by another. A sink may lower it to a limit of
+    /// its own.
     pub roll_bytes: Option<u64>,
     /// Whether CSV files start with the names of the columns.
     pub header: bool,
@@ -63,15 +64,16 @@ impl Settings {
         self.prefix.has_date() && self.time_field.is_none()
     }
 
-    /// Lets each CSV file have its own header, if the records become Parquet. Call it in `open`, unless the sink reads rows itself.
+    /// Lets each CSV file have its own header, if the records become Parquet. Call it in `open`,
+    /// unless the sink reads rows itself.
     pub fn ask_for_headers(&self) {
         if self.is_parquet() {
             crate::schema::table::ask_for_headers();
         }
     }
 
-    /// Checks that the records can fill the prefix and the columns, and warns of likely mistakes. Call it
-    /// in `open`.
+    /// Checks that the records can fill the prefix and the columns, and warns of likely mistakes.
+    /// Call it in `open`.
     pub fn check_input(&self, input: &Input, role: Role) -> Result<(), Error> {
         // An empty source has no CSV header yet. `Writer::new` checks the fields then.
         if role == Role::Committer || (input.format == Format::Csv && input.columns.is_empty()) {
@@ -83,26 +85,41 @@ impl Settings {
         self.router(input)?;
         // A probe gets the keys of the first JSON records.
         let is_known = |field: &&str| {
-            input.columns.is_empty() || input.columns.iter().any(|key| key == field || field.starts_with(&format!("{key}.")))
+            input.columns.is_empty()
+                || input
+                    .columns
+                    .iter()
+                    .any(|key| key == field || field.starts_with(&format!("{key}.")))
         };
-        self.prefix.fields().filter(|field| !is_known(field)).for_each(super::router::warn_of_absence);
+        self.prefix
+            .fields()
+            .filter(|field| !is_known(field))
+            .for_each(super::router::warn_of_absence);
         self.encoding(input)?.warn(input, role);
         #[cfg(feature = "parquet")]
-        if let Some(mut follower) = super::parquet::Follower::new(self, input).filter(|follower| follower.table.types.id() == 0) {
+        if let Some(mut follower) = super::parquet::Follower::new(self, input)
+            .filter(|follower| follower.table.types.id() == 0)
+        {
             for schema in crate::schema::in_hand() {
-                follower.next(schema.as_deref())?.iter().for_each(|encoder| encoder.warn(input, Role::Writer));
+                follower
+                    .next(schema.as_deref())?
+                    .iter()
+                    .for_each(|encoder| encoder.warn(input, Role::Writer));
             }
         }
         // A writer takes the last schema in hand for that of its batch.
         if role == Role::Probe && self.is_parquet() && crate::schema::in_hand().len() <= 1 {
-            crate::schema::table::try_first_records(|_, batch| super::Writer::new(self, input)?.write(batch, 0))?;
+            crate::schema::table::try_first_records(|_, batch| {
+                super::Writer::new(self, input)?.write(batch, 0)
+            })?;
         }
         Ok(())
     }
 
     /// The end of the names, with the suffix of the compression.
     pub fn extension(&self, format: Format) -> String {
-        self.compression.extend(self.plain_extension(format).as_str())
+        self.compression
+            .extend(self.plain_extension(format).as_str())
     }
 
     /// The end of the names, without that suffix.
@@ -116,27 +133,49 @@ impl Settings {
 
     /// The first line of each file, before compression. Empty if the files have no header.
     pub fn header_line(&self, input: &Input) -> Vec<u8> {
-        let has_header = self.header && !self.is_parquet() && input.format == Format::Csv && !input.columns.is_empty();
-        if has_header { lines::header_line(&input.columns) } else { Vec::new() }
+        let has_header = self.header
+            && !self.is_parquet()
+            && input.format == Format::Csv
+            && !input.columns.is_empty();
+        if has_header {
+            lines::header_line(&input.columns)
+        } else {
+            Vec::new()
+        }
     }
 
     /// Fails if the input cannot have the fields of the prefix.
     pub fn router(&self, input: &Input) -> Result<Router, Error> {
-        let router = Router::new(&self.prefix, self.time_field.as_deref(), input.format, &input.columns)?;
-        Ok(router.with_unit(self.time_unit).with_zones(self.zone.clone(), self.time_zone.clone()))
+        let router = Router::new(
+            &self.prefix,
+            self.time_field.as_deref(),
+            input.format,
+            &input.columns,
+        )?;
+        Ok(router
+            .with_unit(self.time_unit)
+            .with_zones(self.zone.clone(), self.time_zone.clone()))
     }
 
     /// Parquet without `columns` gets its encoding only with the first batch.
     pub(super) fn encoding(&self, input: &Input) -> Result<Box<dyn Encoding>, Error> {
         #[cfg(feature = "parquet")]
         if let Some(table) = self.table.as_ref().filter(|table| table.types.id() != 0) {
-            return Ok(Box::new(super::parquet::Encoder::new(table, &self.prefix, self.time_field.as_deref(), input)?));
+            return Ok(Box::new(super::parquet::Encoder::new(
+                table,
+                &self.prefix,
+                self.time_field.as_deref(),
+                input,
+            )?));
         }
         let wanted = match self.format {
             Some(FileFormat::Json) if input.format != Format::Json => "json",
             Some(FileFormat::Csv) if input.format != Format::Csv => "csv",
             _ => return Ok(Box::new(Text::new(self, input)?)),
         };
-        Err(refused(format!("`format` is {wanted}, but the records have another format; convert them with a `format` step")))
+        Err(refused(format!(
+            "`format` is {wanted}, but the records have another format; convert them with a \
+             `format` step"
+        )))
     }
 }

@@ -24,7 +24,11 @@ pub struct Template(Vec<Part>);
 #[derive(Debug, Clone)]
 enum Part {
     Text(char),
-    Date { letter: char, digits: usize, of: fn(DateTime<FixedOffset>) -> i64 },
+    Date {
+        letter: char,
+        digits: usize,
+        of: fn(DateTime<FixedOffset>) -> i64,
+    },
     Field(String),
 }
 
@@ -32,36 +36,67 @@ impl Template {
     /// The error says which rule the text breaks.
     pub fn parse(text: &str) -> Result<Self, String> {
         if text.chars().count() > TEMPLATE_CHARS {
-            return Err(format!("a template has at most {TEMPLATE_CHARS} characters"));
+            return Err(format!(
+                "a template has at most {TEMPLATE_CHARS} characters"
+            ));
         }
-        if text.split('/').any(|name| name.is_empty() || name.starts_with(['.', '-'])) {
-            return Err("a name is empty or starts with `.` or `-`; write for example dt=%Y-%m-%d/orders".to_owned());
+        if text
+            .split('/')
+            .any(|name| name.is_empty() || name.starts_with(['.', '-']))
+        {
+            return Err(
+                "a name is empty or starts with `.` or `-`; write for example dt=%Y-%m-%d/orders"
+                    .to_owned(),
+            );
         }
         let (mut parts, mut rest) = (Vec::new(), text.chars());
         while let Some(next) = rest.next() {
             match next {
                 '%' => match rest.next() {
                     Some('F') => parts.extend(Self::parse("%Y-%m-%d")?.0),
-                    letter => parts.push(letter.and_then(date_part).ok_or("the date parts are %Y %y %m %d %F %j %G %V %H %M %S %s")?),
+                    letter => parts.push(
+                        letter
+                            .and_then(date_part)
+                            .ok_or("the date parts are %Y %y %m %d %F %j %G %V %H %M %S %s")?,
+                    ),
                 },
                 '{' => {
-                    let field = rest.as_str().split_once('}').filter(|(name, _)| !name.is_empty() && !name.contains(['{', '/']));
+                    let field = rest
+                        .as_str()
+                        .split_once('}')
+                        .filter(|(name, _)| !name.is_empty() && !name.contains(['{', '/']));
                     let (name, after) = field.ok_or("write a field as {name}")?;
                     parts.push(Part::Field(name.trim().to_owned()));
                     rest = after.chars();
                 }
-                _ if next.is_ascii_alphanumeric() || "_.-=/".contains(next) => parts.push(Part::Text(next)),
-                _ => return Err(format!("{next:?} is not allowed; use letters, digits and _ . - = /")),
+                _ if next.is_ascii_alphanumeric() || "_.-=/".contains(next) => {
+                    parts.push(Part::Text(next))
+                }
+                _ => {
+                    return Err(format!(
+                        "{next:?} is not allowed; use letters, digits and _ . - = /"
+                    ));
+                }
             }
         }
         let template = Self(parts);
-        template.render(DateTime::UNIX_EPOCH.fixed_offset(), |_| Ok(Cow::from(b"x")), &mut String::new())?;
+        template.render(
+            DateTime::UNIX_EPOCH.fixed_offset(),
+            |_| Ok(Cow::from(b"x")),
+            &mut String::new(),
+        )?;
         Ok(template)
     }
 
     /// The names of the fields, from left to right.
     pub fn fields(&self) -> impl Iterator<Item = &str> {
-        self.0.iter().filter_map(|part| if let Part::Field(name) = part { Some(name.as_str()) } else { None })
+        self.0.iter().filter_map(|part| {
+            if let Part::Field(name) = part {
+                Some(name.as_str())
+            } else {
+                None
+            }
+        })
     }
 
     /// Whether a record's time matters.
@@ -70,18 +105,36 @@ impl Template {
     }
 
     pub(super) fn has_seconds(&self) -> bool {
-        self.0.iter().any(|part| matches!(part, Part::Date { letter: 'S' | 's', .. }))
+        self.0.iter().any(|part| {
+            matches!(
+                part,
+                Part::Date {
+                    letter: 'S' | 's',
+                    ..
+                }
+            )
+        })
     }
 
     /// A warning about date parts that are valid, but rarely meant.
     pub(super) fn hazard(&self) -> Option<&'static str> {
-        let has = |wanted| self.0.iter().any(|part| matches!(part, Part::Date { letter, .. } if *letter == wanted));
+        let has = |wanted| {
+            self.0
+                .iter()
+                .any(|part| matches!(part, Part::Date { letter, .. } if *letter == wanted))
+        };
         if has('M') && (!has('H') || has('d') && !has('m')) {
             Some("`%M` in `prefix` is the minute; write `%m` for the month")
         } else if has('V') && has('Y') && !has('G') && !has('m') {
-            Some("`%Y` with `%V` in `prefix` gives the wrong year around New Year; write `%G` for the week's year")
+            Some(
+                "`%Y` with `%V` in `prefix` gives the wrong year around New Year; write `%G` for \
+                 the week's year",
+            )
         } else if has('G') && !has('V') {
-            Some("`%G` in `prefix` is the week's year, which differs around New Year; write `%Y` for the date's year")
+            Some(
+                "`%G` in `prefix` is the week's year, which differs around New Year; write `%Y` \
+                 for the date's year",
+            )
         } else {
             None
         }
@@ -89,16 +142,39 @@ impl Template {
 
     /// The stem of every record, if the template has no date and no field.
     pub fn fixed(&self) -> Option<String> {
-        self.0.iter().map(|part| if let Part::Text(text) = part { Some(*text) } else { None }).collect()
+        self.0
+            .iter()
+            .map(|part| {
+                if let Part::Text(text) = part {
+                    Some(*text)
+                } else {
+                    None
+                }
+            })
+            .collect()
     }
 
     /// The `key` of each folder that is named `key=…`. Query engines make a column of it.
     pub fn folder_keys(&self) -> Vec<String> {
-        let text: String = self.0.iter().map(|part| if let Part::Text(text) = part { *text } else { '*' }).collect();
-        text.rsplit('/').skip(1).filter_map(|folder| Some(folder.split_once('=')?.0.to_owned())).collect()
+        let text: String = self
+            .0
+            .iter()
+            .map(|part| {
+                if let Part::Text(text) = part {
+                    *text
+                } else {
+                    '*'
+                }
+            })
+            .collect();
+        text.rsplit('/')
+            .skip(1)
+            .filter_map(|folder| Some(folder.split_once('=')?.0.to_owned()))
+            .collect()
     }
 
-    /// Replaces `stem` with the filled template. `value` gets the index of a field in [`Self::fields`].
+    /// Replaces `stem` with the filled template. `value` gets the index of a field in
+    /// [`Self::fields`].
     pub(super) fn render<'a>(
         &self,
         time: DateTime<FixedOffset>,
@@ -110,15 +186,20 @@ impl Template {
         for part in &self.0 {
             match part {
                 Part::Text(text) => stem.push(*text),
-                Part::Date { digits, of, .. } => write!(stem, "{:0digits$}", of(time)).map_err(|error| error.to_string())?,
+                Part::Date { digits, of, .. } => {
+                    write!(stem, "{:0digits$}", of(time)).map_err(|error| error.to_string())?
+                }
                 Part::Field(_) => escape(&value(fields.next().unwrap_or_default())?, stem),
             }
         }
         let (folders, file) = stem.rsplit_once('/').unwrap_or(("", stem));
-        if stem.len() > STEM_BYTES || file.len() > FILE_BYTES || folders.split('/').any(|name| name.len() > FOLDER_BYTES) {
+        if stem.len() > STEM_BYTES
+            || file.len() > FILE_BYTES
+            || folders.split('/').any(|name| name.len() > FOLDER_BYTES)
+        {
             return Err(format!(
-                "the filled `prefix` is too long: the limits are {FOLDER_BYTES} bytes for a folder, {FILE_BYTES} for the file's part \
-                 and {STEM_BYTES} in all"
+                "the filled `prefix` is too long: the limits are {FOLDER_BYTES} bytes for a \
+                 folder, {FILE_BYTES} for the file's part and {STEM_BYTES} in all"
             ));
         }
         Ok(())
@@ -159,7 +240,11 @@ pub fn escape(value: &[u8], path: &mut String) {
             if keep {
                 path.push(next);
             } else {
-                path.extend(next.encode_utf8(&mut [0; 4]).bytes().map(percent_encode_byte));
+                path.extend(
+                    next.encode_utf8(&mut [0; 4])
+                        .bytes()
+                        .map(percent_encode_byte),
+                );
             }
         }
         path.extend(chunk.invalid().iter().copied().map(percent_encode_byte));

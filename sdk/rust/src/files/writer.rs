@@ -10,7 +10,8 @@ use super::series::{ByStem, Shared, Totals};
 use super::{Router, Settings};
 use crate::{Batch, Error, Input, Rejection};
 
-/// The next bytes of a file. The pieces of a file come in order, and a stem has one open file at a time.
+/// The next bytes of a file. The pieces of a file come in order, and a stem has one open file at a
+/// time.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Piece {
     /// The filled prefix. With the number, it names the file.
@@ -25,8 +26,9 @@ pub struct Piece {
     pub is_last: bool,
 }
 
-/// Sorts records into one buffer for each stem, and turns full buffers into [`Piece`]s. It does no I/O.
-/// After each call that changes it, store the result of [`Writer::take_pieces`]. After an error, drop it.
+/// Sorts records into one buffer for each stem, and turns full buffers into [`Piece`]s. It does no
+/// I/O. After each call that changes it, store the result of [`Writer::take_pieces`]. After an
+/// error, drop it.
 pub struct Writer {
     stems: Stems,
     encoding: Box<dyn Encoding>,
@@ -65,8 +67,9 @@ impl Writer {
         })
     }
 
-    /// Takes a batch, and returns the records that no file can hold. `now_ms` is the time of records that
-    /// have none. A buffer becomes a piece at 1 MiB of text, or with a whole row group of Parquet.
+    /// Takes a batch, and returns the records that no file can hold. `now_ms` is the time of
+    /// records that have none. A buffer becomes a piece at 1 MiB of text, or with a whole row group
+    /// of Parquet.
     pub fn write(&mut self, batch: Batch<'_>, now_ms: i64) -> Result<Vec<Rejection>, Error> {
         #[cfg(feature = "parquet")]
         if let Some(mut follower) = self.follower.take() {
@@ -78,12 +81,24 @@ impl Writer {
     }
 
     #[cfg(feature = "parquet")]
-    fn follow(&mut self, follower: &mut super::parquet::Follower, batch: Batch<'_>, now_ms: i64) -> Result<Vec<Rejection>, Error> {
+    fn follow(
+        &mut self,
+        follower: &mut super::parquet::Follower,
+        batch: Batch<'_>,
+        now_ms: i64,
+    ) -> Result<Vec<Rejection>, Error> {
         // Null records have no schema.
         if batch.absent.len() == batch.count as usize {
-            return Ok((0..batch.count).map(|index| Rejection { index, reason: "the record is null".into() }).collect());
+            return Ok((0..batch.count)
+                .map(|index| Rejection {
+                    index,
+                    reason: "the record is null".into(),
+                })
+                .collect());
         }
-        if let (Some(input), Stems::Routed(router)) = (follower.next_input().cloned(), &mut self.stems) {
+        if let (Some(input), Stems::Routed(router)) =
+            (follower.next_input().cloned(), &mut self.stems)
+        {
             **router = follower.settings.router(&input)?;
         }
         follower.pass(batch, |batch, next| {
@@ -104,28 +119,48 @@ impl Writer {
                 encoding.all_records(batch, &mut |parts| series.append(stem, parts, &mut shared))?
             }
             Stems::Routed(router) => encoding.each_record(batch, &mut |index, seen, parts| {
-                append(all, router.stem_of(seen, batch.timestamp_ms(index).unwrap_or(now_ms)), parts, &mut shared)
+                append(
+                    all,
+                    router.stem_of(seen, batch.timestamp_ms(index).unwrap_or(now_ms)),
+                    parts,
+                    &mut shared,
+                )
             })?,
             #[cfg(feature = "parquet")]
-            Stems::Partitioned(partitioner) => encoding.each_record(batch, &mut |_, seen, parts| {
-                append(all, partitioner.stem(seen.row.ok_or_else(|| crate::error::broken("a record has no row"))?), parts, &mut shared)
-            })?,
+            Stems::Partitioned(partitioner) => {
+                encoding.each_record(batch, &mut |_, seen, parts| {
+                    append(
+                        all,
+                        partitioner.stem(
+                            seen.row
+                                .ok_or_else(|| crate::error::broken("a record has no row"))?,
+                        ),
+                        parts,
+                        &mut shared,
+                    )
+                })?
+            }
         };
         for stem in std::mem::take(&mut shared.totals.due) {
-            all.get_mut(&stem).map_or(Ok(()), |series| series.flush_if_due(&stem, &mut shared))?;
+            all.get_mut(&stem)
+                .map_or(Ok(()), |series| series.flush_if_due(&stem, &mut shared))?;
         }
         self.records += batch.taken(&rejections);
         Ok(rejections)
     }
 
-    /// If the writer holds more than `limit_bytes`, the largest buffers become pieces until half of that is
-    /// free. Their files stay open, unless the index of a Parquet file needs too much of the memory.
+    /// If the writer holds more than `limit_bytes`, the largest buffers become pieces until half of
+    /// that is free. Their files stay open, unless the index of a Parquet file needs too much of
+    /// the memory.
     pub fn shrink(&mut self, limit_bytes: usize) -> Result<(), Error> {
         if self.held_bytes() <= limit_bytes {
             return Ok(());
         }
         let (_, all, mut shared) = self.parts();
-        let mut largest: Vec<_> = all.iter_mut().map(|(stem, series)| (series.held_bytes(), stem, series)).collect();
+        let mut largest: Vec<_> = all
+            .iter_mut()
+            .map(|(stem, series)| (series.held_bytes(), stem, series))
+            .collect();
         largest.sort_by_key(|(held_bytes, ..)| Reverse(*held_bytes));
         for (held_bytes, stem, series) in largest {
             if shared.totals.held_bytes <= limit_bytes / 2 {
@@ -142,13 +177,15 @@ impl Writer {
     /// Ends the open file of this stem, if it has one. A later record begins the next file.
     pub fn end(&mut self, stem: &str) -> Result<(), Error> {
         let (_, all, mut shared) = self.parts();
-        all.get_mut(stem).map_or(Ok(()), |series| series.flush(stem, true, &mut shared))
+        all.get_mut(stem)
+            .map_or(Ok(()), |series| series.flush(stem, true, &mut shared))
     }
 
     /// Ends all open files. Without records, there is no file.
     pub fn end_all(&mut self) -> Result<(), Error> {
         let (_, all, mut shared) = self.parts();
-        all.iter_mut().try_for_each(|(stem, series)| series.flush(stem, true, &mut shared))
+        all.iter_mut()
+            .try_for_each(|(stem, series)| series.flush(stem, true, &mut shared))
     }
 
     /// The pieces that were made since the last call.
@@ -173,7 +210,10 @@ impl Writer {
 
     /// The stem of each open file, and the memory that the writer holds for it.
     pub fn open_files(&self) -> impl Iterator<Item = (&str, usize)> {
-        self.series.iter().filter(|(_, series)| series.is_open()).map(|(stem, series)| (stem.as_str(), series.held_bytes()))
+        self.series
+            .iter()
+            .filter(|(_, series)| series.is_open())
+            .map(|(stem, series)| (stem.as_str(), series.held_bytes()))
     }
 
     /// The memory of all open files, without the pieces that are ready.
@@ -183,20 +223,35 @@ impl Writer {
 
     fn parts(&mut self) -> (&mut Stems, &mut ByStem, Shared<'_>) {
         let size = self.encoding.chunk_size();
-        let due_bytes = self.roll_bytes.map_or(size.due_bytes, |limit| limit.min(size.due_bytes as u64) as usize);
+        let due_bytes = self.roll_bytes.map_or(size.due_bytes, |limit| {
+            limit.min(size.due_bytes as u64) as usize
+        });
         let size = ChunkSize { due_bytes, ..size };
         (
             &mut self.stems,
             &mut self.series,
-            Shared { encoding: &*self.encoding, size, roll_bytes: self.roll_bytes, totals: &mut self.totals },
+            Shared {
+                encoding: &*self.encoding,
+                size,
+                roll_bytes: self.roll_bytes,
+                totals: &mut self.totals,
+            },
         )
     }
 }
 
 /// Returns the reason if the record has no stem.
-fn append(all: &mut ByStem, stem: Result<&str, String>, parts: Parts<'_>, shared: &mut Shared<'_>) -> Result<Option<String>, Error> {
+fn append(
+    all: &mut ByStem,
+    stem: Result<&str, String>,
+    parts: Parts<'_>,
+    shared: &mut Shared<'_>,
+) -> Result<Option<String>, Error> {
     match stem {
-        Ok(stem) => all.get_or_add(stem)?.append(stem, parts, shared).map(|()| None),
+        Ok(stem) => all
+            .get_or_add(stem)?
+            .append(stem, parts, shared)
+            .map(|()| None),
         Err(reason) => Ok(Some(reason)),
     }
 }

@@ -16,7 +16,8 @@ pub struct Call {
     /// Without `Host`, `Content-Length`, `Transfer-Encoding` and `Connection`.
     pub headers: Vec<(String, String)>,
     pub body: Body,
-    /// `total_ms` counts only the time in [`Client::wait`], so a flight may outlast a call of the sink.
+    /// `total_ms` counts only the time in [`Client::wait`], so a flight may outlast a call of the
+    /// sink.
     pub limits: Limits,
     /// Bytes of the answer's body that are read. The rest is cut.
     pub answer_limit: usize,
@@ -25,7 +26,15 @@ pub struct Call {
 impl Call {
     /// Has no headers and no body, and reads [`REPLY_LIMIT`] bytes of the answer.
     pub fn new(method: &str, server: Endpoint, path: &str, limits: Limits) -> Self {
-        Self { method: method.into(), server, path: path.into(), headers: Vec::new(), body: Body::None, limits, answer_limit: REPLY_LIMIT }
+        Self {
+            method: method.into(),
+            server,
+            path: path.into(),
+            headers: Vec::new(),
+            body: Body::None,
+            limits,
+            answer_limit: REPLY_LIMIT,
+        }
     }
 }
 
@@ -64,7 +73,10 @@ pub struct Answer {
 impl Answer {
     /// The first header of that name, in any case.
     pub fn header(&self, name: &str) -> Option<&str> {
-        self.headers.iter().find(|(each, _)| each.eq_ignore_ascii_case(name)).map(|(_, value)| value.as_str())
+        self.headers
+            .iter()
+            .find(|(each, _)| each.eq_ignore_ascii_case(name))
+            .map(|(_, value)| value.as_str())
     }
 }
 
@@ -88,7 +100,10 @@ pub trait Client {
     }
 }
 
-pub(super) fn finish<C: Client + ?Sized>(client: &C, mut flight: C::Flight) -> Result<Answer, TransportError> {
+pub(super) fn finish<C: Client + ?Sized>(
+    client: &C,
+    mut flight: C::Flight,
+) -> Result<Answer, TransportError> {
     loop {
         match flight.poll() {
             Some(outcome) => return outcome,
@@ -97,9 +112,11 @@ pub(super) fn finish<C: Client + ?Sized>(client: &C, mut flight: C::Flight) -> R
     }
 }
 
-/// A request that has started. Dropping it gives up the answer, but the request may still take effect.
+/// A request that has started. Dropping it gives up the answer, but the request may still take
+/// effect.
 pub trait Flight {
-    /// Sends and reads what it can without waiting. After it has returned the outcome, drop the flight.
+    /// Sends and reads what it can without waiting. After it has returned the outcome, drop the
+    /// flight.
     fn poll(&mut self) -> Option<Result<Answer, TransportError>>;
 
     /// Whether the host lacks some of the body. Poll such a flight on before the sink's call
@@ -134,7 +151,14 @@ mod tests {
     impl Flight for Echo {
         fn poll(&mut self) -> Option<Result<Answer, TransportError>> {
             let headers = vec![("etag".into(), "1".into()), ("etag".into(), "2".into())];
-            (self.0 == 0).then(|| Ok(Answer { status: 200, headers, body: self.1.bytes().to_vec(), is_cut: false }))
+            (self.0 == 0).then(|| {
+                Ok(Answer {
+                    status: 200,
+                    headers,
+                    body: self.1.bytes().to_vec(),
+                    is_cut: false,
+                })
+            })
         }
         fn is_sending(&self) -> bool {
             false
@@ -143,12 +167,30 @@ mod tests {
 
     #[test]
     fn send_waits_for_the_answer() -> Result<(), TransportError> {
-        let server = Endpoint { https: false, authority: "a:1".into(), prefix: String::new() };
-        let call = Call::new("PATCH", server, "/", Limits { connect_ms: 1, total_ms: 9 });
+        let server = Endpoint {
+            https: false,
+            authority: "a:1".into(),
+            prefix: String::new(),
+        };
+        let call = Call::new(
+            "PATCH",
+            server,
+            "/",
+            Limits {
+                connect_ms: 1,
+                total_ms: 9,
+            },
+        );
         let client = Slow(Cell::new(0));
-        let answer = client.send(&Call { body: Body::Chunked(b"x".to_vec().into()), ..call })?;
+        let answer = client.send(&Call {
+            body: Body::Chunked(b"x".to_vec().into()),
+            ..call
+        })?;
         assert_eq!((client.now_ms(), answer.body.as_slice()), (3, &b"x"[..]));
-        assert_eq!((answer.header("ETag"), answer.header("date")), (Some("1"), None));
+        assert_eq!(
+            (answer.header("ETag"), answer.header("date")),
+            (Some("1"), None)
+        );
         Ok(())
     }
 }

@@ -13,9 +13,16 @@ impl WasiClient {
     /// The words of the error for a success that comes before the end of its request.
     pub const TOO_EARLY: &str = "the server answered before it had the whole request";
 
-    /// Like [`Client::send`], for a request that the server may know by its key. It then need not read the body.
+    /// Like [`Client::send`], for a request that the server may know by its key. It then need not
+    /// read the body.
     pub fn repeat(&self, call: &Call) -> Result<Answer, TransportError> {
-        super::client::finish(self, WasiFlight { is_repeat: true, ..self.start(call)? })
+        super::client::finish(
+            self,
+            WasiFlight {
+                is_repeat: true,
+                ..self.start(call)?
+            },
+        )
     }
 }
 
@@ -27,23 +34,52 @@ impl Client for WasiClient {
     }
 
     fn start(&self, call: &Call) -> Result<WasiFlight, TransportError> {
-        let mut head = Request { method: Method::Get, server: call.server.clone(), path: call.path.clone(), headers: call.headers.clone() };
+        let mut head = Request {
+            method: Method::Get,
+            server: call.server.clone(),
+            path: call.path.clone(),
+            headers: call.headers.clone(),
+        };
         if matches!(call.body, Body::Sized(_) | Body::Held(_)) {
-            head.headers.push(("content-length".into(), call.body.bytes().len().to_string()));
+            head.headers
+                .push(("content-length".into(), call.body.bytes().len().to_string()));
         }
         let has_body = !call.body.bytes().is_empty() || matches!(call.body, Body::Chunked(_));
         let exchange = Exchange::start(&head, Some(&call.method), has_body, call.limits)?;
-        let (body, total_ms, answer_limit) = (has_body.then(|| call.body.clone()), call.limits.total_ms, call.answer_limit);
-        Ok(WasiFlight { exchange, body, written: 0, total_ms, left_ms: total_ms, answer_limit, is_repeat: false })
+        let (body, total_ms, answer_limit) = (
+            has_body.then(|| call.body.clone()),
+            call.limits.total_ms,
+            call.answer_limit,
+        );
+        Ok(WasiFlight {
+            exchange,
+            body,
+            written: 0,
+            total_ms,
+            left_ms: total_ms,
+            answer_limit,
+            is_repeat: false,
+        })
     }
 
     fn wait(&self, flights: &mut [&mut WasiFlight], until_ms: u64) {
         let began_ms = self.now_ms();
-        let longest_ms = flights.iter().map(|flight| flight.left_ms).fold(until_ms.saturating_sub(began_ms), u64::min);
+        let longest_ms = flights
+            .iter()
+            .map(|flight| flight.left_ms)
+            .fold(until_ms.saturating_sub(began_ms), u64::min);
         let alarm = timer(longest_ms);
-        poll(&flights.iter().flat_map(|flight| flight.events()).chain([&alarm]).collect::<Vec<_>>());
+        poll(
+            &flights
+                .iter()
+                .flat_map(|flight| flight.events())
+                .chain([&alarm])
+                .collect::<Vec<_>>(),
+        );
         let waited_ms = self.now_ms().saturating_sub(began_ms);
-        flights.iter_mut().for_each(|flight| flight.left_ms = flight.left_ms.saturating_sub(waited_ms));
+        flights
+            .iter_mut()
+            .for_each(|flight| flight.left_ms = flight.left_ms.saturating_sub(waited_ms));
     }
 }
 
@@ -74,18 +110,29 @@ impl Flight for WasiFlight {
 
 impl WasiFlight {
     fn events(&self) -> impl Iterator<Item = &Pollable> {
-        self.exchange.writable().filter(|_| self.is_sending()).into_iter().chain([self.exchange.readable()])
+        self.exchange
+            .writable()
+            .filter(|_| self.is_sending())
+            .into_iter()
+            .chain([self.exchange.readable()])
     }
 
     fn too_late(&self) -> TransportError {
         let (authority, after_ms) = (self.exchange.authority.clone(), self.total_ms);
-        self.exchange.unfinished(&format!("{after_ms} ms have passed")).unwrap_or(TransportError::TimedOut { authority, after_ms })
+        self.exchange
+            .unfinished(&format!("{after_ms} ms have passed"))
+            .unwrap_or(TransportError::TimedOut {
+                authority,
+                after_ms,
+            })
     }
 
     fn advance(&mut self) -> Result<Option<Answer>, TransportError> {
         self.send()?;
         match self.exchange.read(self.answer_limit)? {
-            Some(answer) if answer.status < 300 && !self.is_repeat && self.exchange.writable().is_some() => {
+            Some(answer)
+                if answer.status < 300 && !self.is_repeat && self.exchange.writable().is_some() =>
+            {
                 Err(self.exchange.broken(WasiClient::TOO_EARLY))
             }
             answer => Ok(answer),

@@ -1,4 +1,5 @@
-//! [`Transport`] over wasi:http. It blocks, sends one request at a time, and every wait has a timeout.
+//! [`Transport`] over wasi:http. It blocks, sends one request at a time, and every wait has a
+//! timeout.
 
 use std::time::Duration;
 
@@ -26,11 +27,18 @@ impl Transport for WasiHttp {
 
     fn exchange(&self, request: &Request, limits: Limits) -> Result<Response, TransportError> {
         let sent_ms = now_ms();
-        await_response(Exchange::start(request, None, false, limits)?, sent_ms, sent_ms.saturating_add(limits.total_ms))
+        await_response(
+            Exchange::start(request, None, false, limits)?,
+            sent_ms,
+            sent_ms.saturating_add(limits.total_ms),
+        )
     }
 
     fn upload(&self, request: &Request, limits: Limits) -> Result<WasiUpload, TransportError> {
-        Ok(WasiUpload { exchange: Exchange::start(request, None, true, limits)?, sent_ms: now_ms() })
+        Ok(WasiUpload {
+            exchange: Exchange::start(request, None, true, limits)?,
+            sent_ms: now_ms(),
+        })
     }
 }
 
@@ -93,14 +101,28 @@ impl Upload for WasiUpload {
     }
 }
 
-fn await_response(mut exchange: Exchange, sent_ms: u64, until_ms: u64) -> Result<Response, TransportError> {
+fn await_response(
+    mut exchange: Exchange,
+    sent_ms: u64,
+    until_ms: u64,
+) -> Result<Response, TransportError> {
     loop {
         if let Some(answer) = exchange.read(REPLY_LIMIT)? {
-            return Ok(Response { status: answer.status, location: answer.header("location").map(str::to_owned), body: answer.body });
+            return Ok(Response {
+                status: answer.status,
+                location: answer.header("location").map(str::to_owned),
+                body: answer.body,
+            });
         }
-        poll(&[exchange.readable(), &timer(until_ms.saturating_sub(now_ms()))]);
+        poll(&[
+            exchange.readable(),
+            &timer(until_ms.saturating_sub(now_ms())),
+        ]);
         if !exchange.readable().ready() {
-            return Err(TransportError::TimedOut { authority: exchange.authority, after_ms: now_ms().saturating_sub(sent_ms) });
+            return Err(TransportError::TimedOut {
+                authority: exchange.authority,
+                after_ms: now_ms().saturating_sub(sent_ms),
+            });
         }
     }
 }

@@ -10,15 +10,21 @@ use super::table::facts;
 use super::{Column, Schema};
 use bindings::weir::schema::columns;
 
-#[allow(unsafe_code, missing_docs, unreachable_pub, clippy::all, reason = "generated")]
+#[allow(
+    unsafe_code,
+    missing_docs,
+    unreachable_pub,
+    clippy::all,
+    reason = "generated"
+)]
 mod bindings {
     wit_bindgen::generate!({ path: "../../wit/schema/since-v0.1.0", world: "for-sinks" });
 }
 
 const SCHEMAS_KEPT: usize = 64;
 
-/// Asks for the schemas of the source and of a window, in `open` and in every role. With `keys`, also for the keys of
-/// records that are no changes. False if the records cannot have types.
+/// Asks for the schemas of the source and of a window, in `open` and in every role. With `keys`,
+/// also for the keys of records that are no changes. False if the records cannot have types.
 pub fn ask(keys: bool) -> bool {
     columns::ask(keys)
 }
@@ -26,7 +32,14 @@ pub fn ask(keys: bool) -> bool {
 /// The schemas of the running call. In `send`, there is one for each batch of the part.
 pub fn in_hand() -> Vec<Option<Rc<Schema>>> {
     thread_local!(static KNOWN: RefCell<BTreeMap<u64, Rc<Schema>>> = const { RefCell::new(BTreeMap::new()) });
-    let column = |columns::Column { name, kind, required, key, has_default, metadata }| Column {
+    let column = |columns::Column {
+                      name,
+                      kind,
+                      required,
+                      key,
+                      has_default,
+                      metadata,
+                  }| Column {
         name,
         kind: kind.parse().ok(),
         required,
@@ -36,14 +49,27 @@ pub fn in_hand() -> Vec<Option<Rc<Schema>>> {
     };
     let fetch = |index| {
         let facts::Details { key, bits } = facts::details_of(index);
-        columns::get(index).into_iter().map(column).collect::<Schema>().with_details(&Details::new(key, bits))
+        columns::get(index)
+            .into_iter()
+            .map(column)
+            .collect::<Schema>()
+            .with_details(&Details::new(key, bits))
     };
     KNOWN.with_borrow_mut(|known| {
         if known.len() > SCHEMAS_KEPT {
             known.clear();
         }
-        let mut get = |id, index| known.entry(id).or_insert_with(|| Rc::new(fetch(index))).clone();
-        columns::ids().into_iter().zip(0..).map(|(id, index)| (id != 0).then(|| get(id, index))).collect()
+        let mut get = |id, index| {
+            known
+                .entry(id)
+                .or_insert_with(|| Rc::new(fetch(index)))
+                .clone()
+        };
+        columns::ids()
+            .into_iter()
+            .zip(0..)
+            .map(|(id, index)| (id != 0).then(|| get(id, index)))
+            .collect()
     })
 }
 

@@ -9,11 +9,16 @@ thread_local!(static IN_HAND: RefCell<Vec<Option<Rc<Schema>>>> = const { RefCell
 
 /// For native tests: the schemas that all later calls of this thread have in hand.
 pub fn pretend(schemas: impl IntoIterator<Item = Schema>) {
-    IN_HAND.set(schemas.into_iter().map(|schema| Some(Rc::new(schema))).collect());
+    IN_HAND.set(
+        schemas
+            .into_iter()
+            .map(|schema| Some(Rc::new(schema)))
+            .collect(),
+    );
 }
 
-/// Asks for the schemas of the source and of a window, in `open` and in every role. With `keys`, also for the keys of
-/// records that are no changes. False if the records cannot have types.
+/// Asks for the schemas of the source and of a window, in `open` and in every role. With `keys`,
+/// also for the keys of records that are no changes. False if the records cannot have types.
 pub fn ask(_keys: bool) -> bool {
     !in_hand().is_empty()
 }

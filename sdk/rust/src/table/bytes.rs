@@ -19,7 +19,10 @@ const TELLING_DIGITS: usize = 8;
 /// How records spell bytes.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-#[expect(missing_docs, reason = "the key that has this type describes its words")]
+#[expect(
+    missing_docs,
+    reason = "the key that has this type describes its words"
+)]
 pub enum Spelling {
     Text,
     Base64,
@@ -35,13 +38,20 @@ pub struct Decoder {
 }
 
 impl Decoder {
-    /// `given` is the value of the sink's `key`. Its default is base64 in a change stream. `None` for text.
+    /// `given` is the value of the sink's `key`. Its default is base64 in a change stream. `None`
+    /// for text.
     pub fn new(key: &'static str, given: Option<Spelling>, keys: &Keys) -> Option<Self> {
-        let is_encoded = given.map_or(keys.deleted.field().is_some(), |given| given != Spelling::Text);
-        is_encoded.then_some(Self { is_hex: given == Some(Spelling::Hex), unset_key: given.is_none().then_some(key) })
+        let is_encoded = given.map_or(keys.deleted.field().is_some(), |given| {
+            given != Spelling::Text
+        });
+        is_encoded.then_some(Self {
+            is_hex: given == Some(Spelling::Hex),
+            unset_key: given.is_none().then_some(key),
+        })
     }
 
-    /// Hexadecimal digits are often valid base64, too. So it warns if the first long value has no others.
+    /// Hexadecimal digits are often valid base64, too. So it warns if the first long value has no
+    /// others.
     pub fn decode(self, value: &[u8]) -> Option<Vec<u8>> {
         thread_local!(static HAS_LOOKED: Cell<bool> = const { Cell::new(false) });
         if let Some(key) = self.unset_key
@@ -51,10 +61,15 @@ impl Decoder {
             && !value.starts_with(b"AAAA")
         {
             crate::warn!(
-                "a binary value looks hexadecimal, but the sink reads base64, and then stores other bytes; set `{key}` to `hex` or `base64`"
+                "a binary value looks hexadecimal, but the sink reads base64, and then stores \
+                 other bytes; set `{key}` to `hex` or `base64`"
             );
         }
-        if self.is_hex { from_hex(value) } else { from_base64(value) }
+        if self.is_hex {
+            from_hex(value)
+        } else {
+            from_base64(value)
+        }
     }
 }
 
@@ -63,27 +78,40 @@ pub fn from_hex(value: &[u8]) -> Option<Vec<u8>> {
     HEXLOWER_PERMISSIVE.decode(value).ok()
 }
 
-/// The binary digits of Debezium's bits, which are a little-endian number in base64. `None` if they need more digits.
+/// The binary digits of Debezium's bits, which are a little-endian number in base64. `None` if they
+/// need more digits.
 pub fn bits_from_base64(value: &[u8], length: usize) -> Option<Vec<u8>> {
     let bytes = from_base64(value)?;
     let bit = |at: usize| bytes.get(at / 8).map_or(0, |byte| byte >> (at % 8) & 1);
-    (length..8 * bytes.len()).all(|at| bit(at) == 0).then(|| (0..length).rev().map(|at| b'0' + bit(at)).collect())
+    (length..8 * bytes.len())
+        .all(|at| bit(at) == 0)
+        .then(|| (0..length).rev().map(|at| b'0' + bit(at)).collect())
 }
 
 /// Takes both alphabets, with or without padding and line ends.
 pub fn from_base64(value: &[u8]) -> Option<Vec<u8>> {
-    let mut digits: Vec<_> = value.iter().copied().filter(|byte| !b"\r\n".contains(byte)).collect();
+    let mut digits: Vec<_> = value
+        .iter()
+        .copied()
+        .filter(|byte| !b"\r\n".contains(byte))
+        .collect();
     while digits.pop_if(|digit| *digit == b'=').is_some() {}
-    BASE64_NOPAD.decode(&digits).or_else(|_| BASE64URL_NOPAD.decode(&digits)).ok()
+    BASE64_NOPAD
+        .decode(&digits)
+        .or_else(|_| BASE64URL_NOPAD.decode(&digits))
+        .ok()
 }
 
-/// Appends two lower-case digits for each byte. A large value is not copied again, and does not double
-/// the buffer.
+/// Appends two lower-case digits for each byte. A large value is not copied again, and does not
+/// double the buffer.
 pub fn write_hex(value: &[u8], out: &mut Vec<u8>) {
     let start = out.len();
     out.reserve(2 * value.len() + SPARE_BYTES);
     out.resize(start + 2 * value.len(), 0);
-    for (piece, digits) in value.chunks(HEX_PIECE_BYTES).zip(out.split_at_mut(start).1.chunks_mut(2 * HEX_PIECE_BYTES)) {
+    for (piece, digits) in value
+        .chunks(HEX_PIECE_BYTES)
+        .zip(out.split_at_mut(start).1.chunks_mut(2 * HEX_PIECE_BYTES))
+    {
         HEXLOWER.encode_mut(piece, digits);
     }
 }

@@ -1,8 +1,8 @@
 //! The rules of change streams, which all keyed sinks share. A change is a flat row.
 //!
 //! * `key` names the columns that find its row.
-//! * `deleted` names the field that marks a delete. Every record must have it. If a column takes that
-//!   field, a delete is *soft*: the row stays, marked. Otherwise it is *hard*.
+//! * `deleted` names the field that marks a delete. Every record must have it. If a column takes
+//!   that field, a delete is *soft*: the row stays, marked. Otherwise it is *hard*.
 //! * `version` names a column. A change applies unless the stored version is greater. On a tie, the
 //!   later record wins.
 //!
@@ -31,7 +31,9 @@ impl<'de> Deserialize<'de> for Deleted {
             // An option on Flink is always a string.
             serde_json::Value::String(word) if word == "false" => Ok(Self(None)),
             serde_json::Value::String(field) if !field.is_empty() => Ok(Self(Some(field))),
-            _ => Err(serde::de::Error::custom("`deleted` takes the name of a field, such as `__deleted`, or `false`")),
+            _ => Err(serde::de::Error::custom(
+                "`deleted` takes the name of a field, such as `__deleted`, or `false`",
+            )),
         }
     }
 }
@@ -70,11 +72,17 @@ pub enum Part {
 }
 
 impl Part {
-    /// Fails if every change needs a value in this column. Call it for a field that is missing or null.
+    /// Fails if every change needs a value in this column. Call it for a field that is missing or
+    /// null.
     pub fn allow_none(self, field: &str) -> Result<(), String> {
         match self {
-            Self::Key => Err(format!("the field {field:?} is missing or null, but it is part of the key that finds the row")),
-            Self::Version => Err(format!("the field {field:?} is missing or null, but `version` needs it in every record")),
+            Self::Key => Err(format!(
+                "the field {field:?} is missing or null, but it is part of the key that finds the \
+                 row"
+            )),
+            Self::Version => Err(format!(
+                "the field {field:?} is missing or null, but `version` needs it in every record"
+            )),
             Self::Mark | Self::Value => Ok(()),
         }
     }
@@ -84,42 +92,55 @@ impl Part {
 /// cell, and `None` if the record lacks it. An error is the reason for rejecting the record.
 pub fn is_delete(field: &str, written: Option<&[u8]>) -> Result<bool, String> {
     let written = written.ok_or_else(|| no_mark(field))?;
-    let word = if let [b'"', inside @ .., b'"'] = written { inside } else { written };
-    super::model::boolean(word).ok_or_else(|| format!("the field {field:?} must be true or false, or 1 or 0, because `deleted` names it"))
+    let word = if let [b'"', inside @ .., b'"'] = written {
+        inside
+    } else {
+        written
+    };
+    super::model::boolean(word).ok_or_else(|| {
+        format!("the field {field:?} must be true or false, or 1 or 0, because `deleted` names it")
+    })
 }
 
-/// Warns at an instance's first delete whose version is the zero of its type. `written` is as for [`is_delete`].
+/// Warns at an instance's first delete whose version is the zero of its type. `written` is as for
+/// [`is_delete`].
 pub fn check_version_of_delete(column: &str, written: &[u8]) {
     thread_local!(static HAS_WARNED: std::cell::Cell<bool> = const { std::cell::Cell::new(false) });
     if weir_formats::changes::looks_invented(written) && !HAS_WARNED.replace(true) {
         crate::warn!(
-            "a delete has a zero in its `version` {column:?}, as Debezium invents them, so its row stays. In PostgreSQL, run \
-             `ALTER TABLE … REPLICA IDENTITY FULL` at the source, or take the version from the source's `metadata`"
+            "a delete has a zero in its `version` {column:?}, as Debezium invents them, so its \
+             row stays. In PostgreSQL, run `ALTER TABLE … REPLICA IDENTITY FULL` at the source, \
+             or take the version from the source's `metadata`"
         );
     }
 }
 
-/// Refuses to replay dead letters into a table where a late change could undo a newer one. Call it in each writer
-/// and probe that applies deletes.
+/// Refuses to replay dead letters into a table where a late change could undo a newer one. Call it
+/// in each writer and probe that applies deletes.
 pub fn check_replay(has_version: bool, has_soft_deletes: bool) -> Result<(), crate::Error> {
     if has_version && has_soft_deletes || !crate::context::is_replay() {
         return Ok(());
     }
     Err(crate::error::refused(
-        "without `version` and soft deletes, a replayed change could undo a newer one; update those rows at the source instead",
+        "without `version` and soft deletes, a replayed change could undo a newer one; update \
+         those rows at the source instead",
     ))
 }
 
 /// Call it once if the column that takes the mark holds text.
 pub fn warn_of_text_mark(column: &str) {
     crate::warn!(
-        "the text column {column:?} gets 0 and 1, where Debezium's transform writes false and true; let queries know both, or make it a boolean"
+        "the text column {column:?} gets 0 and 1, where Debezium's transform writes false and \
+         true; let queries know both, or make it a boolean"
     );
 }
 
 /// The reason for rejecting a record that lacks the mark.
 pub fn no_mark(field: &str) -> String {
-    format!("the field {field:?} is missing, so the record may be a delete; keep the field in each `map` step, or correct `deleted`")
+    format!(
+        "the field {field:?} is missing, so the record may be a delete; keep the field in each \
+         `map` step, or correct `deleted`"
+    )
 }
 
 #[cfg(test)]
@@ -128,17 +149,32 @@ mod tests {
 
     #[test]
     fn false_names_no_field_also_as_a_string() {
-        for (json, field) in [("false", None), (r#""false""#, None), (r#""gone""#, Some("gone"))] {
-            assert_eq!(serde_json::from_str::<Deleted>(json).ok(), Some(Deleted(field.map(str::to_owned))));
+        for (json, field) in [
+            ("false", None),
+            (r#""false""#, None),
+            (r#""gone""#, Some("gone")),
+        ] {
+            assert_eq!(
+                serde_json::from_str::<Deleted>(json).ok(),
+                Some(Deleted(field.map(str::to_owned)))
+            );
         }
     }
 
     #[test]
     fn only_a_plain_yes_or_no_is_a_mark() {
-        for (marks, expected) in
-            [(r#"true "true" 1 "1" t TRUE"#, Some(true)), (r#"false "False" 0 f"#, Some(false)), (r#"null "" 2 "d""#, None)]
-        {
-            marks.split(' ').for_each(|mark| assert_eq!(is_delete("d", Some(mark.as_bytes())).ok(), expected, "{mark}"));
+        for (marks, expected) in [
+            (r#"true "true" 1 "1" t TRUE"#, Some(true)),
+            (r#"false "False" 0 f"#, Some(false)),
+            (r#"null "" 2 "d""#, None),
+        ] {
+            marks.split(' ').for_each(|mark| {
+                assert_eq!(
+                    is_delete("d", Some(mark.as_bytes())).ok(),
+                    expected,
+                    "{mark}"
+                )
+            });
         }
         assert_eq!(is_delete("d", None), Err(no_mark("d")));
     }

@@ -13,8 +13,13 @@ impl<const PORT: u16> Server<PORT> {
     pub fn connect(&self, limit: Duration) -> Result<Socket, Error> {
         let (host, port) = (&self.host, self.port());
         Socket::connect(host, port, limit).map_err(|code| match code {
-            ErrorCode::AccessDenied => refused(format!("the sink may not connect to {host}:{port}; add it to `grant.tcp`")),
-            _ => unavailable(format!("cannot connect to {host}:{port}: {}", code.name().replace('-', " "))),
+            ErrorCode::AccessDenied => refused(format!(
+                "the sink may not connect to {host}:{port}; add it to `grant.tcp`"
+            )),
+            _ => unavailable(format!(
+                "cannot connect to {host}:{port}: {}",
+                code.name().replace('-', " ")
+            )),
         })
     }
 
@@ -22,8 +27,12 @@ impl<const PORT: u16> Server<PORT> {
     pub fn start_tls(&self, socket: Socket, limit: Duration) -> Result<Socket, Error> {
         let (host, port) = (&self.host, self.port());
         socket.start_tls(host, limit).map_err(|error| match error {
-            TlsError::Refused(why) => refused(format!("TLS with {host}:{port} failed: {why}; check `host` and `grant.ca_file`")),
-            TlsError::Unavailable(why) => unavailable(format!("TLS with {host}:{port} failed: {why}")),
+            TlsError::Refused(why) => refused(format!(
+                "TLS with {host}:{port} failed: {why}; check `host` and `grant.ca_file`"
+            )),
+            TlsError::Unavailable(why) => {
+                unavailable(format!("TLS with {host}:{port} failed: {why}"))
+            }
         })
     }
 }
@@ -31,9 +40,13 @@ impl<const PORT: u16> Server<PORT> {
 /// The error for a failed read or write.
 pub fn cut_off(error: io::Error) -> Error {
     match error.kind() {
-        io::ErrorKind::TimedOut => unavailable("the server did not answer in time; if it is only slow, raise `limits.call`"),
+        io::ErrorKind::TimedOut => unavailable(
+            "the server did not answer in time; if it is only slow, raise `limits.call`",
+        ),
         io::ErrorKind::UnexpectedEof => unavailable("the server closed the connection"),
-        io::ErrorKind::InvalidData => refused(format!("the server ended TLS: {error}; check `grant.cert_file`")),
+        io::ErrorKind::InvalidData => refused(format!(
+            "the server ended TLS: {error}; check `grant.cert_file`"
+        )),
         _ => unavailable(format!("the connection to the server failed: {error}")),
     }
 }

@@ -1,5 +1,5 @@
-//! The keys `create` and `add_columns`. [`model`](super::model) has their rules. A [`Follower`] applies those for a
-//! sink that knows its columns only by their types in SQL.
+//! The keys `create` and `add_columns`. [`model`](super::model) has their rules. A [`Follower`]
+//! applies those for a sink that knows its columns only by their types in SQL.
 
 mod follower;
 
@@ -25,7 +25,8 @@ pub struct Keys {
     /// Create the table from the records' types, if it does not exist. See docs/types.md.
     #[serde(default)]
     pub create: bool,
-    /// Add a column for each new field in the records' types. A column that their schema lacks is NULL in a new row.
+    /// Add a column for each new field in the records' types. A column that their schema lacks is
+    /// NULL in a new row.
     #[serde(default)]
     pub add_columns: bool,
     /// With `add_columns`: the config's `missing_fields`, for the fields that the schema has.
@@ -36,7 +37,11 @@ pub struct Keys {
 impl Keys {
     /// For a sink that has these keys among its own.
     pub fn new(create: bool, add_columns: bool) -> Self {
-        Self { create, add_columns, missing: None }
+        Self {
+            create,
+            add_columns,
+            missing: None,
+        }
     }
 
     /// Whether one of them is set.
@@ -46,7 +51,9 @@ impl Keys {
 
     /// Lets the sink keep the stored values of columns that a schema lacks. Call it once.
     pub fn adapt(&mut self, keys: &mut super::Keys) {
-        self.missing = self.add_columns.then(|| std::mem::replace(&mut keys.missing_fields, Missing::Default));
+        self.missing = self
+            .add_columns
+            .then(|| std::mem::replace(&mut keys.missing_fields, Missing::Default));
     }
 }
 
@@ -71,7 +78,11 @@ pub struct Rules {
 
 impl Rules {
     /// Those of a SQL sink.
-    pub fn of(keys: &super::Keys, relation: String, (key, spelling): (&'static str, Option<Spelling>)) -> Self {
+    pub fn of(
+        keys: &super::Keys,
+        relation: String,
+        (key, spelling): (&'static str, Option<Spelling>),
+    ) -> Self {
         Self {
             relation,
             is_keyed: keys.mode == Mode::Upsert,

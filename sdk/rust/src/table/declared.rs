@@ -34,9 +34,19 @@ impl<T: Clone> Mapping<T> {
             trust_triggers: false,
             labels_kept_s: 0,
         };
-        let columns = columns.into_iter().map(|(name, kind)| Column { name, fill: Fill::Null, not_null: false, is_primary: false, kind });
+        let columns = columns.into_iter().map(|(name, kind)| Column {
+            name,
+            fill: Fill::Null,
+            not_null: false,
+            is_primary: false,
+            kind,
+        });
         Self::of(
-            if is_table { Origin::Format } else { Origin::Config },
+            if is_table {
+                Origin::Format
+            } else {
+                Origin::Config
+            },
             renamed,
             columns.collect(),
             |column| Ok(column.kind.clone()),

@@ -1,7 +1,7 @@
 //! Counts the changes that leave a table as it was, and warns if that looks like a mistake.
 //!
-//! Some are normal. A tombstone repeats its delete, and a late change should lose. So only a majority
-//! gives a warning.
+//! Some are normal. A tombstone repeats its delete, and a late change should lose. So only a
+//! majority gives a warning.
 
 use std::cell::Cell;
 use std::time::{Duration, Instant};
@@ -33,26 +33,39 @@ pub struct Effects {
 impl Effects {
     /// Reads five numbers, in the order of the fields.
     pub fn of(numbers: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
-        let mut numbers = numbers.into_iter().map(|number| number.as_ref().parse().unwrap_or_default());
-        let [deletes, missed_deletes, old_deletes, rows, old_rows] = std::array::from_fn(|_| numbers.next().unwrap_or_default());
-        Self { deletes, missed_deletes, old_deletes, rows, old_rows }
+        let mut numbers = numbers
+            .into_iter()
+            .map(|number| number.as_ref().parse().unwrap_or_default());
+        let [deletes, missed_deletes, old_deletes, rows, old_rows] =
+            std::array::from_fn(|_| numbers.next().unwrap_or_default());
+        Self {
+            deletes,
+            missed_deletes,
+            old_deletes,
+            rows,
+            old_rows,
+        }
     }
 
     /// Logs the counts. Call it after the commit.
     pub fn report(self, relation: &str) {
         let (earlier, warned) = SO_FAR.get();
         let (all, old) = (self.plus(earlier), self.old_deletes + self.old_rows);
-        let advice = self.advice(all).filter(|_| warned.is_none_or(|warned| warned.elapsed() >= WARN_EVERY));
+        let advice = self
+            .advice(all)
+            .filter(|_| warned.is_none_or(|warned| warned.elapsed() >= WARN_EVERY));
         SO_FAR.set((all, advice.map(|_| Instant::now()).or(warned)));
         let counts = format!(
-            "in {relation}, {} of {} deletes met no row, and {old} of {} changes met a greater version",
+            "in {relation}, {} of {} deletes met no row, and {old} of {} changes met a greater \
+             version",
             self.missed_deletes,
             self.deletes,
             self.deletes + self.rows
         );
         match advice {
             Some(advice) => crate::warn!(
-                "{counts}. {advice}. From PostgreSQL, Debezium invents the old values outside of the primary key, unless the table has REPLICA IDENTITY FULL"
+                "{counts}. {advice}. From PostgreSQL, Debezium invents the old values outside of \
+                 the primary key, unless the table has REPLICA IDENTITY FULL"
             ),
             None if self.missed_deletes + old > 0 => crate::info!("{counts}"),
             None => {}
@@ -99,7 +112,10 @@ mod tests {
         ] {
             let [now, earlier] = [now, earlier].map(|numbers| Effects::of(numbers.split(' ')));
             let advice = now.advice(now.plus(earlier)).unwrap_or_default();
-            assert!(advice.contains(word) && advice.is_empty() == word.is_empty(), "{now:?}: {advice}");
+            assert!(
+                advice.contains(word) && advice.is_empty() == word.is_empty(),
+                "{now:?}: {advice}"
+            );
         }
     }
 }

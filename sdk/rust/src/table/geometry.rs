@@ -22,19 +22,31 @@ impl Geometry {
         }
         let Written { wkb, srid } = serde_json::from_str(json).ok()?;
         // The first byte is 0 or 1, so base64 begins with an `A`.
-        let decode = if wkb.starts_with('0') { bytes::from_hex } else { bytes::from_base64 };
-        Some(Self { wkb: decode(wkb.as_bytes())?, srid: srid.unwrap_or_default() })
+        let decode = if wkb.starts_with('0') {
+            bytes::from_hex
+        } else {
+            bytes::from_base64
+        };
+        Some(Self {
+            wkb: decode(wkb.as_bytes())?,
+            srid: srid.unwrap_or_default(),
+        })
     }
 
     /// The corners of a point, a line, or a polygon without holes, in little-endian order.
     pub fn points(&self) -> Option<Vec<[f64; 2]>> {
         let numbers = match self.wkb.as_slice() {
-            [1, 1, 0, 0, 0, rest @ ..] | [1, 2, 0, 0, 0, _, _, _, _, rest @ ..] | [1, 3, 0, 0, 0, 1, 0, 0, 0, _, _, _, _, rest @ ..] => {
-                rest
-            }
+            [1, 1, 0, 0, 0, rest @ ..]
+            | [1, 2, 0, 0, 0, _, _, _, _, rest @ ..]
+            | [1, 3, 0, 0, 0, 1, 0, 0, 0, _, _, _, _, rest @ ..] => rest,
             _ => return None,
         };
         let points = numbers.as_chunks::<8>().0.as_chunks::<2>().0;
-        numbers.len().is_multiple_of(16).then(|| points.iter().map(|point| point.map(f64::from_le_bytes)).collect())
+        numbers.len().is_multiple_of(16).then(|| {
+            points
+                .iter()
+                .map(|point| point.map(f64::from_le_bytes))
+                .collect()
+        })
     }
 }

@@ -18,18 +18,20 @@ pub struct Keys {
     /// The table's exact name, without schema and quotes.
     pub table: String,
     /// prepared: insert in prepared transactions. staged: insert through a staging table. upsert:
-    /// insert, update or delete by `key`, through a staging table. Without this key, a server that cannot prepare gets staged.
+    /// insert, update or delete by `key`, through a staging table. Without this key, a server that
+    /// cannot prepare gets staged.
     #[serde(default)]
     pub mode: Mode,
     /// For upsert: the columns of a unique index. By default, the primary key.
     #[serde(default)]
     #[schemars(extend("default" = null))]
     pub key: Vec<String>,
-    /// For upsert: the field that marks a record as a delete, such as __deleted. If a column takes that
-    /// field, the row stays, marked. false: every record is a row.
+    /// For upsert: the field that marks a record as a delete, such as __deleted. If a column takes
+    /// that field, the row stays, marked. false: every record is a row.
     #[serde(default)]
     pub deleted: Deleted,
-    /// For upsert: a column with a number or a time. A record changes nothing if the stored value is greater.
+    /// For upsert: a column with a number or a time. A record changes nothing if the stored value
+    /// is greater.
     pub version: Option<String>,
     /// Maps a column to the JSON field or CSV column that fills it. By default, their names match.
     #[serde(default)]
@@ -37,8 +39,8 @@ pub struct Keys {
     /// Columns that are not written, and so get their defaults.
     #[serde(default)]
     pub omit: Vec<String>,
-    /// What to do with a record that has no field for a column. default: use the column's default, and
-    /// keep the stored value in an upsert.
+    /// What to do with a record that has no field for a column. default: use the column's default,
+    /// and keep the stored value in an upsert.
     #[serde(default)]
     pub missing_fields: Missing,
     /// What to do with a record that has a field without a written column.
@@ -51,34 +53,52 @@ pub struct Keys {
     pub time_unit: Option<TimeUnit>,
     /// The order of dates such as 01/02/2024. dmy: the day is first. mdy: the month is first.
     pub date_order: Option<DateOrder>,
-    /// The mark before the decimals of numbers in CSV fields and JSON strings. With it, numbers may have
-    /// marks between their thousands. comma: 1.234,5. point: 1,234.5.
+    /// The mark before the decimals of numbers in CSV fields and JSON strings. With it, numbers may
+    /// have marks between their thousands. comma: 1.234,5. point: 1,234.5.
     pub decimal_mark: Option<DecimalMark>,
     /// For staged and upsert: accept a table with triggers. A trigger that fails or skips a row
     /// then blocks the commit until you change the trigger.
     #[serde(default)]
     pub trust_triggers: bool,
-    /// How long the database remembers the label of a transaction. Keep it above the longest outage.
-    #[serde(rename = "labels_kept", default = "default_kept_s", deserialize_with = "kept_s")]
+    /// How long the database remembers the label of a transaction. Keep it above the longest
+    /// outage.
+    #[serde(
+        rename = "labels_kept",
+        default = "default_kept_s",
+        deserialize_with = "kept_s"
+    )]
     #[schemars(with = "String", extend("default" = "30d"))]
     pub labels_kept_s: u32,
 }
 
 impl Keys {
-    /// Checks the keys together. [`Mapping::new`](super::Mapping::new) checks them against the table.
+    /// Checks the keys together. [`Mapping::new`](super::Mapping::new) checks them against the
+    /// table.
     pub fn check(&self) -> Result<(), Error> {
-        let given = [("key", !self.key.is_empty()), ("deleted", self.deleted.field().is_some()), ("version", self.version.is_some())];
-        if let Some((key, _)) = given.iter().find(|(_, is_given)| *is_given && self.mode != Mode::Upsert) {
-            return Err(refused(format!("`{key}` needs `mode: upsert`; set that mode, or remove `{key}`")));
+        let given = [
+            ("key", !self.key.is_empty()),
+            ("deleted", self.deleted.field().is_some()),
+            ("version", self.version.is_some()),
+        ];
+        if let Some((key, _)) = given
+            .iter()
+            .find(|(_, is_given)| *is_given && self.mode != Mode::Upsert)
+        {
+            return Err(refused(format!(
+                "`{key}` needs `mode: upsert`; set that mode, or remove `{key}`"
+            )));
         }
         if let Some(column) = self.omit.iter().find(|column| self.asks_for(column)) {
-            return Err(refused(format!("column {column:?} is in `omit`, and also in `columns`, `key` or `version`; remove one of them")));
+            return Err(refused(format!(
+                "column {column:?} is in `omit`, and also in `columns`, `key` or `version`; \
+                 remove one of them"
+            )));
         }
         Ok(())
     }
 
-    /// Chooses staging, unless the config has a `mode`. `why` names the lasting setting that rules out prepared
-    /// transactions. A handle has its own mode, so the choice may change between runs.
+    /// Chooses staging, unless the config has a `mode`. `why` names the lasting setting that rules
+    /// out prepared transactions. A handle has its own mode, so the choice may change between runs.
     pub fn stage_by_default(&mut self, setup: &crate::Setup, why: &str) {
         #[derive(Deserialize)]
         struct Written {
@@ -87,37 +107,60 @@ impl Keys {
         if let Ok(Written { mode: None }) = serde_json::from_str(&setup.config) {
             self.mode = Mode::Staged;
             if setup.lane == 0 {
-                crate::warn!("the sink uses `mode: staged`, because {why}. That is exactly once, too; write it to end this warning");
+                crate::warn!(
+                    "the sink uses `mode: staged`, because {why}. That is exactly once, too; \
+                     write it to end this warning"
+                );
             }
         }
     }
 
     /// `key`, or the primary key in an upsert without one.
     pub fn key_in<K>(&self, columns: &[Column<K>]) -> Vec<String> {
-        let primary = columns.iter().filter(|column| column.is_primary).map(|column| column.name.clone());
-        if self.mode == Mode::Upsert && self.key.is_empty() { primary.collect() } else { self.key.clone() }
+        let primary = columns
+            .iter()
+            .filter(|column| column.is_primary)
+            .map(|column| column.name.clone());
+        if self.mode == Mode::Upsert && self.key.is_empty() {
+            primary.collect()
+        } else {
+            self.key.clone()
+        }
     }
 
     /// How the records write numbers and times.
     pub fn spelling(&self) -> super::model::Spelling {
         let time_unit = self.time_unit.map(Into::into);
-        super::model::Spelling { time_unit, date_order: self.date_order.map(Into::into), decimal_mark: self.decimal_mark }
+        super::model::Spelling {
+            time_unit,
+            date_order: self.date_order.map(Into::into),
+            decimal_mark: self.decimal_mark,
+        }
     }
 
-    /// Whether `null` is a document, in a JSON column that takes no NULL. A change stream spells both alike.
+    /// Whether `null` is a document, in a JSON column that takes no NULL. A change stream spells
+    /// both alike.
     pub fn takes_null_as_json(&self) -> bool {
         self.deleted.field().is_some() && self.missing_fields != Missing::SetNull
     }
 
     /// Whether the config explicitly says to write the column.
     pub(super) fn asks_for(&self, column: &String) -> bool {
-        self.columns.contains_key(column) || self.key.contains(column) || self.version.as_ref() == Some(column)
+        self.columns.contains_key(column)
+            || self.key.contains(column)
+            || self.version.as_ref() == Some(column)
     }
 
-    /// The profile of a sink that keeps [labels](super::labels). `settle_ms` stays 0, because an abort
-    /// leaves a row that stops every late request. A batch of bad records must fit into one call, so
-    /// `ms_per_bad_record` limits its size.
-    pub fn profile(&self, target: String, max_batch_bytes: u32, ms_per_bad_record: u32, setup: &Setup) -> Profile {
+    /// The profile of a sink that keeps [labels](super::labels). `settle_ms` stays 0, because an
+    /// abort leaves a row that stops every late request. A batch of bad records must fit into one
+    /// call, so `ms_per_bad_record` limits its size.
+    pub fn profile(
+        &self,
+        target: String,
+        max_batch_bytes: u32,
+        ms_per_bad_record: u32,
+        setup: &Setup,
+    ) -> Profile {
         Profile {
             ends: true,
             max_batch_bytes,
@@ -127,7 +170,8 @@ impl Keys {
         }
     }
 
-    /// Warns if an older record of a key can replace a newer one. Call it once in each writer and probe.
+    /// Warns if an older record of a key can replace a newer one. Call it once in each writer and
+    /// probe.
     pub fn warn_if_unordered(&self, relation: &str) {
         if self.mode == Mode::Upsert && self.version.is_none() {
             crate::log::warn_if_unordered(&format!("table {relation}"));
@@ -141,13 +185,18 @@ fn default_kept_s() -> u32 {
 
 fn kept_s<'de, D: Deserializer<'de>>(from: D) -> Result<u32, D::Error> {
     let seconds = Duration::deserialize(from)?.seconds(1..);
-    seconds.ok_or_else(|| serde::de::Error::custom("`labels_kept` takes a time from `1s` to `136y`, such as `30d`"))
+    seconds.ok_or_else(|| {
+        serde::de::Error::custom("`labels_kept` takes a time from `1s` to `136y`, such as `30d`")
+    })
 }
 
 /// How a transaction holds its rows until the commit.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-#[expect(missing_docs, reason = "the key that has this type describes its words")]
+#[expect(
+    missing_docs,
+    reason = "the key that has this type describes its words"
+)]
 pub enum Mode {
     #[default]
     Prepared,
@@ -158,7 +207,10 @@ pub enum Mode {
 /// What to do with a record that has no field for a column.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-#[expect(missing_docs, reason = "the key that has this type describes its words")]
+#[expect(
+    missing_docs,
+    reason = "the key that has this type describes its words"
+)]
 pub enum Missing {
     #[default]
     Reject,
@@ -169,7 +221,10 @@ pub enum Missing {
 /// What to do with a record that has a field without a written column.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-#[expect(missing_docs, reason = "the key that has this type describes its words")]
+#[expect(
+    missing_docs,
+    reason = "the key that has this type describes its words"
+)]
 pub enum Unknown {
     #[default]
     Reject,
@@ -179,7 +234,10 @@ pub enum Unknown {
 /// The unit of a number in a column for times.
 #[derive(Clone, Copy, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-#[expect(missing_docs, reason = "the key that has this type describes its words")]
+#[expect(
+    missing_docs,
+    reason = "the key that has this type describes its words"
+)]
 pub enum TimeUnit {
     S,
     Ms,
@@ -201,7 +259,10 @@ impl From<TimeUnit> for Unit {
 /// The order of day and month in a date that ends with its year.
 #[derive(Clone, Copy, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-#[expect(missing_docs, reason = "the key that has this type describes its words")]
+#[expect(
+    missing_docs,
+    reason = "the key that has this type describes its words"
+)]
 pub enum DateOrder {
     Dmy,
     Mdy,
@@ -219,7 +280,10 @@ impl From<DateOrder> for Order {
 /// The mark before the decimals of a number that is written as text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-#[expect(missing_docs, reason = "the key that has this type describes its words")]
+#[expect(
+    missing_docs,
+    reason = "the key that has this type describes its words"
+)]
 pub enum DecimalMark {
     Point,
     Comma,

@@ -37,7 +37,8 @@ pub struct Mapping<T> {
     pub key: Vec<String>,
     /// With `deleted`: what a delete does.
     pub deletes: Option<Deletes>,
-    /// With `deleted`: the mark's field. For hard deletes, its place is just behind the written columns.
+    /// With `deleted`: the mark's field. For hard deletes, its place is just behind the written
+    /// columns.
     pub(super) mark: Option<Mark>,
     /// Whether the config has `deleted` or `version`.
     pub(super) takes_changes: bool,
@@ -109,8 +110,8 @@ pub(super) enum Use {
 }
 
 impl<T> Mapping<T> {
-    /// `type_of` is asked only about written columns, and may refuse one. `relation` names the table in
-    /// messages.
+    /// `type_of` is asked only about written columns, and may refuse one. `relation` names the
+    /// table in messages.
     pub fn new<K>(
         columns: Vec<Column<K>>,
         type_of: impl Fn(&Column<K>) -> Result<T, Error>,
@@ -130,7 +131,15 @@ impl<T> Mapping<T> {
         relation: &str,
         input: &Input,
     ) -> Result<Self, Error> {
-        Self::with_model(ddl, &Default::default(), columns, type_of, keys, relation, input)
+        Self::with_model(
+            ddl,
+            &Default::default(),
+            columns,
+            type_of,
+            keys,
+            relation,
+            input,
+        )
     }
 
     /// The same for a sink with a [`Keeper`](super::model::Keeper).
@@ -143,8 +152,20 @@ impl<T> Mapping<T> {
         relation: &str,
         input: &Input,
     ) -> Result<Self, Error> {
-        let origin = if ddl.are_set() { Origin::Schema } else { Origin::Catalogue };
-        let mapping = Self::of(origin, &model.renamed, columns, type_of, keys, relation, input)?;
+        let origin = if ddl.are_set() {
+            Origin::Schema
+        } else {
+            Origin::Catalogue
+        };
+        let mapping = Self::of(
+            origin,
+            &model.renamed,
+            columns,
+            type_of,
+            keys,
+            relation,
+            input,
+        )?;
         Ok(Self {
             missing_in_schema: ddl.missing,
             allows_optional: model.allows_optional,
@@ -164,21 +185,49 @@ impl<T> Mapping<T> {
     ) -> Result<Self, Error> {
         let header = match input.format {
             Format::Json => None,
-            Format::Csv if input.columns.is_empty() => return Err(refused("the CSV columns have no names; set `columns` at the source")),
+            Format::Csv if input.columns.is_empty() => {
+                return Err(refused(
+                    "the CSV columns have no names; set `columns` at the source",
+                ));
+            }
             Format::Csv => Some(&input.columns),
-            Format::Lines | Format::Opaque => return Err(refused("the sink needs fields; set the source's `format` to `json` or `csv`")),
+            Format::Lines | Format::Opaque => {
+                return Err(refused(
+                    "the sink needs fields; set the source's `format` to `json` or `csv`",
+                ));
+            }
         };
-        let fields: Vec<_> = columns.iter().map(|column| keys.columns.get(&column.name).unwrap_or(&column.name).clone()).collect();
+        let fields: Vec<_> = columns
+            .iter()
+            .map(|column| {
+                keys.columns
+                    .get(&column.name)
+                    .unwrap_or(&column.name)
+                    .clone()
+            })
+            .collect();
         let config = &Rules::new(keys, relation, &columns, &fields, origin == Origin::Schema)?;
         let with = |fields| Self::with_fields(origin, &columns, fields, &type_of, config, header);
-        let respelled = |header: &[String]| Matcher::new(fields.iter().map(String::as_str)).with_renamed(renamed).respell(&fields, header);
+        let respelled = |header: &[String]| {
+            Matcher::new(fields.iter().map(String::as_str))
+                .with_renamed(renamed)
+                .respell(&fields, header)
+        };
         let mut mapping = match header {
-            Some(header) if header.iter().any(|field| renamed.contains_key(field)) => with(respelled(header)),
-            // A header that fits as it is keeps its meaning, even if `unknown_fields` drops a similar field.
+            Some(header) if header.iter().any(|field| renamed.contains_key(field)) => {
+                with(respelled(header))
+            }
+            // A header that fits as it is keeps its meaning, even if `unknown_fields` drops a
+            // similar field.
             Some(header) => with(fields.clone()).or_else(|_| with(respelled(header))),
             None => with(fields.clone()),
         }?;
-        let names = mapping.written.iter().map(|one| keys.columns.get(&one.column).unwrap_or(&one.column).as_str());
+        let names = mapping.written.iter().map(|one| {
+            keys.columns
+                .get(&one.column)
+                .unwrap_or(&one.column)
+                .as_str()
+        });
         mapping.matcher = Matcher::new(names).with_renamed(renamed);
         Ok(mapping)
     }
@@ -207,26 +256,56 @@ impl<T> Mapping<T> {
                 defaulted.extend((column.fill != Fill::Generated).then(|| column.name.clone()));
             }
         }
-        written.sort_by_cached_key(|one| header.and_then(|all| all.iter().position(|field| *field == one.field)).unwrap_or(usize::MAX));
+        written.sort_by_cached_key(|one| {
+            header
+                .and_then(|all| all.iter().position(|field| *field == one.field))
+                .unwrap_or(usize::MAX)
+        });
         let mut places = BTreeMap::new();
         for (place, Written { field, .. }) in written.iter().enumerate() {
             if places.insert(field.clone(), place).is_some() {
-                return Err(refused(format!("the field {field:?} would fill two columns; put one of them in `omit`")));
+                return Err(refused(format!(
+                    "the field {field:?} would fill two columns; put one of them in `omit`"
+                )));
             }
         }
         if written.is_empty() {
-            return Err(refused(format!("no column of {} would be written; name one in `columns`", config.relation)));
+            return Err(refused(format!(
+                "no column of {} would be written; name one in `columns`",
+                config.relation
+            )));
         }
-        let Keys { deleted, version, missing_fields: missing, unknown_fields: unknown, .. } = config.keys;
+        let Keys {
+            deleted,
+            version,
+            missing_fields: missing,
+            unknown_fields: unknown,
+            ..
+        } = config.keys;
         let mark = deleted.field().map(|name| {
-            let field = written.iter().find(|one| one.part == Part::Mark).map_or(name, |one| &one.field).to_owned();
+            let field = written
+                .iter()
+                .find(|one| one.part == Part::Mark)
+                .map_or(name, |one| &one.field)
+                .to_owned();
             let place = *places.entry(field.clone()).or_insert(written.len());
-            Mark { index: header.and_then(|all| all.iter().position(|one| *one == field)).unwrap_or(place), field }
+            Mark {
+                index: header
+                    .and_then(|all| all.iter().position(|one| *one == field))
+                    .unwrap_or(place),
+                field,
+            }
         });
-        let (key, deletes, takes_changes) = (config.key.clone(), config.deletes.clone(), mark.is_some() || version.is_some());
+        let (key, deletes, takes_changes) = (
+            config.key.clone(),
+            config.deletes.clone(),
+            mark.is_some() || version.is_some(),
+        );
         let (missing, unknown, layouts) = (*missing, *unknown, in_order::layouts(&written));
         let mut names = Interner::default();
-        written.iter().for_each(|one| _ = names.add(one.field.as_bytes()));
+        written
+            .iter()
+            .for_each(|one| _ = names.add(one.field.as_bytes()));
         let mut mapping = Self {
             names,
             written,
@@ -242,41 +321,80 @@ impl<T> Mapping<T> {
             missing,
             unknown,
             origin,
-            omitted: if origin == Origin::Schema { config.keys.omit.clone() } else { Vec::new() },
+            omitted: if origin == Origin::Schema {
+                config.keys.omit.clone()
+            } else {
+                Vec::new()
+            },
             missing_in_schema: None,
             allows_optional: false,
             allows_older: false,
             matcher: Matcher::default(),
             first_header: header.cloned().unwrap_or_default(),
         };
-        mapping.header = header.map(|header| mapping.fit(header, header, None)).transpose()?;
+        mapping.header = header
+            .map(|header| mapping.fit(header, header, None))
+            .transpose()?;
         Ok(mapping)
     }
 
     /// `fields` is the header in the spelling of the written fields.
-    fn fit(&self, header: &[String], fields: &[String], schema: Option<&Schema>) -> Result<Vec<Use>, Error> {
-        self.reads_any(fields).and_then(|()| self.uses(fields, schema)).map_err(|why| refused(misfit(header, &why)))
+    fn fit(
+        &self,
+        header: &[String],
+        fields: &[String],
+        schema: Option<&Schema>,
+    ) -> Result<Vec<Use>, Error> {
+        self.reads_any(fields)
+            .and_then(|()| self.uses(fields, schema))
+            .map_err(|why| refused(misfit(header, &why)))
     }
 
     /// The use and the place of each field under another CSV header than the first.
-    pub(super) fn under(&self, header: &[String], schema: Option<&Schema>) -> Result<Vec<(Use, Option<usize>)>, Error> {
+    pub(super) fn under(
+        &self,
+        header: &[String],
+        schema: Option<&Schema>,
+    ) -> Result<Vec<(Use, Option<usize>)>, Error> {
         let fields = self.respelled(header, self.matcher.pair_header(header));
-        Ok(self.fit(header, &fields, schema)?.into_iter().zip(fields.iter().map(|field| self.places.get(field).copied())).collect())
+        Ok(self
+            .fit(header, &fields, schema)?
+            .into_iter()
+            .zip(fields.iter().map(|field| self.places.get(field).copied()))
+            .collect())
     }
 
     fn respelled(&self, fields: &[String], places: Vec<Option<usize>>) -> Vec<String> {
         let written = places.into_iter().map(|place| self.written.get(place?));
-        fields.iter().zip(written).map(|(name, to)| to.filter(|_| !self.is_left_out(name)).map_or(name, |to| &to.field).clone()).collect()
+        fields
+            .iter()
+            .zip(written)
+            .map(|(name, to)| {
+                to.filter(|_| !self.is_left_out(name))
+                    .map_or(name, |to| &to.field)
+                    .clone()
+            })
+            .collect()
     }
 
     fn is_left_out(&self, field: &str) -> bool {
         self.unwritten.contains_key(field) || self.omitted.iter().any(|omitted| omitted == field)
     }
 
-    /// The place for a JSON field without a column of its name. A similar name counts in a table format, and in a schema.
-    pub(super) fn other_place(&self, field: &str, schema: Option<&Schema>, is_free: impl Fn(usize) -> bool) -> Option<usize> {
-        let may_differ = self.origin == Origin::Format || schema.is_some_and(|schema| schema.get(field).is_some());
-        if !may_differ && self.matcher.renamed(field).is_none() || self.is_left_out(field) || !(0..self.written.len()).any(&is_free) {
+    /// The place for a JSON field without a column of its name. A similar name counts in a table
+    /// format, and in a schema.
+    pub(super) fn other_place(
+        &self,
+        field: &str,
+        schema: Option<&Schema>,
+        is_free: impl Fn(usize) -> bool,
+    ) -> Option<usize> {
+        let may_differ = self.origin == Origin::Format
+            || schema.is_some_and(|schema| schema.get(field).is_some());
+        if !may_differ && self.matcher.renamed(field).is_none()
+            || self.is_left_out(field)
+            || !(0..self.written.len()).any(&is_free)
+        {
             return None;
         }
         self.matcher.other(field, is_free)
@@ -290,8 +408,15 @@ impl<T> Mapping<T> {
     /// Warns if records with these fields do not fit. A probe gets the fields of the first records.
     pub fn warn_of_misfit(&self, fields: &[String]) {
         let schema = crate::schema::expected();
-        let is_free = |place| self.written.get(place).is_some_and(|to: &Written<T>| !fields.contains(&to.field));
-        let place = |field: &String| self.other_place(field, Some(&schema), is_free).filter(|_| !self.places.contains_key(field));
+        let is_free = |place| {
+            self.written
+                .get(place)
+                .is_some_and(|to: &Written<T>| !fields.contains(&to.field))
+        };
+        let place = |field: &String| {
+            self.other_place(field, Some(&schema), is_free)
+                .filter(|_| !self.places.contains_key(field))
+        };
         let fields = &self.respelled(fields, fields.iter().map(place).collect());
         if let Err(why) = self.uses(fields, Some(&schema)) {
             crate::warn!("some of the first records would be rejected: {why}");
@@ -307,21 +432,35 @@ impl<T> Mapping<T> {
             return Ok(());
         }
         if let Some(field) = fields.iter().find(|field| self.similar(field).is_some()) {
-            return Err(format!("the field {field:?} {OTHER_CASE}; {}", self.advice(field)));
+            return Err(format!(
+                "the field {field:?} {OTHER_CASE}; {}",
+                self.advice(field)
+            ));
         }
         let wanted: Vec<_> = self.written.iter().map(|one| one.field.as_str()).collect();
-        Err(format!("the record has none of the fields that the table takes: {}", wanted.join(", ")))
+        Err(format!(
+            "the record has none of the fields that the table takes: {}",
+            wanted.join(", ")
+        ))
     }
 
     /// Fails if a record with these fields does not fit.
     fn uses(&self, fields: &[String], schema: Option<&Schema>) -> Result<Vec<Use>, String> {
         // A probe gets no JSON keys from an empty source.
-        if let Some(mark) = self.mark.as_ref().filter(|mark| !fields.is_empty() && !fields.contains(&mark.field)) {
+        if let Some(mark) = self
+            .mark
+            .as_ref()
+            .filter(|mark| !fields.is_empty() && !fields.contains(&mark.field))
+        {
             return Err(no_mark(&mark.field));
         }
-        let mut absent = self.written.iter().filter(|one| !fields.is_empty() && !fields.contains(&one.field));
+        let mut absent = self
+            .written
+            .iter()
+            .filter(|one| !fields.is_empty() && !fields.contains(&one.field));
         let complete = absent.try_for_each(|one| self.allow_missing(one, schema).map(drop));
-        // An unknown field explains a missing one. But no field is named as dropped unless the rest fits.
+        // An unknown field explains a missing one. But no field is named as dropped unless the rest
+        // fits.
         if self.unknown == Unknown::Ignore {
             complete.clone()?;
         }
@@ -341,7 +480,10 @@ impl<T> Mapping<T> {
             return Ok(());
         }
         if self.unknown == Unknown::Reject {
-            return Err(format!("the field {field:?} {NO_COLUMN}; {}, or set `unknown_fields: ignore` to drop it", self.advice(field)));
+            return Err(format!(
+                "the field {field:?} {NO_COLUMN}; {}, or set `unknown_fields: ignore` to drop it",
+                self.advice(field)
+            ));
         }
         warn_of_dropped(field, || self.advice(field));
         Ok(())
@@ -355,16 +497,27 @@ impl<T> Mapping<T> {
     fn advice(&self, field: &str) -> String {
         match (self.unwritten.get(field), self.similar(field)) {
             (Some(why), _) => why.clone(),
-            (_, Some(Written { column, .. })) if matches!(self.origin, Origin::Config | Origin::Format) => {
+            (_, Some(Written { column, .. }))
+                if matches!(self.origin, Origin::Config | Origin::Format) =>
+            {
                 format!("to write it, give the column {column:?} its name")
             }
-            _ if self.origin == Origin::Format => {
-                "to write it, add its column to the table or to `columns`, or set `add_columns: true` for records with types".into()
+            _ if self.origin == Origin::Format => "to write it, add its column to the table or to \
+                                                   `columns`, or set `add_columns: true` for \
+                                                   records with types"
+                .into(),
+            _ if self.origin == Origin::Config => {
+                "to write it, add it to `columns`, or to `types` if the sink has none".into()
             }
-            _ if self.origin == Origin::Config => "to write it, add it to `columns`, or to `types` if the sink has none".into(),
             (_, Some(Written { column, .. })) => {
-                let field =
-                    if field.chars().all(|letter| letter.is_alphanumeric() || letter == '_') { field } else { &format!("{field:?}") };
+                let field = if field
+                    .chars()
+                    .all(|letter| letter.is_alphanumeric() || letter == '_')
+                {
+                    field
+                } else {
+                    &format!("{field:?}")
+                };
                 format!("set `columns: {{ {column}: {field} }}` to write it")
             }
             _ => "to write it, add a column or map it in `columns`".into(),
@@ -374,24 +527,39 @@ impl<T> Mapping<T> {
     /// The value of a column whose field is missing.
     pub(super) fn allow_missing(
         &self,
-        Written { field, part, has_default, .. }: &Written<T>,
+        Written {
+            field,
+            part,
+            has_default,
+            ..
+        }: &Written<T>,
         schema: Option<&Schema>,
     ) -> Result<Value<'static>, String> {
         let typed = schema.and_then(|schema| schema.get(field));
         // The record is older than this column of the key.
-        let has_other_key = || typed.is_none() && schema.is_some_and(|schema| schema.columns().iter().any(|field| field.key));
-        if *part == Part::Key && *has_default && self.missing_in_schema.is_some() && has_other_key() {
+        let has_other_key = || {
+            typed.is_none()
+                && schema.is_some_and(|schema| schema.columns().iter().any(|field| field.key))
+        };
+        if *part == Part::Key && *has_default && self.missing_in_schema.is_some() && has_other_key()
+        {
             return Ok(Value::Default);
         }
         if self.takes_changes {
             part.allow_none(field)?;
         }
         let is_due = |_: &Missing| *part != Part::Value || typed.is_some();
-        match self.missing_in_schema.filter(is_due).unwrap_or(self.missing) {
+        match self
+            .missing_in_schema
+            .filter(is_due)
+            .unwrap_or(self.missing)
+        {
             Missing::SetNull => Ok(Value::Null),
             Missing::Default => Ok(Value::Default),
             Missing::Reject
-                if self.allows_optional && *part == Part::Value && typed.is_some_and(|field| field.kind.is_some() && !field.required) =>
+                if self.allows_optional
+                    && *part == Part::Value
+                    && typed.is_some_and(|field| field.kind.is_some() && !field.required) =>
             {
                 Ok(Value::Null)
             }
@@ -404,17 +572,22 @@ impl<T> Mapping<T> {
             {
                 if is_first_mention(field) {
                     crate::warn!(
-                        "the schema of some records lacks {field:?}, so they write NULL there; to keep stored values, set `missing_fields: default`"
+                        "the schema of some records lacks {field:?}, so they write NULL there; to \
+                         keep stored values, set `missing_fields: default`"
                     );
                 }
                 Ok(Value::Null)
             }
             Missing::Reject if matches!(self.origin, Origin::Config | Origin::Format) => {
-                Err(format!("the field {field:?} is missing; to write null instead, remove `missing_fields: reject`"))
+                Err(format!(
+                    "the field {field:?} is missing; to write null instead, remove \
+                     `missing_fields: reject`"
+                ))
             }
-            Missing::Reject => {
-                Err(format!("the field {field:?} is missing; put its column in `omit`, or set `missing_fields` to `default` or `set_null`"))
-            }
+            Missing::Reject => Err(format!(
+                "the field {field:?} is missing; put its column in `omit`, or set \
+                 `missing_fields` to `default` or `set_null`"
+            )),
         }
     }
 }
@@ -423,24 +596,35 @@ impl<T> Mapping<T> {
 pub fn warn_of_dropped(field: &str, advice: impl FnOnce() -> String) {
     let shown = field.split_at(field.floor_char_boundary(MAX_NAME_BYTES)).0;
     if is_first_mention(shown) {
-        crate::warn!("the field {shown:?} is dropped, because it has no written column; {}", advice());
+        crate::warn!(
+            "the field {shown:?} is dropped, because it has no written column; {}",
+            advice()
+        );
     }
 }
 
 fn is_first_mention(field: &str) -> bool {
-    NAMED.with_borrow_mut(|named| named.len() < MAX_NAMED && !named.contains(field) && named.insert(field.into()))
+    NAMED.with_borrow_mut(|named| {
+        named.len() < MAX_NAMED && !named.contains(field) && named.insert(field.into())
+    })
 }
 
 fn why_unwritten<K>(Column { name, fill, .. }: &Column<K>, config: &Keys) -> String {
     match fill {
         Fill::Generated => "its column is generated".into(),
         Fill::Sequence if !config.omit.contains(name) => format!(
-            "its column is serial or an identity, so the rows get new numbers; to keep the given ones, set `columns: {{ {name}: {name} }}`"
+            "its column is serial or an identity, so the rows get new numbers; to keep the given \
+             ones, set `columns: {{ {name}: {name} }}`"
         ),
         Fill::Default if !config.omit.contains(name) => {
-            format!("the first file lacks it; to write it, set `columns: {{ {name}: {name} }}` and `missing_fields: default`")
+            format!(
+                "the first file lacks it; to write it, set `columns: {{ {name}: {name} }}` and \
+                 `missing_fields: default`"
+            )
         }
-        Fill::Null | Fill::Default | Fill::Sequence => "to write it, remove its column from `omit`".into(),
+        Fill::Null | Fill::Default | Fill::Sequence => {
+            "to write it, remove its column from `omit`".into()
+        }
     }
 }
 
@@ -451,11 +635,17 @@ fn misfit(header: &[String], why: &str) -> String {
             "If the fields are not separated by commas, set the source's `separator`"
         }
         _ if header.iter().any(|name| has_indent(name)) => {
-            "The header has spaces after its separators, and text would keep them. To accept that, name the fields in the source's \
-             `columns`; a `map` step can then trim them"
+            "The header has spaces after its separators, and text would keep them. To accept that, \
+             name the fields in the source's `columns`; a `map` step can then trim them"
         }
         _ if why.contains(OTHER_CASE) => "To rename all fields, set the source's `columns`",
-        _ => "If the first row is a title, set the source's `skip_lines`; if it is a record, give the source `header: false` and `columns`",
+        _ => {
+            "If the first row is a title, set the source's `skip_lines`; if it is a record, give \
+             the source `header: false` and `columns`"
+        }
     };
-    format!("the CSV header {:?} does not fit: {why}. {advice}", header.join(","))
+    format!(
+        "the CSV header {:?} does not fit: {why}. {advice}",
+        header.join(",")
+    )
 }

@@ -1,7 +1,8 @@
 //! One idea of a table, for all sinks. Design note 42 has the reasons.
 //!
-//! A sink maps its catalogue to a [`Table`], and spells its statements as a [`Target`]. [`compare`] says how a schema
-//! fits that table, and a [`Checker`] whether a column holds a value. A [`Keeper`] asks both for each batch.
+//! A sink maps its catalogue to a [`Table`], and spells its statements as a [`Target`]. [`compare`]
+//! says how a schema fits that table, and a [`Checker`] whether a column holds a value. A
+//! [`Keeper`] asks both for each batch.
 
 mod check;
 mod compare;
@@ -37,7 +38,8 @@ pub struct Table {
     pub key: Vec<String>,
     /// The name of the key's constraint, if a statement needs it.
     pub key_name: String,
-    /// The present name for each earlier one, if the catalogue remembers them. Those inside structs have dots.
+    /// The present name for each earlier one, if the catalogue remembers them. Those inside structs
+    /// have dots.
     pub renamed: BTreeMap<String, String>,
 }
 
@@ -59,7 +61,13 @@ pub struct Column {
 impl Column {
     /// A nullable one without a default.
     pub fn new(name: &str, sql: impl Into<String>, domain: impl Into<Domain>) -> Self {
-        Self { name: name.to_owned(), sql: sql.into(), domain: domain.into(), not_null: false, has_default: false }
+        Self {
+            name: name.to_owned(),
+            sql: sql.into(),
+            domain: domain.into(),
+            not_null: false,
+            has_default: false,
+        }
     }
 
     /// One that holds just the values of a type.
@@ -83,8 +91,12 @@ impl Table {
     /// The table as it will be after a statement.
     fn apply(&mut self, Change { outer, new, .. }: &Change) {
         let mut root = Domain::Struct(std::mem::take(&mut self.columns));
-        match outer.iter().try_fold(&mut root, |domain, name| Some(&mut domain.part_mut(name)?.domain)) {
-            Some(Domain::Struct(all)) if all.iter().all(|old| old.name != new.name) => all.push(new.clone()),
+        match outer.iter().try_fold(&mut root, |domain, name| {
+            Some(&mut domain.part_mut(name)?.domain)
+        }) {
+            Some(Domain::Struct(all)) if all.iter().all(|old| old.name != new.name) => {
+                all.push(new.clone())
+            }
             around => {
                 if let Some(old) = around.and_then(|domain| domain.part_mut(&new.name)) {
                     *old = new.clone();
@@ -97,7 +109,8 @@ impl Table {
     }
 }
 
-/// The columns and statements of one kind of target, for one table. Each name in a statement must be quoted.
+/// The columns and statements of one kind of target, for one table. Each name in a statement must
+/// be quoted.
 pub trait Target {
     /// The column for a type. For a column of the key, `key` has the types of all of them.
     fn column(&self, name: &str, kind: &Type, key: &[&Type]) -> Column;
@@ -121,12 +134,14 @@ pub trait Target {
         false
     }
 
-    /// Whether the sink itself rejects each value that violates a type, in the column for that type.
+    /// Whether the sink itself rejects each value that violates a type, in the column for that
+    /// type.
     fn enforces(&self, _kind: &Type) -> bool {
         true
     }
 
-    /// Whether statements can name the parts of lists, maps and structs. Such a sink also turns JSON into text itself.
+    /// Whether statements can name the parts of lists, maps and structs. Such a sink also turns
+    /// JSON into text itself.
     fn has_nested_columns(&self) -> bool {
         false
     }

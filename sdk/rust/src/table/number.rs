@@ -8,26 +8,38 @@ use weir_formats::{Mark, Number, plain};
 
 use super::DecimalMark;
 
-const ROUNDED: &str = "the number has more digits than the column keeps, and would be rounded; to allow that, put the column in `round`";
-const NEEDS_MARK: &str = "a comma in a number marks decimals or thousands, depending on the country; set `decimal_mark` to comma or point";
-const OTHER_MARK: &str = "the number is not spelled as `decimal_mark` says, with its thousands in groups of three";
+const ROUNDED: &str = "the number has more digits than the column keeps, and would be rounded; to \
+                       allow that, put the column in `round`";
+const NEEDS_MARK: &str = "a comma in a number marks decimals or thousands, depending on the \
+                          country; set `decimal_mark` to comma or point";
+const OTHER_MARK: &str =
+    "the number is not spelled as `decimal_mark` says, with its thousands in groups of three";
 /// The reason for text that is no number.
-pub const NO_NUMBER: &str =
-    "the value is not a number; a `map` step can convert another spelling, and a CSV source's `null` names a word for NULL";
+pub const NO_NUMBER: &str = "the value is not a number; a `map` step can convert another \
+                             spelling, and a CSV source's `null` names a word for NULL";
 /// The reason for text with too many characters.
 pub const TOO_LONG: &str = "the value is too long for the column";
-pub(super) const TOO_LARGE: &str = "the number is too large for its column; give the column a wider type";
+pub(super) const TOO_LARGE: &str =
+    "the number is too large for its column; give the column a wider type";
 /// Without an exponent, a number of this length is neither near zero nor too large for a float.
 const MODERATE_BYTES: usize = 30;
 
-/// Rewrites a number such as `1.234,5` as `1234.5`. Thousands must be in groups of three, so `1.5` is
-/// never taken for 15. Other text is left to later checks.
+/// Rewrites a number such as `1.234,5` as `1234.5`. Thousands must be in groups of three, so `1.5`
+/// is never taken for 15. Other text is left to later checks.
 pub fn with_point(number: &[u8], mark: Option<DecimalMark>) -> Result<String, &'static str> {
-    let mark = if mark.ok_or(NEEDS_MARK)? == DecimalMark::Comma { Mark::Comma } else { Mark::Point };
-    str::from_utf8(number).ok().and_then(|number| mark.with_point(number)).ok_or(OTHER_MARK)
+    let mark = if mark.ok_or(NEEDS_MARK)? == DecimalMark::Comma {
+        Mark::Comma
+    } else {
+        Mark::Point
+    };
+    str::from_utf8(number)
+        .ok()
+        .and_then(|number| mark.with_point(number))
+        .ok_or(OTHER_MARK)
 }
 
-/// Fails if the number needs more than `scale` decimals. A negative scale counts zeros before the point.
+/// Fails if the number needs more than `scale` decimals. A negative scale counts zeros before the
+/// point.
 #[inline]
 pub fn check_scale(number: &[u8], scale: i64) -> Result<(), &'static str> {
     let (mantissa, exponent) = split(number);
@@ -38,57 +50,94 @@ pub fn check_scale(number: &[u8], scale: i64) -> Result<(), &'static str> {
             b'.' => behind_point = true,
             b'0' => zeros += 1,
             b'1'..=b'9' => (zeros, is_zero) = (0, false),
-            b'x' | b'X' | b'o' | b'O' | b'b' | b'B' if scale < 0 => return Err("the number is not decimal"),
+            b'x' | b'X' | b'o' | b'O' | b'b' | b'B' if scale < 0 => {
+                return Err("the number is not decimal");
+            }
             _ => {}
         }
         decimals += i64::from(behind_point && byte.is_ascii_digit());
     }
     let exponent = match exponent {
-        [_, digits @ ..] if !is_zero => parse::<i32>(digits).ok_or("the value is not a valid number")?,
+        [_, digits @ ..] if !is_zero => {
+            parse::<i32>(digits).ok_or("the value is not a valid number")?
+        }
         _ => 0,
     };
-    if is_zero || decimals - zeros - i64::from(exponent) <= scale { Ok(()) } else { Err(ROUNDED) }
+    if is_zero || decimals - zeros - i64::from(exponent) <= scale {
+        Ok(())
+    } else {
+        Err(ROUNDED)
+    }
 }
 
 /// A number fits if the nearest float prints with the same digits. That always holds up to
 /// `safe_digits`, except near zero.
-pub fn check_float<F: FromStr + LowerExp>(number: &[u8], safe_digits: u32) -> Result<(), &'static str> {
+pub fn check_float<F: FromStr + LowerExp>(
+    number: &[u8],
+    safe_digits: u32,
+) -> Result<(), &'static str> {
     if number.len() <= safe_digits as usize && split(number).1.is_empty() {
         return Ok(());
     }
-    let (float, digits) = (parse::<F>(number).ok_or("the value is not a decimal number")?, significant(number).count());
-    if digits <= safe_digits as usize && number.len() <= MODERATE_BYTES && split(number).1.is_empty() {
+    let (float, digits) = (
+        parse::<F>(number).ok_or("the value is not a decimal number")?,
+        significant(number).count(),
+    );
+    if digits <= safe_digits as usize
+        && number.len() <= MODERATE_BYTES
+        && split(number).1.is_empty()
+    {
         return Ok(());
     }
     let same = |printed: String| significant(printed.as_bytes()).eq(significant(number));
     // `format!` panics above this precision.
     let precision = digits.saturating_sub(1).min(usize::from(u16::MAX - 1));
-    if same(format!("{float:e}")) || same(format!("{float:.precision$e}")) { Ok(()) } else { Err(ROUNDED) }
+    if same(format!("{float:e}")) || same(format!("{float:.precision$e}")) {
+        Ok(())
+    } else {
+        Err(ROUNDED)
+    }
 }
 
-/// Like [`check_float`], for a float of 16 bits. It keeps three digits, and 11 bits of a number that
-/// is not tiny.
+/// Like [`check_float`], for a float of 16 bits. It keeps three digits, and 11 bits of a number
+/// that is not tiny.
 pub fn check_half(number: &[u8]) -> Result<(), &'static str> {
     check_float::<f32>(number, f32::DIGITS)?;
-    let size = parse::<f32>(number).ok_or("the value is not a decimal number")?.abs();
-    let is_exact = size.to_bits().trailing_zeros() >= f32::MANTISSA_DIGITS - 11 && (size * 2_f32.powi(24)).fract() == 0.0;
-    if is_exact || (size >= 2_f32.powi(-14) && significant(number).count() <= 3) { Ok(()) } else { Err(ROUNDED) }
+    let size = parse::<f32>(number)
+        .ok_or("the value is not a decimal number")?
+        .abs();
+    let is_exact = size.to_bits().trailing_zeros() >= f32::MANTISSA_DIGITS - 11
+        && (size * 2_f32.powi(24)).fract() == 0.0;
+    if is_exact || (size >= 2_f32.powi(-14) && significant(number).count() <= 3) {
+        Ok(())
+    } else {
+        Err(ROUNDED)
+    }
 }
 
-/// The number with exactly `scale` decimals, with halves rounded away from zero. `None` if it is not
-/// decimal, or has more than 38 digits.
+/// The number with exactly `scale` decimals, with halves rounded away from zero. `None` if it is
+/// not decimal, or has more than 38 digits.
 pub fn round(number: &[u8], scale: usize) -> Option<String> {
     let mut plain = Vec::new();
     Number::parse(number.trim_ascii())?.write(&mut plain);
     // Only a tiny or a huge number keeps an exponent.
-    let plain = str::from_utf8(&plain).ok().map(|plain| if plain.contains("e-") { "0" } else { plain })?;
+    let plain = str::from_utf8(&plain)
+        .ok()
+        .map(|plain| if plain.contains("e-") { "0" } else { plain })?;
     let (sign, size) = plain.split_at(usize::from(plain.starts_with('-')));
     let (whole, fraction) = size.split_once('.').unwrap_or((size, ""));
     let (kept, rest) = fraction.split_at(scale.min(fraction.len()));
-    let units = format!("{whole}{kept:0<scale$}").parse::<u128>().ok()?.checked_add((rest >= "5").into())?;
+    let units = format!("{whole}{kept:0<scale$}")
+        .parse::<u128>()
+        .ok()?
+        .checked_add((rest >= "5").into())?;
     let digits = format!("{units:0width$}", width = scale + 1);
     let (whole, fraction) = digits.split_at(digits.len() - scale);
-    Some(format!("{}{whole}{}{fraction}", if units > 0 { sign } else { "" }, if scale > 0 { "." } else { "" }))
+    Some(format!(
+        "{}{whole}{}{fraction}",
+        if units > 0 { sign } else { "" },
+        if scale > 0 { "." } else { "" }
+    ))
 }
 
 /// Rewrites `3.0` and `1e3`, which data frames write, as plain integers. `None` if the number has a
@@ -97,10 +146,14 @@ pub fn integer(number: &[u8], may_round: bool) -> Option<String> {
     round(number, 0).filter(|_| may_round || check_scale(number, 0).is_ok())
 }
 
-/// The number in units of its last decimal, if it has `scale` of them: `1.5` is 150 with a scale of 2.
+/// The number in units of its last decimal, if it has `scale` of them: `1.5` is 150 with a scale of
+/// 2.
 #[inline]
 pub fn units(number: &[u8], scale: usize, may_round: bool) -> Result<i128, &'static str> {
-    plain::units(number, scale).map_or_else(|| other_units(number.trim_ascii(), scale, may_round), |units| Ok(units.into()))
+    plain::units(number, scale).map_or_else(
+        || other_units(number.trim_ascii(), scale, may_round),
+        |units| Ok(units.into()),
+    )
 }
 
 #[inline(never)]
@@ -109,16 +162,24 @@ fn other_units(number: &[u8], scale: usize, may_round: bool) -> Result<i128, &'s
     if !may_round {
         check_scale(number, scale as i64)?;
     }
-    round(number, scale).and_then(|rounded| rounded.replace('.', "").parse().ok()).ok_or(TOO_LARGE)
+    round(number, scale)
+        .and_then(|rounded| rounded.replace('.', "").parse().ok())
+        .ok_or(TOO_LARGE)
 }
 
-/// The nearest float, if it [fits](check_float) or may be rounded. The words `NaN`, `inf` and `Infinity`
-/// are floats too, but no number becomes infinite.
-pub fn float<F: FromStr + LowerExp + Into<f64> + Copy>(number: &[u8], safe_digits: u32, may_round: bool) -> Result<F, &'static str> {
+/// The nearest float, if it [fits](check_float) or may be rounded. The words `NaN`, `inf` and
+/// `Infinity` are floats too, but no number becomes infinite.
+pub fn float<F: FromStr + LowerExp + Into<f64> + Copy>(
+    number: &[u8],
+    safe_digits: u32,
+    may_round: bool,
+) -> Result<F, &'static str> {
     let (number, float) = (number.trim_ascii(), parse::<F>(number).ok_or(NO_NUMBER)?);
     match float.into().is_finite() {
         false if number.iter().any(u8::is_ascii_digit) => Err(TOO_LARGE),
-        true if !may_round && (safe_digits != f64::DIGITS || !is_printed_double(float.into(), number)) => {
+        true if !may_round
+            && (safe_digits != f64::DIGITS || !is_printed_double(float.into(), number)) =>
+        {
             check_float::<F>(number, safe_digits).map(|()| float)
         }
         _ => Ok(float),
@@ -127,19 +188,31 @@ pub fn float<F: FromStr + LowerExp + Into<f64> + Copy>(number: &[u8], safe_digit
 
 /// Most long numbers are doubles that another program has printed.
 fn is_printed_double(double: f64, number: &[u8]) -> bool {
-    number.len() > plain::DOUBLE_DIGITS && significant(plain::printed(double, &mut Default::default())).eq(significant(number))
+    number.len() > plain::DOUBLE_DIGITS
+        && significant(plain::printed(double, &mut Default::default())).eq(significant(number))
 }
 
 fn significant(number: &[u8]) -> impl Iterator<Item = &u8> {
     let (mantissa, counts) = (split(number).0, |byte: &u8| matches!(byte, b'1'..=b'9'));
-    let ends = mantissa.iter().position(counts).zip(mantissa.iter().rposition(counts));
-    ends.and_then(|(first, last)| mantissa.get(first..=last)).unwrap_or_default().iter().filter(|byte| byte.is_ascii_digit())
+    let ends = mantissa
+        .iter()
+        .position(counts)
+        .zip(mantissa.iter().rposition(counts));
+    ends.and_then(|(first, last)| mantissa.get(first..=last))
+        .unwrap_or_default()
+        .iter()
+        .filter(|byte| byte.is_ascii_digit())
 }
 
 /// Splits before the exponent's letter.
 #[inline]
 fn split(number: &[u8]) -> (&[u8], &[u8]) {
-    number.split_at(number.iter().position(|byte| matches!(byte, b'e' | b'E')).unwrap_or(number.len()))
+    number.split_at(
+        number
+            .iter()
+            .position(|byte| matches!(byte, b'e' | b'E'))
+            .unwrap_or(number.len()),
+    )
 }
 
 fn parse<T: FromStr>(text: &[u8]) -> Option<T> {

@@ -30,7 +30,15 @@ pub struct Converter<'a, D: Dialect> {
 impl<'a, D: Dialect> Converter<'a, D> {
     /// Make one for each batch.
     pub fn new(dialect: D, mapping: &'a Mapping<D::Type>) -> Self {
-        Self { dialect, mapping, fields: Vec::new(), shuffled: Shuffled::default(), is_delete: false, schema: None, own_header: Vec::new() }
+        Self {
+            dialect,
+            mapping,
+            fields: Vec::new(),
+            shuffled: Shuffled::default(),
+            is_delete: false,
+            schema: None,
+            own_header: Vec::new(),
+        }
     }
 
     /// With the batch's schema, for `add_columns`.
@@ -38,9 +46,14 @@ impl<'a, D: Dialect> Converter<'a, D> {
         Self { schema, ..self }
     }
 
-    /// For a sink that has [asked for other CSV headers](schema::table::ask_for_headers). It fails if the batch's does not fit.
+    /// For a sink that has [asked for other CSV headers](schema::table::ask_for_headers). It fails
+    /// if the batch's does not fit.
     pub fn with_own_header(mut self) -> Result<Self, Error> {
-        let header = self.mapping.header.as_ref().and_then(|_| schema::table::header());
+        let header = self
+            .mapping
+            .header
+            .as_ref()
+            .and_then(|_| schema::table::header());
         if let Some(header) = header.filter(|header| *header != self.mapping.first_header) {
             self.own_header = self.mapping.under(&header, self.schema)?;
         }
@@ -52,7 +65,10 @@ impl<'a, D: Dialect> Converter<'a, D> {
         let mut row = Vec::new();
         let rejection = |(index, record)| {
             row.clear();
-            Some(Rejection { index, reason: self.append(record, &mut row).err()? })
+            Some(Rejection {
+                index,
+                reason: self.append(record, &mut row).err()?,
+            })
         };
         Ok(batch.values()?.filter_map(rejection).collect())
     }
@@ -63,10 +79,24 @@ impl<'a, D: Dialect> Converter<'a, D> {
         match &self.mapping.header {
             Some(header) if self.own_header.is_empty() => self.csv(header, record, out),
             Some(_) => self.csv_in_any_order(record, out),
-            None if !self.mapping.takes_changes && in_order::append(&self.dialect, self.mapping, record, &mut self.shuffled.text, out) => {
+            None if !self.mapping.takes_changes
+                && in_order::append(
+                    &self.dialect,
+                    self.mapping,
+                    record,
+                    &mut self.shuffled.text,
+                    out,
+                ) =>
+            {
                 Ok(())
             }
-            None if !self.mapping.takes_changes && self.shuffled.append(&self.dialect, self.mapping, self.schema, record, out) => Ok(()),
+            None if !self.mapping.takes_changes
+                && self
+                    .shuffled
+                    .append(&self.dialect, self.mapping, self.schema, record, out) =>
+            {
+                Ok(())
+            }
             None => self.json(record, out),
         }
         .inspect_err(|_| out.truncate(start))?;
@@ -80,13 +110,24 @@ impl<'a, D: Dialect> Converter<'a, D> {
     #[inline(never)]
     fn csv(&mut self, header: &[Use], row: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
         if let Some(Mark { field, index }) = &self.mapping.mark {
-            self.is_delete = is_delete(field, csv::fields(row).nth(*index).transpose()?.flatten().as_deref())?;
+            self.is_delete = is_delete(
+                field,
+                csv::fields(row)
+                    .nth(*index)
+                    .transpose()?
+                    .flatten()
+                    .as_deref(),
+            )?;
         }
         let (mut fields, mut columns) = (csv::fields(row), self.mapping.written.iter());
         for usage in header {
             let value = fields.next().ok_or(TOO_FEW)??;
             match usage {
-                Use::Write => self.put(columns.next().ok_or(TOO_MANY)?, value.as_deref().map_or(Value::Null, Value::Cell), out)?,
+                Use::Write => self.put(
+                    columns.next().ok_or(TOO_MANY)?,
+                    value.as_deref().map_or(Value::Null, Value::Cell),
+                    out,
+                )?,
                 other => check_unwritten(other, value)?,
             }
         }
@@ -108,11 +149,19 @@ impl<'a, D: Dialect> Converter<'a, D> {
             }
         }
         if let Some(Mark { field, .. }) = &mapping.mark {
-            self.is_delete = is_delete(field, mapping.places.get(field).and_then(|place| cells.get(*place)?.as_ref()?.as_deref()))?;
+            self.is_delete = is_delete(
+                field,
+                mapping
+                    .places
+                    .get(field)
+                    .and_then(|place| cells.get(*place)?.as_ref()?.as_deref()),
+            )?;
         }
         for (to, cell) in mapping.written.iter().zip(cells) {
             match cell {
-                Some(value) => self.put(to, value.as_deref().map_or(Value::Null, Value::Cell), out)?,
+                Some(value) => {
+                    self.put(to, value.as_deref().map_or(Value::Null, Value::Cell), out)?
+                }
                 None => self.put_missing(to, out)?,
             }
         }
@@ -124,23 +173,45 @@ impl<'a, D: Dialect> Converter<'a, D> {
         let (mapping, mut next, mut unknown) = (self.mapping, 0, Vec::new());
         self.fields.clear();
         self.fields.resize(mapping.written.len() + 1, None);
-        for (name, written) in json::members(record).map_err(|why| why.replace("valid JSON", "a JSON object"))? {
+        for (name, written) in
+            json::members(record).map_err(|why| why.replace("valid JSON", "a JSON object"))?
+        {
             // Fields usually come in the order of the columns.
-            let in_order = mapping.written.get(next).is_some_and(|column| column.field == name);
-            let Some(place) = in_order.then_some(next).or_else(|| mapping.places.get(&*name).copied()) else {
+            let in_order = mapping
+                .written
+                .get(next)
+                .is_some_and(|column| column.field == name);
+            let Some(place) = in_order
+                .then_some(next)
+                .or_else(|| mapping.places.get(&*name).copied())
+            else {
                 unknown.push((name, written));
                 continue;
             };
-            if self.fields.get_mut(place).and_then(|field| field.replace(written)).is_some() {
+            if self
+                .fields
+                .get_mut(place)
+                .and_then(|field| field.replace(written))
+                .is_some()
+            {
                 return Err(format!("the field {name:?} appears twice"));
             }
             next = place + 1;
         }
         if let Some(Mark { field, index }) = &mapping.mark {
-            self.is_delete = is_delete(field, self.fields.get(*index).copied().flatten().map(str::as_bytes))?;
+            self.is_delete = is_delete(
+                field,
+                self.fields
+                    .get(*index)
+                    .copied()
+                    .flatten()
+                    .map(str::as_bytes),
+            )?;
         }
         for (name, written) in unknown {
-            let place = mapping.other_place(&name, self.schema, |place| self.fields.get(place) == Some(&None));
+            let place = mapping.other_place(&name, self.schema, |place| {
+                self.fields.get(place) == Some(&None)
+            });
             match place.and_then(|place| self.fields.get_mut(place)) {
                 Some(field) => *field = Some(written),
                 None if self.is_delete => {}
@@ -148,16 +219,29 @@ impl<'a, D: Dialect> Converter<'a, D> {
             }
         }
         if self.is_delete
-            && let Some((to, Some(written))) = mapping.written.iter().zip(&self.fields).find(|(to, _)| to.part == Part::Version)
+            && let Some((to, Some(written))) = mapping
+                .written
+                .iter()
+                .zip(&self.fields)
+                .find(|(to, _)| to.part == Part::Version)
         {
             check_version_of_delete(&to.column, written.as_bytes());
         }
-        mapping.written.iter().zip(&self.fields).try_for_each(|(to, field)| match *field {
-            None => self.put_missing(to, out),
-            Some(written) if written == "null" || self.replacement(to).is_some() => self.put(to, Value::Null, out),
-            Some(written) if self.dialect.takes_json(&to.kind) => self.put(to, Value::Json(written), out),
-            Some(written) => decode(written, |value| self.dialect.value(&to.kind, value, out)).map_err(|why| blame(to, &why)),
-        })
+        mapping
+            .written
+            .iter()
+            .zip(&self.fields)
+            .try_for_each(|(to, field)| match *field {
+                None => self.put_missing(to, out),
+                Some(written) if written == "null" || self.replacement(to).is_some() => {
+                    self.put(to, Value::Null, out)
+                }
+                Some(written) if self.dialect.takes_json(&to.kind) => {
+                    self.put(to, Value::Json(written), out)
+                }
+                Some(written) => decode(written, |value| self.dialect.value(&to.kind, value, out))
+                    .map_err(|why| blame(to, &why)),
+            })
     }
 
     /// The value of a column whose field does not count as it is written.
@@ -171,24 +255,39 @@ impl<'a, D: Dialect> Converter<'a, D> {
     }
 
     fn put_missing(&self, to: &Written<D::Type>, out: &mut Vec<u8>) -> Result<(), String> {
-        self.put(to, self.replacement(to).map_or_else(|| self.mapping.allow_missing(to, self.schema), Ok)?, out)
+        self.put(
+            to,
+            self.replacement(to)
+                .map_or_else(|| self.mapping.allow_missing(to, self.schema), Ok)?,
+            out,
+        )
     }
 
     #[inline(always)]
-    fn put(&self, to: &Written<D::Type>, mut value: Value<'_>, out: &mut Vec<u8>) -> Result<(), String> {
+    fn put(
+        &self,
+        to: &Written<D::Type>,
+        mut value: Value<'_>,
+        out: &mut Vec<u8>,
+    ) -> Result<(), String> {
         if self.mapping.takes_changes {
             value = self.replacement(to).unwrap_or(value);
             if matches!(value, Value::Null) {
                 to.part.allow_none(&to.field)?;
             }
         }
-        self.dialect.value(&to.kind, value, out).map_err(|why| blame(to, &why))
+        self.dialect
+            .value(&to.kind, value, out)
+            .map_err(|why| blame(to, &why))
     }
 }
 
 /// Hands on the value of valid JSON, such as an item of a list.
 #[inline]
-pub fn decode<E: From<&'static str>>(written: &str, then: impl FnOnce(Value<'_>) -> Result<(), E>) -> Result<(), E> {
+pub fn decode<E: From<&'static str>>(
+    written: &str,
+    then: impl FnOnce(Value<'_>) -> Result<(), E>,
+) -> Result<(), E> {
     use weir_formats::Value as Read;
     let read = json::value(written).ok_or(NOT_UNICODE)?;
     then(match &read {
@@ -201,7 +300,11 @@ pub fn decode<E: From<&'static str>>(written: &str, then: impl FnOnce(Value<'_>)
 
 #[inline(never)]
 fn check_unwritten(usage: &Use, value: csv::Field<'_>) -> Result<(), &'static str> {
-    if matches!(usage, Use::ExpectEmpty) && value.is_some_and(|value| !value.is_empty()) { Err(UNNAMED) } else { Ok(()) }
+    if matches!(usage, Use::ExpectEmpty) && value.is_some_and(|value| !value.is_empty()) {
+        Err(UNNAMED)
+    } else {
+        Ok(())
+    }
 }
 
 #[cold]

@@ -15,7 +15,8 @@ pub(super) struct Rules<'a> {
 }
 
 impl<'a> Rules<'a> {
-    /// `fields` has the field of each column. For a table that `may_grow`, keys can name later columns.
+    /// `fields` has the field of each column. For a table that `may_grow`, keys can name later
+    /// columns.
     pub(super) fn new<K>(
         keys: &'a Keys,
         relation: &'a str,
@@ -23,35 +24,74 @@ impl<'a> Rules<'a> {
         fields: &[String],
         may_grow: bool,
     ) -> Result<Self, Error> {
-        let rounded = keys.round.iter().filter(|path| !columns.iter().any(|column| path.starts_with(&format!("{}.", column.name))));
-        let mut named = keys.columns.keys().chain(&keys.omit).chain(rounded).filter(|_| !may_grow).chain(&keys.key).chain(&keys.version);
+        let rounded = keys.round.iter().filter(|path| {
+            !columns
+                .iter()
+                .any(|column| path.starts_with(&format!("{}.", column.name)))
+        });
+        let mut named = keys
+            .columns
+            .keys()
+            .chain(&keys.omit)
+            .chain(rounded)
+            .filter(|_| !may_grow)
+            .chain(&keys.key)
+            .chain(&keys.version);
         if let Some(name) = named.find(|name| columns.iter().all(|column| column.name != **name)) {
-            return Err(refused(format!("{relation} has no column {name:?}; correct `columns`, `key`, `version`, `omit` or `round`")));
+            return Err(refused(format!(
+                "{relation} has no column {name:?}; correct `columns`, `key`, `version`, `omit` \
+                 or `round`"
+            )));
         }
         let key = keys.key_in(columns);
         if keys.mode == Mode::Upsert && key.is_empty() {
-            return Err(refused(format!("{relation} has no primary key; set `key` to the columns of a unique index")));
+            return Err(refused(format!(
+                "{relation} has no primary key; set `key` to the columns of a unique index"
+            )));
         }
-        let deletes = keys.deleted.field().map(|mark| match columns.iter().zip(fields).find(|(_, field)| *field == mark) {
-            Some((column, _)) => Deletes::Soft(column.name.clone()),
-            None => Deletes::Hard,
+        let deletes = keys.deleted.field().map(|mark| {
+            match columns.iter().zip(fields).find(|(_, field)| *field == mark) {
+                Some((column, _)) => Deletes::Soft(column.name.clone()),
+                None => Deletes::Hard,
+            }
         });
-        deletes.iter().try_for_each(|deletes| super::changes::check_replay(keys.version.is_some(), *deletes != Deletes::Hard))?;
-        let rules = Self { keys, relation, key, deletes };
-        let parts: Vec<_> = rules.key.iter().chain(&keys.version).chain(rules.mark_column()).collect();
+        deletes.iter().try_for_each(|deletes| {
+            super::changes::check_replay(keys.version.is_some(), *deletes != Deletes::Hard)
+        })?;
+        let rules = Self {
+            keys,
+            relation,
+            key,
+            deletes,
+        };
+        let parts: Vec<_> = rules
+            .key
+            .iter()
+            .chain(&keys.version)
+            .chain(rules.mark_column())
+            .collect();
         for (at, name) in parts.iter().enumerate() {
             if keys.omit.contains(name) {
-                return Err(refused(format!("column {name:?} is the key or the mark of deletes; remove it from `omit`")));
+                return Err(refused(format!(
+                    "column {name:?} is the key or the mark of deletes; remove it from `omit`"
+                )));
             }
             if at >= rules.key.len() && parts.iter().take(at).any(|earlier| earlier == name) {
-                return Err(refused(format!("column {name:?} can be only one of the key, the `version` and the mark of `deleted`")));
+                return Err(refused(format!(
+                    "column {name:?} can be only one of the key, the `version` and the mark of \
+                     `deleted`"
+                )));
             }
         }
         Ok(rules)
     }
 
     fn mark_column(&self) -> Option<&String> {
-        if let Some(Deletes::Soft(column)) = &self.deletes { Some(column) } else { None }
+        if let Some(Deletes::Soft(column)) = &self.deletes {
+            Some(column)
+        } else {
+            None
+        }
     }
 
     pub(super) fn part(&self, column: &String) -> Part {
@@ -63,13 +103,27 @@ impl<'a> Rules<'a> {
         }
     }
 
-    pub(super) fn is_written<K>(&self, Column { name, fill, not_null, .. }: &Column<K>, may_have_field: bool) -> Result<bool, Error> {
-        let (asked, omitted) = (self.keys.asks_for(name) || self.part(name) != Part::Value, self.keys.omit.contains(name));
+    pub(super) fn is_written<K>(
+        &self,
+        Column {
+            name,
+            fill,
+            not_null,
+            ..
+        }: &Column<K>,
+        may_have_field: bool,
+    ) -> Result<bool, Error> {
+        let (asked, omitted) = (
+            self.keys.asks_for(name) || self.part(name) != Part::Value,
+            self.keys.omit.contains(name),
+        );
         match fill {
-            Fill::Generated if asked => Err(refused(format!("column {name:?} is generated; `columns`, `key` and `version` cannot use it"))),
-            Fill::Null if omitted && *not_null => {
-                Err(refused(format!("column {name:?} is NOT NULL without a default; remove it from `omit`")))
-            }
+            Fill::Generated if asked => Err(refused(format!(
+                "column {name:?} is generated; `columns`, `key` and `version` cannot use it"
+            ))),
+            Fill::Null if omitted && *not_null => Err(refused(format!(
+                "column {name:?} is NOT NULL without a default; remove it from `omit`"
+            ))),
             Fill::Generated | Fill::Sequence => Ok(asked),
             Fill::Default => Ok(asked || (may_have_field && !omitted)),
             Fill::Null => Ok(!omitted),

@@ -39,18 +39,28 @@ pub struct Server<const PORT: u16> {
 }
 
 impl<const PORT: u16> Server<PORT> {
-    /// Sets the keys that the config leaves out from `url`. `parameter` gets each parameter of the URL
-    /// but `user` and `password`. Its error continues a sentence that begins with "`url`".
+    /// Sets the keys that the config leaves out from `url`. `parameter` gets each parameter of the
+    /// URL but `user` and `password`. Its error continues a sentence that begins with "`url`".
     pub fn apply_url(
         &mut self,
         product: &Product,
         parameter: impl FnMut(&mut Url, &str, String) -> Result<(), String>,
     ) -> Result<(), Error> {
-        let Some(text) = self.url.take() else { return Ok(()) };
-        let url = Url::parse(text.trim(), product, PORT, parameter).map_err(|why| refused(format!("`url` {why}")))?;
+        let Some(text) = self.url.take() else {
+            return Ok(());
+        };
+        let url = Url::parse(text.trim(), product, PORT, parameter)
+            .map_err(|why| refused(format!("`url` {why}")))?;
         let port = (!url.port.is_empty()).then(|| url.port.parse()).transpose();
-        self.port = self.port.or(port.map_err(|_| refused(format!("`url` has no valid port; {}", product.form(PORT))))?);
-        for (key, value) in [(&mut self.host, url.host), (&mut self.user, url.user), (&mut self.database, url.database)] {
+        self.port =
+            self.port.or(port.map_err(|_| {
+                refused(format!("`url` has no valid port; {}", product.form(PORT)))
+            })?);
+        for (key, value) in [
+            (&mut self.host, url.host),
+            (&mut self.user, url.user),
+            (&mut self.database, url.database),
+        ] {
             if key.is_empty() {
                 *key = value;
             }
@@ -60,29 +70,57 @@ impl<const PORT: u16> Server<PORT> {
         Ok(())
     }
 
-    /// Checks these keys, and the other keys in `names`, which hold names of the product's objects. The
-    /// messages leave out the value, because it may be a URL with a password.
-    pub fn check<'a>(&'a self, product: &Product, names: impl IntoIterator<Item = (&'a str, &'a str)>) -> Result<(), Error> {
-        let Self { host, database, user, .. } = self;
+    /// Checks these keys, and the other keys in `names`, which hold names of the product's objects.
+    /// The messages leave out the value, because it may be a URL with a password.
+    pub fn check<'a>(
+        &'a self,
+        product: &Product,
+        names: impl IntoIterator<Item = (&'a str, &'a str)>,
+    ) -> Result<(), Error> {
+        let Self {
+            host,
+            database,
+            user,
+            ..
+        } = self;
         if [host, database, user].iter().any(|name| name.is_empty()) {
-            return Err(refused("the server or the login is missing; set `url`, or `host`, `database` and `user`"));
+            return Err(refused(
+                "the server or the login is missing; set `url`, or `host`, `database` and `user`",
+            ));
         }
         if host.starts_with('/') {
-            return Err(refused("a plugin cannot use a Unix socket; name the server's TCP address in `host`, such as `localhost`"));
+            return Err(refused(
+                "a plugin cannot use a Unix socket; name the server's TCP address in `host`, such \
+                 as `localhost`",
+            ));
         }
         if host.contains(|mark: char| ":/@=,".contains(mark) || mark.is_whitespace())
             && host.trim_matches(['[', ']']).parse::<Ipv6Addr>().is_err()
         {
-            return Err(refused("`host` takes only one name or address; put a port into `port`, and a connection URL into `url`"));
+            return Err(refused(
+                "`host` takes only one name or address; put a port into `port`, and a connection \
+                 URL into `url`",
+            ));
         }
-        let Product { name: product, max_name_bytes: most, .. } = product;
-        for (key, name) in [("database", database.as_str()), ("user", user.as_str())].into_iter().chain(names) {
+        let Product {
+            name: product,
+            max_name_bytes: most,
+            ..
+        } = product;
+        for (key, name) in [("database", database.as_str()), ("user", user.as_str())]
+            .into_iter()
+            .chain(names)
+        {
             if name.contains("://") {
-                return Err(refused(format!("`{key}` takes only a name; put a connection URL into `url`")));
+                return Err(refused(format!(
+                    "`{key}` takes only a name; put a connection URL into `url`"
+                )));
             }
             // A server may cut a long name, and then find another object.
             if !(1..=*most).contains(&name.len()) || name.contains('\0') {
-                return Err(refused(format!("`{key}` is not a name in {product}; write 1 to {most} bytes without NUL")));
+                return Err(refused(format!(
+                    "`{key}` is not a name in {product}; write 1 to {most} bytes without NUL"
+                )));
             }
         }
         Ok(())
@@ -100,6 +138,9 @@ impl<const PORT: u16> Server<PORT> {
 
     /// Call it when the server asks for the password.
     pub fn password(&self) -> Result<&[u8], Error> {
-        self.password.as_deref().map(str::as_bytes).ok_or_else(|| refused("the server asks for a password; set `password`"))
+        self.password
+            .as_deref()
+            .map(str::as_bytes)
+            .ok_or_else(|| refused("the server asks for a password; set `password`"))
     }
 }

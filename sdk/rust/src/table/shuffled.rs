@@ -26,7 +26,10 @@ impl<'a> Shuffled<'a> {
         out: &mut Vec<u8>,
     ) -> bool {
         let start = out.len();
-        let is_done = self.find(mapping, schema, record).and_then(|()| self.convert(dialect, mapping, schema, out)).is_some();
+        let is_done = self
+            .find(mapping, schema, record)
+            .and_then(|()| self.convert(dialect, mapping, schema, out))
+            .is_some();
         if !is_done {
             self.fields.clear();
             self.others.clear();
@@ -36,22 +39,43 @@ impl<'a> Shuffled<'a> {
     }
 
     #[inline(always)]
-    fn find<T>(&mut self, mapping: &Mapping<T>, schema: Option<&Schema>, record: &'a [u8]) -> Option<()> {
+    fn find<T>(
+        &mut self,
+        mapping: &Mapping<T>,
+        schema: Option<&Schema>,
+        record: &'a [u8],
+    ) -> Option<()> {
         self.fields.resize(mapping.written.len(), ("", false));
-        quick::members(json::utf8(record).ok()?, |name, written, is_plain| match mapping.names.get(name) {
-            Some(place) => std::mem::replace(self.fields.get_mut(place)?, (written, is_plain)).0.is_empty().then_some(()),
-            None => {
-                self.others.push((name, (written, is_plain)));
-                Some(())
-            }
-        })?;
-        if self.others.is_empty() { Some(()) } else { self.place_others(mapping, schema) }
+        quick::members(
+            json::utf8(record).ok()?,
+            |name, written, is_plain| match mapping.names.get(name) {
+                Some(place) => std::mem::replace(self.fields.get_mut(place)?, (written, is_plain))
+                    .0
+                    .is_empty()
+                    .then_some(()),
+                None => {
+                    self.others.push((name, (written, is_plain)));
+                    Some(())
+                }
+            },
+        )?;
+        if self.others.is_empty() {
+            Some(())
+        } else {
+            self.place_others(mapping, schema)
+        }
     }
 
     fn place_others<T>(&mut self, mapping: &Mapping<T>, schema: Option<&Schema>) -> Option<()> {
         for (name, field) in self.others.drain(..) {
-            let name = str::from_utf8(name).ok().filter(|name| !mapping.places.contains_key(*name))?;
-            match mapping.other_place(name, schema, |place| self.fields.get(place).is_some_and(|(written, _)| written.is_empty())) {
+            let name = str::from_utf8(name)
+                .ok()
+                .filter(|name| !mapping.places.contains_key(*name))?;
+            match mapping.other_place(name, schema, |place| {
+                self.fields
+                    .get(place)
+                    .is_some_and(|(written, _)| written.is_empty())
+            }) {
                 Some(place) => *self.fields.get_mut(place)? = field,
                 None => mapping.allow_unknown(name).ok()?,
             }
@@ -60,12 +84,23 @@ impl<'a> Shuffled<'a> {
     }
 
     #[inline(always)]
-    fn convert<D: Dialect>(&mut self, dialect: &D, mapping: &Mapping<D::Type>, schema: Option<&Schema>, out: &mut Vec<u8>) -> Option<()> {
+    fn convert<D: Dialect>(
+        &mut self,
+        dialect: &D,
+        mapping: &Mapping<D::Type>,
+        schema: Option<&Schema>,
+        out: &mut Vec<u8>,
+    ) -> Option<()> {
         for (to, field) in mapping.written.iter().zip(&mut self.fields) {
             let (written, is_plain) = std::mem::take(field);
             let value = match written {
                 "" => mapping.allow_missing(to, schema).ok()?,
-                _ => value_of(written, is_plain, dialect.takes_json(&to.kind), &mut self.text)?,
+                _ => value_of(
+                    written,
+                    is_plain,
+                    dialect.takes_json(&to.kind),
+                    &mut self.text,
+                )?,
             };
             dialect.value(&to.kind, value, out).ok()?;
         }
@@ -73,9 +108,15 @@ impl<'a> Shuffled<'a> {
     }
 }
 
-/// Decodes valid JSON, if need be into the buffer `text`. `None` leaves it to [`decode`](super::decode).
+/// Decodes valid JSON, if need be into the buffer `text`. `None` leaves it to
+/// [`decode`](super::decode).
 #[inline(always)]
-pub(crate) fn value_of<'a>(written: &'a str, is_plain: bool, takes_json: bool, text: &'a mut Vec<u8>) -> Option<Value<'a>> {
+pub(crate) fn value_of<'a>(
+    written: &'a str,
+    is_plain: bool,
+    takes_json: bool,
+    text: &'a mut Vec<u8>,
+) -> Option<Value<'a>> {
     Some(match written.as_bytes() {
         [b'n', ..] => Value::Null,
         [first, ..] if matches!(first, b'{' | b'[') || takes_json => Value::Json(written),

@@ -1,5 +1,5 @@
-//! Writes times in ISO 8601, and finds those that a column would change. Servers guess at `01/02/03`,
-//! read `today`, and drop the parts that a column lacks.
+//! Writes times in ISO 8601, and finds those that a column would change. Servers guess at
+//! `01/02/03`, read `today`, and drop the parts that a column lacks.
 
 use weir_formats::Number;
 use weir_formats::time::{Clock, Order, Parts, Problem, TimeZone, Unit, Zone};
@@ -7,28 +7,36 @@ use weir_formats::time::{Clock, Order, Parts, Problem, TimeZone, Unit, Zone};
 use super::model::Spelling;
 use crate::schema;
 
-const BAD_DATE: &str = "the value is not spelled like 2024-01-31, with an optional time like 23:59:59.123 and a zone like Z or +01:00; \
-                        convert other spellings in a `map` step";
-const BAD_TIME: &str = "the time is not spelled like 23:59:59.123, with an optional zone like Z or +01:00";
+const BAD_DATE: &str = "the value is not spelled like 2024-01-31, with an optional time like \
+                        23:59:59.123 and a zone like Z or +01:00; convert other spellings in a \
+                        `map` step";
+const BAD_TIME: &str =
+    "the time is not spelled like 23:59:59.123, with an optional zone like Z or +01:00";
 const NEEDS_UNIT: &str = "a number is a time only with a unit; set `time_unit` to s, ms, us or ns";
-const NEEDS_ORDER: &str = "the date is spelled with its day or its month first, which differs between countries; \
-                           set `date_order` to dmy or mdy";
-const OTHER_ORDER: &str = "the date has its day and its month in another order than `date_order` says";
-const DATE_OR_COUNT: &str = "the number may be a date with an hour, or a count since 1970; write a date with minutes and seconds, \
-                             such as 20240131235900, and set `time_unit` only for a count";
-const SMALL_NUMBER: &str = "the number is no plausible time; convert a spreadsheet's day number in a `map` step, \
-                            and set `time_unit` only for a count since 1970";
+const NEEDS_ORDER: &str = "the date is spelled with its day or its month first, which differs \
+                           between countries; set `date_order` to dmy or mdy";
+const OTHER_ORDER: &str =
+    "the date has its day and its month in another order than `date_order` says";
+const DATE_OR_COUNT: &str = "the number may be a date with an hour, or a count since 1970; write \
+                             a date with minutes and seconds, such as 20240131235900, and set \
+                             `time_unit` only for a count";
+const SMALL_NUMBER: &str = "the number is no plausible time; convert a spreadsheet's day number \
+                            in a `map` step, and set `time_unit` only for a count since 1970";
 const BAD_UNIT: &str = "the time is outside the years 1 to 9999; check `time_unit`";
-const OWN_UNIT: &str = "give a Parquet column its own in `column_units`, or convert it in a `map` step";
-const MAY_BE_DAYS: &str =
-    "in `time_unit`, the number is a time in 1970. If it counts days, say so in Parquet's `column_units`, or convert it in a `map` step";
-const NO_CLOCK: &str = "the column keeps only the date, and would drop the rest; to allow that, put it in `round`";
-const NO_ZONE: &str = "the column would drop the time zone; use a type with a time zone, or send the time in UTC";
+const OWN_UNIT: &str =
+    "give a Parquet column its own in `column_units`, or convert it in a `map` step";
+const MAY_BE_DAYS: &str = "in `time_unit`, the number is a time in 1970. If it counts days, say \
+                           so in Parquet's `column_units`, or convert it in a `map` step";
+const NO_CLOCK: &str =
+    "the column keeps only the date, and would drop the rest; to allow that, put it in `round`";
+const NO_ZONE: &str =
+    "the column would drop the time zone; use a type with a time zone, or send the time in UTC";
 const BAD_YEAR: &str = "in UTC, the time is outside the years 1 to 9999";
-const LEAP_SECOND: &str = "the column cannot keep a leap second; to cut it, put the column in `round`";
+const LEAP_SECOND: &str =
+    "the column cannot keep a leap second; to cut it, put the column in `round`";
 /// The reason for a fraction of a second that is too long.
-pub const ROUNDED: &str =
-    "the time has more decimals than the column keeps, and would be rounded; to allow that, put the column in `round`";
+pub const ROUNDED: &str = "the time has more decimals than the column keeps, and would be \
+                           rounded; to allow that, put the column in `round`";
 
 /// The parts that a column keeps, and the keys that apply to it.
 #[derive(Clone, Copy)]
@@ -82,8 +90,8 @@ impl Shape {
         Ok(())
     }
 
-    /// Like [`Shape::write`], for a timestamp column without a zone that holds UTC. A time in another
-    /// zone is converted.
+    /// Like [`Shape::write`], for a timestamp column without a zone that holds UTC. A time in
+    /// another zone is converted.
     #[inline]
     pub fn write_utc(self, value: &[u8], out: &mut Vec<u8>) -> Result<(), &'static str> {
         match self.write(value, out) {
@@ -92,9 +100,21 @@ impl Shape {
         }
         let given = Self { zone: true, ..self }.read(value)?;
         let ms = given.ms(Zone::default()).ok_or(BAD_DATE)?;
-        let utc = Parts::from_number(ms.to_string().as_bytes(), Some(Unit::Milliseconds)).map_err(|_| BAD_YEAR)?;
-        let clock = utc.clock.zip(given.clock).map(|(utc, given)| Clock { nanos: given.nanos, ..utc });
-        out.extend_from_slice(Parts { date: utc.date, clock, zone: None }.to_string().as_bytes());
+        let utc = Parts::from_number(ms.to_string().as_bytes(), Some(Unit::Milliseconds))
+            .map_err(|_| BAD_YEAR)?;
+        let clock = utc.clock.zip(given.clock).map(|(utc, given)| Clock {
+            nanos: given.nanos,
+            ..utc
+        });
+        out.extend_from_slice(
+            Parts {
+                date: utc.date,
+                clock,
+                zone: None,
+            }
+            .to_string()
+            .as_bytes(),
+        );
         Ok(())
     }
 
@@ -103,25 +123,42 @@ impl Shape {
         Ok(self.keep(value)?.date.ok_or(BAD_DATE)?.to_epoch_days())
     }
 
-    /// The microseconds since 1970 UTC, for a column that keeps date, clock and zone. `zone` counts if
-    /// the value names none.
+    /// The microseconds since 1970 UTC, for a column that keeps date, clock and zone. `zone` counts
+    /// if the value names none.
     pub fn micros(self, value: &[u8], zone: &TimeZone) -> Result<i64, &'static str> {
         let parts = self.keep(value)?;
         let ms = parts.ms(Zone::default()).ok_or(BAD_DATE)?;
-        let ms = if parts.zone.is_some() { ms } else { zone.to_utc(ms) };
-        Ok(ms * 1000 + parts.clock.map_or(0, |clock| i64::from(clock.nanos / 1000 % 1000)))
+        let ms = if parts.zone.is_some() {
+            ms
+        } else {
+            zone.to_utc(ms)
+        };
+        Ok(ms * 1000
+            + parts
+                .clock
+                .map_or(0, |clock| i64::from(clock.nanos / 1000 % 1000)))
     }
 
     /// The microseconds since midnight, for a column that keeps only the clock.
     pub fn micros_of_day(self, value: &[u8]) -> Result<i64, &'static str> {
-        let Clock { hour, minute, second, nanos, .. } = self.keep(value)?.clock.ok_or(BAD_TIME)?;
+        let Clock {
+            hour,
+            minute,
+            second,
+            nanos,
+            ..
+        } = self.keep(value)?.clock.ok_or(BAD_TIME)?;
         Ok(i64::from((hour * 60 + minute) * 60 + second) * 1_000_000 + i64::from(nanos / 1000))
     }
 
     /// The fast path, for ISO 8601 that fits the column. Returns the text to keep, and what to add.
     #[inline]
     fn exact(self, value: &[u8]) -> Option<(&[u8], &'static str)> {
-        let clock = match if self.date { skip(value, b"9999-99-99")? } else { value } {
+        let clock = match if self.date {
+            skip(value, b"9999-99-99")?
+        } else {
+            value
+        } {
             [] if self.date => return Some((value, if self.zone { "T00:00Z" } else { "" })),
             [b'T' | b't' | b' ', clock @ ..] if self.date && self.clock => clock,
             _ if self.date => return None,
@@ -132,10 +169,21 @@ impl Shape {
             Some([b'.', digits @ ..]) => skip_fraction(digits, self.decimals)?,
             after_seconds => after_seconds.unwrap_or(rest),
         };
-        let is_offset = |offset| [&b"99:99"[..], b"99", b"9999"].iter().any(|form| matches!(skip(offset, form), Some([])));
+        let is_offset = |offset| {
+            [&b"99:99"[..], b"99", b"9999"]
+                .iter()
+                .any(|form| matches!(skip(offset, form), Some([])))
+        };
         match zone {
             [] => Some((value, if self.zone { "Z" } else { "" })),
-            [b'Z' | b'z'] => Some((if self.zone { value } else { value.split_last()?.1 }, "")),
+            [b'Z' | b'z'] => Some((
+                if self.zone {
+                    value
+                } else {
+                    value.split_last()?.1
+                },
+                "",
+            )),
             [b'+' | b'-', offset @ ..] if self.zone && is_offset(offset) => Some((value, "")),
             _ => None,
         }
@@ -143,28 +191,58 @@ impl Shape {
 
     /// Reads any spelling, and returns the parts that the column keeps.
     fn read(self, value: &[u8]) -> Result<Parts, &'static str> {
-        self.keep(value).map(|parts| Parts { zone: self.zone.then(|| parts.zone.unwrap_or_default()), ..parts })
+        self.keep(value).map(|parts| Parts {
+            zone: self.zone.then(|| parts.zone.unwrap_or_default()),
+            ..parts
+        })
     }
 
     /// Like `read`, with the zone as it was written.
     fn keep(self, value: &[u8]) -> Result<Parts, &'static str> {
         let value = without_zone_of_day(value);
         let is_number = self.date && Number::parse(value.trim_ascii()).is_some();
-        let Parts { date, clock, zone: written } =
-            match Parts::parse_in(value, self.order).filter(|parts| parts.date.is_some() == self.date) {
-                _ if is_number && self.unit.is_some() => self.count(value)?,
-                Some(parts) => parts,
-                None => return Err(self.why_unreadable(value)),
-            };
+        let Parts {
+            date,
+            clock,
+            zone: written,
+        } = match Parts::parse_in(value, self.order)
+            .filter(|parts| parts.date.is_some() == self.date)
+        {
+            _ if is_number && self.unit.is_some() => self.count(value)?,
+            Some(parts) => parts,
+            None => return Err(self.why_unreadable(value)),
+        };
         let (clock, zone) = (clock.unwrap_or_default(), written.unwrap_or_default());
-        let nanos = if clock.second > 59 { 999_999_999 } else { clock.nanos };
+        let nanos = if clock.second > 59 {
+            999_999_999
+        } else {
+            clock.nanos
+        };
         let step = 10_u32.pow(9_u32.saturating_sub(self.decimals as u32));
-        let kept = Clock { second: clock.second.min(59), nanos: nanos - nanos % step, is_cut: false, ..clock };
+        let kept = Clock {
+            second: clock.second.min(59),
+            nanos: nanos - nanos % step,
+            is_cut: false,
+            ..clock
+        };
         match () {
-            () if !self.clock && !self.round && (clock != Clock::default() || zone.minutes != 0) => Err(NO_CLOCK),
+            () if !self.clock
+                && !self.round
+                && (clock != Clock::default() || zone.minutes != 0) =>
+            {
+                Err(NO_CLOCK)
+            }
             () if self.clock && !self.zone && zone.minutes != 0 => Err(NO_ZONE),
-            () if kept != clock && !self.round => Err(if clock.second > 59 { LEAP_SECOND } else { ROUNDED }),
-            () => Ok(Parts { date, clock: self.clock.then_some(kept), zone: written }),
+            () if kept != clock && !self.round => Err(if clock.second > 59 {
+                LEAP_SECOND
+            } else {
+                ROUNDED
+            }),
+            () => Ok(Parts {
+                date,
+                clock: self.clock.then_some(kept),
+                zone: written,
+            }),
         }
     }
 
@@ -173,24 +251,39 @@ impl Shape {
         thread_local!(static HAS_WARNED: std::cell::Cell<bool> = const { std::cell::Cell::new(false) });
         const DAYS_OF_DOUBT: i32 = 60;
         let parts = Parts::from_number(value, self.unit).map_err(|_| BAD_UNIT)?;
-        let is_early = value != b"0" && parts.date.is_some_and(|date| date.to_epoch_days().abs() < DAYS_OF_DOUBT);
-        if is_early && !self.clock && !self.round && parts.clock.is_some_and(|clock| clock != Clock::default()) {
+        let is_early = value != b"0"
+            && parts
+                .date
+                .is_some_and(|date| date.to_epoch_days().abs() < DAYS_OF_DOUBT);
+        if is_early
+            && !self.clock
+            && !self.round
+            && parts.clock.is_some_and(|clock| clock != Clock::default())
+        {
             return Err(MAY_BE_DAYS);
         }
         if is_early && !HAS_WARNED.replace(true) {
-            crate::warn!("the number {} becomes {parts}. If that is wrong, its unit is not `time_unit`; {OWN_UNIT}", value.escape_ascii());
+            crate::warn!(
+                "the number {} becomes {parts}. If that is wrong, its unit is not `time_unit`; \
+                 {OWN_UNIT}",
+                value.escape_ascii()
+            );
         }
         Ok(parts)
     }
 
     #[cold]
     fn why_unreadable(self, value: &[u8]) -> &'static str {
-        let has_order = [Order::DayFirst, Order::MonthFirst].iter().any(|order| Parts::parse_in(value, Some(*order)).is_some());
+        let has_order = [Order::DayFirst, Order::MonthFirst]
+            .iter()
+            .any(|order| Parts::parse_in(value, Some(*order)).is_some());
         match Parts::from_number(value, None) {
             _ if !self.date => BAD_TIME,
             Ok(_) => NEEDS_UNIT,
             Err(Problem::Ambiguous(_)) => DATE_OR_COUNT,
-            Err(Problem::Unreadable) if has_order && Parts::parse(value).is_none() => self.order.map_or(NEEDS_ORDER, |_| OTHER_ORDER),
+            Err(Problem::Unreadable) if has_order && Parts::parse(value).is_none() => {
+                self.order.map_or(NEEDS_ORDER, |_| OTHER_ORDER)
+            }
             Err(Problem::Unreadable) => BAD_DATE,
             Err(Problem::NeedsUnit | Problem::Year | Problem::YearInUnit) => SMALL_NUMBER,
         }
@@ -199,24 +292,37 @@ impl Shape {
 
 /// Debezium's mode `isostring` writes a day as `2024-02-29Z`.
 pub fn without_zone_of_day(value: &[u8]) -> &[u8] {
-    value.strip_suffix(b"Z").filter(|day| skip(day, b"9999-99-99") == Some(&[])).unwrap_or(value)
+    value
+        .strip_suffix(b"Z")
+        .filter(|day| skip(day, b"9999-99-99") == Some(&[]))
+        .unwrap_or(value)
 }
 
-/// Whether it is PostgreSQL's infinity, also as the far year that Debezium makes of it. Returns PostgreSQL's word.
+/// Whether it is PostgreSQL's infinity, also as the far year that Debezium makes of it. Returns
+/// PostgreSQL's word.
 pub fn infinity(value: &[u8]) -> Option<&'static str> {
     let (word, size) = match value {
         [b'-', size @ ..] => ("-infinity", size),
         [b'+', size @ ..] | size => ("infinity", size),
     };
-    let is_far = || ["5877611-06-2", "292278994-08-1", "292275055-05-1"].iter().any(|day| size.starts_with(day.as_bytes()));
+    let is_far = || {
+        ["5877611-06-2", "292278994-08-1", "292275055-05-1"]
+            .iter()
+            .any(|day| size.starts_with(day.as_bytes()))
+    };
     (size.eq_ignore_ascii_case(b"infinity") || size.len() < value.len() && is_far()).then_some(word)
 }
 
 /// Skips the digits behind a point. `None` if the value needs more than `decimals` of them.
 #[inline]
 pub fn skip_fraction(text: &[u8], decimals: usize) -> Option<&[u8]> {
-    let (digits, rest) = text.split_at(text.iter().take_while(|byte| byte.is_ascii_digit()).count());
-    digits.iter().skip(decimals).all(|digit| *digit == b'0').then_some(rest)
+    let (digits, rest) =
+        text.split_at(text.iter().take_while(|byte| byte.is_ascii_digit()).count());
+    digits
+        .iter()
+        .skip(decimals)
+        .all(|digit| *digit == b'0')
+        .then_some(rest)
 }
 
 /// Skips a prefix of that form. A digit in the form stands for any digit up to it.
@@ -226,7 +332,13 @@ fn skip<'a>(text: &'a [u8], form: &[u8]) -> Option<&'a [u8]> {
     start
         .iter()
         .zip(form)
-        .all(|(byte, most)| if most.is_ascii_digit() { (b'0'..=*most).contains(byte) } else { byte == most })
+        .all(|(byte, most)| {
+            if most.is_ascii_digit() {
+                (b'0'..=*most).contains(byte)
+            } else {
+                byte == most
+            }
+        })
         .then_some(rest)
 }
 
@@ -236,32 +348,72 @@ mod tests {
 
     #[test]
     fn a_time_in_another_zone_becomes_utc_with_all_its_digits() {
-        let shape = Shape { date: true, clock: true, zone: false, decimals: 6, round: false, unit: None, order: None };
+        let shape = Shape {
+            date: true,
+            clock: true,
+            zone: false,
+            decimals: 6,
+            round: false,
+            unit: None,
+            order: None,
+        };
         for (value, expected) in [
-            ("1970-01-01T00:30:00.123456+01:00", Ok("1969-12-31T23:30:00.123456")),
+            (
+                "1970-01-01T00:30:00.123456+01:00",
+                Ok("1969-12-31T23:30:00.123456"),
+            ),
             ("2024-02-29T12:00:00Z", Ok("2024-02-29T12:00:00")),
             ("2024-02-29T12:00:00.1234567+01:00", Err(ROUNDED)),
             ("9999-12-31T23:30:00-01:00", Err(BAD_YEAR)),
         ] {
             let mut out = Vec::new();
-            assert_eq!(shape.write_utc(value.as_bytes(), &mut out).map(|()| &*out), expected.map(str::as_bytes), "{value}");
+            assert_eq!(
+                shape.write_utc(value.as_bytes(), &mut out).map(|()| &*out),
+                expected.map(str::as_bytes),
+                "{value}"
+            );
         }
     }
 
     #[test]
     fn the_fast_path_agrees_with_the_shared_reader() {
         let mut compared = 0;
-        for (date, clock, zone) in
-            [(true, false, false), (true, true, false), (true, true, true), (false, true, false), (false, true, true)]
-        {
-            let shape = Shape { date, clock, zone, decimals: 3, round: false, unit: None, order: None };
+        for (date, clock, zone) in [
+            (true, false, false),
+            (true, true, false),
+            (true, true, true),
+            (false, true, false),
+            (false, true, true),
+        ] {
+            let shape = Shape {
+                date,
+                clock,
+                zone,
+                decimals: 3,
+                round: false,
+                unit: None,
+                order: None,
+            };
             for day in ["", "2024-02-29", "2024-02-29T", "2024-02-29 "] {
-                for time in ["", "00:00", "23:59:59", "23:59:60", "10:00:00.1230", "10:00:00.1234"] {
+                for time in [
+                    "",
+                    "00:00",
+                    "23:59:59",
+                    "23:59:60",
+                    "10:00:00.1230",
+                    "10:00:00.1234",
+                ] {
                     for offset in ["", "Z", "+01", "-0130", "+00:00", " UTC"] {
                         let value = format!("{day}{time}{offset}");
-                        let Some((kept, added)) = shape.exact(value.as_bytes()) else { continue };
+                        let Some((kept, added)) = shape.exact(value.as_bytes()) else {
+                            continue;
+                        };
                         let parts = shape.read(value.as_bytes());
-                        assert!(parts.is_ok() && parts == shape.read(&[kept, added.as_bytes()].concat()), "{value}");
+                        assert!(
+                            parts.is_ok()
+                                && parts == shape.read(&[kept, added.as_bytes()].concat()),
+                            "{value}"
+                        );
                         compared += 1;
                     }
                 }

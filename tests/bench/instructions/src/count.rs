@@ -19,14 +19,23 @@ pub(crate) fn instructions(work: Work) -> anyhow::Result<u64> {
 /// Instructions of a whole process.
 fn whole(work: Work, times: u32) -> anyhow::Result<u64> {
     let mut command = Command::new("valgrind");
-    command.args(["--tool=callgrind", "--callgrind-out-file=/dev/null"]).arg(std::env::current_exe()?);
-    command.args(["do", &work.name().0, &times.to_string()]).env_clear();
+    command
+        .args(["--tool=callgrind", "--callgrind-out-file=/dev/null"])
+        .arg(std::env::current_exe()?);
+    command
+        .args(["do", &work.name().0, &times.to_string()])
+        .env_clear();
     command.env("PATH", std::env::var_os("PATH").unwrap_or_default());
-    let output = command.output().context("cannot start valgrind; `make instructions` installs it")?;
+    let output = command
+        .output()
+        .context("cannot start valgrind; `make instructions` installs it")?;
     let said = String::from_utf8_lossy(&output.stderr);
     if !output.status.success() {
         bail!("valgrind ended with {}:\n{said}", output.status);
     }
-    let collected = said.lines().find_map(|line| line.split_once("Collected : ")?.1.trim().parse().ok());
-    collected.with_context(|| format!("valgrind did not say how many instructions there were:\n{said}"))
+    let collected = said
+        .lines()
+        .find_map(|line| line.split_once("Collected : ")?.1.trim().parse().ok());
+    collected
+        .with_context(|| format!("valgrind did not say how many instructions there were:\n{said}"))
 }

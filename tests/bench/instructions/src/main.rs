@@ -5,7 +5,11 @@
 //! `instructions` compares, `instructions --bless` writes the table again;
 //! `instructions do WORK TIMES` is what valgrind runs.
 
-#![allow(clippy::print_stdout, clippy::print_stderr, reason = "a program for people at a terminal")]
+#![allow(
+    clippy::print_stdout,
+    clippy::print_stderr,
+    reason = "a program for people at a terminal"
+)]
 
 mod count;
 mod protocol;
@@ -65,7 +69,8 @@ fn compare(bless: bool) -> anyhow::Result<()> {
     }
     if differs > 0 {
         bail!(
-            "{differs} of these differ by more than {} %. If that is meant, or the compiler is another one ({} made the table, this is {}): make bless-instructions",
+            "{differs} of these differ by more than {} %. If that is meant, or the compiler is \
+             another one ({} made the table, this is {}): make bless-instructions",
             table::TOLERANCE_PERCENT,
             expected.compiler,
             found.compiler

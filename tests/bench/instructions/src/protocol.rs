@@ -6,8 +6,8 @@ use anyhow::{Context as _, bail};
 use weir_ledger::Rights;
 use weir_protocol::decide::{AfterCommit, EpochDraft, LaneEpoch, after_commit};
 use weir_protocol::{
-    Confirmation, Durable, Epoch, Hash, Lane, LedgerId, Manifest, PipelineFacts, PipelineId, Position, PreparedHandle, SinkId, Slice,
-    SplitId, Verdict,
+    Confirmation, Durable, Epoch, Hash, Lane, LedgerId, Manifest, PipelineFacts, PipelineId,
+    Position, PreparedHandle, SinkId, Slice, SplitId, Verdict,
 };
 
 const LANES: u32 = 4;
@@ -31,7 +31,8 @@ pub(crate) fn seal(times: u32) -> anyhow::Result<()> {
             lanes: world.lanes(state.head().epoch.next())?,
         };
         let decision = draft.seal()?.context("there was nothing to decide")?;
-        if decision.to_bytes()?.is_empty() || decision.handles.len() != SINKS.len() * LANES as usize {
+        if decision.to_bytes()?.is_empty() || decision.handles.len() != SINKS.len() * LANES as usize
+        {
             bail!("the decision is not as expected");
         }
     }
@@ -44,7 +45,9 @@ pub(crate) fn recover(times: u32) -> anyhow::Result<()> {
     let facts = world.facts(DECISIONS)?;
     for _ in 0..times {
         let (state, permits) = facts.recover()?;
-        if state.head().epoch != Epoch(DECISIONS) || permits.values().map(Vec::len).sum::<usize>() != SINKS.len() * LANES as usize {
+        if state.head().epoch != Epoch(DECISIONS)
+            || permits.values().map(Vec::len).sum::<usize>() != SINKS.len() * LANES as usize
+        {
             bail!("the state is not as expected");
         }
     }
@@ -62,26 +65,45 @@ struct World {
 impl World {
     fn new() -> anyhow::Result<Self> {
         let pipeline: PipelineId = "orders".parse()?;
-        let sinks = SINKS.iter().map(|name| name.parse()).collect::<Result<Vec<SinkId>, _>>()?;
+        let sinks = SINKS
+            .iter()
+            .map(|name| name.parse())
+            .collect::<Result<Vec<SinkId>, _>>()?;
         let manifest = Rights::manifest(LANES, &sinks, "test-1");
-        let rights = Rights::new(LedgerId::from_random([7; 8]), pipeline.clone(), manifest.clone())?;
-        Ok(Self { pipeline, sinks, manifest, rights })
+        let rights = Rights::new(
+            LedgerId::from_random([7; 8]),
+            pipeline.clone(),
+            manifest.clone(),
+        )?;
+        Ok(Self {
+            pipeline,
+            sinks,
+            manifest,
+            rights,
+        })
     }
 
     /// What every lane has read and prepared in an epoch.
     fn lanes(&self, epoch: Epoch) -> anyhow::Result<BTreeMap<Lane, LaneEpoch>> {
-        (0..LANES).map(|lane| Ok((Lane(lane), self.lane(epoch, Lane(lane))?))).collect()
+        (0..LANES)
+            .map(|lane| Ok((Lane(lane), self.lane(epoch, Lane(lane))?)))
+            .collect()
     }
 
     fn lane(&self, epoch: Epoch, lane: Lane) -> anyhow::Result<LaneEpoch> {
         let mut part = LaneEpoch::default();
         for number in 0..SPLITS_PER_LANE {
-            let split = SplitId::try_from(format!("file:{:08}", lane.0 * SPLITS_PER_LANE + number))?;
+            let split =
+                SplitId::try_from(format!("file:{:08}", lane.0 * SPLITS_PER_LANE + number))?;
             let to = position(epoch.0);
             part.positions.insert(split.clone(), to.clone());
             part.read.push(Slice {
                 split,
-                from: epoch.0.checked_sub(1).filter(|before| *before > 0).map(position),
+                from: epoch
+                    .0
+                    .checked_sub(1)
+                    .filter(|before| *before > 0)
+                    .map(position),
                 to,
                 first: (epoch.0 - 1) * 1000,
                 skipped: 0,
@@ -115,12 +137,19 @@ impl World {
         for _ in 0..decisions {
             let epoch = state.head().epoch.next();
             let lanes = self.lanes(epoch)?;
-            let draft =
-                EpochDraft { pipeline: &self.pipeline, generation: Rights::GENERATION, manifest: &self.manifest, state: &state, lanes };
+            let draft = EpochDraft {
+                pipeline: &self.pipeline,
+                generation: Rights::GENERATION,
+                manifest: &self.manifest,
+                state: &state,
+                lanes,
+            };
             let decision = draft.seal()?.context("there was nothing to decide")?;
             state.apply_decision(&self.rights.decide(&decision, &visible)?)?;
             visible = decision.handles.iter().filter_map(confirmation).collect();
-            visible.iter().try_for_each(|confirmation| state.apply_confirmation(confirmation))?;
+            visible
+                .iter()
+                .try_for_each(|confirmation| state.apply_confirmation(confirmation))?;
         }
         Ok(self.rights.next_facts()?)
     }
@@ -135,6 +164,12 @@ fn confirmation(handle: &PreparedHandle) -> Option<Confirmation> {
 
 fn position(epoch: u64) -> Position {
     Position(
-        format!("{{\"offset\":{:012},\"line\":{:012},\"tail\":\"0123456789abcdef\"}}", epoch * 100_000, epoch * 1000).into_bytes().into(),
+        format!(
+            "{{\"offset\":{:012},\"line\":{:012},\"tail\":\"0123456789abcdef\"}}",
+            epoch * 100_000,
+            epoch * 1000
+        )
+        .into_bytes()
+        .into(),
     )
 }

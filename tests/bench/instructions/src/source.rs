@@ -24,26 +24,48 @@ pub(crate) type Sample = (&'static str, fn(u32) -> String);
 
 pub(crate) const LINES: Sample = ("lines", |number| format!("{number:08} {}", "x".repeat(90)));
 pub(crate) const JSON: Sample = ("json", |number| object(number, &"x".repeat(51)));
-pub(crate) const GERMAN_JSON: Sample = ("json", |number| object(number, "große Bürsten für Türen, Fenster und Böden usw"));
-pub(crate) const CSV: Sample = ("csv", |number| format!("{number:08},\"name, of {number:08}\",{}", "x".repeat(66)));
-pub(crate) const UNQUOTED_CSV: Sample = ("csv", |number| format!("{number:08},name of {number:08},{}", "x".repeat(69)));
+pub(crate) const GERMAN_JSON: Sample = ("json", |number| {
+    object(number, "große Bürsten für Türen, Fenster und Böden usw")
+});
+pub(crate) const CSV: Sample = ("csv", |number| {
+    format!("{number:08},\"name, of {number:08}\",{}", "x".repeat(66))
+});
+pub(crate) const UNQUOTED_CSV: Sample = ("csv", |number| {
+    format!("{number:08},name of {number:08},{}", "x".repeat(69))
+});
 
 fn object(number: u32, text: &str) -> String {
     format!("{{\"id\":{number:8},\"name\":\"name of {number:08}\",\"text\":\"{text}\"}}")
 }
 
 /// Reads a file of records, again and again.
-pub(crate) fn read(times: u32, (format, record): Sample, validate: bool, ends: bool) -> anyhow::Result<()> {
+pub(crate) fn read(
+    times: u32,
+    (format, record): Sample,
+    validate: bool,
+    ends: bool,
+) -> anyhow::Result<()> {
     let folder = tempfile::tempdir()?;
-    let header = if format == "csv" { "id,name,text\n" } else { "" };
+    let header = if format == "csv" {
+        "id,name,text\n"
+    } else {
+        ""
+    };
     let mut text = header.to_owned();
     (0..RECORDS).try_for_each(|number| writeln!(text, "{}", record(number)))?;
     std::fs::write(folder.path().join("records"), text)?;
     let runtime = runtime()?;
     for _ in 0..times {
-        let config: FileSourceConfig =
-            serde_json::from_value(serde_json::json!({ "path": "records", "format": format, "validate": validate }))?;
-        drain(&runtime, Box::new(FileSource::new(config, folder.path(), 1, FileState::default()).map_err(told)?), ends)?;
+        let config: FileSourceConfig = serde_json::from_value(
+            serde_json::json!({ "path": "records", "format": format, "validate": validate }),
+        )?;
+        drain(
+            &runtime,
+            Box::new(
+                FileSource::new(config, folder.path(), 1, FileState::default()).map_err(told)?,
+            ),
+            ends,
+        )?;
     }
     Ok(())
 }
@@ -65,7 +87,9 @@ pub(crate) fn parts(times: u32) -> anyhow::Result<()> {
     let bytes = Bytes::from(line.repeat(RECORDS as usize));
     let batch = Batch::new(split()?, 0, RECORDS, Framing::LineFeed, bytes, Some(ends));
     for _ in 0..times {
-        let parts = batch.without(|record| record % LEFT_OUT == 0).unwrap_or_default();
+        let parts = batch
+            .without(|record| record % LEFT_OUT == 0)
+            .unwrap_or_default();
         let left: u32 = parts.iter().map(|part| part.count).sum();
         if u64::from(left) != u64::from(RECORDS) - u64::from(RECORDS) / LEFT_OUT {
             bail!("{left} records are left");
@@ -80,12 +104,20 @@ fn split() -> anyhow::Result<SplitId> {
 
 /// One thread, plus one for blocking work. More threads would wake at random and change the count.
 fn runtime() -> anyhow::Result<Runtime> {
-    Ok(tokio::runtime::Builder::new_current_thread().max_blocking_threads(1).enable_all().build()?)
+    Ok(tokio::runtime::Builder::new_current_thread()
+        .max_blocking_threads(1)
+        .enable_all()
+        .build()?)
 }
 
 /// Reads a source to its end, as a lane does.
 fn drain(runtime: &Runtime, mut source: Box<dyn Source>, ends: bool) -> anyhow::Result<()> {
-    let limits = BatchLimits { bytes: BATCH_BYTES, record_bytes: BATCH_BYTES, records: u32::MAX, ends };
+    let limits = BatchLimits {
+        bytes: BATCH_BYTES,
+        record_bytes: BATCH_BYTES,
+        records: u32::MAX,
+        ends,
+    };
     let records = runtime.block_on(async {
         source.prepare().await.map_err(told)?;
         let mut records = 0;

@@ -25,9 +25,14 @@ pub(crate) struct Table {
 impl Table {
     /// Counts everything.
     pub(crate) fn count() -> anyhow::Result<Self> {
-        let mut table = Self { compiler: compiler()?, ..Self::default() };
+        let mut table = Self {
+            compiler: compiler()?,
+            ..Self::default()
+        };
         for &work in Work::value_variants() {
-            table.instructions.insert(work.name().0, instructions(work)?);
+            table
+                .instructions
+                .insert(work.name().0, instructions(work)?);
         }
         Ok(table)
     }
@@ -35,7 +40,8 @@ impl Table {
     /// The committed one; empty if there is none.
     pub(crate) fn committed() -> anyhow::Result<Self> {
         match std::fs::read_to_string(path()) {
-            Ok(text) => serde_json::from_str(&text).with_context(|| format!("{} is not a table", path().display())),
+            Ok(text) => serde_json::from_str(&text)
+                .with_context(|| format!("{} is not a table", path().display())),
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(Self::default()),
             Err(error) => Err(error).context(path().display().to_string()),
         }
@@ -43,22 +49,36 @@ impl Table {
 
     /// Writes it where the committed one is.
     pub(crate) fn commit(&self) -> anyhow::Result<()> {
-        Ok(std::fs::write(path(), serde_json::to_string_pretty(self)? + "\n")?)
+        Ok(std::fs::write(
+            path(),
+            serde_json::to_string_pretty(self)? + "\n",
+        )?)
     }
 
     /// Prints it beside another one, and returns how many figures differ.
     pub(crate) fn print_beside(&self, expected: &Self) -> usize {
-        println!("{:14} {:>13} {:>13} {:>8} {:>10}", "work", "instructions", "expected", "change", "a record");
+        println!(
+            "{:14} {:>13} {:>13} {:>8} {:>10}",
+            "work", "instructions", "expected", "change", "a record"
+        );
         let mut differs = 0;
         for &work in Work::value_variants() {
             let (name, about) = work.name();
             let found = self.instructions.get(&name).copied().unwrap_or_default();
             let expected = expected.instructions.get(&name).copied();
-            let change = expected.map(|expected| (found as f64 / expected.max(1) as f64 - 1.0) * 100.0);
+            let change =
+                expected.map(|expected| (found as f64 / expected.max(1) as f64 - 1.0) * 100.0);
             let wrong = change.is_none_or(|change| change.abs() > TOLERANCE_PERCENT);
             differs += usize::from(wrong);
-            let each = if work.records() > 1 { format!("{:.1}", found as f64 / f64::from(work.records())) } else { String::new() };
-            let (expected, change) = (expected.map(|count| count.to_string()), change.map(|change| format!("{change:+.1} %")));
+            let each = if work.records() > 1 {
+                format!("{:.1}", found as f64 / f64::from(work.records()))
+            } else {
+                String::new()
+            };
+            let (expected, change) = (
+                expected.map(|count| count.to_string()),
+                change.map(|change| format!("{change:+.1} %")),
+            );
             let mark = if wrong { " <--" } else { "" };
             println!(
                 "{name:14} {found:>13} {:>13} {:>8} {each:>10}  {about}{mark}",
@@ -75,6 +95,9 @@ fn path() -> PathBuf {
 }
 
 fn compiler() -> anyhow::Result<String> {
-    let output = Command::new("rustc").arg("--version").output().context("cannot start rustc")?;
+    let output = Command::new("rustc")
+        .arg("--version")
+        .output()
+        .context("cannot start rustc")?;
     Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }

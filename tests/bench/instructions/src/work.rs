@@ -35,7 +35,13 @@ impl Work {
     /// Its name in the table, and what it is.
     pub(crate) fn name(self) -> (String, String) {
         let value = self.to_possible_value().unwrap_or_default();
-        (value.get_name().to_owned(), value.get_help().map(ToString::to_string).unwrap_or_default())
+        (
+            value.get_name().to_owned(),
+            value
+                .get_help()
+                .map(ToString::to_string)
+                .unwrap_or_default(),
+        )
     }
 
     /// What is counted: records, or the whole.

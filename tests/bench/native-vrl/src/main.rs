@@ -18,17 +18,32 @@ fn main() -> Result<(), Box<dyn Error>> {
     let [step, source, format, input, output] = arguments.as_slice() else {
         return Err("usage: weir-native-vrl filter|map PROGRAM json|lines INPUT OUTPUT".into());
     };
-    let functions: [Box<dyn Function>; 2] = [Box::new(stdlib::Del), Box::new(stdlib::ParseNginxLog)];
-    let program = vrl::compiler::compile(source, &functions).map_err(|mistakes| format!("{mistakes:?}"))?.program;
-    let (is_map, is_json, zone) = (step == "map", format == "json", TimeZone::parse("UTC").unwrap_or_default());
+    let functions: [Box<dyn Function>; 2] =
+        [Box::new(stdlib::Del), Box::new(stdlib::ParseNginxLog)];
+    let program = vrl::compiler::compile(source, &functions)
+        .map_err(|mistakes| format!("{mistakes:?}"))?
+        .program;
+    let (is_map, is_json, zone) = (
+        step == "map",
+        format == "json",
+        TimeZone::parse("UTC").unwrap_or_default(),
+    );
 
     let mut input = BufReader::with_capacity(BUFFER_BYTES, File::open(input)?);
     let mut output = BufWriter::with_capacity(BUFFER_BYTES, File::create(output)?);
     let (mut runtime, mut line) = (Runtime::default(), String::new());
     while input.read_line(&mut line)? > 0 {
         let text = line.trim_end_matches('\n');
-        let mut value = if is_json { serde_json::from_str(text)? } else { ObjectMap::from([("message".into(), text.into())]).into() };
-        let mut target = TargetValueRef { value: &mut value, metadata: &mut Value::Object(ObjectMap::new()), secrets: &mut Secrets::new() };
+        let mut value = if is_json {
+            serde_json::from_str(text)?
+        } else {
+            ObjectMap::from([("message".into(), text.into())]).into()
+        };
+        let mut target = TargetValueRef {
+            value: &mut value,
+            metadata: &mut Value::Object(ObjectMap::new()),
+            secrets: &mut Secrets::new(),
+        };
         let result = runtime.resolve(&mut target, &program, &zone)?;
         if is_map {
             serde_json::to_writer(&mut output, &value)?;

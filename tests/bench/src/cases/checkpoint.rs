@@ -33,29 +33,57 @@ const SYNCS: f64 = 3.0;
 const SYNCED_BYTES: usize = 8192;
 
 pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
-    let epochs = if bench.arguments.quick { QUICK_EPOCHS } else { EPOCHS };
+    let epochs = if bench.arguments.quick {
+        QUICK_EPOCHS
+    } else {
+        EPOCHS
+    };
     let project = bench.project("checkpoint");
 
     let mut rows = Vec::new();
     for &sinks in SINKS {
-        rows.extend(of(&project, || "sqlite://weir.db".to_owned(), "SQLite", sinks, epochs)?);
+        rows.extend(of(
+            &project,
+            || "sqlite://weir.db".to_owned(),
+            "SQLite",
+            sinks,
+            epochs,
+        )?);
     }
     match Postgres::start()? {
         Some(server) => {
             for &sinks in SINKS {
                 // Each run has a schema, which the host makes, so that none meets another's ledger.
-                let url = || format!("{}&schema={}_{sinks}", server.url, against::own_name("bench"));
+                let url = || {
+                    format!(
+                        "{}&schema={}_{sinks}",
+                        server.url,
+                        against::own_name("bench")
+                    )
+                };
                 rows.extend(of(&project, url, "PostgreSQL", sinks, epochs)?);
             }
         }
-        None => rows.push(Row::left_out("PostgreSQL", "scripts/postgres.sh found none")),
+        None => rows.push(Row::left_out(
+            "PostgreSQL",
+            "scripts/postgres.sh found none",
+        )),
     }
     Ok(rows)
 }
 
 /// The rows of our own run. `--against` compares the median time from barrier to decision.
-fn of(project: &Runner, url: impl Fn() -> String, name: &str, sinks: usize, epochs: u64) -> anyhow::Result<[Row; 3]> {
-    let with = format!("{name}, {sinks} {}", if sinks == 1 { "sink" } else { "sinks" });
+fn of(
+    project: &Runner,
+    url: impl Fn() -> String,
+    name: &str,
+    sinks: usize,
+    epochs: u64,
+) -> anyhow::Result<[Row; 3]> {
+    let with = format!(
+        "{name}, {sinks} {}",
+        if sinks == 1 { "sink" } else { "sinks" }
+    );
     let (what, mut ours) = (format!("barrier to decision, {with}"), None);
     against::latency(&what, || {
         let all @ [decided, ..] = run(project, &url(), sinks, epochs)?;
@@ -70,41 +98,72 @@ fn of(project: &Runner, url: impl Fn() -> String, name: &str, sinks: usize, epoc
     ])
 }
 
-/// Times the decisions and commits of one run. Disk syncs are timed during the run, because the speed of a shared
-/// disk varies.
+/// Times the decisions and commits of one run. Disk syncs are timed during the run, because the
+/// speed of a shared disk varies.
 fn run(project: &Runner, url: &str, sinks: usize, epochs: u64) -> anyhow::Result<[Percentiles; 3]> {
     configure(project, url, sinks)?;
     project.warm()?;
-    let mut host = Process::start(log_epochs(&mut project.command(Host::Weir)?), &project.join("log"))?;
+    let mut host = Process::start(
+        log_epochs(&mut project.command(Host::Weir)?),
+        &project.join("log"),
+    )?;
     let syncs = Percentiles::of(sync_times(&project.join("synced"), epochs)?);
     if host.has_ended() {
-        bail!("the host has ended by itself:\n{}", measure::tail(&project.log()?));
+        bail!(
+            "the host has ended by itself:\n{}",
+            measure::tail(&project.log()?)
+        );
     }
     host.signal(Signal::TERM)?;
     let (status, _) = host.wait()?;
     let log = project.log()?;
     let (read, shown) = (records_read(&log)?, committed(&log)?);
     if !status.success() || shown != read * sinks as u64 {
-        bail!("the host ended with {status}; {read} records were read, and {sinks} sinks show {shown}:\n{}", measure::tail(&log));
+        bail!(
+            "the host ended with {status}; {read} records were read, and {sinks} sinks show \
+             {shown}:\n{}",
+            measure::tail(&log)
+        );
     }
     let times = Times::of(&log)?;
-    Ok([times.between(&times.barriers, &times.decided)?, times.between(&times.decided, &times.visible)?, syncs])
+    Ok([
+        times.between(&times.barriers, &times.decided)?,
+        times.between(&times.decided, &times.visible)?,
+        syncs,
+    ])
 }
 
 /// How many records the host says that it has read.
 fn records_read(log: &str) -> anyhow::Result<u64> {
-    let said = log.lines().find_map(|line| line.split_once(" records read, epoch ")?.0.rsplit(' ').next());
-    said.and_then(|number| number.replace('_', "").parse().ok()).context("the host does not say how many records it has read")
+    let said = log.lines().find_map(|line| {
+        line.split_once(" records read, epoch ")?
+            .0
+            .rsplit(' ')
+            .next()
+    });
+    said.and_then(|number| number.replace('_', "").parse().ok())
+        .context("the host does not say how many records it has read")
 }
 
 /// Writes the configuration: records as fast as they are taken, so that the barriers come while the
 /// lane is busy.
 fn configure(project: &Runner, url: &str, sinks: usize) -> anyhow::Result<()> {
-    let all: String =
-        (0..sinks).map(|number| format!("    nothing-{number}: {{ plugin: \"null\", config: {{ copy: {number} }} }}\n")).collect();
-    let pipeline =
-        format!("ticks:\n  source: {{ generate: {{}} }}\n  checkpoint: {{ interval: {}ms }}\n  sinks:\n{all}", INTERVAL.as_millis());
-    project.write(&format!("ledger: \"{url}\""), &paths::test_guests(), &pipeline, &[])
+    let all: String = (0..sinks)
+        .map(|number| {
+            format!("    nothing-{number}: {{ plugin: \"null\", config: {{ copy: {number} }} }}\n")
+        })
+        .collect();
+    let pipeline = format!(
+        "ticks:\n  source: {{ generate: {{}} }}\n  checkpoint: {{ interval: {}ms }}\n  \
+         sinks:\n{all}",
+        INTERVAL.as_millis()
+    );
+    project.write(
+        &format!("ledger: \"{url}\""),
+        &paths::test_guests(),
+        &pipeline,
+        &[],
+    )
 }
 
 /// How long it takes to append a few pages to a file and to sync them, in milliseconds: as often as
@@ -133,9 +192,14 @@ impl Postgres {
     /// Starts a server, installing it first if possible. `None` if PostgreSQL is unavailable.
     fn start() -> anyhow::Result<Option<Self>> {
         let mut command = Command::new(paths::root().join("scripts/postgres.sh"));
-        let mut script = command.arg("serve").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
+        let mut script = command
+            .arg("serve")
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn()?;
         let mut url = String::new();
-        BufReader::new(script.stdout.take().context("the script has no output")?).read_line(&mut url)?;
+        BufReader::new(script.stdout.take().context("the script has no output")?)
+            .read_line(&mut url)?;
         let url = url.trim_end().to_owned();
         if url.is_empty() {
             script.wait()?;

@@ -1,5 +1,5 @@
-//! Weir's sinks on Apache Flink, beside Flink's own. CPU time is that of the TaskManager and its workers
-//! together.
+//! Weir's sinks on Apache Flink, beside Flink's own. CPU time is that of the TaskManager and its
+//! workers together.
 
 use std::path::{Path, PathBuf};
 
@@ -28,10 +28,22 @@ const IDLE_MEMORY: Goal = Goal::AtMost(30.0);
 
 pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     // The first worker may have to compile the plugin.
-    let idle = (0..=bench.arguments.runs).map(|_| idle_memory(bench)).collect::<anyhow::Result<Vec<_>>>()?;
-    let mut rows = vec![Row::value("private memory of an idle worker", idle.into_iter().skip(1), "MB").held_to(IDLE_MEMORY)];
+    let idle = (0..=bench.arguments.runs)
+        .map(|_| idle_memory(bench))
+        .collect::<anyhow::Result<Vec<_>>>()?;
+    let mut rows = vec![
+        Row::value(
+            "private memory of an idle worker",
+            idle.into_iter().skip(1),
+            "MB",
+        )
+        .held_to(IDLE_MEMORY),
+    ];
     match Flink::find_with(&paths::connector(), "weir")? {
-        Found::Here(flink) => rows.extend(on_cluster(bench, &Cluster::start(flink, bench.empty("flink")?)?)?),
+        Found::Here(flink) => rows.extend(on_cluster(
+            bench,
+            &Cluster::start(flink, bench.empty("flink")?)?,
+        )?),
         Found::Lacking(why) => rows.push(Row::left_out("Weir's sinks on Flink", why)),
     }
     Ok(rows)
@@ -41,36 +53,71 @@ fn on_cluster(bench: &Bench, cluster: &Cluster) -> anyhow::Result<Vec<Row>> {
     let records = bench.arguments.records();
     let (content, nothing) = (expected(records), Content::default());
     // A worker fits only the connector of its own version.
-    let second = match against::beside(&paths::connector()).map(|jar| Flink::find_with(&jar, "other")).transpose()? {
+    let second = match against::beside(&paths::connector())
+        .map(|jar| Flink::find_with(&jar, "other"))
+        .transpose()?
+    {
         Some(Found::Here(flink)) => Some(Cluster::start(flink, bench.empty("other-flink")?)?),
-        Some(Found::Lacking(why)) => bail!("cannot set up Flink for the other binary's connector: {why}"),
+        Some(Found::Lacking(why)) => {
+            bail!("cannot set up Flink for the other binary's connector: {why}")
+        }
         None => None,
     };
     let in_turn = || against::other().and(second.as_ref()).unwrap_or(cluster);
     let job = |sink: &Path, binary: &Path, parallelism: usize, output: &Content| {
-        let [sink, binary, cache] = [sink, binary, &paths::compiled()].map(|path| path.display().to_string());
-        in_turn().run("SinkJob", &[&sink, &records.to_string(), &parallelism.to_string(), &binary, &cache], output)
+        let [sink, binary, cache] =
+            [sink, binary, &paths::compiled()].map(|path| path.display().to_string());
+        in_turn().run(
+            "SinkJob",
+            &[
+                &sink,
+                &records.to_string(),
+                &parallelism.to_string(),
+                &binary,
+                &cache,
+            ],
+            output,
+        )
     };
-    let plugin =
-        |folder: PathBuf, file, parallelism, output| job(&against::plugins(&folder).join(file), &against::weir(), parallelism, output);
+    let plugin = |folder: PathBuf, file, parallelism, output| {
+        job(
+            &against::plugins(&folder).join(file),
+            &against::weir(),
+            parallelism,
+            output,
+        )
+    };
     let dropping = |parallelism| -> anyhow::Result<Usage> {
         let before = committed(&in_turn().log())?;
         let usage = plugin(paths::test_guests(), "null.wasm", parallelism, &nothing)?;
         let counted = committed(&in_turn().log())? - before;
-        ensure!(counted == records, "{counted} records were committed, and {records} made");
+        ensure!(
+            counted == records,
+            "{counted} records were committed, and {records} made"
+        );
         Ok(usage)
     };
     let mut contestants = vec![
-        Contestant::new("Flink's empty sink", records, || job(Path::new("empty"), &paths::binary("weir"), 1, &nothing)),
+        Contestant::new("Flink's empty sink", records, || {
+            job(Path::new("empty"), &paths::binary("weir"), 1, &nothing)
+        }),
         Contestant::new("Weir's null sink", records, || dropping(1)),
-        Contestant::new("Flink's FileSink, bulk", records, || cluster.run("FileJob", &["bulk", &records.to_string()], &content)),
-        Contestant::new("Weir's file sink", records, || plugin(paths::plugins(), "file.wasm", 1, &content)),
+        Contestant::new("Flink's FileSink, bulk", records, || {
+            cluster.run("FileJob", &["bulk", &records.to_string()], &content)
+        }),
+        Contestant::new("Weir's file sink", records, || {
+            plugin(paths::plugins(), "file.wasm", 1, &content)
+        }),
         Contestant::new("Weir's null sink, parallelism 2", records, || dropping(2)),
-        Contestant::new("Weir's null sink, parallelism 8", records, || dropping(SLOTS)),
+        Contestant::new("Weir's null sink, parallelism 8", records, || {
+            dropping(SLOTS)
+        }),
     ];
     rehearse(&mut contestants)?;
     let series = rounds(bench.arguments.runs, contestants)?;
-    let [empty, again, null, bulk, file, two, eight] = series.as_slice() else { bail!("seven series were expected") };
+    let [empty, again, null, bulk, file, two, eight] = series.as_slice() else {
+        bail!("seven series were expected")
+    };
     let compare = |runs, other, target| Row::of(runs).against(runs, other, Figure::Cpu, target);
     Ok(vec![
         Row::of(empty).noting(flink::remark()),
@@ -85,7 +132,10 @@ fn on_cluster(bench: &Bench, cluster: &Cluster) -> anyhow::Result<Vec<Row>> {
 
 /// Of a worker with the file sink, after one transaction. In MB.
 fn idle_memory(bench: &Bench) -> anyhow::Result<f64> {
-    let (folder, plugins) = (bench.empty("worker")?, paths::plugins().display().to_string());
+    let (folder, plugins) = (
+        bench.empty("worker")?,
+        paths::plugins().display().to_string(),
+    );
     let options = [
         ("plugins", &*plugins),
         ("plugin", "file"),

@@ -29,9 +29,13 @@ const TARGET: Goal = Goal::AtMost(1.10);
 
 pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     let records = bench.arguments.records() * TIMES;
-    let (near, far) = (Emulator::start_discarding(&bench.empty("near")?), Emulator::start_discarding(&bench.empty("far")?));
+    let (near, far) = (
+        Emulator::start_discarding(&bench.empty("near")?),
+        Emulator::start_discarding(&bench.empty("far")?),
+    );
     for &name in DELAYED {
-        far.client.arm(&Fault::new(name).times(ALWAYS).delay(ROUND_TRIP))?;
+        far.client
+            .arm(&Fault::new(name).times(ALWAYS).delay(ROUND_TRIP))?;
     }
     let project = bench.project("distance");
     let source = format!("generate: {{ records: {records} }}");
@@ -40,19 +44,39 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
         let (project, source, tables) = (&project, &source, &tables);
         move || {
             tables.set(tables.get() + 1);
-            run(project, emulator, source, INTERVAL, &format!("orders_{}", tables.get()), records)
+            run(
+                project,
+                emulator,
+                source,
+                INTERVAL,
+                &format!("orders_{}", tables.get()),
+                records,
+            )
         }
     };
     to(&near)()?;
     let (far, last) = (to(&far), ROUND_TRIP.as_secs_f64() * DELAYED.len() as f64);
     let contestants = vec![
         Contestant::new("answers at once", records, to(&near)),
-        Contestant::new("answers after 500 ms, the last two taken off", records, move || {
-            far().map(|usage| Usage { wall: usage.wall - last, ..usage })
-        }),
+        Contestant::new(
+            "answers after 500 ms, the last two taken off",
+            records,
+            move || {
+                far().map(|usage| Usage {
+                    wall: usage.wall - last,
+                    ..usage
+                })
+            },
+        ),
     ];
     let series = rounds(bench.arguments.runs, contestants)?;
-    let [near, again, far] = series.as_slice() else { bail!("three series were expected") };
+    let [near, again, far] = series.as_slice() else {
+        bail!("three series were expected")
+    };
     let compare = |runs, target| Row::of(runs).against(runs, near, Figure::Wall, target);
-    Ok(vec![Row::of(near), compare(again, None), compare(far, Some(TARGET))])
+    Ok(vec![
+        Row::of(near),
+        compare(again, None),
+        compare(far, Some(TARGET)),
+    ])
 }

@@ -1,5 +1,5 @@
-//! Files to files, exactly once, with an epoch each second: the plugin in the sandbox, and the floor:
-//! a copy that is synced.
+//! Files to files, exactly once, with an epoch each second: the plugin in the sandbox, and the
+//! floor: a copy that is synced.
 
 use std::process::Command;
 
@@ -41,8 +41,15 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     ];
     rehearse(&mut contestants)?;
     let series = rounds(bench.arguments.runs, contestants)?;
-    let [wasm, again, long, copy] = series.as_slice() else { bail!("four series were expected") };
-    let peaks = |runs: &Runs| runs.usages.iter().map(|usage| usage.peak as f64 / 1e6).collect::<Vec<_>>();
+    let [wasm, again, long, copy] = series.as_slice() else {
+        bail!("four series were expected")
+    };
+    let peaks = |runs: &Runs| {
+        runs.usages
+            .iter()
+            .map(|usage| usage.peak as f64 / 1e6)
+            .collect::<Vec<_>>()
+    };
     Ok(vec![
         Row::of(wasm).against(wasm, copy, Figure::Wall, Some(TO_COPY)),
         Row::of(again).against(again, wasm, Figure::Wall, None),
@@ -54,11 +61,17 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
 
 fn configure(input: &Input, project: &Runner, interval: &str) -> anyhow::Result<()> {
     let pipeline = format!(
-        "copy:\n  source: {{ file: {{ path: \"{}\" }} }}\n  checkpoint: {{ interval: {interval}, bytes: {EPOCH_BYTES} }}\n  sinks:\n    files:\n      plugin: file\n      \
-         config: {{ directory: /out, prefix: copy }}\n      grant: {{ folders: {{ /out: ./out }} }}\n",
+        "copy:\n  source: {{ file: {{ path: \"{}\" }} }}\n  checkpoint: {{ interval: {interval}, \
+         bytes: {EPOCH_BYTES} }}\n  sinks:\n    files:\n      plugin: file\n      config: {{ \
+         directory: /out, prefix: copy }}\n      grant: {{ folders: {{ /out: ./out }} }}\n",
         input.pattern()
     );
-    project.write("ledger: sqlite://weir.db", &paths::plugins(), &pipeline, &["out"])
+    project.write(
+        "ledger: sqlite://weir.db",
+        &paths::plugins(),
+        &pipeline,
+        &["out"],
+    )
 }
 
 fn one(input: &Input, project: &Runner, interval: &str) -> anyhow::Result<Usage> {
@@ -72,7 +85,10 @@ fn one(input: &Input, project: &Runner, interval: &str) -> anyhow::Result<Usage>
 fn copy(bench: &Bench, input: &Input) -> anyhow::Result<Usage> {
     let out = bench.empty("copied")?;
     let mut command = Command::new("sh");
-    command.args(["-c", "cp \"$0\"/* \"$1\" && sync \"$1\"/* \"$1\""]).arg(&input.folder).arg(&out);
+    command
+        .args(["-c", "cp \"$0\"/* \"$1\" && sync \"$1\"/* \"$1\""])
+        .arg(&input.folder)
+        .arg(&out);
     let usage = measure::run(&mut command, &bench.log())?;
     Content::of_folder(&out)?.expect(&input.content)?;
     Ok(usage)

@@ -30,9 +30,16 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
         Found::Here(flink) => flink,
         Found::Lacking(why) => {
             let series = rounds(bench.arguments.runs, vec![weir()])?;
-            let [weir, again] = series.as_slice() else { bail!("two series were expected") };
+            let [weir, again] = series.as_slice() else {
+                bail!("two series were expected")
+            };
             let again = Row::of(again).against(again, weir, Figure::Cpu, None);
-            return Ok(vec![Row::of(weir), again, Row::left_out("Flink, bulk", why.clone()), Row::left_out("Flink, by row", why)]);
+            return Ok(vec![
+                Row::of(weir),
+                again,
+                Row::left_out("Flink, bulk", why.clone()),
+                Row::left_out("Flink, by row", why),
+            ]);
         }
     };
     let by_row = (records / ROW_PART).max(1);
@@ -48,21 +55,31 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     ];
     rehearse(&mut contestants)?;
     let series = rounds(bench.arguments.runs, contestants)?;
-    let [weir, again, bulk, row] = series.as_slice() else { bail!("four series were expected") };
+    let [weir, again, bulk, row] = series.as_slice() else {
+        bail!("four series were expected")
+    };
     Ok(vec![
         Row::of(weir),
         Row::of(again).against(again, weir, Figure::Cpu, None),
-        Row::of(bulk).against(bulk, weir, Figure::Cpu, Some(TO_BULK)).noting(flink::remark()),
+        Row::of(bulk)
+            .against(bulk, weir, Figure::Cpu, Some(TO_BULK))
+            .noting(flink::remark()),
         Row::of(row).against(row, weir, Figure::Cpu, Some(TO_ROW)),
     ])
 }
 
 fn configure(project: &Runner, records: u64) -> anyhow::Result<()> {
     let pipeline = format!(
-        "make:\n  source: {{ generate: {{ records: {records} }} }}\n  checkpoint: {{ interval: 1s }}\n  sinks:\n    files:\n      plugin: file\n      \
-         config: {{ directory: /out, prefix: made }}\n      grant: {{ folders: {{ /out: ./out }} }}\n"
+        "make:\n  source: {{ generate: {{ records: {records} }} }}\n  checkpoint: {{ interval: 1s \
+         }}\n  sinks:\n    files:\n      plugin: file\n      config: {{ directory: /out, prefix: \
+         made }}\n      grant: {{ folders: {{ /out: ./out }} }}\n"
     );
-    project.write("ledger: sqlite://weir.db", &paths::plugins(), &pipeline, &["out"])
+    project.write(
+        "ledger: sqlite://weir.db",
+        &paths::plugins(),
+        &pipeline,
+        &["out"],
+    )
 }
 
 fn one(project: &Runner, records: u64) -> anyhow::Result<Usage> {

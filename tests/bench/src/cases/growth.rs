@@ -36,16 +36,35 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     };
     let mut sizes = TIMES.to_vec();
     sizes.extend(bench.arguments.full.then_some(FULL));
-    let mut inputs = sizes.iter().map(|times| make(least * times, 1)).collect::<Result<Vec<_>, _>>()?;
-    inputs.extend([make(1, 1)?, make((least * MANY_FILES_TIMES).max(2 * MANY_FILES), MANY_FILES)?, make(MANY_FILES, MANY_FILES)?]);
+    let mut inputs = sizes
+        .iter()
+        .map(|times| make(least * times, 1))
+        .collect::<Result<Vec<_>, _>>()?;
+    inputs.extend([
+        make(1, 1)?,
+        make((least * MANY_FILES_TIMES).max(2 * MANY_FILES), MANY_FILES)?,
+        make(MANY_FILES, MANY_FILES)?,
+    ]);
     let first = inputs.first().context("no input")?;
     configure(first, &project)?;
     project.warm()?;
     let project = &project;
     let contestants = inputs.iter().map(|input| {
-        let files = if input.files == 1 { "one file".to_owned() } else { format!("{} files", input.files) };
-        let times = if input.records <= least { SMALL_RUNS } else { 1 };
-        Contestant::new(format!("{} records in {files}", input.records), input.records, move || mean(project, input, times))
+        let files = if input.files == 1 {
+            "one file".to_owned()
+        } else {
+            format!("{} files", input.files)
+        };
+        let times = if input.records <= least {
+            SMALL_RUNS
+        } else {
+            1
+        };
+        Contestant::new(
+            format!("{} records in {files}", input.records),
+            input.records,
+            move || mean(project, input, times),
+        )
     });
     let mut series = rounds(bench.arguments.runs, contestants.collect())?;
     for input in &inputs {
@@ -53,10 +72,20 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     }
     let again = series.remove(1);
     let (sized, rest) = series.split_at(sizes.len());
-    let ([least, more @ ..], [start, many, many_start]) = (sized, rest) else { bail!("other series were expected") };
+    let ([least, more @ ..], [start, many, many_start]) = (sized, rest) else {
+        bail!("other series were expected")
+    };
     let alone = least.without(start);
-    let mut rows = vec![Row::of(least), Row::of(&again).against(&again.without(start), &alone, Figure::Cpu, None), Row::of(start)];
-    rows.extend(more.iter().map(|runs| Row::of(runs).against(&runs.without(start), &alone, Figure::Cpu, Some(FLAT))));
+    let mut rows = vec![
+        Row::of(least),
+        Row::of(&again).against(&again.without(start), &alone, Figure::Cpu, None),
+        Row::of(start),
+    ];
+    rows.extend(
+        more.iter().map(|runs| {
+            Row::of(runs).against(&runs.without(start), &alone, Figure::Cpu, Some(FLAT))
+        }),
+    );
     rows.push(Row::of(many).against(&many.without(many_start), &alone, Figure::Cpu, Some(FLAT)));
     rows.push(Row::of(many_start));
     Ok(rows)
@@ -64,12 +93,24 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
 
 /// The mean of some runs, and the most memory of any.
 fn mean(project: &Runner, input: &Input, times: u32) -> anyhow::Result<Usage> {
-    let mut all = Usage { wall: 0.0, cpu: 0.0, peak: 0 };
+    let mut all = Usage {
+        wall: 0.0,
+        cpu: 0.0,
+        peak: 0,
+    };
     for _ in 0..times {
         let usage = one(project, input)?;
-        all = Usage { wall: all.wall + usage.wall, cpu: all.cpu + usage.cpu, peak: all.peak.max(usage.peak) };
+        all = Usage {
+            wall: all.wall + usage.wall,
+            cpu: all.cpu + usage.cpu,
+            peak: all.peak.max(usage.peak),
+        };
     }
-    Ok(Usage { wall: all.wall / f64::from(times), cpu: all.cpu / f64::from(times), peak: all.peak })
+    Ok(Usage {
+        wall: all.wall / f64::from(times),
+        cpu: all.cpu / f64::from(times),
+        peak: all.peak,
+    })
 }
 
 fn one(project: &Runner, input: &Input) -> anyhow::Result<Usage> {
@@ -77,7 +118,10 @@ fn one(project: &Runner, input: &Input) -> anyhow::Result<Usage> {
     let usage = project.run(Host::Weir)?;
     let counted = committed(&project.log()?)?;
     if counted != input.records {
-        bail!("{counted} records were committed, and {} read", input.records);
+        bail!(
+            "{counted} records were committed, and {} read",
+            input.records
+        );
     }
     Ok(usage)
 }

@@ -1,5 +1,5 @@
-//! The HTTP sink beside a bare HTTP client that writes, syncs and sends the same JSON lines in parts of 1 MiB, and the
-//! host's memory while the target is down.
+//! The HTTP sink beside a bare HTTP client that writes, syncs and sends the same JSON lines in
+//! parts of 1 MiB, and the host's memory while the target is down.
 
 use std::process::Command;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -29,8 +29,15 @@ const FLAT: Goal = Goal::AtMost(1.1);
 pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     let records = (bench.arguments.records() / PART).max(1);
     let folder = make_orders(&bench.project("orders"), records)?;
-    let source = format!("file: {{ path: '{}/*.jsonl', format: json }}", folder.display());
-    let (expected, webhook, project) = (Content::of_folder(&folder)?, Webhook::start(), bench.project("http"));
+    let source = format!(
+        "file: {{ path: '{}/*.jsonl', format: json }}",
+        folder.display()
+    );
+    let (expected, webhook, project) = (
+        Content::of_folder(&folder)?,
+        Webhook::start(),
+        bench.project("http"),
+    );
     configure(&project, &webhook, &source)?;
     project.warm()?;
     let contestants = vec![
@@ -38,7 +45,9 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
             let mut command = Command::new(paths::binary("bench"));
             command.current_dir(bench.empty("spool")?);
             command.arg("post").arg(&webhook.address).arg(&folder);
-            checked(&webhook, &expected, || measure::run(&mut command, &bench.log()))
+            checked(&webhook, &expected, || {
+                measure::run(&mut command, &bench.log())
+            })
         }),
         Contestant::new("Weir", records, || {
             configure(&project, &webhook, &source)?;
@@ -47,19 +56,40 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     ];
     let series = rounds(bench.arguments.short_runs(), contestants)?;
     std::fs::remove_dir_all(&folder)?;
-    let [bare, again, weir] = series.as_slice() else { bail!("three series were expected") };
-    let compare = |runs| Row::of(runs).against(runs, bare, Figure::Cpu, None).against(runs, bare, Figure::Wall, None);
-    Ok(vec![Row::of(bare), compare(again), compare(weir), outage(&project, &webhook)?])
+    let [bare, again, weir] = series.as_slice() else {
+        bail!("three series were expected")
+    };
+    let compare = |runs| {
+        Row::of(runs)
+            .against(runs, bare, Figure::Cpu, None)
+            .against(runs, bare, Figure::Wall, None)
+    };
+    Ok(vec![
+        Row::of(bare),
+        compare(again),
+        compare(weir),
+        outage(&project, &webhook)?,
+    ])
 }
 
 fn configure(project: &Runner, webhook: &Webhook, source: &str) -> anyhow::Result<()> {
     let sinks = format!("sinks: {{ out: {{ {} }} }}", webhook.sink(LIMITS));
-    let pipeline = format!("orders: {{ source: {{ {source} }}, checkpoint: {{ interval: 1s }}, {sinks} }}");
-    project.write("ledger: sqlite://weir.db", &paths::plugins(), &pipeline, &[])
+    let pipeline =
+        format!("orders: {{ source: {{ {source} }}, checkpoint: {{ interval: 1s }}, {sinks} }}");
+    project.write(
+        "ledger: sqlite://weir.db",
+        &paths::plugins(),
+        &pipeline,
+        &[],
+    )
 }
 
 /// Compares the lines that arrive during a run with the input.
-fn checked(webhook: &Webhook, expected: &Content, run: impl FnOnce() -> anyhow::Result<Usage>) -> anyhow::Result<Usage> {
+fn checked(
+    webhook: &Webhook,
+    expected: &Content,
+    run: impl FnOnce() -> anyhow::Result<Usage>,
+) -> anyhow::Result<Usage> {
     let arrived = Arc::new(Mutex::new(Content::default()));
     let shared = arrived.clone();
     webhook.reply(move |_, request| {
@@ -86,8 +116,16 @@ fn outage(project: &Runner, webhook: &Webhook) -> anyhow::Result<Row> {
     // An orderly stop would wait for the target.
     host.signal(rustix::process::Signal::KILL)?;
     host.wait()?;
-    ensure!(webhook.requests().len() > 1, "the host did not retry:\n{}", measure::tail(&project.log()?));
-    let (before, after) = peaks[0].zip(peaks[1]).context("the host ended during the outage")?;
+    ensure!(
+        webhook.requests().len() > 1,
+        "the host did not retry:\n{}",
+        measure::tail(&project.log()?)
+    );
+    let (before, after) = peaks[0]
+        .zip(peaks[1])
+        .context("the host ended during the outage")?;
     let what = format!("peak memory after {late:?} without the target, against {early:?}");
-    Ok(Row::value(what, [after as f64 / before as f64], "times").held_to(FLAT).noting(format!("{} MB", after / 1_000_000)))
+    Ok(Row::value(what, [after as f64 / before as f64], "times")
+        .held_to(FLAT)
+        .noting(format!("{} MB", after / 1_000_000)))
 }

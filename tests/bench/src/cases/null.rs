@@ -27,13 +27,23 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     let mut bare = Command::new(paths::binary("bench"));
     bare.arg("loop").arg(&input.folder).arg(records.to_string());
     let contestants = vec![
-        Contestant::new("bare loop", records, || measure::run(&mut bare, &bench.log())),
-        Contestant::new("WebAssembly", records, || run(&project, Host::Weir, &source, "", records)),
-        Contestant::new("native", records, || run(&project, Host::Native, &source, "", records)),
-        Contestant::new("batches of 8 KiB", records, || run(&project, Host::Weir, &source, "batch_bytes: 8192", records)),
+        Contestant::new("bare loop", records, || {
+            measure::run(&mut bare, &bench.log())
+        }),
+        Contestant::new("WebAssembly", records, || {
+            run(&project, Host::Weir, &source, "", records)
+        }),
+        Contestant::new("native", records, || {
+            run(&project, Host::Native, &source, "", records)
+        }),
+        Contestant::new("batches of 8 KiB", records, || {
+            run(&project, Host::Weir, &source, "batch_bytes: 8192", records)
+        }),
     ];
     let series = rounds(bench.arguments.short_runs(), contestants)?;
-    let [bare, again, wasm, native, small] = series.as_slice() else { bail!("five series were expected") };
+    let [bare, again, wasm, native, small] = series.as_slice() else {
+        bail!("five series were expected")
+    };
     let compare = |runs, other, target| Row::of(runs).against(runs, other, Figure::Cpu, target);
     Ok(vec![
         Row::of(bare),
@@ -54,13 +64,25 @@ pub(super) fn configure(input: &Input, project: &Runner) -> anyhow::Result<()> {
 
 fn write(project: &Runner, source: &str, config: &str) -> anyhow::Result<()> {
     let pipeline = format!(
-        "drop:\n  source: {{ {source} }}\n  checkpoint: {{ interval: 1s }}\n  sinks:\n    nothing: {{ plugin: \"null\", config: {{ {config} }} }}\n"
+        "drop:\n  source: {{ {source} }}\n  checkpoint: {{ interval: 1s }}\n  sinks:\n    \
+         nothing: {{ plugin: \"null\", config: {{ {config} }} }}\n"
     );
-    project.write("ledger: sqlite://weir.db", &paths::test_guests(), &pipeline, &[])
+    project.write(
+        "ledger: sqlite://weir.db",
+        &paths::test_guests(),
+        &pipeline,
+        &[],
+    )
 }
 
 /// Runs a source into the null sink, and checks the number of committed records.
-pub(super) fn run(project: &Runner, host: Host, source: &str, config: &str, records: u64) -> anyhow::Result<Usage> {
+pub(super) fn run(
+    project: &Runner,
+    host: Host,
+    source: &str,
+    config: &str,
+    records: u64,
+) -> anyhow::Result<Usage> {
     write(project, source, config)?;
     let usage = project.run(host)?;
     let counted = committed(&project.log()?)?;
@@ -73,8 +95,13 @@ pub(super) fn run(project: &Runner, host: Host, source: &str, config: &str, reco
 /// How many records the null sink says that it has committed. Nothing restarts here, so each
 /// transaction is committed once.
 pub(super) fn committed(log: &str) -> anyhow::Result<u64> {
-    let counts = log.lines().filter_map(|line| line.split_once("null: committed ")?.1.split(' ').next()).map(str::parse::<u64>);
-    counts.sum::<Result<u64, _>>().context("the null sink's log is not as expected")
+    let counts = log
+        .lines()
+        .filter_map(|line| line.split_once("null: committed ")?.1.split(' ').next())
+        .map(str::parse::<u64>);
+    counts
+        .sum::<Result<u64, _>>()
+        .context("the null sink's log is not as expected")
 }
 
 #[cfg(test)]
@@ -83,7 +110,8 @@ mod tests {
 
     #[test]
     fn what_was_committed_is_counted_from_the_log() {
-        let log = "INFO null: committed 12 records of a-1\nINFO other\nINFO message=\"null: committed 30 records of a-2\"\n";
+        let log = "INFO null: committed 12 records of a-1\nINFO other\nINFO message=\"null: \
+                   committed 30 records of a-2\"\n";
         assert_eq!(committed(log).ok(), Some(42));
         assert!(committed("null: committed many records").is_err());
     }

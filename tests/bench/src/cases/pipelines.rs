@@ -35,25 +35,52 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
         for _ in 0..bench.arguments.runs {
             resident.push(at_rest(&project, count)? as f64 / 1e6);
         }
-        rows.push(Row::value(format!("{count} pipelines at rest"), resident, "MB resident"));
+        rows.push(Row::value(
+            format!("{count} pipelines at rest"),
+            resident,
+            "MB resident",
+        ));
     }
     let counts: Vec<u64> = COUNTS.iter().copied().chain([MANY]).collect();
     let contestant = |count: u64, each: u64, what: &str| {
         let project = &project;
-        Contestant::new(format!("{count} pipelines{what}"), each * count, move || at_work(project, count, each))
+        Contestant::new(
+            format!("{count} pipelines{what}"),
+            each * count,
+            move || at_work(project, count, each),
+        )
     };
     // The same for each pipeline, so that all together are what was asked for; and one for each,
     // which is their start and end.
-    let pair = |count: u64| [contestant(count, (records / count).max(2), " at work"), contestant(count, 1, " with a record each")];
-    let mut series = rounds(bench.arguments.runs, counts.iter().flat_map(|&count| pair(count)).collect())?;
+    let pair = |count: u64| {
+        [
+            contestant(count, (records / count).max(2), " at work"),
+            contestant(count, 1, " with a record each"),
+        ]
+    };
+    let mut series = rounds(
+        bench.arguments.runs,
+        counts.iter().flat_map(|&count| pair(count)).collect(),
+    )?;
     let again = series.remove(1);
-    let [one, idle_one, ..] = series.as_slice() else { bail!("two series were expected") };
+    let [one, idle_one, ..] = series.as_slice() else {
+        bail!("two series were expected")
+    };
     let alone = one.without(idle_one);
-    rows.extend([Row::of(one), Row::of(&again).against(&again.without(idle_one), &alone, Figure::Cpu, None), Row::of(idle_one)]);
+    rows.extend([
+        Row::of(one),
+        Row::of(&again).against(&again.without(idle_one), &alone, Figure::Cpu, None),
+        Row::of(idle_one),
+    ]);
     for (pair, &count) in series.chunks(2).zip(&counts).skip(1) {
-        let [runs, idle] = pair else { bail!("a pair was expected") };
+        let [runs, idle] = pair else {
+            bail!("a pair was expected")
+        };
         let target = (count == MANY).then_some(FLAT);
-        rows.extend([Row::of(runs).against(&runs.without(idle), &alone, Figure::Cpu, target), Row::of(idle)]);
+        rows.extend([
+            Row::of(runs).against(&runs.without(idle), &alone, Figure::Cpu, target),
+            Row::of(idle),
+        ]);
     }
     Ok(rows)
 }
@@ -62,16 +89,27 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
 fn at_rest(project: &Runner, count: u64) -> anyhow::Result<u64> {
     let pipelines: String = (0..count)
         .map(|number| {
-            format!("p{number}:\n  source: {{ file: {{ path: \"in/{number}-*.txt\", follow: true }} }}\n  sinks:\n    nothing: {{ plugin: \"null\" }}\n")
+            format!(
+                "p{number}:\n  source: {{ file: {{ path: \"in/{number}-*.txt\", follow: true }} \
+                 }}\n  sinks:\n    nothing: {{ plugin: \"null\" }}\n"
+            )
         })
         .collect();
-    project.write("ledger: sqlite://weir.db", &paths::test_guests(), &pipelines, &["in"])?;
+    project.write(
+        "ledger: sqlite://weir.db",
+        &paths::test_guests(),
+        &pipelines,
+        &["in"],
+    )?;
     let mut host = project.start(Host::Weir)?;
     let since = Instant::now();
     while project.log()?.matches("generation raised").count() < usize::try_from(count)? {
         if host.has_ended() || since.elapsed() > START_WAIT {
             host.terminate();
-            bail!("{count} pipelines did not start within {START_WAIT:?}:\n{}", project.log()?);
+            bail!(
+                "{count} pipelines did not start within {START_WAIT:?}:\n{}",
+                project.log()?
+            );
         }
         std::thread::sleep(Duration::from_millis(20));
     }
@@ -84,10 +122,18 @@ fn at_rest(project: &Runner, count: u64) -> anyhow::Result<u64> {
 fn work_config(project: &Runner, count: u64, each: u64) -> anyhow::Result<()> {
     let pipelines: String = (0..count)
         .map(|number| {
-            format!("p{number}:\n  source: {{ generate: {{ records: {each}, seed: {number} }} }}\n  checkpoint: {{ interval: 1s }}\n  sinks:\n    nothing: {{ plugin: \"null\" }}\n")
+            format!(
+                "p{number}:\n  source: {{ generate: {{ records: {each}, seed: {number} }} }}\n  \
+                 checkpoint: {{ interval: 1s }}\n  sinks:\n    nothing: {{ plugin: \"null\" }}\n"
+            )
         })
         .collect();
-    project.write("ledger: sqlite://weir.db", &paths::test_guests(), &pipelines, &[])
+    project.write(
+        "ledger: sqlite://weir.db",
+        &paths::test_guests(),
+        &pipelines,
+        &[],
+    )
 }
 
 fn at_work(project: &Runner, count: u64, each: u64) -> anyhow::Result<Usage> {

@@ -24,10 +24,22 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
         number += 1;
         one_more(bench, number)
     });
-    let runs = (0..bench.arguments.short_runs()).map(|_| against::run(&mut contestant)).collect::<anyhow::Result<Vec<_>>>()?;
+    let runs = (0..bench.arguments.short_runs())
+        .map(|_| against::run(&mut contestant))
+        .collect::<anyhow::Result<Vec<_>>>()?;
     Ok(vec![
-        Row::value(format!("CPU time for {what}"), runs.iter().map(|usage| usage.cpu * 1e3), "ms").held_to(CPU),
-        Row::value(format!("memory for {what}"), runs.iter().map(|usage| usage.peak as f64 / 1e6), "MB").held_to(MEMORY),
+        Row::value(
+            format!("CPU time for {what}"),
+            runs.iter().map(|usage| usage.cpu * 1e3),
+            "ms",
+        )
+        .held_to(CPU),
+        Row::value(
+            format!("memory for {what}"),
+            runs.iter().map(|usage| usage.peak as f64 / 1e6),
+            "MB",
+        )
+        .held_to(MEMORY),
     ])
 }
 
@@ -38,7 +50,10 @@ fn one_more(bench: &Bench, number: u32) -> anyhow::Result<Usage> {
     let run = |records: u64| -> anyhow::Result<_> {
         let usage = project.run(Host::Weir)?;
         let counted = committed(&project.log()?)?;
-        ensure!(counted == records, "{counted} records were committed, and {records} read");
+        ensure!(
+            counted == records,
+            "{counted} records were committed, and {records} read"
+        );
         empty(&folder)?;
         Ok(usage)
     };
@@ -46,6 +61,9 @@ fn one_more(bench: &Bench, number: u32) -> anyhow::Result<Usage> {
         configure(&Input::make(folder.clone(), FILES, FILES)?, &project)?;
         run(FILES)?;
     }
-    std::fs::write(folder.join(format!("new-{number}.txt")), format!("record {number}\n"))?;
+    std::fs::write(
+        folder.join(format!("new-{number}.txt")),
+        format!("record {number}\n"),
+    )?;
     run(1)
 }

@@ -1,5 +1,6 @@
-//! Wide and nested records, with nulls, quotes and long text: into Parquet, out of it and through steps, beside DuckDB
-//! with one thread. DuckDB makes the inputs, from the queries in `tests/bench/shapes`.
+//! Wide and nested records, with nulls, quotes and long text: into Parquet, out of it and through
+//! steps, beside DuckDB with one thread. DuckDB makes the inputs, from the queries in
+//! `tests/bench/shapes`.
 
 mod jobs;
 
@@ -25,20 +26,33 @@ const MORE_ROUNDS: usize = 3;
 
 pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     let records = (bench.arguments.records() / PART).max(100);
-    JOBS.iter().map(|job| measure_job(bench, job, records)).collect()
+    JOBS.iter()
+        .map(|job| measure_job(bench, job, records))
+        .collect()
 }
 
 fn measure_job(bench: &Bench, job: &Job, records: u64) -> anyhow::Result<Row> {
-    let (all, tenth) = (Input::make(bench, job, records)?, Input::make(bench, job, records / 10)?);
+    let (all, tenth) = (
+        Input::make(bench, job, records)?,
+        Input::make(bench, job, records / 10)?,
+    );
     let mut contestants = vec![
-        Contestant::new("a tenth of the records", records / 10, || tenth.in_weir(bench, job)),
+        Contestant::new("a tenth of the records", records / 10, || {
+            tenth.in_weir(bench, job)
+        }),
         Contestant::new(job.name, records, || all.in_weir(bench, job)),
-        Contestant::new("DuckDB, one thread", records, || in_duckdb(bench, job, &all.file)),
+        Contestant::new("DuckDB, one thread", records, || {
+            in_duckdb(bench, job, &all.file)
+        }),
     ];
     rehearse(contestants.get_mut(..1).unwrap_or_default())?;
     let series = rounds(MORE_ROUNDS * bench.arguments.runs, contestants)?;
-    let [tenth, _, weir, duckdb] = series.as_slice() else { bail!("four series were expected") };
-    Ok(Row::of(weir).against(weir, duckdb, Figure::Cpu, Some(Goal::AtMost(job.goal))).against(weir, tenth, Figure::Peak, Some(super::FLAT)))
+    let [tenth, _, weir, duckdb] = series.as_slice() else {
+        bail!("four series were expected")
+    };
+    Ok(Row::of(weir)
+        .against(weir, duckdb, Figure::Cpu, Some(Goal::AtMost(job.goal)))
+        .against(weir, tenth, Figure::Peak, Some(super::FLAT)))
 }
 
 struct Input {
@@ -51,21 +65,45 @@ impl Input {
     fn make(bench: &Bench, job: &Job, records: u64) -> anyhow::Result<Self> {
         let file = bench.join(&format!("shape-{records}.{}", job.format));
         let rows = format!("create view rows as select range as i from range({records})");
-        sql(bench, &format!("{DICE}{rows}; copy ({}) to {}", job.shape.query, quoted(&file)))?;
+        sql(
+            bench,
+            &format!(
+                "{DICE}{rows}; copy ({}) to {}",
+                job.shape.query,
+                quoted(&file)
+            ),
+        )?;
         in_duckdb(bench, job, &file)?;
-        Ok(Self { file, expected: digest(job, &bench.join("duckdb"))? })
+        Ok(Self {
+            file,
+            expected: digest(job, &bench.join("duckdb"))?,
+        })
     }
 
     fn in_weir(&self, bench: &Bench, job: &Job) -> anyhow::Result<Usage> {
         let (keys, config) = match job.work {
-            Work::Parquet => (String::new(), format!("prefix: shape, format: parquet, columns: {{ {} }}", job.shape.columns)),
+            Work::Parquet => (
+                String::new(),
+                format!(
+                    "prefix: shape, format: parquet, columns: {{ {} }}",
+                    job.shape.columns
+                ),
+            ),
             Work::JsonLines => (String::new(), "prefix: shape".to_owned()),
-            Work::Step { step, .. } => (format!("  steps: [{{ {step} }}]\n"), "prefix: shape".to_owned()),
+            Work::Step { step, .. } => (
+                format!("  steps: [{{ {step} }}]\n"),
+                "prefix: shape".to_owned(),
+            ),
         };
         let project = bench.project("shapes");
         let usage = project.copy_to_files(&self.file, &keys, &config)?;
         let found = digest(job, &project.join("out"))?;
-        ensure!(found == self.expected, "{}: the output has the digest {found} instead of {}", job.name, self.expected);
+        ensure!(
+            found == self.expected,
+            "{}: the output has the digest {found} instead of {}",
+            job.name,
+            self.expected
+        );
         Ok(usage)
     }
 }
@@ -88,7 +126,13 @@ fn in_duckdb(bench: &Bench, job: &Job, file: &Path) -> anyhow::Result<Usage> {
         _ => String::new(),
     };
     let given = format!("read_{}({}{options})", job.format, quoted(file));
-    sql(bench, &format!("copy (with given as (from {given}) {query}) to {}", quoted(&bench.empty("duckdb")?.join(out))))
+    sql(
+        bench,
+        &format!(
+            "copy (with given as (from {given}) {query}) to {}",
+            quoted(&bench.empty("duckdb")?.join(out))
+        ),
+    )
 }
 
 /// Parquet is compared by its values, and JSON by its bytes.

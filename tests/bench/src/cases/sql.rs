@@ -39,8 +39,20 @@ pub(super) struct Load {
 
 impl<P: Product> Table<P> {
     /// The table must be full.
-    pub(super) fn new(db: Database<P>, server_pid: u32, reset: &'static str, content: &'static str) -> Self {
-        Self { records: db.count("orders"), content: (content, db.sql(content)), db, reset, server_pid, server_cpu: RefCell::default() }
+    pub(super) fn new(
+        db: Database<P>,
+        server_pid: u32,
+        reset: &'static str,
+        content: &'static str,
+    ) -> Self {
+        Self {
+            records: db.count("orders"),
+            content: (content, db.sql(content)),
+            db,
+            reset,
+            server_pid,
+            server_cpu: RefCell::default(),
+        }
     }
 
     /// Compares each load with the server's own client.
@@ -51,49 +63,96 @@ impl<P: Product> Table<P> {
         project: &Runner,
         runs: usize,
     ) -> anyhow::Result<Vec<Row>> {
-        let mut contestants = vec![Contestant::new(name, self.records, || self.fill(name, &client))];
-        contestants.extend(loads.iter().map(|Load { name, source, keys, .. }| {
-            let pipeline = format!("orders: {{ source: {{ {source} }}, lanes: 1, sinks: {{ db: {{ {} }} }} }}", self.db.sink(keys));
-            Contestant::new(name, self.records, move || {
-                project.write("ledger: sqlite://weir.db", &paths::plugins(), &pipeline, &[])?;
-                project.warm()?;
-                self.fill(name, || project.run(Host::Weir))
-            })
-        }));
+        let mut contestants = vec![Contestant::new(name, self.records, || {
+            self.fill(name, &client)
+        })];
+        contestants.extend(loads.iter().map(
+            |Load {
+                 name, source, keys, ..
+             }| {
+                let pipeline = format!(
+                    "orders: {{ source: {{ {source} }}, lanes: 1, sinks: {{ db: {{ {} }} }} }}",
+                    self.db.sink(keys)
+                );
+                Contestant::new(name, self.records, move || {
+                    project.write(
+                        "ledger: sqlite://weir.db",
+                        &paths::plugins(),
+                        &pipeline,
+                        &[],
+                    )?;
+                    project.warm()?;
+                    self.fill(name, || project.run(Host::Weir))
+                })
+            },
+        ));
         rehearse(&mut contestants)?;
         self.server_cpu.take();
         self.rows(&rounds(runs, contestants)?, loads)
     }
 
     fn rows(&self, series: &[Runs], loads: &[Load]) -> anyhow::Result<Vec<Row>> {
-        let [client, again, others @ ..] = series else { bail!("two series of the server's client were expected") };
+        let [client, again, others @ ..] = series else {
+            bail!("two series of the server's client were expected")
+        };
         let millions = self.records as f64 / 1e6;
-        let rate =
-            |runs: &Runs| Row::value(&runs.what, runs.usages.iter().map(|usage| millions * 1e3 / usage.wall), "thousand rows a second");
-        let cpu = |runs: &Runs| Row::value(&runs.what, runs.usages.iter().map(|usage| usage.cpu), "CPU-seconds");
+        let rate = |runs: &Runs| {
+            Row::value(
+                &runs.what,
+                runs.usages.iter().map(|usage| millions * 1e3 / usage.wall),
+                "thousand rows a second",
+            )
+        };
+        let cpu = |runs: &Runs| {
+            Row::value(
+                &runs.what,
+                runs.usages.iter().map(|usage| usage.cpu),
+                "CPU-seconds",
+            )
+        };
         let base = self.server_runs(client);
-        let mut rows = vec![Row::of(client), rate(client), cpu(&base), Row::of(again).against(again, client, Figure::Wall, None)];
+        let mut rows = vec![
+            Row::of(client),
+            rate(client),
+            cpu(&base),
+            Row::of(again).against(again, client, Figure::Wall, None),
+        ];
         for (runs, load) in others.iter().zip(loads) {
             let server = self.server_runs(runs);
             rows.extend([
                 Row::of(runs),
                 rate(runs).against(runs, client, Figure::Wall, load.max_wall.map(Goal::AtMost)),
-                cpu(&server).against(&server, &base, Figure::Cpu, load.max_server_cpu.map(Goal::AtMost)),
+                cpu(&server).against(
+                    &server,
+                    &base,
+                    Figure::Cpu,
+                    load.max_server_cpu.map(Goal::AtMost),
+                ),
             ]);
         }
         Ok(rows)
     }
 
     /// Empties the table, runs a client, and counts and compares the rows.
-    fn fill(&self, name: &str, client: impl FnOnce() -> anyhow::Result<Usage>) -> anyhow::Result<Usage> {
+    fn fill(
+        &self,
+        name: &str,
+        client: impl FnOnce() -> anyhow::Result<Usage>,
+    ) -> anyhow::Result<Usage> {
         self.db.admin(self.reset);
         let before = measure::family_cpu_seconds(self.server_pid)?;
         let usage = client()?;
         if against::other().is_none() {
-            self.server_cpu.borrow_mut().push((name.into(), measure::family_cpu_seconds(self.server_pid)? - before));
+            self.server_cpu.borrow_mut().push((
+                name.into(),
+                measure::family_cpu_seconds(self.server_pid)? - before,
+            ));
         }
         let (found, expected) = (self.db.sql(self.content.0), &self.content.1);
-        ensure!(found == *expected, "after {name}, the table's count and checksum are {found:?} instead of {expected:?}");
+        ensure!(
+            found == *expected,
+            "after {name}, the table's count and checksum are {found:?} instead of {expected:?}"
+        );
         Ok(usage)
     }
 
@@ -102,7 +161,18 @@ impl<P: Product> Table<P> {
         let mut all = self.server_cpu.borrow().clone();
         // The first client runs twice in each round, and with `--against` the others do.
         all.dedup_by(|(one, _), (other, _)| one == other);
-        let usages = all.iter().filter(|(name, _)| *name == client.what).map(|&(_, cpu)| Usage { cpu, ..Usage::default() }).collect();
-        Runs { what: format!("{}: the server", client.what), records: client.records, usages }
+        let usages = all
+            .iter()
+            .filter(|(name, _)| *name == client.what)
+            .map(|&(_, cpu)| Usage {
+                cpu,
+                ..Usage::default()
+            })
+            .collect();
+        Runs {
+            what: format!("{}: the server", client.what),
+            records: client.records,
+            usages,
+        }
     }
 }

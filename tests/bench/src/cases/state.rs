@@ -28,7 +28,10 @@ const EPOCHS: u64 = 100;
 const PATIENCE: Duration = Duration::from_secs(300);
 
 pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
-    let (project, keys) = (bench.project("state"), (bench.arguments.records() / 100).max(CHANGED_KEYS));
+    let (project, keys) = (
+        bench.project("state"),
+        (bench.arguments.records() / 100).max(CHANGED_KEYS),
+    );
     let mut contestants = Vec::new();
     for keys in [keys, 10 * keys] {
         let (file, project) = (bench.join(&format!("keys-{keys}.jsonl")), &project);
@@ -40,7 +43,9 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     }
     rehearse(&mut contestants)?;
     let series = rounds(bench.arguments.runs, contestants)?;
-    let [few, again, many] = series.as_slice() else { bail!("three series were expected") };
+    let [few, again, many] = series.as_slice() else {
+        bail!("three series were expected")
+    };
     Ok(vec![
         Row::of(few),
         Row::of(again).against(again, few, Figure::Cpu, None),
@@ -54,27 +59,50 @@ fn customer(number: u64) -> String {
 }
 
 fn order(number: u64) -> String {
-    format!(r#"{{"at":1704067200,"customer":"{}","price":9}}"#, customer(number))
+    format!(
+        r#"{{"at":1704067200,"customer":"{}","price":9}}"#,
+        customer(number)
+    )
 }
 
 fn configure(project: &Runner, file: &Path, interval: &str) -> anyhow::Result<()> {
     let pipeline = format!(
-        "keys:\n  source: {{ file: {{ path: \"{}\", format: json, follow: false }} }}\n  checkpoint: {{ interval: {interval} }}\n  \
-         time: {{ field: at, unit: s }}\n  steps: [window: {{ every: 1d, by: [customer], rows: {{ n: count, total: sum price }}, late: drop }}]\n  \
-         sinks: {{ files: {{ plugin: file, config: {{ directory: /out, prefix: rows }}, grant: {{ folders: {{ /out: ./out }} }} }} }}\n",
+        "keys:\n  source: {{ file: {{ path: \"{}\", format: json, follow: false }} }}\n  \
+         checkpoint: {{ interval: {interval} }}\n  time: {{ field: at, unit: s }}\n  steps: \
+         [window: {{ every: 1d, by: [customer], rows: {{ n: count, total: sum price }}, late: \
+         drop }}]\n  sinks: {{ files: {{ plugin: file, config: {{ directory: /out, prefix: rows \
+         }}, grant: {{ folders: {{ /out: ./out }} }} }} }}\n",
         file.display()
     );
-    project.write("ledger: sqlite://weir.db", &paths::plugins(), &pipeline, &["out"])
+    project.write(
+        "ledger: sqlite://weir.db",
+        &paths::plugins(),
+        &pipeline,
+        &["out"],
+    )
 }
 
 /// Checks that each key has its number of `orders`.
-fn run_to_the_end(project: &Runner, keys: u64, orders: impl Fn(u64) -> u64) -> anyhow::Result<Usage> {
-    const DAY: &str = r#""window_start":"2024-01-01T00:00:00Z","window_end":"2024-01-02T00:00:00Z""#;
+fn run_to_the_end(
+    project: &Runner,
+    keys: u64,
+    orders: impl Fn(u64) -> u64,
+) -> anyhow::Result<Usage> {
+    const DAY: &str =
+        r#""window_start":"2024-01-01T00:00:00Z","window_end":"2024-01-02T00:00:00Z""#;
     let (usage, mut rows) = (project.run(Host::Weir)?, Content::default());
     for (key, orders) in (0..keys).map(|key| (customer(key), orders(key))) {
-        rows.add(format!(r#"{{{DAY},"customer":"{key}","n":{orders},"total":{}}}"#, 9 * orders).as_bytes());
+        rows.add(
+            format!(
+                r#"{{{DAY},"customer":"{key}","n":{orders},"total":{}}}"#,
+                9 * orders
+            )
+            .as_bytes(),
+        );
     }
-    Content::of_folder(&project.join("out"))?.expect(&rows).map(|()| usage)
+    Content::of_folder(&project.join("out"))?
+        .expect(&rows)
+        .map(|()| usage)
 }
 
 /// Each epoch changes other keys, which is the worst case for folds.
@@ -89,9 +117,16 @@ fn small_changes(project: &Runner, file: &Path, keys: u64) -> anyhow::Result<Row
     let (state, changes) = written?;
     pipeline::edit(&config, following, "follow: false");
     let changed = EPOCHS * CHANGED_KEYS;
-    run_to_the_end(project, keys, |key| 1 + changed / keys + u64::from(key < changed % keys))?;
+    run_to_the_end(project, keys, |key| {
+        1 + changed / keys + u64::from(key < changed % keys)
+    })?;
     let share = 100.0 * changes as f64 / EPOCHS as f64 / state as f64;
-    Ok(Row::value(format!("an epoch that changes {CHANGED_KEYS} of {keys} keys writes"), [share], "% of the state").held_to(WRITTEN))
+    Ok(Row::value(
+        format!("an epoch that changes {CHANGED_KEYS} of {keys} keys writes"),
+        [share],
+        "% of the state",
+    )
+    .held_to(WRITTEN))
 }
 
 /// Returns the bytes of the state, and those that the epochs after it wrote.
@@ -101,8 +136,13 @@ fn change_keys(project: &Runner, file: &Path, keys: u64) -> anyhow::Result<(u64,
     note_files(&folder, &mut files);
     let (before, state) = (files.values().sum::<u64>(), state_bytes(project)?);
     for epoch in 0..EPOCHS {
-        let orders: String = (0..CHANGED_KEYS).map(|index| order((epoch * CHANGED_KEYS + index) % keys) + "\n").collect();
-        File::options().append(true).open(file)?.write_all(orders.as_bytes())?;
+        let orders: String = (0..CHANGED_KEYS)
+            .map(|index| order((epoch * CHANGED_KEYS + index) % keys) + "\n")
+            .collect();
+        File::options()
+            .append(true)
+            .open(file)?
+            .write_all(orders.as_bytes())?;
         wait_until(|| Ok(records_held(project)? == keys + (epoch + 1) * CHANGED_KEYS))?;
         note_files(&folder, &mut files);
     }
@@ -112,9 +152,15 @@ fn change_keys(project: &Runner, file: &Path, keys: u64) -> anyhow::Result<(u64,
 /// The window's state in the newest decision; null before the first.
 fn decided_state(project: &Runner) -> anyhow::Result<serde_json::Value> {
     let mut epochs = Command::new(paths::binary("weir"));
-    let output = epochs.args(["epochs", "keys", "--last", "1", "--json", "--config"]).arg(project.join("weir.yaml")).output()?;
+    let output = epochs
+        .args(["epochs", "keys", "--last", "1", "--json", "--config"])
+        .arg(project.join("weir.yaml"))
+        .output()?;
     let listed: serde_json::Value = serde_json::from_slice(&output.stdout)?;
-    Ok(listed.pointer("/decisions/0/state").cloned().unwrap_or_default())
+    Ok(listed
+        .pointer("/decisions/0/state")
+        .cloned()
+        .unwrap_or_default())
 }
 
 fn records_held(project: &Runner) -> anyhow::Result<u64> {
@@ -122,7 +168,12 @@ fn records_held(project: &Runner) -> anyhow::Result<u64> {
 }
 
 fn state_bytes(project: &Runner) -> anyhow::Result<u64> {
-    Ok(decided_state(project)?["files"].as_array().into_iter().flatten().filter_map(|file| file["bytes"].as_u64()).sum())
+    Ok(decided_state(project)?["files"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .filter_map(|file| file["bytes"].as_u64())
+        .sum())
 }
 
 /// Adds the size of each file below a folder. The host may remove old ones meanwhile.
@@ -138,7 +189,10 @@ fn note_files(folder: &Path, sizes: &mut BTreeMap<PathBuf, u64>) {
 fn wait_until(holds: impl Fn() -> anyhow::Result<bool>) -> anyhow::Result<()> {
     let since = Instant::now();
     while !holds()? {
-        ensure!(since.elapsed() < PATIENCE, "the host does not decide the records");
+        ensure!(
+            since.elapsed() < PATIENCE,
+            "the host does not decide the records"
+        );
         std::thread::sleep(Duration::from_millis(100));
     }
     Ok(())

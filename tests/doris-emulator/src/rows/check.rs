@@ -29,8 +29,8 @@ pub(crate) struct Checker {
 /// The headers of a load that decide about its values.
 #[derive(Debug, Clone)]
 pub(crate) struct Rules {
-    /// Whether a value that does not convert, or is too long, filters its row. Otherwise it becomes NULL
-    /// in a nullable column, or is cut.
+    /// Whether a value that does not convert, or is too long, filters its row. Otherwise it becomes
+    /// NULL in a nullable column, or is cut.
     pub(crate) strict: bool,
     /// The zone that times with a zone are moved to.
     pub(crate) zone: FixedOffset,
@@ -56,7 +56,8 @@ pub(crate) enum Fits<'a> {
     Unselected,
 }
 
-/// Why a front end cannot plan a load (FE `NereidsStreamLoadPlanner.java`, `NereidsLoadScanProvider.java`).
+/// Why a front end cannot plan a load (FE `NereidsStreamLoadPlanner.java`,
+/// `NereidsLoadScanProvider.java`).
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum PlanError {
     #[error("Column has no default value, column={0}")]
@@ -77,9 +78,19 @@ pub(crate) enum PlanError {
 
 impl Checker {
     /// For one load.
-    pub(crate) fn new(mut spec: Arc<TableSpec>, format: RowFormat, rules: Rules) -> Result<Self, PlanError> {
-        let is_left_out = |column: &String| !rules.columns.is_empty() && !rules.columns.iter().any(|name| is_same(name, column));
-        if spec.columns.iter().any(|column| column.kind == ColumnType::Bitmap && !is_left_out(&column.name)) {
+    pub(crate) fn new(
+        mut spec: Arc<TableSpec>,
+        format: RowFormat,
+        rules: Rules,
+    ) -> Result<Self, PlanError> {
+        let is_left_out = |column: &String| {
+            !rules.columns.is_empty() && !rules.columns.iter().any(|name| is_same(name, column))
+        };
+        if spec
+            .columns
+            .iter()
+            .any(|column| column.kind == ColumnType::Bitmap && !is_left_out(&column.name))
+        {
             return Err(PlanError::Bitmap);
         }
         if spec.key_type == KeyType::Aggregate {
@@ -88,7 +99,9 @@ impl Checker {
         // A table's own sequence column counts, whichever the header names.
         match &spec.sequence {
             None if rules.names_sequence => return Err(PlanError::NoSequence(spec.table.clone())),
-            Some(column) if is_left_out(column) || spec.has_sequence_type && !rules.names_sequence => {
+            Some(column)
+                if is_left_out(column) || spec.has_sequence_type && !rules.names_sequence =>
+            {
                 return Err(PlanError::MissingSequence(spec.table.clone()));
             }
             None | Some(_) => {}
@@ -100,13 +113,20 @@ impl Checker {
             if let Some(key) = spec.keys.iter().find(|key| is_left_out(key)) {
                 return Err(PlanError::MissingKey(key.clone()));
             }
-            Arc::make_mut(&mut spec).columns.retain(|column| !is_left_out(&column.name));
+            Arc::make_mut(&mut spec)
+                .columns
+                .retain(|column| !is_left_out(&column.name));
         }
         if rules.reads_delete_sign && spec.key_type == KeyType::Unique {
             spec = Arc::new(TableSpec::clone(&spec).column(DELETE_SIGN, ColumnType::Boolean));
         }
         let fields = named_columns(&spec, &rules.columns)?;
-        Ok(Self { spec, format, rules, fields })
+        Ok(Self {
+            spec,
+            format,
+            rules,
+            fields,
+        })
     }
 
     /// What becomes of the row; the error is why it is filtered, in the words of an error log.
@@ -128,22 +148,33 @@ impl Checker {
         let mut selected = true;
         for (field, column) in fields.iter_mut().zip(&self.fields) {
             if let Some(column) = column.and_then(|at| self.spec.columns.get(at)) {
-                let value = field.as_deref().map_or(Value::Null, |bytes| Value::Text(String::from_utf8_lossy(bytes)));
+                let value = field.as_deref().map_or(Value::Null, |bytes| {
+                    Value::Text(String::from_utf8_lossy(bytes))
+                });
                 selected &= self.is_selected(column, &value);
                 if let Some(stored) = self.convert(column, &value)? {
                     *field = stored.map(String::into_bytes);
                 }
             }
         }
-        Ok(if selected { Fits::Kept(csv::shown(&fields).into()) } else { Fits::Unselected })
+        Ok(if selected {
+            Fits::Kept(csv::shown(&fields).into())
+        } else {
+            Fits::Unselected
+        })
     }
 
-    /// Doris reads the first object of a line and ignores the rest. Of equal keys, the first counts (BE
-    /// `new_json_reader.cpp`). The row is shown as sent, unless other values are stored.
+    /// Doris reads the first object of a line and ignores the rest. Of equal keys, the first counts
+    /// (BE `new_json_reader.cpp`). The row is shown as sent, unless other values are stored.
     fn check_json<'a>(&self, row: &'a [u8]) -> Result<Fits<'a>, String> {
-        let failed = |error: serde_json::Error| format!("Parse json data for JsonDoc failed. error info: {error}");
+        let failed = |error: serde_json::Error| {
+            format!("Parse json data for JsonDoc failed. error info: {error}")
+        };
         // Tests send very many rows into tables without columns, where only the syntax matters.
-        if self.fields.is_empty() && row.starts_with(b"{") && serde_json::from_slice::<IgnoredAny>(row).is_ok() {
+        if self.fields.is_empty()
+            && row.starts_with(b"{")
+            && serde_json::from_slice::<IgnoredAny>(row).is_ok()
+        {
             return Ok(Fits::Kept(row.into()));
         }
         let mut input = serde_json::Deserializer::from_slice(row);
@@ -152,15 +183,23 @@ impl Checker {
         let mut stored: Vec<(&str, Cow<'_, str>)> = Vec::with_capacity(members.len());
         for (name, written) in &members {
             if name.len() > LONGEST_KEY {
-                return Err("Parse json data for JsonDoc failed. error info: a key is too long".to_owned());
+                return Err(
+                    "Parse json data for JsonDoc failed. error info: a key is too long".to_owned(),
+                );
             }
             let is_read = self.rules.columns.is_empty() || self.rules.columns.contains(name);
             // The header spells the keys, and finds their columns as SQL does.
-            let is_its = |column: &&Column| column.name == *name || !self.rules.columns.is_empty() && is_same(name, &column.name);
+            let is_its = |column: &&Column| {
+                column.name == *name
+                    || !self.rules.columns.is_empty() && is_same(name, &column.name)
+            };
             let column = self.spec.columns.iter().find(is_its);
             is_changed |= column.is_some_and(|column| column.name != *name);
             let name = column.map_or(name, |column| &column.name);
-            if !is_read || (name == DELETE_SIGN && column.is_none()) || stored.iter().any(|(earlier, _)| earlier == name) {
+            if !is_read
+                || (name == DELETE_SIGN && column.is_none())
+                || stored.iter().any(|(earlier, _)| earlier == name)
+            {
                 is_changed = true;
                 continue;
             }
@@ -178,29 +217,67 @@ impl Checker {
         if !self.spec.columns.is_empty() && !self.spec.columns.iter().any(has) {
             return Err("All fields is null, this is a invalid row.".to_owned());
         }
-        for column in
-            Vec::from_iter(self.spec.columns.iter().filter(|column| (!column.nullable || column.default.is_some()) && !has(column)))
-        {
-            let default = column.default.as_deref().ok_or_else(|| null_reason(&column.name))?;
-            stored.push((&column.name, serde_json::Value::from(default).to_string().into()));
+        for column in Vec::from_iter(
+            self.spec
+                .columns
+                .iter()
+                .filter(|column| (!column.nullable || column.default.is_some()) && !has(column)),
+        ) {
+            let default = column
+                .default
+                .as_deref()
+                .ok_or_else(|| null_reason(&column.name))?;
+            stored.push((
+                &column.name,
+                serde_json::Value::from(default).to_string().into(),
+            ));
             is_changed = true;
         }
-        let members = stored.iter().map(|(name, text)| format!("{}:{text}", serde_json::Value::from(*name)));
-        let shown = if is_changed { format!("{{{}}}", members.collect::<Vec<_>>().join(",")).into_bytes().into() } else { row.into() };
-        Ok(if selected { Fits::Kept(shown) } else { Fits::Unselected })
+        let members = stored
+            .iter()
+            .map(|(name, text)| format!("{}:{text}", serde_json::Value::from(*name)));
+        let shown = if is_changed {
+            format!("{{{}}}", members.collect::<Vec<_>>().join(","))
+                .into_bytes()
+                .into()
+        } else {
+            row.into()
+        };
+        Ok(if selected {
+            Fits::Kept(shown)
+        } else {
+            Fits::Unselected
+        })
     }
 
     /// Whether the value's partition takes loads, where the table is partitioned by this column.
     fn is_selected(&self, column: &Column, value: &Value<'_>) -> bool {
-        let is_immutable = |partition: &Partition| partition.column == column.name && Some(partition.value.as_str()) == value.text();
+        let is_immutable = |partition: &Partition| {
+            partition.column == column.name && Some(partition.value.as_str()) == value.text()
+        };
         !self.spec.immutable.as_ref().is_some_and(is_immutable)
     }
 
     /// The stored value, if it differs from the one that was sent. The inner `None` is NULL.
-    fn convert(&self, column: &Column, value: &Value<'_>) -> Result<Option<Option<String>>, String> {
+    fn convert(
+        &self,
+        column: &Column,
+        value: &Value<'_>,
+    ) -> Result<Option<Option<String>>, String> {
         let (name, strict) = (&column.name, self.rules.strict);
-        let Some(text) = value.text() else { return if column.nullable { Ok(None) } else { Err(null_reason(name)) } };
-        if self.spec.range_end.as_ref().is_some_and(|end| end.column == *name && text >= end.value.as_str()) {
+        let Some(text) = value.text() else {
+            return if column.nullable {
+                Ok(None)
+            } else {
+                Err(null_reason(name))
+            };
+        };
+        if self
+            .spec
+            .range_end
+            .as_ref()
+            .is_some_and(|end| end.column == *name && text >= end.value.as_str())
+        {
             return Err("no partition for this tuple".to_owned());
         }
         // Since April 2025, the planner matches no column to such a name in the header `columns`.
@@ -209,12 +286,16 @@ impl Checker {
         }
         match cast(text, matches!(value, Value::Text(_)), column, &self.rules) {
             Cast::Same => Ok(None),
-            Cast::Cut(kept) if strict || !kept.is_ascii() => {
-                Err(format!("column_name[{name}], the length of input is too long than schema"))
-            }
+            Cast::Cut(kept) if strict || !kept.is_ascii() => Err(format!(
+                "column_name[{name}], the length of input is too long than schema"
+            )),
             Cast::Changed(stored) | Cast::Cut(stored) => Ok(Some(Some(stored))),
-            Cast::Invalid if !column.nullable => Err(format!("{}, src value is {text}", null_reason(name))),
-            Cast::Invalid if strict => Err(format!("column({name}) value is incorrect while strict mode is true, src value is {text}")),
+            Cast::Invalid if !column.nullable => {
+                Err(format!("{}, src value is {text}", null_reason(name)))
+            }
+            Cast::Invalid if strict => Err(format!(
+                "column({name}) value is incorrect while strict mode is true, src value is {text}"
+            )),
             Cast::Invalid => Ok(Some(None)),
         }
     }
@@ -223,7 +304,14 @@ impl Checker {
 pub(super) fn as_json(stored: Option<String>, kind: ColumnType) -> String {
     match stored {
         Some(number)
-            if !matches!(kind, ColumnType::String | ColumnType::Char | ColumnType::Ipv4 | ColumnType::Datetime | ColumnType::Date) =>
+            if !matches!(
+                kind,
+                ColumnType::String
+                    | ColumnType::Char
+                    | ColumnType::Ipv4
+                    | ColumnType::Datetime
+                    | ColumnType::Date
+            ) =>
         {
             number
         }
@@ -242,8 +330,8 @@ fn check_field_count(found: usize, expected: usize) -> Result<(), String> {
         std::cmp::Ordering::Greater => "more",
     };
     Err(format!(
-        "actual column number in csv file is {relation} than schema column number.actual number: {found}, \
-         schema column number: {expected}"
+        "actual column number in csv file is {relation} than schema column number.actual number: \
+         {found}, schema column number: {expected}"
     ))
 }
 
@@ -251,14 +339,19 @@ fn named_columns(spec: &TableSpec, names: &[String]) -> Result<Vec<Option<usize>
     if names.is_empty() {
         return Ok((0..spec.columns.len()).map(Some).collect());
     }
-    let missing = spec
-        .columns
-        .iter()
-        .find(|column| !column.nullable && column.default.is_none() && !names.iter().any(|name| is_same(name, &column.name)));
+    let missing = spec.columns.iter().find(|column| {
+        !column.nullable
+            && column.default.is_none()
+            && !names.iter().any(|name| is_same(name, &column.name))
+    });
     if let Some(column) = missing {
         return Err(PlanError::MissingColumn(column.name.clone()));
     }
-    let position = |name: &String| spec.columns.iter().position(|column| is_same(name, &column.name));
+    let position = |name: &String| {
+        spec.columns
+            .iter()
+            .position(|column| is_same(name, &column.name))
+    };
     Ok(names.iter().map(position).collect())
 }
 

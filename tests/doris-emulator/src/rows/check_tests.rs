@@ -9,7 +9,9 @@ use crate::table::{ColumnType, TableSpec};
 use crate::types::{CsvShape, RowFormat};
 
 fn table() -> Arc<TableSpec> {
-    let table = TableSpec::any("shop", "orders").column("id", ColumnType::Bigint).nullable("price", ColumnType::Double);
+    let table = TableSpec::any("shop", "orders")
+        .column("id", ColumnType::Bigint)
+        .nullable("price", ColumnType::Double);
     Arc::new(table.nullable("at", ColumnType::Datetime).unique(&["id"]))
 }
 
@@ -26,7 +28,11 @@ fn csv(columns: &[&str]) -> RowFormat {
 }
 
 fn checker(table: Arc<TableSpec>, format: RowFormat, strict: bool) -> Result<Checker, PlanError> {
-    let columns = if let RowFormat::Csv(shape) = &format { shape.columns.clone() } else { Vec::new() };
+    let columns = if let RowFormat::Csv(shape) = &format {
+        shape.columns.clone()
+    } else {
+        Vec::new()
+    };
     Checker::new(
         table,
         format,
@@ -43,12 +49,20 @@ fn checker(table: Arc<TableSpec>, format: RowFormat, strict: bool) -> Result<Che
 }
 
 fn is_datetime(text: &[u8]) -> bool {
-    checker(table(), csv(&["id", "at"]), true).unwrap().check(&[b"1,", text].concat()).is_ok()
+    checker(table(), csv(&["id", "at"]), true)
+        .unwrap()
+        .check(&[b"1,", text].concat())
+        .is_ok()
 }
 
 /// Whether a row is kept, strictly and not.
 fn kept(format: &RowFormat, row: &str) -> (bool, bool) {
-    let check = |strict| checker(table(), format.clone(), strict).unwrap().check(row.as_bytes()).is_ok();
+    let check = |strict| {
+        checker(table(), format.clone(), strict)
+            .unwrap()
+            .check(row.as_bytes())
+            .is_ok()
+    };
     (check(true), check(false))
 }
 
@@ -68,11 +82,20 @@ fn csv_values_must_fit_their_columns() {
 #[test]
 fn json_values_must_fit_their_columns() {
     let format = RowFormat::Json;
-    assert_eq!(kept(&format, r#"{"id": 1, "price": "2.5", "more": [1, {"x": null}]}"#), (true, true));
+    assert_eq!(
+        kept(
+            &format,
+            r#"{"id": 1, "price": "2.5", "more": [1, {"x": null}]}"#
+        ),
+        (true, true)
+    );
     assert_eq!(kept(&format, r#"{"id": "12"}"#), (true, true));
     assert_eq!(kept(&format, r#"{"price": 1}"#), (false, false));
     assert_eq!(kept(&format, r#"{"id": 1.5}"#), (true, true));
-    assert_eq!(kept(&format, r#"{"id": 1, "at": "yesterday"}"#), (false, true));
+    assert_eq!(
+        kept(&format, r#"{"id": 1, "at": "yesterday"}"#),
+        (false, true)
+    );
     assert_eq!(kept(&format, r#"{"id": 1"#), (false, false));
     assert_eq!(kept(&format, r#"{"id": 1} {"id": 2}"#), (true, true));
     assert_eq!(kept(&format, "[1]"), (false, false));
@@ -82,10 +105,19 @@ fn json_values_must_fit_their_columns() {
 fn columns_name_the_fields() {
     let format = csv(&["unused", "at", "id"]);
     assert_eq!(kept(&format, "x,2024-01-01,7"), (true, true));
-    assert_eq!(Row::read(b"x,2024-01-01,7", &table(), &format).key, [Some(b"7".to_vec())]);
-    assert_eq!(Row::read(br#"{"id": 7}"#, &table(), &RowFormat::Json).key, [Some(b"7".to_vec())]);
+    assert_eq!(
+        Row::read(b"x,2024-01-01,7", &table(), &format).key,
+        [Some(b"7".to_vec())]
+    );
+    assert_eq!(
+        Row::read(br#"{"id": 7}"#, &table(), &RowFormat::Json).key,
+        [Some(b"7".to_vec())]
+    );
     let missing = checker(table(), csv(&["price"]), false).unwrap_err();
-    assert_eq!(missing.to_string(), "Column has no default value, column=id");
+    assert_eq!(
+        missing.to_string(),
+        "Column has no default value, column=id"
+    );
 }
 
 #[test]
@@ -100,11 +132,16 @@ fn a_table_without_columns_takes_every_row_that_parses() {
 
 #[test]
 fn rows_of_a_partition_that_takes_no_loads_fit_and_are_left_out() {
-    let table =
-        TableSpec::any("shop", "orders").column("id", ColumnType::Bigint).nullable("year", ColumnType::Int).immutable("year", "2023");
+    let table = TableSpec::any("shop", "orders")
+        .column("id", ColumnType::Bigint)
+        .nullable("year", ColumnType::Int)
+        .immutable("year", "2023");
     let table = Arc::new(table);
     let check = |format: RowFormat, row: &str| {
-        checker(table.clone(), format, true).unwrap().check(row.as_bytes()).map(|fits| fits == Fits::Unselected)
+        checker(table.clone(), format, true)
+            .unwrap()
+            .check(row.as_bytes())
+            .map(|fits| fits == Fits::Unselected)
     };
     for (csv_row, json_row, left_out) in [
         ("1,2023", r#"{"id": 1, "year": 2023}"#, Ok(true)),
@@ -114,15 +151,29 @@ fn rows_of_a_partition_that_takes_no_loads_fit_and_are_left_out() {
         assert_eq!(check(csv(&[]), csv_row), left_out);
         assert_eq!(check(RowFormat::Json, json_row), left_out);
     }
-    assert!(check(csv(&[]), "x,2023").is_err(), "a row that does not fit is filtered wherever it belongs");
+    assert!(
+        check(csv(&[]), "x,2023").is_err(),
+        "a row that does not fit is filtered wherever it belongs"
+    );
 }
 
 #[test]
 fn datetimes_are_checked_to_the_day() {
-    for good in ["2024-02-29", "2023-12-31 00:00:00", "2023-12-31T23:59:59.123456"] {
+    for good in [
+        "2024-02-29",
+        "2023-12-31 00:00:00",
+        "2023-12-31T23:59:59.123456",
+    ] {
         assert!(is_datetime(good.as_bytes()), "{good}");
     }
-    for bad in ["", "2023-02-29", "2023-13-01", "2023-12-31 24:00:00", "2023-12-31 00:00", "2023-12-31 00:00:00."] {
+    for bad in [
+        "",
+        "2023-02-29",
+        "2023-13-01",
+        "2023-12-31 24:00:00",
+        "2023-12-31 00:00",
+        "2023-12-31 00:00:00.",
+    ] {
         assert!(!is_datetime(bad.as_bytes()), "{bad}");
     }
 }

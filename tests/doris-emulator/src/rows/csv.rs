@@ -41,13 +41,21 @@ fn separators(row: &[u8], shape: &CsvShape) -> Vec<usize> {
 
 fn value(field: &[u8], shape: &CsvShape) -> Option<Vec<u8>> {
     let inside = match (field, shape.enclose) {
-        ([first, inside @ .., last], Some(enclose)) if *first == enclose && *last == enclose => Some(inside),
+        ([first, inside @ .., last], Some(enclose)) if *first == enclose && *last == enclose => {
+            Some(inside)
+        }
         _ => None,
     };
     let keeps_quotes = shape.old_quotes && shape.enclose == Some(b'"');
     let text = inside.filter(|_| !keeps_quotes).unwrap_or(field);
     let is_null = text == b"\\N" || shape.empty_as_null && text.is_empty();
-    (!is_null).then(|| if shape.escape.is_some() { unescape(text, shape) } else { text.to_vec() })
+    (!is_null).then(|| {
+        if shape.escape.is_some() {
+            unescape(text, shape)
+        } else {
+            text.to_vec()
+        }
+    })
 }
 
 /// Removes escape characters. A doubled quote counts as an escape only if an escape character is
@@ -55,7 +63,8 @@ fn value(field: &[u8], shape: &CsvShape) -> Option<Vec<u8>> {
 fn unescape(text: &[u8], shape: &CsvShape) -> Vec<u8> {
     let (mut value, mut left_out) = (Vec::with_capacity(text.len()), false);
     for (at, byte) in text.iter().enumerate() {
-        let doubled = !shape.old_quotes && shape.enclose == Some(*byte) && text.get(at + 1) == Some(byte);
+        let doubled =
+            !shape.old_quotes && shape.enclose == Some(*byte) && text.get(at + 1) == Some(byte);
         left_out = !left_out && (doubled || shape.escape == Some(*byte));
         if !left_out {
             value.push(*byte);
@@ -111,7 +120,11 @@ impl Scan {
             } else if byte == shape.escape && (shape.old_quotes || !is_quote) {
                 self.escaped = true;
             } else if is_quote {
-                self.at = if shape.old_quotes { At::Behind } else { At::Quote };
+                self.at = if shape.old_quotes {
+                    At::Behind
+                } else {
+                    At::Quote
+                };
             }
             return Next::Byte;
         }
@@ -150,7 +163,9 @@ pub(crate) fn shown(fields: &[Option<Vec<u8>>]) -> Vec<u8> {
             None => row.extend_from_slice(b"\\N"),
             Some(text) if text == b"\\N" || text.iter().any(|byte| b",\"\r\n".contains(byte)) => {
                 row.push(b'"');
-                text.iter().for_each(|byte| row.extend(std::iter::repeat_n(byte, if *byte == b'"' { 2 } else { 1 })));
+                text.iter().for_each(|byte| {
+                    row.extend(std::iter::repeat_n(byte, if *byte == b'"' { 2 } else { 1 }))
+                });
                 row.push(b'"');
             }
             Some(text) => row.extend_from_slice(text),
@@ -182,8 +197,20 @@ mod tests {
     use super::{fields, shown, shown_fields};
     use crate::types::CsvShape;
 
-    fn shape(separator: &str, enclose: Option<u8>, escape: Option<u8>, old_quotes: bool) -> CsvShape {
-        CsvShape { column_separator: separator.as_bytes().to_vec(), enclose, escape, old_quotes, empty_as_null: false, columns: Vec::new() }
+    fn shape(
+        separator: &str,
+        enclose: Option<u8>,
+        escape: Option<u8>,
+        old_quotes: bool,
+    ) -> CsvShape {
+        CsvShape {
+            column_separator: separator.as_bytes().to_vec(),
+            enclose,
+            escape,
+            old_quotes,
+            empty_as_null: false,
+            columns: Vec::new(),
+        }
     }
 
     fn check(row: &str, shape: &CsvShape, expected: &[Option<&str>]) {
@@ -196,37 +223,85 @@ mod tests {
 
     #[test]
     fn fields_are_cut_at_separators_outside_of_quotes() {
-        check("a\tb\t", &shape("\t", None, None, false), &[Some("a"), Some("b"), Some("")]);
-        check("a||\\N||c", &shape("||", None, None, false), &[Some("a"), None, Some("c")]);
+        check(
+            "a\tb\t",
+            &shape("\t", None, None, false),
+            &[Some("a"), Some("b"), Some("")],
+        );
+        check(
+            "a||\\N||c",
+            &shape("||", None, None, false),
+            &[Some("a"), None, Some("c")],
+        );
         check("", &shape(",", None, None, false), &[Some("")]);
         let quoted = shape(",", Some(b'"'), Some(b'\\'), false);
-        check("1,\"a,\"\"b\\\"\",\"\"", &quoted, &[Some("1"), Some("a,\"b\""), Some("")]);
-        check("a\"b,c\"d\",\"e\"f,\"g\"", &quoted, &[Some("a\"b"), Some("c\"d\""), Some("\"e\"f"), Some("g")]);
+        check(
+            "1,\"a,\"\"b\\\"\",\"\"",
+            &quoted,
+            &[Some("1"), Some("a,\"b\""), Some("")],
+        );
+        check(
+            "a\"b,c\"d\",\"e\"f,\"g\"",
+            &quoted,
+            &[Some("a\"b"), Some("c\"d\""), Some("\"e\"f"), Some("g")],
+        );
         check("\"\\N\",\\N,\"\\\\N\"", &quoted, &[None, None, Some("\\N")]);
     }
 
     #[test]
     fn two_quotes_are_one_only_beside_an_escape_character() {
         let row = "1,\"say \"\"hi\"\"\"";
-        check(row, &shape(",", Some(b'"'), None, false), &[Some("1"), Some("say \"\"hi\"\"")]);
-        check(row, &shape(",", Some(b'"'), Some(b'\\'), false), &[Some("1"), Some("say \"hi\"")]);
-        check(row, &shape(",", Some(b'"'), Some(b'"'), false), &[Some("1"), Some("say \"hi\"")]);
-        check("\"C:\\dir\"", &shape(",", Some(b'"'), Some(b'\\'), false), &[Some("C:dir")]);
+        check(
+            row,
+            &shape(",", Some(b'"'), None, false),
+            &[Some("1"), Some("say \"\"hi\"\"")],
+        );
+        check(
+            row,
+            &shape(",", Some(b'"'), Some(b'\\'), false),
+            &[Some("1"), Some("say \"hi\"")],
+        );
+        check(
+            row,
+            &shape(",", Some(b'"'), Some(b'"'), false),
+            &[Some("1"), Some("say \"hi\"")],
+        );
+        check(
+            "\"C:\\dir\"",
+            &shape(",", Some(b'"'), Some(b'\\'), false),
+            &[Some("C:dir")],
+        );
     }
 
     #[test]
     fn old_readers_keep_quotes_and_end_a_value_at_the_second() {
         let old = shape(",", Some(b'"'), None, true);
-        check("1,\"a,b\",2", &old, &[Some("1"), Some("\"a,b\""), Some("2")]);
-        check("1,\"say \"\"hi\"\", he said\",2", &old, &[Some("1"), Some("\"say \"\"hi\"\", he said\",2")]);
-        check("1,'a,b',2", &shape(",", Some(b'\''), None, true), &[Some("1"), Some("a,b"), Some("2")]);
+        check(
+            "1,\"a,b\",2",
+            &old,
+            &[Some("1"), Some("\"a,b\""), Some("2")],
+        );
+        check(
+            "1,\"say \"\"hi\"\", he said\",2",
+            &old,
+            &[Some("1"), Some("\"say \"\"hi\"\", he said\",2")],
+        );
+        check(
+            "1,'a,b',2",
+            &shape(",", Some(b'\''), None, true),
+            &[Some("1"), Some("a,b"), Some("2")],
+        );
     }
 
     #[test]
     fn what_is_shown_reads_back() {
-        let row = ["plain", "a,b", "say \"hi\"", "two\nlines", ""].map(|text| Some(text.as_bytes().to_vec()));
+        let row = ["plain", "a,b", "say \"hi\"", "two\nlines", ""]
+            .map(|text| Some(text.as_bytes().to_vec()));
         let row: Vec<_> = row.into_iter().chain([None]).collect();
-        assert_eq!(String::from_utf8(shown(&row)).unwrap(), "plain,\"a,b\",\"say \"\"hi\"\"\",\"two\nlines\",,\\N");
+        assert_eq!(
+            String::from_utf8(shown(&row)).unwrap(),
+            "plain,\"a,b\",\"say \"\"hi\"\"\",\"two\nlines\",,\\N"
+        );
         assert_eq!(shown_fields(&shown(&row)), row);
     }
 }

@@ -79,15 +79,25 @@ impl Loader {
             closed: false,
             writer: store.create(transaction)?,
             counts: RowCounts::default(),
-            errors: ErrorLog { path: store.error_log(error_log), file: None },
+            errors: ErrorLog {
+                path: store.error_log(error_log),
+                file: None,
+            },
             failed: None,
         };
-        Ok(Self { splitter: Splitter::new(layout.clone()), sink, lose: None })
+        Ok(Self {
+            splitter: Splitter::new(layout.clone()),
+            sink,
+            lose: None,
+        })
     }
 
     /// Drops the last `count` rows.
     pub(crate) fn lose_last(&mut self, count: usize) {
-        self.lose = Some(LastRows { count, rows: std::collections::VecDeque::new() });
+        self.lose = Some(LastRows {
+            count,
+            rows: std::collections::VecDeque::new(),
+        });
     }
 
     /// Takes the next chunk of the body.
@@ -96,14 +106,25 @@ impl Loader {
             return Err(LoadError::Closed);
         }
         self.sink.counts.bytes += chunk.len() as u64;
-        let Self { splitter, sink, lose } = self;
+        let Self {
+            splitter,
+            sink,
+            lose,
+        } = self;
         splitter.feed(chunk, &mut |row| take(sink, lose, row))?;
-        self.sink.failed.take().map_or(Ok(()), |error| Err(error.into()))
+        self.sink
+            .failed
+            .take()
+            .map_or(Ok(()), |error| Err(error.into()))
     }
 
     /// The body is complete: takes the last row and makes all rows durable.
     pub(crate) fn finish(mut self) -> Result<(RowCounts, Outcome), LoadError> {
-        let Self { splitter, sink, lose } = &mut self;
+        let Self {
+            splitter,
+            sink,
+            lose,
+        } = &mut self;
         splitter.finish(&mut |row| take(sink, lose, row))?;
         if let Some(error) = self.sink.failed.take() {
             return Err(error.into());
@@ -111,7 +132,12 @@ impl Loader {
         self.sink.errors.finish()?;
         let RowSink { writer, counts, .. } = self.sink;
         let stored_bytes = writer.finish()?;
-        let outcome = Outcome { rows: counts.kept, bytes: counts.bytes, hash: counts.hash, stored_bytes };
+        let outcome = Outcome {
+            rows: counts.kept,
+            bytes: counts.bytes,
+            hash: counts.hash,
+            stored_bytes,
+        };
         Ok((counts, outcome))
     }
 
@@ -122,7 +148,9 @@ impl Loader {
 }
 
 fn take(sink: &mut RowSink, lose: &mut Option<LastRows>, row: &[u8]) {
-    let Some(last) = lose else { return sink.take(row) };
+    let Some(last) = lose else {
+        return sink.take(row);
+    };
     last.rows.push_back(row.to_vec());
     if last.rows.len() > last.count
         && let Some(row) = last.rows.pop_front()
@@ -144,7 +172,11 @@ impl RowSink {
         self.counts.total += 1;
         let joined = self.join_lines.then(|| join_lines(row));
         let row = joined.as_deref().unwrap_or(row);
-        let result = match self.checker.as_ref().map_or(Ok(Fits::Kept(row.into())), |checker| checker.check(row)) {
+        let result = match self
+            .checker
+            .as_ref()
+            .map_or(Ok(Fits::Kept(row.into())), |checker| checker.check(row))
+        {
             Ok(Fits::Kept(row)) => self.keep(&row),
             Ok(Fits::Unselected) => {
                 self.counts.unselected += 1;
@@ -163,7 +195,9 @@ impl RowSink {
 
     fn filter(&mut self, row: &[u8], reason: &str) -> io::Result<()> {
         self.counts.filtered += 1;
-        self.counts.first_error.get_or_insert_with(|| format!("{reason}. Src line: {}", String::from_utf8_lossy(row)));
+        self.counts
+            .first_error
+            .get_or_insert_with(|| format!("{reason}. Src line: {}", String::from_utf8_lossy(row)));
         if self.counts.filtered <= LOGGED_ROWS_MAX {
             return self.errors.append(reason, row);
         }
@@ -202,9 +236,15 @@ impl ErrorLog {
     fn append(&mut self, reason: &str, row: &[u8]) -> io::Result<()> {
         let file = match &mut self.file {
             Some(file) => file,
-            None => self.file.insert(io::BufWriter::new(File::create(&self.path)?)),
+            None => self
+                .file
+                .insert(io::BufWriter::new(File::create(&self.path)?)),
         };
-        writeln!(file, "Reason: {reason}. src line [{}]; ", String::from_utf8_lossy(row))
+        writeln!(
+            file,
+            "Reason: {reason}. src line [{}]; ",
+            String::from_utf8_lossy(row)
+        )
     }
 
     fn finish(&mut self) -> io::Result<()> {

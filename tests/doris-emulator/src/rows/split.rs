@@ -13,7 +13,10 @@ const ROW_BYTES_MAX: usize = 100 << 20;
 pub(crate) enum Layout {
     /// Ended by a delimiter. With a shape, which names a quote character, it means nothing inside
     /// of quotes.
-    Lines { delimiter: Vec<u8>, quoted: Option<CsvShape> },
+    Lines {
+        delimiter: Vec<u8>,
+        quoted: Option<CsvShape>,
+    },
     /// One JSON document: an object, or with `strip_outer_array` an array of rows.
     Document { strip_outer_array: bool },
 }
@@ -57,18 +60,32 @@ struct JsonScan {
 
 impl Splitter {
     pub(crate) fn new(layout: Layout) -> Self {
-        Self { layout, pending: Vec::new(), scanned: 0, quotes: Scan::default(), json: JsonScan::default() }
+        Self {
+            layout,
+            pending: Vec::new(),
+            scanned: 0,
+            quotes: Scan::default(),
+            json: JsonScan::default(),
+        }
     }
 
     /// Takes the next chunk and hands every row that is complete now to `each`.
-    pub(crate) fn feed(&mut self, chunk: &[u8], each: &mut dyn FnMut(&[u8])) -> Result<(), SplitError> {
+    pub(crate) fn feed(
+        &mut self,
+        chunk: &[u8],
+        each: &mut dyn FnMut(&[u8]),
+    ) -> Result<(), SplitError> {
         let mut pending = std::mem::take(&mut self.pending);
         pending.extend_from_slice(chunk);
         let used = self.cut(&pending, each)?;
         self.scanned -= used;
         pending.drain(..used);
         self.pending = pending;
-        if self.pending.len() > ROW_BYTES_MAX { Err(SplitError::TooLong) } else { Ok(()) }
+        if self.pending.len() > ROW_BYTES_MAX {
+            Err(SplitError::TooLong)
+        } else {
+            Ok(())
+        }
     }
 
     /// The body is complete: hands out a last row without delimiter.
@@ -84,7 +101,11 @@ impl Splitter {
                 let rest_is_blank = self.pending.iter().all(u8::is_ascii_whitespace);
                 let closed = !*strip_outer_array || self.json.outer_closed || self.json.rows == 0;
                 let open = self.json.depth > 0 || self.json.outer_open && !self.json.outer_closed;
-                if rest_is_blank && closed && !open { Ok(()) } else { Err(SplitError::Unfinished) }
+                if rest_is_blank && closed && !open {
+                    Ok(())
+                } else {
+                    Err(SplitError::Unfinished)
+                }
             }
         }
     }
@@ -92,13 +113,26 @@ impl Splitter {
     /// Hands out rows and returns how many bytes of `pending` they took.
     fn cut(&mut self, pending: &[u8], each: &mut dyn FnMut(&[u8])) -> Result<usize, SplitError> {
         match self.layout.clone() {
-            Layout::Lines { delimiter, quoted: None } => Ok(self.cut_lines(pending, &delimiter, each)),
-            Layout::Lines { delimiter, quoted: Some(shape) } => Ok(self.cut_quoted(pending, &delimiter, &shape, each)),
-            Layout::Document { strip_outer_array } => self.cut_document(pending, strip_outer_array, each),
+            Layout::Lines {
+                delimiter,
+                quoted: None,
+            } => Ok(self.cut_lines(pending, &delimiter, each)),
+            Layout::Lines {
+                delimiter,
+                quoted: Some(shape),
+            } => Ok(self.cut_quoted(pending, &delimiter, &shape, each)),
+            Layout::Document { strip_outer_array } => {
+                self.cut_document(pending, strip_outer_array, each)
+            }
         }
     }
 
-    fn cut_lines(&mut self, pending: &[u8], delimiter: &[u8], each: &mut dyn FnMut(&[u8])) -> usize {
+    fn cut_lines(
+        &mut self,
+        pending: &[u8],
+        delimiter: &[u8],
+        each: &mut dyn FnMut(&[u8]),
+    ) -> usize {
         let mut start = 0;
         let mut row_ends_at = |end: usize| {
             each(pending.get(start..end).unwrap_or_default());
@@ -106,15 +140,25 @@ impl Splitter {
         };
         let rest = pending.get(self.scanned..).unwrap_or_default();
         match delimiter {
-            [byte] => memchr::memchr_iter(*byte, rest).for_each(|at| row_ends_at(self.scanned + at)),
+            [byte] => {
+                memchr::memchr_iter(*byte, rest).for_each(|at| row_ends_at(self.scanned + at))
+            }
             _ => memmem::find_iter(rest, delimiter).for_each(|at| row_ends_at(self.scanned + at)),
         }
         // A delimiter of several bytes may have begun at the very end.
-        self.scanned = (pending.len() + 1).saturating_sub(delimiter.len()).max(start);
+        self.scanned = (pending.len() + 1)
+            .saturating_sub(delimiter.len())
+            .max(start);
         start
     }
 
-    fn cut_quoted(&mut self, pending: &[u8], delimiter: &[u8], shape: &CsvShape, each: &mut dyn FnMut(&[u8])) -> usize {
+    fn cut_quoted(
+        &mut self,
+        pending: &[u8],
+        delimiter: &[u8],
+        shape: &CsvShape,
+        each: &mut dyn FnMut(&[u8]),
+    ) -> usize {
         let (mut start, mut at) = (0, self.scanned);
         while let Some(rest) = pending.get(at..).filter(|rest| !rest.is_empty()) {
             // Wait for the rest of what may be a delimiter or a separator.
@@ -136,7 +180,12 @@ impl Splitter {
         start
     }
 
-    fn cut_document(&mut self, pending: &[u8], strip_outer_array: bool, each: &mut dyn FnMut(&[u8])) -> Result<usize, SplitError> {
+    fn cut_document(
+        &mut self,
+        pending: &[u8],
+        strip_outer_array: bool,
+        each: &mut dyn FnMut(&[u8]),
+    ) -> Result<usize, SplitError> {
         let row_depth = usize::from(strip_outer_array);
         let mut start = 0;
         for (at, &byte) in pending.iter().enumerate().skip(self.scanned) {
@@ -174,7 +223,9 @@ impl Splitter {
                 // Between rows only blanks and commas; what is no object or array is left for the
                 // end to complain of.
                 b',' if self.json.depth == row_depth && strip_outer_array => start = at + 1,
-                _ if self.json.depth == row_depth && !byte.is_ascii_whitespace() => return Err(SplitError::Garbage),
+                _ if self.json.depth == row_depth && !byte.is_ascii_whitespace() => {
+                    return Err(SplitError::Garbage);
+                }
                 _ => {}
             }
         }
@@ -183,7 +234,11 @@ impl Splitter {
 
     fn open(&mut self, byte: u8, row_depth: usize) -> Result<(), SplitError> {
         if self.json.depth == 0 && row_depth == 1 {
-            return Err(if self.json.outer_closed { SplitError::Garbage } else { SplitError::NotArray });
+            return Err(if self.json.outer_closed {
+                SplitError::Garbage
+            } else {
+                SplitError::NotArray
+            });
         }
         if self.json.depth == 0 && byte == b'[' {
             return Err(SplitError::Array);

@@ -23,7 +23,12 @@ impl RowStore {
     /// Opens the folders, creating them where needed. Held bodies of an earlier run are dropped:
     /// like a request on a wire that broke, they promised nothing.
     pub(crate) fn open(data: &Path, discard: bool) -> Result<Self, EmulatorError> {
-        let store = Self { rows: data.join("rows"), errors: data.join("errors"), held: data.join("held"), discard };
+        let store = Self {
+            rows: data.join("rows"),
+            errors: data.join("errors"),
+            held: data.join("held"),
+            discard,
+        };
         if store.held.exists() {
             fs::remove_dir_all(&store.held).map_err(EmulatorError::file("remove", &store.held))?;
         }
@@ -41,16 +46,27 @@ impl RowStore {
     /// Begins a transaction's file.
     pub(crate) fn create(&self, transaction: i64) -> io::Result<RowWriter> {
         if self.discard {
-            return Ok(RowWriter { file: None, folder: self.rows.clone(), written: 0 });
+            return Ok(RowWriter {
+                file: None,
+                folder: self.rows.clone(),
+                written: 0,
+            });
         }
-        let file = BufWriter::with_capacity(WRITE_BUFFER_BYTES, File::create(self.path(transaction))?);
-        Ok(RowWriter { file: Some(file), folder: self.rows.clone(), written: 0 })
+        let file =
+            BufWriter::with_capacity(WRITE_BUFFER_BYTES, File::create(self.path(transaction))?);
+        Ok(RowWriter {
+            file: Some(file),
+            folder: self.rows.clone(),
+            written: 0,
+        })
     }
 
     /// Opens a transaction's rows for reading, up to the bytes that were promised.
     pub(crate) fn read(&self, transaction: i64, stored_bytes: u64) -> io::Result<RowReader> {
         let file = File::open(self.path(transaction))?;
-        Ok(RowReader { file: BufReader::with_capacity(WRITE_BUFFER_BYTES, file.take(stored_bytes)) })
+        Ok(RowReader {
+            file: BufReader::with_capacity(WRITE_BUFFER_BYTES, file.take(stored_bytes)),
+        })
     }
 
     /// Removes the rows of a transaction that will never be visible. A file that stays is removed
@@ -71,13 +87,23 @@ impl RowStore {
             let path = self.path(transaction);
             let found = fs::metadata(&path).map(|meta| meta.len()).unwrap_or(0);
             if found < expected {
-                return Err(EmulatorError::Rows { transaction, path, expected, found });
+                return Err(EmulatorError::Rows {
+                    transaction,
+                    path,
+                    expected,
+                    found,
+                });
             }
         }
         let entries = fs::read_dir(&self.rows).map_err(EmulatorError::file("list", &self.rows))?;
         for entry in entries {
-            let path = entry.map_err(EmulatorError::file("list", &self.rows))?.path();
-            let id = path.file_stem().and_then(|stem| stem.to_str()).and_then(|stem| stem.parse::<i64>().ok());
+            let path = entry
+                .map_err(EmulatorError::file("list", &self.rows))?
+                .path();
+            let id = path
+                .file_stem()
+                .and_then(|stem| stem.to_str())
+                .and_then(|stem| stem.parse::<i64>().ok());
             if id.is_none_or(|id| !promised.contains_key(&id)) {
                 fs::remove_file(&path).map_err(EmulatorError::file("remove", &path))?;
             }
@@ -111,8 +137,11 @@ pub(crate) struct RowWriter {
 impl RowWriter {
     /// Appends one row.
     pub(crate) fn append(&mut self, row: &[u8]) -> io::Result<()> {
-        let Some(file) = &mut self.file else { return Ok(()) };
-        let length = u32::try_from(row.len()).map_err(|_| io::Error::from(io::ErrorKind::FileTooLarge))?;
+        let Some(file) = &mut self.file else {
+            return Ok(());
+        };
+        let length =
+            u32::try_from(row.len()).map_err(|_| io::Error::from(io::ErrorKind::FileTooLarge))?;
         file.write_all(&length.to_le_bytes())?;
         file.write_all(row)?;
         self.written += 4 + u64::from(length);
@@ -146,6 +175,10 @@ impl RowReader {
         row.clear();
         let length = u64::from(u32::from_le_bytes(length));
         let read = (&mut self.file).take(length).read_to_end(row)?;
-        if read as u64 == length { Ok(true) } else { Err(io::ErrorKind::UnexpectedEof.into()) }
+        if read as u64 == length {
+            Ok(true)
+        } else {
+            Err(io::ErrorKind::UnexpectedEof.into())
+        }
     }
 }

@@ -40,7 +40,12 @@ impl<'a> Row<'a> {
             RowFormat::Csv(shape) => {
                 let values = csv::shown_fields(row);
                 let position = |wanted: &str| match shape.columns.is_empty() {
-                    true => spec.columns.iter().map(|column| column.name.as_str()).chain([DELETE_SIGN]).position(|name| name == wanted),
+                    true => spec
+                        .columns
+                        .iter()
+                        .map(|column| column.name.as_str())
+                        .chain([DELETE_SIGN])
+                        .position(|name| name == wanted),
                     false => shape.columns.iter().position(|name| is_same(name, wanted)),
                 };
                 Self::new(
@@ -48,52 +53,101 @@ impl<'a> Row<'a> {
                     spec,
                     |name| values.get(position(name)?)?.clone(),
                     || {
-                        let others = values.iter().enumerate().filter(|(at, _)| Some(*at) != position(DELETE_SIGN));
+                        let others = values
+                            .iter()
+                            .enumerate()
+                            .filter(|(at, _)| Some(*at) != position(DELETE_SIGN));
                         csv::shown(&others.map(|(_, value)| value.clone()).collect::<Vec<_>>())
                     },
                 )
             }
             RowFormat::Json | RowFormat::Partial(_) => {
                 let members = members(row);
-                let value = |wanted: &str| value_of(members.iter().find(|(name, _)| name == wanted)?.1).text().map(Vec::from);
-                Self::new(row, spec, value, || object(members.iter().filter(|(name, _)| name != DELETE_SIGN).cloned()))
+                let value = |wanted: &str| {
+                    value_of(members.iter().find(|(name, _)| name == wanted)?.1)
+                        .text()
+                        .map(Vec::from)
+                };
+                Self::new(row, spec, value, || {
+                    object(
+                        members
+                            .iter()
+                            .filter(|(name, _)| name != DELETE_SIGN)
+                            .cloned(),
+                    )
+                })
             }
         }
     }
 
-    fn new(row: &'a [u8], spec: &TableSpec, value: impl Fn(&str) -> Option<Vec<u8>>, without_sign: impl FnOnce() -> Vec<u8>) -> Self {
-        let sequence =
-            spec.sequence.as_deref().and_then(&value).map_or(Sequence::Null, |value| Sequence::of(&String::from_utf8_lossy(&value)));
+    fn new(
+        row: &'a [u8],
+        spec: &TableSpec,
+        value: impl Fn(&str) -> Option<Vec<u8>>,
+        without_sign: impl FnOnce() -> Vec<u8>,
+    ) -> Self {
+        let sequence = spec
+            .sequence
+            .as_deref()
+            .and_then(&value)
+            .map_or(Sequence::Null, |value| {
+                Sequence::of(&String::from_utf8_lossy(&value))
+            });
         let sign = value(DELETE_SIGN);
         Self {
             key: spec.keys.iter().map(|name| value(name)).collect(),
             sequence,
             is_deleted: sign.as_ref().is_some_and(|sign| sign.trim_ascii() == b"1"),
-            shown: if sign.is_some() { without_sign().into() } else { row.into() },
+            shown: if sign.is_some() {
+                without_sign().into()
+            } else {
+                row.into()
+            },
         }
     }
 }
 
 /// A partial update replaces the listed columns, also those that its row lacks.
 pub(super) fn updated(old: &[u8], new: &[u8], listed: &[String]) -> Vec<u8> {
-    let kept = members(old).into_iter().filter(|(name, _)| !listed.iter().any(|one| is_same(one, name)));
+    let kept = members(old)
+        .into_iter()
+        .filter(|(name, _)| !listed.iter().any(|one| is_same(one, name)));
     object(members(new).into_iter().chain(kept))
 }
 
 fn members(row: &[u8]) -> Vec<(String, &RawValue)> {
-    serde_json::Deserializer::from_slice(row).deserialize_map(Members).unwrap_or_default()
+    serde_json::Deserializer::from_slice(row)
+        .deserialize_map(Members)
+        .unwrap_or_default()
 }
 
 fn object<'a>(members: impl Iterator<Item = (String, &'a RawValue)>) -> Vec<u8> {
-    let members: Vec<_> = members.map(|(name, value)| format!("{}:{value}", serde_json::Value::from(name))).collect();
+    let members: Vec<_> = members
+        .map(|(name, value)| format!("{}:{value}", serde_json::Value::from(name)))
+        .collect();
     format!("{{{}}}", members.join(",")).into_bytes()
 }
 
 impl Sequence {
     fn of(value: &str) -> Self {
         // A time that still has its zone is in the load's zone.
-        let digits = || value.chars().enumerate().take_while(|(at, mark)| *at < "YYYY-MM-DD".len() || !"+-".contains(*mark));
-        let time = || digits().map(|(_, mark)| mark).filter(char::is_ascii_digit).collect::<String>().trim_end_matches('0').to_owned();
-        value.trim().parse().map_or_else(|_| Self::Time(time()), Self::Number)
+        let digits = || {
+            value
+                .chars()
+                .enumerate()
+                .take_while(|(at, mark)| *at < "YYYY-MM-DD".len() || !"+-".contains(*mark))
+        };
+        let time = || {
+            digits()
+                .map(|(_, mark)| mark)
+                .filter(char::is_ascii_digit)
+                .collect::<String>()
+                .trim_end_matches('0')
+                .to_owned()
+        };
+        value
+            .trim()
+            .parse()
+            .map_or_else(|_| Self::Time(time()), Self::Number)
     }
 }

@@ -58,9 +58,14 @@ impl View {
         };
         let mut line = Vec::new();
         self.walk(&mut |load, at, row| {
-            let row = match winners.as_ref().map(|winners| &winners[&Row::read(row, &self.spec, &load.format).key]) {
+            let row = match winners
+                .as_ref()
+                .map(|winners| &winners[&Row::read(row, &self.spec, &load.format).key])
+            {
                 None => row,
-                Some(winner) if !winner.is_deleted && winner.place == (load.transaction, at) => &winner.shown,
+                Some(winner) if !winner.is_deleted && winner.place == (load.transaction, at) => {
+                    &winner.shown
+                }
                 Some(_) => return Ok(()),
             };
             line.clear();
@@ -77,28 +82,58 @@ impl View {
     }
 
     fn object(&self, row: &[u8], names: &[String]) -> serde_json::Value {
-        let names: Vec<_> = names.iter().filter(|name| *name != super::DELETE_SIGN).collect();
-        let column = |at: usize| names.get(at).map_or(self.spec.columns.get(at), |name| self.spec.find(name));
-        let cells = super::csv::shown_fields(row).into_iter().map(|cell| String::from_utf8(cell?).ok());
-        cells.enumerate().filter_map(|(at, cell)| Some((&column(at)?.name, cell))).collect()
+        let names: Vec<_> = names
+            .iter()
+            .filter(|name| *name != super::DELETE_SIGN)
+            .collect();
+        let column = |at: usize| {
+            names
+                .get(at)
+                .map_or(self.spec.columns.get(at), |name| self.spec.find(name))
+        };
+        let cells = super::csv::shown_fields(row)
+            .into_iter()
+            .map(|cell| String::from_utf8(cell?).ok());
+        cells
+            .enumerate()
+            .filter_map(|(at, cell)| Some((&column(at)?.name, cell)))
+            .collect()
     }
 
     /// A row replaces an earlier one, unless that has a greater sequence value (BE `memtable.cpp`).
     fn winners(&self) -> io::Result<HashMap<Key, Winner>> {
         let mut winners = HashMap::<Key, Winner>::new();
         self.walk(&mut |load, at, row| {
-            let Row { key, sequence, is_deleted, shown } = Row::read(row, &self.spec, &load.format);
-            let stays = winners.get(&key).is_some_and(|old| match old.place.0 == load.transaction {
-                true if self.reorders_loads && self.spec.sequence.is_none() => true,
-                false if self.forgets_deletes && old.is_deleted => false,
-                _ => old.sequence > sequence,
-            });
+            let Row {
+                key,
+                sequence,
+                is_deleted,
+                shown,
+            } = Row::read(row, &self.spec, &load.format);
+            let stays =
+                winners
+                    .get(&key)
+                    .is_some_and(|old| match old.place.0 == load.transaction {
+                        true if self.reorders_loads && self.spec.sequence.is_none() => true,
+                        false if self.forgets_deletes && old.is_deleted => false,
+                        _ => old.sequence > sequence,
+                    });
             if !stays {
                 let shown = match (&load.format, winners.get(&key)) {
-                    (RowFormat::Partial(listed), Some(old)) if !old.is_deleted => updated(&old.shown, &shown, listed),
+                    (RowFormat::Partial(listed), Some(old)) if !old.is_deleted => {
+                        updated(&old.shown, &shown, listed)
+                    }
                     _ => shown.into(),
                 };
-                winners.insert(key, Winner { place: (load.transaction, at), sequence, is_deleted, shown });
+                winners.insert(
+                    key,
+                    Winner {
+                        place: (load.transaction, at),
+                        sequence,
+                        is_deleted,
+                        shown,
+                    },
+                );
             }
             Ok(())
         })?;

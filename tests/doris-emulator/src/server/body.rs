@@ -29,14 +29,22 @@ pub(crate) type Answer = Result<Response<Body>, Dropped>;
 
 /// A body that is all there.
 pub(crate) fn whole(bytes: impl Into<Bytes>) -> Body {
-    Full::new(bytes.into()).map_err(|never| match never {}).boxed()
+    Full::new(bytes.into())
+        .map_err(|never| match never {})
+        .boxed()
 }
 
 /// An answer with a status and a body of a type.
-pub(crate) fn answer(status: StatusCode, content_type: &'static str, bytes: impl Into<Bytes>) -> Response<Body> {
+pub(crate) fn answer(
+    status: StatusCode,
+    content_type: &'static str,
+    bytes: impl Into<Bytes>,
+) -> Response<Body> {
     let mut response = Response::new(whole(bytes));
     *response.status_mut() = status;
-    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
+    response
+        .headers_mut()
+        .insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
     response
 }
 
@@ -45,12 +53,16 @@ pub(crate) fn be_answer(text: String, gzip: bool) -> Response<Body> {
     const TYPE: &str = "text/html";
     let compressed = || {
         let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
-        encoder.write_all(text.as_bytes()).and_then(|()| encoder.finish())
+        encoder
+            .write_all(text.as_bytes())
+            .and_then(|()| encoder.finish())
     };
     match gzip.then(compressed) {
         Some(Ok(bytes)) => {
             let mut response = answer(StatusCode::OK, TYPE, bytes);
-            response.headers_mut().insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
+            response
+                .headers_mut()
+                .insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
             response
         }
         _ => answer(StatusCode::OK, TYPE, text),
@@ -93,7 +105,9 @@ impl Source {
             },
             Self::Held(held) => {
                 let mut chunk = Vec::with_capacity(CHUNK_BYTES);
-                let read = (&mut held.reader).take(CHUNK_BYTES as u64).read_to_end(&mut chunk);
+                let read = (&mut held.reader)
+                    .take(CHUNK_BYTES as u64)
+                    .read_to_end(&mut chunk);
                 match read {
                     Ok(0) if held.broken => Err(Broken),
                     Ok(0) => Ok(None),
@@ -124,7 +138,15 @@ impl Source {
         }
         file.flush()?;
         let reader = BufReader::new(File::open(path)?);
-        Ok((Self::Held(HeldBody { path: path.to_owned(), reader, broken }), size, !broken))
+        Ok((
+            Self::Held(HeldBody {
+                path: path.to_owned(),
+                reader,
+                broken,
+            }),
+            size,
+            !broken,
+        ))
     }
 }
 

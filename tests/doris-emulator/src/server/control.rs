@@ -39,12 +39,22 @@ type Outcome = Result<Response<Body>, Refused>;
 /// Answers one control request.
 pub(crate) async fn answer(state: &Arc<State>, head: &Head, body: Incoming) -> Answer {
     let outcome = respond(state, head, body).await;
-    Ok(outcome.unwrap_or_else(|Refused(status, error)| http_answer(status, "application/json", json!({ "error": error }).to_string())))
+    Ok(outcome.unwrap_or_else(|Refused(status, error)| {
+        http_answer(
+            status,
+            "application/json",
+            json!({ "error": error }).to_string(),
+        )
+    }))
 }
 
 async fn respond(state: &Arc<State>, head: &Head, body: Incoming) -> Outcome {
     // Read even where it is not looked at: an unread body would cost the client its connection.
-    let body = Limited::new(body, REQUEST_BYTES_MAX).collect().await.map_err(bad)?.to_bytes();
+    let body = Limited::new(body, REQUEST_BYTES_MAX)
+        .collect()
+        .await
+        .map_err(bad)?
+        .to_bytes();
     route(state, head, body).await
 }
 
@@ -52,7 +62,13 @@ async fn route(state: &Arc<State>, head: &Head, body: Bytes) -> Outcome {
     let path = head.path();
     match (&head.method, path.as_slice()) {
         (&Method::GET, ["addresses"]) => ok(&state.addresses()),
-        (&Method::GET, ["tables"]) => ok(&state.decide(|manager, _| manager.tables().iter().map(|it| (**it).clone()).collect::<Vec<_>>())),
+        (&Method::GET, ["tables"]) => ok(&state.decide(|manager, _| {
+            manager
+                .tables()
+                .iter()
+                .map(|it| (**it).clone())
+                .collect::<Vec<_>>()
+        })),
         (&Method::POST, ["tables"]) => create_table(state, parse(&body)?),
         (&Method::DELETE, ["tables", db, table]) => drop_table(state, db, table),
         (&Method::GET, ["tables", db, table, "rows"]) => rows(state, head, db, table),
@@ -87,15 +103,21 @@ async fn route(state: &Arc<State>, head: &Head, body: Bytes) -> Outcome {
         }
         (&Method::POST, ["restart-be", be]) => {
             let be = number(be, "the number of the BE")?;
-            state.decide(|manager, at| manager.restart_be(usize::try_from(be).unwrap_or(usize::MAX), at));
+            state.decide(|manager, at| {
+                manager.restart_be(usize::try_from(be).unwrap_or(usize::MAX), at)
+            });
             ok(&json!({}))
         }
-        _ => Err(Refused(StatusCode::NOT_FOUND, format!("there is no {} {}", head.method, head.uri.path()))),
+        _ => Err(Refused(
+            StatusCode::NOT_FOUND,
+            format!("there is no {} {}", head.method, head.uri.path()),
+        )),
     }
 }
 
 fn ok(value: &impl Serialize) -> Outcome {
-    let text = serde_json::to_string(value).map_err(|error| Refused(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()))?;
+    let text = serde_json::to_string(value)
+        .map_err(|error| Refused(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()))?;
     Ok(http_answer(StatusCode::OK, "application/json", text))
 }
 
@@ -104,11 +126,15 @@ fn bad(error: impl ToString) -> Refused {
 }
 
 fn number(text: &str, what: &str) -> Result<u64, Refused> {
-    text.parse().map_err(|_| bad(format!("{what} must be a number and is {text:?}")))
+    text.parse()
+        .map_err(|_| bad(format!("{what} must be a number and is {text:?}")))
 }
 
 fn failed(state: &State, refusal: &Refusal) -> Refused {
-    Refused(StatusCode::INTERNAL_SERVER_ERROR, refusal.text(state.settings().dialect))
+    Refused(
+        StatusCode::INTERNAL_SERVER_ERROR,
+        refusal.text(state.settings().dialect),
+    )
 }
 
 fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, Refused> {
@@ -116,26 +142,54 @@ fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, Refused> {
 }
 
 fn no_table(db: &str, table: &str) -> Refused {
-    Refused(StatusCode::NOT_FOUND, format!("there is no table {db}.{table}"))
+    Refused(
+        StatusCode::NOT_FOUND,
+        format!("there is no table {db}.{table}"),
+    )
 }
 
 fn create_table(state: &State, spec: TableSpec) -> Outcome {
-    let unknown = spec.keys.iter().find(|key| !spec.columns.iter().any(|column| column.name == **key));
+    let unknown = spec
+        .keys
+        .iter()
+        .find(|key| !spec.columns.iter().any(|column| column.name == **key));
     if let Some(key) = unknown {
-        return Err(bad(format!("the key column {key} is not among the columns")));
+        return Err(bad(format!(
+            "the key column {key} is not among the columns"
+        )));
     }
-    let unknown = spec.immutable.iter().find(|partition| !spec.columns.iter().any(|column| column.name == partition.column));
+    let unknown = spec.immutable.iter().find(|partition| {
+        !spec
+            .columns
+            .iter()
+            .any(|column| column.name == partition.column)
+    });
     if let Some(partition) = unknown {
-        return Err(bad(format!("the partition column {} is not among the columns", partition.column)));
+        return Err(bad(format!(
+            "the partition column {} is not among the columns",
+            partition.column
+        )));
     }
     if spec.key_type == KeyType::Unique && spec.keys.is_empty() {
         return Err(bad("a UNIQUE table needs key columns"));
     }
     let can_order = |name: &String| {
-        spec.columns.iter().any(|it| it.name == *name && matches!(it.kind, ColumnType::Int | ColumnType::Bigint | ColumnType::Datetime))
+        spec.columns.iter().any(|it| {
+            it.name == *name
+                && matches!(
+                    it.kind,
+                    ColumnType::Int | ColumnType::Bigint | ColumnType::Datetime
+                )
+        })
     };
-    if spec.sequence.as_ref().is_some_and(|name| spec.key_type != KeyType::Unique || !can_order(name)) {
-        return Err(bad("a sequence column is an integer or a time in a UNIQUE table"));
+    if spec
+        .sequence
+        .as_ref()
+        .is_some_and(|name| spec.key_type != KeyType::Unique || !can_order(name))
+    {
+        return Err(bad(
+            "a sequence column is an integer or a time in a UNIQUE table",
+        ));
     }
     if spec.db.is_empty() || spec.table.is_empty() {
         return Err(bad("a table needs a database and a name"));
@@ -143,7 +197,10 @@ fn create_table(state: &State, spec: TableSpec) -> Outcome {
     let name = format!("{}.{}", spec.db, spec.table);
     match state.decide(|manager, _| manager.create_table(spec)) {
         Ok(true) => ok(&json!({})),
-        Ok(false) => Err(Refused(StatusCode::CONFLICT, format!("there is another table {name} already"))),
+        Ok(false) => Err(Refused(
+            StatusCode::CONFLICT,
+            format!("there is another table {name} already"),
+        )),
         Err(refusal) => Err(failed(state, &refusal)),
     }
 }
@@ -179,29 +236,55 @@ fn streamed() -> (mpsc::Sender<Option<io::Result<Bytes>>>, Body) {
 /// Streams the rows that are visible at this moment.
 fn rows(state: &Arc<State>, head: &Head, db: &str, table: &str) -> Outcome {
     if state.store.discards() {
-        return Err(Refused(StatusCode::CONFLICT, "rows are discarded; only counts and hashes are kept".to_owned()));
+        return Err(Refused(
+            StatusCode::CONFLICT,
+            "rows are discarded; only counts and hashes are kept".to_owned(),
+        ));
     }
     let rows_as = match head.query("as").as_deref() {
         None | Some("lines") => RowsAs::Lines,
         Some("json") => RowsAs::Json,
-        Some(other) => return Err(bad(format!("rows can be had as lines or json, not as {other:?}"))),
+        Some(other) => {
+            return Err(bad(format!(
+                "rows can be had as lines or json, not as {other:?}"
+            )));
+        }
     };
     let visible = state.decide(|manager, at| manager.visible(db, table, at));
     let (spec, loads) = visible.ok_or_else(|| no_table(db, table))?;
     let settings = state.settings();
     let (reorders_loads, forgets_deletes) = (settings.reorders_loads, settings.forgets_deletes);
-    let view = View { store: state.store.clone(), spec, loads, rows_as, reorders_loads, forgets_deletes };
+    let view = View {
+        store: state.store.clone(),
+        spec,
+        loads,
+        rows_as,
+        reorders_loads,
+        forgets_deletes,
+    };
     let (sender, body) = streamed();
     tokio::task::spawn_blocking(move || {
         let mut piece = Vec::with_capacity(PIECE_BYTES + 1024);
         let send = |piece: &mut Vec<u8>| {
-            sender.blocking_send(Some(Ok(std::mem::take(piece).into()))).map_err(|_| io::ErrorKind::BrokenPipe.into())
+            sender
+                .blocking_send(Some(Ok(std::mem::take(piece).into())))
+                .map_err(|_| io::ErrorKind::BrokenPipe.into())
         };
         let written = view.write(&mut |line| {
             piece.extend_from_slice(line);
-            if piece.len() < PIECE_BYTES { Ok(()) } else { send(&mut piece) }
+            if piece.len() < PIECE_BYTES {
+                Ok(())
+            } else {
+                send(&mut piece)
+            }
         });
-        let written = written.and_then(|()| if piece.is_empty() { Ok(()) } else { send(&mut piece) });
+        let written = written.and_then(|()| {
+            if piece.is_empty() {
+                Ok(())
+            } else {
+                send(&mut piece)
+            }
+        });
         // A reader that has gone needs no end.
         drop(sender.blocking_send(written.err().map(Err)));
     });
@@ -222,7 +305,9 @@ fn transactions(state: &State, head: &Head) -> Result<Vec<Transaction>, Refused>
         found.retain(|it| it.label.starts_with(&prefix));
     }
     if let Some(name) = head.query("state") {
-        let known = crate::types::TransactionState::ALL.iter().find(|state| state.name() == name);
+        let known = crate::types::TransactionState::ALL
+            .iter()
+            .find(|state| state.name() == name);
         let known = known.ok_or_else(|| bad(format!("there is no transaction state {name:?}")))?;
         found.retain(|it| it.state == *known);
     }
@@ -230,12 +315,18 @@ fn transactions(state: &State, head: &Head) -> Result<Vec<Transaction>, Refused>
 }
 
 fn known_faults() -> Vec<Value> {
-    FaultName::ALL.iter().map(|fault| json!({ "name": fault.name(), "effect": fault.effect().trim() })).collect()
+    FaultName::ALL
+        .iter()
+        .map(|fault| json!({ "name": fault.name(), "effect": fault.effect().trim() }))
+        .collect()
 }
 
 fn arm(state: &State, value: Value) -> Outcome {
     // An unknown name is answered with all known ones.
-    let name = value.get("name").and_then(Value::as_str).unwrap_or_default();
+    let name = value
+        .get("name")
+        .and_then(Value::as_str)
+        .unwrap_or_default();
     name.parse::<FaultName>().map_err(bad)?;
     let fault: Fault = serde_json::from_value(value).map_err(bad)?;
     state.faults.arm(fault);
@@ -249,13 +340,17 @@ fn clock(state: &State) -> Outcome {
 fn advance(state: &State, value: &Value) -> Outcome {
     let by_ms = value.get("advance_ms").and_then(Value::as_u64);
     let by_ms = by_ms.ok_or_else(|| bad("the clock takes {\"advance_ms\": N}, N not negative"))?;
-    state.advance_clock(by_ms).map_err(|refusal| failed(state, &refusal))?;
+    state
+        .advance_clock(by_ms)
+        .map_err(|refusal| failed(state, &refusal))?;
     clock(state)
 }
 
 /// Changes the settings that are named and leaves the others.
 fn change_settings(state: &State, change: Value) -> Outcome {
-    let Value::Object(change) = change else { return Err(bad("settings are changed by a JSON object")) };
+    let Value::Object(change) = change else {
+        return Err(bad("settings are changed by a JSON object"));
+    };
     let mut settings = serde_json::to_value(state.settings()).map_err(bad)?;
     if let Value::Object(settings) = &mut settings {
         settings.extend(change);
@@ -275,16 +370,28 @@ fn add_user(state: &State, user: User) -> Outcome {
 async fn wait(state: &State, head: &Head) -> Outcome {
     let name = head.query("counter").unwrap_or_default();
     let at_least = number(&head.query("at_least").unwrap_or_default(), "at_least")?;
-    let timeout_ms = number(&head.query("timeout_ms").unwrap_or_else(|| "10000".to_owned()), "timeout_ms")?;
+    let timeout_ms = number(
+        &head
+            .query("timeout_ms")
+            .unwrap_or_else(|| "10000".to_owned()),
+        "timeout_ms",
+    )?;
     if count(&Traffic::default(), &name).is_none() {
-        return Err(bad(format!("there is no counter {name:?}; see GET /traffic for their names")));
+        return Err(bad(format!(
+            "there is no counter {name:?}; see GET /traffic for their names"
+        )));
     }
     let mut traffic = state.traffic();
-    let reached = traffic.wait_for(|traffic| count(traffic, &name).is_some_and(|count| count >= at_least));
-    let reached = tokio::time::timeout(Duration::from_millis(timeout_ms.min(WAIT_MS_MAX)), reached).await;
+    let reached =
+        traffic.wait_for(|traffic| count(traffic, &name).is_some_and(|count| count >= at_least));
+    let reached =
+        tokio::time::timeout(Duration::from_millis(timeout_ms.min(WAIT_MS_MAX)), reached).await;
     match reached {
         Ok(Ok(traffic)) => ok(&*traffic),
-        _ => Err(Refused(StatusCode::REQUEST_TIMEOUT, format!("the counter {name} did not reach {at_least} within {timeout_ms} ms"))),
+        _ => Err(Refused(
+            StatusCode::REQUEST_TIMEOUT,
+            format!("the counter {name} did not reach {at_least} within {timeout_ms} ms"),
+        )),
     }
 }
 
@@ -307,7 +414,10 @@ mod tests {
                 sender.send(None).await.unwrap();
             }
             drop(sender);
-            assert_eq!(body.collect().await.ok().map(|all| all.to_bytes()), ended.then(|| Bytes::from("last")));
+            assert_eq!(
+                body.collect().await.ok().map(|all| all.to_bytes()),
+                ended.then(|| Bytes::from("last"))
+            );
         }
     }
 }

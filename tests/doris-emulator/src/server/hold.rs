@@ -42,7 +42,10 @@ impl Holds {
     /// Lists the request and gives what to wait for.
     pub(crate) fn keep(&self, request: HeldRequest) -> oneshot::Receiver<()> {
         let (release, released) = oneshot::channel();
-        self.held.lock().unwrap_or_else(PoisonError::into_inner).insert(request.id, (request, release));
+        self.held
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .insert(request.id, (request, release));
         released
     }
 
@@ -55,7 +58,10 @@ impl Holds {
         } else {
             tokio::time::timeout(limit, released).await.ok();
         }
-        self.held.lock().unwrap_or_else(PoisonError::into_inner).remove(&id);
+        self.held
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .remove(&id);
     }
 
     pub(crate) fn list(&self) -> Vec<HeldRequest> {
@@ -66,8 +72,15 @@ impl Holds {
     /// Lets one request go on, or all; returns how many.
     pub(crate) fn release(&self, id: Option<u64>) -> usize {
         let mut held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
-        let ids: Vec<u64> = held.keys().copied().filter(|&it| id.is_none_or(|wanted| wanted == it)).collect();
-        let sent = |id: &u64| held.remove(id).is_some_and(|(_, release)| release.send(()).is_ok());
+        let ids: Vec<u64> = held
+            .keys()
+            .copied()
+            .filter(|&it| id.is_none_or(|wanted| wanted == it))
+            .collect();
+        let sent = |id: &u64| {
+            held.remove(id)
+                .is_some_and(|(_, release)| release.send(()).is_ok())
+        };
         ids.iter().map(sent).filter(|&sent| sent).count()
     }
 }

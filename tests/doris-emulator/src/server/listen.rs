@@ -47,26 +47,38 @@ impl Head {
 
     /// A query parameter, percent-decoded.
     pub(crate) fn query(&self, name: &str) -> Option<String> {
-        let pairs = self.uri.query()?.split('&').filter_map(|pair| pair.split_once('=').or(Some((pair, ""))));
-        pairs.filter(|(key, _)| *key == name).map(|(_, value)| percent_decode(value)).next()
+        let pairs = self
+            .uri
+            .query()?
+            .split('&')
+            .filter_map(|pair| pair.split_once('=').or(Some((pair, ""))));
+        pairs
+            .filter(|(key, _)| *key == name)
+            .map(|(_, value)| percent_decode(value))
+            .next()
     }
 
     /// A header's value as text; empty and unreadable ones count as absent.
     pub(crate) fn header(&self, name: &str) -> Option<&str> {
-        let value = std::str::from_utf8(self.headers.get(name)?.as_bytes()).ok()?.trim();
+        let value = std::str::from_utf8(self.headers.get(name)?.as_bytes())
+            .ok()?
+            .trim();
         (!value.is_empty()).then_some(value)
     }
 
     /// Whether the client takes gzip.
     pub(crate) fn accepts_gzip(&self) -> bool {
-        self.header("accept-encoding").is_some_and(|value| value.contains("gzip"))
+        self.header("accept-encoding")
+            .is_some_and(|value| value.contains("gzip"))
     }
 }
 
 fn percent_decode(text: &str) -> String {
     let (mut decoded, mut rest) = (Vec::new(), text.as_bytes());
     while let Some((&byte, after)) = rest.split_first() {
-        let code = after.get(..2).and_then(|digits| data_encoding::HEXLOWER_PERMISSIVE.decode(digits).ok());
+        let code = after
+            .get(..2)
+            .and_then(|digits| data_encoding::HEXLOWER_PERMISSIVE.decode(digits).ok());
         match (byte, code.as_deref()) {
             (b'%', Some([code])) => {
                 decoded.push(*code);
@@ -104,10 +116,14 @@ async fn connection(state: Arc<State>, stream: TcpStream, peer: IpAddr, role: Ro
     }
     let (tap, shared) = Tap::new(stream);
     let (socket, counter) = (shared.clone(), state.clone());
-    let service = service_fn(move |request: Request<Incoming>| request_on(state.clone(), shared.clone(), request, peer, role));
+    let service = service_fn(move |request: Request<Incoming>| {
+        request_on(state.clone(), shared.clone(), request, peer, role)
+    });
     let mut server = http1::Builder::new();
     // A client may close its sending side and still read the answer; Doris's BE answers it.
-    server.half_close(matches!(role, Role::Be { .. })).title_case_headers(true);
+    server
+        .half_close(matches!(role, Role::Be { .. }))
+        .title_case_headers(true);
     let served = server.serve_connection(TokioIo::new(tap), service).await;
     if let Err(error) = &served {
         tracing::debug!(%error, ?role, "connection ended");
@@ -122,20 +138,35 @@ async fn connection(state: Arc<State>, stream: TcpStream, peer: IpAddr, role: Ro
     }
 }
 
-async fn request_on(state: Arc<State>, socket: Arc<Shared>, request: Request<Incoming>, peer: IpAddr, role: Role) -> Answer {
+async fn request_on(
+    state: Arc<State>,
+    socket: Arc<Shared>,
+    request: Request<Incoming>,
+    peer: IpAddr,
+    role: Role,
+) -> Answer {
     let (parts, body) = request.into_parts();
-    let head = Head { method: parts.method, uri: parts.uri, headers: parts.headers, framing: socket.framing(), peer };
+    let head = Head {
+        method: parts.method,
+        uri: parts.uri,
+        headers: parts.headers,
+        framing: socket.framing(),
+        peer,
+    };
     let label = head.header("label").unwrap_or_default().to_owned();
     if role != Role::Control && state.fires(FaultName::Outage, &label).is_some() {
         return Err(Dropped);
     }
     match role {
         Role::Control => control::answer(&state, &head, body).await,
-        Role::Fe { .. } if head.uri.path().starts_with("/api/query/") => super::statement::answer(&state, &head, body).await,
+        Role::Fe { .. } if head.uri.path().starts_with("/api/query/") => {
+            super::statement::answer(&state, &head, body).await
+        }
         Role::Fe { follower } => fe::answer(&state, &socket, &head, follower).await,
         // A BE keeps working after the client disconnects, so it runs in a separate task.
         Role::Be { number } => {
-            let task = tokio::spawn(async move { be::answer_request(&state, number, &head, body).await });
+            let task =
+                tokio::spawn(async move { be::answer_request(&state, number, &head, body).await });
             task.await.unwrap_or(Err(Dropped))
         }
     }

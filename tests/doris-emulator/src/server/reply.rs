@@ -61,7 +61,10 @@ impl LoadReply {
         if dialect != Dialect::V1 {
             put("Comment", self.comment.as_str().into());
         }
-        put("TwoPhaseCommit", if self.two_phase { "true" } else { "false" }.into());
+        put(
+            "TwoPhaseCommit",
+            if self.two_phase { "true" } else { "false" }.into(),
+        );
         put("Status", self.status.name().into());
         if let LoadStatus::LabelAlreadyExists(state) = self.status {
             put("ExistingJobStatus", existing_job_status(state).into());
@@ -134,7 +137,8 @@ pub(crate) fn entity(message: &str, code: u32, data: Value) -> String {
 
 fn pretty(value: &Value) -> String {
     let mut bytes = Vec::new();
-    let mut serializer = Serializer::with_formatter(&mut bytes, PrettyFormatter::with_indent(b"    "));
+    let mut serializer =
+        Serializer::with_formatter(&mut bytes, PrettyFormatter::with_indent(b"    "));
     // Writing a value to memory cannot fail.
     value.serialize(&mut serializer).ok();
     String::from_utf8(bytes).unwrap_or_default()
@@ -165,22 +169,38 @@ mod tests {
         };
         let start = "{\n    \"TxnId\": -1,\n    \"Label\": \"L\",\n";
         let comment = "    \"Comment\": \"\",\n";
-        let middle = "    \"TwoPhaseCommit\": \"true\",\n    \"Status\": \"Label Already Exists\",\n    \
-                      \"ExistingJobStatus\": \"PRECOMMITTED\",\n    \"Message\": \"M\",\n    \"NumberTotalRows\": 0,\n    \
-                      \"NumberLoadedRows\": 0,\n    \"NumberFilteredRows\": 0,\n    \"NumberUnselectedRows\": 0,\n    \
+        let middle = "    \"TwoPhaseCommit\": \"true\",\n    \"Status\": \"Label Already \
+                      Exists\",\n    \"ExistingJobStatus\": \"PRECOMMITTED\",\n    \"Message\": \
+                      \"M\",\n    \"NumberTotalRows\": 0,\n    \"NumberLoadedRows\": 0,\n    \
+                      \"NumberFilteredRows\": 0,\n    \"NumberUnselectedRows\": 0,\n    \
                       \"LoadBytes\": 0,\n    \"LoadTimeMs\": 0,\n    \"BeginTxnTimeMs\": 0,\n    \
-                      \"StreamLoadPutTimeMs\": 0,\n    \"ReadDataTimeMs\": 0,\n    \"WriteDataTimeMs\": 0,\n";
+                      \"StreamLoadPutTimeMs\": 0,\n    \"ReadDataTimeMs\": 0,\n    \
+                      \"WriteDataTimeMs\": 0,\n";
         let receive = "    \"ReceiveDataTimeMs\": 0,\n";
         let end = "    \"CommitAndPublishTimeMs\": 0\n}\n";
-        assert_eq!(reply.text(Dialect::V4_0), format!("{start}{comment}{middle}{receive}{end}"));
-        assert_eq!(reply.text(Dialect::V2_1), format!("{start}{comment}{middle}{end}"));
+        assert_eq!(
+            reply.text(Dialect::V4_0),
+            format!("{start}{comment}{middle}{receive}{end}")
+        );
+        assert_eq!(
+            reply.text(Dialect::V2_1),
+            format!("{start}{comment}{middle}{end}")
+        );
         assert_eq!(reply.text(Dialect::V1), format!("{start}{middle}{end}"));
     }
 
     #[test]
     fn a_two_phase_reply_has_no_line_feed_at_its_end() {
-        let text = two_phase("Success", "transaction [18036] commit successfully.", Dialect::V4_0);
-        assert_eq!(text, "{\n    \"status\": \"Success\",\n    \"msg\": \"transaction [18036] commit successfully.\"\n}");
+        let text = two_phase(
+            "Success",
+            "transaction [18036] commit successfully.",
+            Dialect::V4_0,
+        );
+        assert_eq!(
+            text,
+            "{\n    \"status\": \"Success\",\n    \"msg\": \"transaction [18036] commit \
+             successfully.\"\n}"
+        );
         assert!(two_phase("ANALYSIS_ERROR", "m", Dialect::V1).contains("\"Analysis error\""));
     }
 }

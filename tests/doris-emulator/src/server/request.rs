@@ -51,26 +51,50 @@ impl LoadRequest {
     /// What the reply repeats even when the rest cannot be read: label, comment and whether
     /// two-phase commit is asked for. The value must be exactly `true`.
     pub(crate) fn echo(head: &Head, dialect: Dialect) -> (String, String, bool) {
-        let label = if loses_its_label(head, dialect) { None } else { head.header("label") };
+        let label = if loses_its_label(head, dialect) {
+            None
+        } else {
+            head.header("label")
+        };
         let label = label.map_or_else(random_label, str::to_owned);
         let comment = head.header("comment").unwrap_or_default().to_owned();
-        (label, comment, head.header("two_phase_commit") == Some("true"))
+        (
+            label,
+            comment,
+            head.header("two_phase_commit") == Some("true"),
+        )
     }
 
     /// Reads the head in the order of Doris's checks; the error is the `Message` of the reply.
-    pub(crate) fn read(head: &Head, db: &str, table: &str, settings: &Settings) -> Result<Self, String> {
+    pub(crate) fn read(
+        head: &Head,
+        db: &str,
+        table: &str,
+        settings: &Settings,
+    ) -> Result<Self, String> {
         let (label, _, two_phase) = Self::echo(head, settings.dialect);
         check_group_commit(head, two_phase)?;
-        let credentials = Credentials::of(&head.headers).ok_or("[NOT_AUTHORIZED]no valid Basic authorization".to_owned())?;
+        let credentials = Credentials::of(&head.headers)
+            .ok_or("[NOT_AUTHORIZED]no valid Basic authorization".to_owned())?;
         let (format, layout) = read_format(head, settings)?;
         let format = match (flag(head, "partial_columns")?, format, read_columns(head)?) {
-            (Some(true), RowFormat::Json, columns) if !columns.is_empty() => RowFormat::Partial(columns),
-            (Some(true), ..) => return Err(not_emulated("the header partial_columns, but for JSON with columns")),
+            (Some(true), RowFormat::Json, columns) if !columns.is_empty() => {
+                RowFormat::Partial(columns)
+            }
+            (Some(true), ..) => {
+                return Err(not_emulated(
+                    "the header partial_columns, but for JSON with columns",
+                ));
+            }
             (_, format, _) => format,
         };
         check_framing(head.framing, &layout, settings)?;
-        let merge = head.header("merge_type").filter(|value| !value.eq_ignore_ascii_case("APPEND"));
-        let unknown = NOT_EMULATED.iter().find(|name| head.header(name).is_some_and(|value| value != "false"));
+        let merge = head
+            .header("merge_type")
+            .filter(|value| !value.eq_ignore_ascii_case("APPEND"));
+        let unknown = NOT_EMULATED
+            .iter()
+            .find(|name| head.header(name).is_some_and(|value| value != "false"));
         if let Some(name) = merge.map(|_| &"merge_type").or(unknown) {
             return Err(not_emulated(&format!("the header {name}")));
         }
@@ -109,7 +133,9 @@ fn is_gzip(head: &Head, format: &RowFormat, dialect: Dialect) -> Result<bool, St
             Err("[INTERNAL_ERROR]compress data of JSON format is not supported.".to_owned())
         }
         Some(name) if name.eq_ignore_ascii_case("gz") => Ok(true),
-        Some(name) => Err(not_emulated(&format!("the header compress_type with {name}"))),
+        Some(name) => Err(not_emulated(&format!(
+            "the header compress_type with {name}"
+        ))),
     }
 }
 
@@ -118,7 +144,9 @@ fn not_emulated(what: &str) -> String {
 }
 
 fn check_group_commit(head: &Head, two_phase: bool) -> Result<(), String> {
-    let Some(mode) = head.header("group_commit") else { return Ok(()) };
+    let Some(mode) = head.header("group_commit") else {
+        return Ok(());
+    };
     let known = ["async_mode", "sync_mode", "off_mode"];
     if !known.iter().any(|known| mode.eq_ignore_ascii_case(known)) {
         return Err(format!("[INVALID_ARGUMENT]{GROUP_COMMIT_MODES}"));
@@ -133,16 +161,21 @@ fn check_group_commit(head: &Head, two_phase: bool) -> Result<(), String> {
 }
 
 /// What FE and BE say about another value of the `group_commit` header.
-pub(crate) const GROUP_COMMIT_MODES: &str = "Header `group_commit` can only be `sync_mode`, `async_mode` or `off_mode`.";
+pub(crate) const GROUP_COMMIT_MODES: &str =
+    "Header `group_commit` can only be `sync_mode`, `async_mode` or `off_mode`.";
 
 fn check_framing(framing: Framing, layout: &Layout, settings: &Settings) -> Result<(), String> {
     let length = match (framing.content_length, framing.chunked) {
         (Some(_), true) => {
-            return Err("[INVALID_ARGUMENT]please do not set both content_length and transfer-encoding".to_owned());
+            return Err(
+                "[INVALID_ARGUMENT]please do not set both content_length and transfer-encoding"
+                    .to_owned(),
+            );
         }
         (None, false) => {
-            return Err("[INVALID_ARGUMENT]content_length is empty and transfer-encoding!=chunked, please set \
-                        content_length or transfer-encoding=chunked"
+            return Err("[INVALID_ARGUMENT]content_length is empty and \
+                        transfer-encoding!=chunked, please set content_length or \
+                        transfer-encoding=chunked"
                 .to_owned());
         }
         (None, true) => return Ok(()),
@@ -151,16 +184,24 @@ fn check_framing(framing: Framing, layout: &Layout, settings: &Settings) -> Resu
     // Both numbers are bytes, whatever the sentence says.
     let too_long = |what: &str, limit: u64, name: &str| {
         format!(
-            "[E-217]{what} size {length} exceed BE's conf `{name}` {limit}. increase it if you are sure this load \
-             is reasonable"
+            "[E-217]{what} size {length} exceed BE's conf `{name}` {limit}. increase it if you \
+             are sure this load is reasonable"
         )
     };
     let document = matches!(layout, Layout::Document { .. });
     if document && length > settings.streaming_load_json_max_bytes {
-        return Err(too_long("json body", settings.streaming_load_json_max_bytes, "streaming_load_json_max_mb"));
+        return Err(too_long(
+            "json body",
+            settings.streaming_load_json_max_bytes,
+            "streaming_load_json_max_mb",
+        ));
     }
     if length > settings.streaming_load_max_bytes {
-        return Err(too_long("body", settings.streaming_load_max_bytes, "streaming_load_max_mb"));
+        return Err(too_long(
+            "body",
+            settings.streaming_load_max_bytes,
+            "streaming_load_max_mb",
+        ));
     }
     Ok(())
 }
@@ -169,20 +210,39 @@ fn read_rules(head: &Head, settings: &Settings) -> Result<Rules, String> {
     let columns = read_columns(head)?;
     // Doris ignores `hidden_columns` when `columns` names a field.
     let hidden = head.header("hidden_columns").filter(|_| columns.is_empty());
-    let mut hidden = hidden.into_iter().flat_map(|list| list.split(',')).chain(columns.iter().map(String::as_str)).map(str::trim);
-    if hidden.clone().any(|name| name.starts_with("__DORIS_") && name != DELETE_SIGN) {
+    let mut hidden = hidden
+        .into_iter()
+        .flat_map(|list| list.split(','))
+        .chain(columns.iter().map(String::as_str))
+        .map(str::trim);
+    if hidden
+        .clone()
+        .any(|name| name.starts_with("__DORIS_") && name != DELETE_SIGN)
+    {
         return Err(not_emulated("hidden columns other than the delete sign"));
     }
-    let (reads_delete_sign, names_sequence) =
-        (hidden.any(|name| name == DELETE_SIGN), head.header("function_column.sequence_col").is_some());
+    let (reads_delete_sign, names_sequence) = (
+        hidden.any(|name| name == DELETE_SIGN),
+        head.header("function_column.sequence_col").is_some(),
+    );
     // Before apache/doris#56365, a load did not use the cluster's zone.
-    let default = if matches!(settings.dialect, Dialect::V4_1 | Dialect::Cloud) { &settings.time_zone } else { "Asia/Shanghai" };
+    let default = if matches!(settings.dialect, Dialect::V4_1 | Dialect::Cloud) {
+        &settings.time_zone
+    } else {
+        "Asia/Shanghai"
+    };
     let zone = head.header("timezone").unwrap_or(default);
     let is_old = !settings.dialect.is_newest();
     // Before June 2025, a named zone had its offset of January 1970.
-    let zone = if is_old && zone == "Europe/Berlin" { "+01:00" } else { zone };
+    let zone = if is_old && zone == "Europe/Berlin" {
+        "+01:00"
+    } else {
+        zone
+    };
     let zone = offset(zone).ok_or_else(|| not_emulated(&format!("the time zone {zone}")))?;
-    let string_bytes = settings.string_type_length_soft_limit_bytes.unwrap_or(if is_old { 1 << 20 } else { 10 << 20 });
+    let string_bytes = settings
+        .string_type_length_soft_limit_bytes
+        .unwrap_or(if is_old { 1 << 20 } else { 10 << 20 });
     Ok(Rules {
         strict: flag(head, "strict_mode")?.unwrap_or(false),
         zone,
@@ -199,15 +259,23 @@ fn read_format(head: &Head, settings: &Settings) -> Result<(RowFormat, Layout), 
     match format.as_str() {
         "CSV" => read_csv(head, settings),
         "JSON" => read_json(head, settings),
-        "CSV_WITH_NAMES" | "CSV_WITH_NAMES_AND_TYPES" | "PARQUET" | "ORC" | "ARROW" | "HIVE_TEXT" | "WAL" => {
-            Err(not_emulated(&format!("the format {format}")))
-        }
-        _ => Err(format!("[E-1101]unknown data format, format={}", head.header("format").unwrap_or_default())),
+        "CSV_WITH_NAMES"
+        | "CSV_WITH_NAMES_AND_TYPES"
+        | "PARQUET"
+        | "ORC"
+        | "ARROW"
+        | "HIVE_TEXT"
+        | "WAL" => Err(not_emulated(&format!("the format {format}"))),
+        _ => Err(format!(
+            "[E-1101]unknown data format, format={}",
+            head.header("format").unwrap_or_default()
+        )),
     }
 }
 
 fn read_csv(head: &Head, settings: &Settings) -> Result<(RowFormat, Layout), String> {
-    let separator = |name: &str, default: &str| unescape(head.header(name).unwrap_or(default), name);
+    let separator =
+        |name: &str, default: &str| unescape(head.header(name).unwrap_or(default), name);
     // The values are taken as they are: a header value cannot carry blanks at its ends, so these
     // come escaped.
     let column_separator = separator("column_separator", "\\t")?;
@@ -221,7 +289,14 @@ fn read_csv(head: &Head, settings: &Settings) -> Result<(RowFormat, Layout), Str
     let columns = read_columns(head)?;
     let old_quotes = !settings.dialect.is_newest();
     let empty_as_null = flag(head, "empty_field_as_null")?.unwrap_or(false);
-    let shape = CsvShape { column_separator, enclose, escape, old_quotes, empty_as_null, columns };
+    let shape = CsvShape {
+        column_separator,
+        enclose,
+        escape,
+        old_quotes,
+        empty_as_null,
+        columns,
+    };
     let quoted = enclose.map(|_| shape.clone());
     Ok((RowFormat::Csv(shape), Layout::Lines { delimiter, quoted }))
 }
@@ -230,15 +305,24 @@ fn read_json(head: &Head, settings: &Settings) -> Result<(RowFormat, Layout), St
     let by_line = flag(head, "read_json_by_line")?;
     let strip = flag(head, "strip_outer_array")?;
     let layout = match (by_line, strip) {
-        (Some(true), Some(true)) => return Err(not_emulated("read_json_by_line together with strip_outer_array")),
+        (Some(true), Some(true)) => {
+            return Err(not_emulated(
+                "read_json_by_line together with strip_outer_array",
+            ));
+        }
         (Some(true), _) => true,
         // The default of the newest versions only.
         (None, None) => settings.dialect.is_newest(),
         _ => false,
     };
     let layout = match layout {
-        true => Layout::Lines { delimiter: b"\n".to_vec(), quoted: None },
-        false => Layout::Document { strip_outer_array: strip.unwrap_or(false) },
+        true => Layout::Lines {
+            delimiter: b"\n".to_vec(),
+            quoted: None,
+        },
+        false => Layout::Document {
+            strip_outer_array: strip.unwrap_or(false),
+        },
     };
     Ok((RowFormat::Json, layout))
 }
@@ -249,8 +333,10 @@ fn read_columns(head: &Head) -> Result<Vec<String>, String> {
     let mut names = Vec::new();
     while !rest.is_empty() {
         let quoted = rest.strip_prefix('`').and_then(|rest| rest.split_once('`'));
-        let (name, behind) = quoted.unwrap_or_else(|| rest.split_at(rest.find(',').unwrap_or(rest.len())));
-        let is_plain = quoted.is_some() || !name.trim().is_empty() && !name.trim().contains(['=', '(', ')', ' ']);
+        let (name, behind) =
+            quoted.unwrap_or_else(|| rest.split_at(rest.find(',').unwrap_or(rest.len())));
+        let is_plain = quoted.is_some()
+            || !name.trim().is_empty() && !name.trim().contains(['=', '(', ')', ' ']);
         let next = behind.trim_start().strip_prefix(',').map(str::trim_start);
         if !is_plain || next.is_none() && !behind.trim().is_empty() {
             return Err(not_emulated("expressions in the header columns"));
@@ -264,12 +350,19 @@ fn read_columns(head: &Head) -> Result<Vec<String>, String> {
 /// `\x01` is hexadecimal, also for several bytes; `\t`, `\n`, `\r` and `\\` are what they look
 /// like.
 fn unescape(text: &str, name: &str) -> Result<Vec<u8>, String> {
-    if let Some(digits) = text.strip_prefix("\\x").or_else(|| text.strip_prefix("\\X")) {
+    if let Some(digits) = text
+        .strip_prefix("\\x")
+        .or_else(|| text.strip_prefix("\\X"))
+    {
         let bytes = data_encoding::HEXLOWER_PERMISSIVE.decode(digits.replace("\\x", "").as_bytes());
         let bytes = bytes.ok().filter(|bytes| !bytes.is_empty());
         return bytes.ok_or_else(|| format!("[ANALYSIS_ERROR]Invalid {name}: {text}"));
     }
-    let text = text.replace("\\t", "\t").replace("\\n", "\n").replace("\\r", "\r").replace("\\\\", "\\");
+    let text = text
+        .replace("\\t", "\t")
+        .replace("\\n", "\n")
+        .replace("\\r", "\r")
+        .replace("\\\\", "\\");
     Ok(text.into_bytes())
 }
 
@@ -278,12 +371,17 @@ fn flag(head: &Head, name: &str) -> Result<Option<bool>, String> {
         None => Ok(None),
         Some("true") => Ok(Some(true)),
         Some("false") => Ok(Some(false)),
-        Some(_) => Err(format!("[INVALID_ARGUMENT]Invalid {name} format. Must be bool type")),
+        Some(_) => Err(format!(
+            "[INVALID_ARGUMENT]Invalid {name} format. Must be bool type"
+        )),
     }
 }
 
 fn number<T: std::str::FromStr>(head: &Head, name: &str) -> Result<Option<T>, String> {
-    let parse = |text: &str| text.parse().map_err(|_| format!("[INVALID_ARGUMENT]Invalid {name} format, {text}"));
+    let parse = |text: &str| {
+        text.parse()
+            .map_err(|_| format!("[INVALID_ARGUMENT]Invalid {name} format, {text}"))
+    };
     head.header(name).map(parse).transpose()
 }
 
@@ -292,5 +390,12 @@ pub(crate) fn random_label() -> String {
     let random = || RandomState::new().build_hasher().finish();
     let hex = format!("{:016x}{:016x}", random(), random());
     let part = |from, to| hex.get(from..to).unwrap_or_default();
-    [part(0, 8), part(8, 12), part(12, 16), part(16, 20), part(20, 32)].join("-")
+    [
+        part(0, 8),
+        part(8, 12),
+        part(12, 16),
+        part(16, 20),
+        part(20, 32),
+    ]
+    .join("-")
 }

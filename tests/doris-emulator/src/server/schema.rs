@@ -8,9 +8,21 @@ use crate::table::{Column, ColumnType, KeyType, TableSpec};
 
 pub(super) fn of(spec: &TableSpec, id: i64, settings: &Settings) -> Value {
     let hidden = hidden(spec);
-    let all: Vec<_> =
-        spec.columns.iter().chain(&hidden).enumerate().map(|(uid, column)| property(spec, uid, column, settings.dialect)).collect();
-    let shown: Vec<_> = all.iter().take(if settings.show_hidden_columns { all.len() } else { spec.columns.len() }).collect();
+    let all: Vec<_> = spec
+        .columns
+        .iter()
+        .chain(&hidden)
+        .enumerate()
+        .map(|(uid, column)| property(spec, uid, column, settings.dialect))
+        .collect();
+    let shown: Vec<_> = all
+        .iter()
+        .take(if settings.show_hidden_columns {
+            all.len()
+        } else {
+            spec.columns.len()
+        })
+        .collect();
     let keys = match spec.key_type {
         KeyType::Duplicate => "DUP_KEYS",
         KeyType::Unique => "UNIQUE_KEYS",
@@ -28,7 +40,11 @@ pub(super) fn of(spec: &TableSpec, id: i64, settings: &Settings) -> Value {
 
 /// Empty for a column of the key.
 pub(super) fn aggregation<'a>(spec: &TableSpec, column: &'a Column) -> &'a str {
-    if spec.keys.contains(&column.name) { "" } else { column.aggregation.as_deref().unwrap_or("NONE") }
+    if spec.keys.contains(&column.name) {
+        ""
+    } else {
+        column.aggregation.as_deref().unwrap_or("NONE")
+    }
 }
 
 fn property(spec: &TableSpec, uid: usize, column: &Column, dialect: Dialect) -> Value {
@@ -48,16 +64,43 @@ fn property(spec: &TableSpec, uid: usize, column: &Column, dialect: Dialect) -> 
 }
 
 fn hidden(spec: &TableSpec) -> Vec<Column> {
-    let column =
-        |name: &str, kind, what: &str| Column { name: name.into(), kind, comment: format!("{what} hidden column"), ..Column::default() };
-    let sequence =
-        spec.sequence.as_ref().and_then(|name| Some(spec.find(name)?.kind)).or(spec.has_sequence_type.then_some(ColumnType::Bigint));
+    let column = |name: &str, kind, what: &str| Column {
+        name: name.into(),
+        kind,
+        comment: format!("{what} hidden column"),
+        ..Column::default()
+    };
+    let sequence = spec
+        .sequence
+        .as_ref()
+        .and_then(|name| Some(spec.find(name)?.kind))
+        .or(spec.has_sequence_type.then_some(ColumnType::Bigint));
     let all = [
-        Some(column(DELETE_SIGN, ColumnType::Tinyint, "doris delete flag")),
-        Some(column("__DORIS_VERSION_COL__", ColumnType::Bigint, "doris version")),
+        Some(column(
+            DELETE_SIGN,
+            ColumnType::Tinyint,
+            "doris delete flag",
+        )),
+        Some(column(
+            "__DORIS_VERSION_COL__",
+            ColumnType::Bigint,
+            "doris version",
+        )),
         spec.property("enable_unique_key_skip_bitmap_column")
-            .map(|_| column("__DORIS_SKIP_BITMAP_COL__", ColumnType::Bitmap, "doris skip bitmap")),
-        sequence.map(|kind| Column { nullable: true, ..column("__DORIS_SEQUENCE_COL__", kind, "sequence column") }),
+            .map(|_| {
+                column(
+                    "__DORIS_SKIP_BITMAP_COL__",
+                    ColumnType::Bitmap,
+                    "doris skip bitmap",
+                )
+            }),
+        sequence.map(|kind| Column {
+            nullable: true,
+            ..column("__DORIS_SEQUENCE_COL__", kind, "sequence column")
+        }),
     ];
-    all.into_iter().flatten().filter(|_| spec.key_type == KeyType::Unique).collect()
+    all.into_iter()
+        .flatten()
+        .filter(|_| spec.key_type == KeyType::Unique)
+        .collect()
 }

@@ -41,7 +41,12 @@ impl State {
         let store = Arc::new(RowStore::open(data, options.discard)?);
         let (journal, records) = Journal::open(data)?;
         let manager = Manager::replay(journal, records, store.clone(), &options.settings)?;
-        let user = User { name: options.user.clone(), password: options.password.clone(), may_load: true, may_select: true };
+        let user = User {
+            name: options.user.clone(),
+            password: options.password.clone(),
+            may_load: true,
+            may_select: true,
+        };
         Ok(Self {
             clock: Clock::ahead_by(manager.clock_offset_ms()),
             manager: Mutex::new(manager),
@@ -64,7 +69,10 @@ impl State {
         tokio::task::block_in_place(|| {
             let settings = self.settings();
             let mut manager = self.manager.lock().unwrap_or_else(PoisonError::into_inner);
-            let at = At { now_ms: self.clock.now_ms(), settings: &settings };
+            let at = At {
+                now_ms: self.clock.now_ms(),
+                settings: &settings,
+            };
             // A sweep fails only when the journal did, and then what follows is refused for the
             // same reason.
             if let Err(error) = manager.sweep(at) {
@@ -85,11 +93,17 @@ impl State {
 
     /// A copy of the current settings.
     pub(crate) fn settings(&self) -> Settings {
-        self.settings.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.settings
+            .read()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone()
     }
 
     pub(crate) fn set_settings(&self, settings: Settings) {
-        *self.settings.write().unwrap_or_else(PoisonError::into_inner) = settings;
+        *self
+            .settings
+            .write()
+            .unwrap_or_else(PoisonError::into_inner) = settings;
     }
 
     /// Updates the counters and wakes their waiters.
@@ -138,7 +152,9 @@ impl State {
 
     /// The address of the BE with this number; a dead one if there is none.
     pub(crate) fn be_address(&self, number: usize) -> String {
-        let address = self.addresses().and_then(|addresses| addresses.be.get(number));
+        let address = self
+            .addresses()
+            .and_then(|addresses| addresses.be.get(number));
         address.map_or_else(dead_address, SocketAddr::to_string)
     }
 }

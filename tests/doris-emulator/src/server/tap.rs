@@ -54,8 +54,16 @@ struct Seen {
 
 impl Tap {
     pub(crate) fn new(stream: TcpStream) -> (Self, Arc<Shared>) {
-        let shared = Arc::new(Shared { stream, seen: Mutex::default() });
-        (Self { shared: shared.clone() }, shared)
+        let shared = Arc::new(Shared {
+            stream,
+            seen: Mutex::default(),
+        });
+        (
+            Self {
+                shared: shared.clone(),
+            },
+            shared,
+        )
     }
 }
 
@@ -63,11 +71,16 @@ impl Shared {
     /// The framing headers of the current request, as sent. Valid until its answer begins.
     pub(crate) fn framing(&self) -> Framing {
         let seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
-        let head = seen.bytes.get(..seen.head_end.unwrap_or(0)).unwrap_or_default();
+        let head = seen
+            .bytes
+            .get(..seen.head_end.unwrap_or(0))
+            .unwrap_or_default();
         let mut framing = Framing::default();
         for line in head.split(|&byte| byte == b'\n') {
             let mut parts = line.splitn(2, |&byte| byte == b':');
-            let (Some(name), Some(value)) = (parts.next(), parts.next()) else { continue };
+            let (Some(name), Some(value)) = (parts.next(), parts.next()) else {
+                continue;
+            };
             let value = String::from_utf8_lossy(value).trim().to_ascii_lowercase();
             if name.eq_ignore_ascii_case(b"content-length") {
                 framing.content_length = value.parse().ok();
@@ -83,7 +96,10 @@ impl Shared {
     pub(crate) async fn early_body(&self, window: Duration) -> bool {
         let early = {
             let seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
-            let rest = seen.head_end.and_then(|end| seen.bytes.get(end..)).unwrap_or_default();
+            let rest = seen
+                .head_end
+                .and_then(|end| seen.bytes.get(end..))
+                .unwrap_or_default();
             rest.to_vec()
         };
         if !early.is_empty() {
@@ -91,7 +107,9 @@ impl Shared {
         }
         let mut next = [0_u8; 16];
         match tokio::time::timeout(window, self.stream.peek(&mut next)).await {
-            Ok(Ok(count)) => next.get(..count).is_some_and(|bytes| count > 0 && !EMPTY_CHUNKED.starts_with(bytes)),
+            Ok(Ok(count)) => next
+                .get(..count)
+                .is_some_and(|bytes| count > 0 && !EMPTY_CHUNKED.starts_with(bytes)),
             _ => false,
         }
     }
@@ -133,12 +151,19 @@ impl Shared {
     }
 
     fn written(&self) {
-        self.seen.lock().unwrap_or_else(PoisonError::into_inner).answered = true;
+        self.seen
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .answered = true;
     }
 }
 
 impl AsyncRead for Tap {
-    fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+    fn poll_read(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buf: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
         let before = buf.filled().len();
         loop {
             ready!(self.shared.stream.poll_read_ready(cx))?;
@@ -146,7 +171,8 @@ impl AsyncRead for Tap {
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
                 Err(error) => return Poll::Ready(Err(error)),
                 Ok(_) => {
-                    self.shared.read(buf.filled().get(before..).unwrap_or_default());
+                    self.shared
+                        .read(buf.filled().get(before..).unwrap_or_default());
                     return Poll::Ready(Ok(()));
                 }
             }
@@ -155,7 +181,11 @@ impl AsyncRead for Tap {
 }
 
 impl AsyncWrite for Tap {
-    fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+    fn poll_write(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
         loop {
             ready!(self.shared.stream.poll_write_ready(cx))?;
             match self.shared.stream.try_write(bytes) {

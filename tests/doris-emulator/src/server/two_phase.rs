@@ -58,10 +58,20 @@ struct Verdict {
 /// Answers a two-phase request.
 pub(crate) async fn answer(state: &State, head: &Head, db: &str) -> Answer {
     let dialect = state.settings().dialect;
-    let send = |verdict: Verdict| Ok(be_answer(reply::two_phase(verdict.code, &verdict.message, dialect), head.accepts_gzip()));
+    let send = |verdict: Verdict| {
+        Ok(be_answer(
+            reply::two_phase(verdict.code, &verdict.message, dialect),
+            head.accepts_gzip(),
+        ))
+    };
     let call = match read(state, head, db, dialect) {
         Ok(call) => call,
-        Err(message) => return send(Verdict { code: "INTERNAL_ERROR", message }),
+        Err(message) => {
+            return send(Verdict {
+                code: "INTERNAL_ERROR",
+                message,
+            });
+        }
     };
     match call.operation {
         Operation::Commit => state.count(|traffic| traffic.commit_requests += 1),
@@ -71,23 +81,47 @@ pub(crate) async fn answer(state: &State, head: &Head, db: &str) -> Answer {
 }
 
 /// What the BE itself checks before it asks the FE; the error is the reply's `msg`.
-fn read<'a>(state: &'a State, head: &'a Head, db: &'a str, dialect: Dialect) -> Result<Call<'a>, String> {
+fn read<'a>(
+    state: &'a State,
+    head: &'a Head,
+    db: &'a str,
+    dialect: Dialect,
+) -> Result<Call<'a>, String> {
     let label_known = !matches!(dialect, Dialect::V1 | Dialect::V2_0);
-    let label = head.header("label").filter(|_| label_known).map(str::to_owned);
+    let label = head
+        .header("label")
+        .filter(|_| label_known)
+        .map(str::to_owned);
     let id = match head.header("txn_id") {
-        Some(text) => Some(stoull(text).ok_or_else(|| format!("convert txn_id [{text}] failed, reason=stoull"))?),
+        Some(text) => Some(
+            stoull(text).ok_or_else(|| format!("convert txn_id [{text}] failed, reason=stoull"))?,
+        ),
         None if label_known => None,
         None => return Err("convert txn_id [] failed, reason=stoull".to_owned()),
     };
-    let operation = match head.header("txn_operation").map(str::to_ascii_lowercase).as_deref() {
+    let operation = match head
+        .header("txn_operation")
+        .map(str::to_ascii_lowercase)
+        .as_deref()
+    {
         Some("commit") => Operation::Commit,
         Some("abort") => Operation::Abort,
         _ => return Err("transaction operation should be 'commit' or 'abort'".to_owned()),
     };
     let which = Which { id, label };
     let located = state.decide(|manager, _| manager.locate(db, &which));
-    let (label, table_id, table) = located.unwrap_or((which.label.clone().unwrap_or_default(), -1, String::new()));
-    Ok(Call { state, head, db, operation, which, dialect, label, table: (table_id, table) })
+    let (label, table_id, table) =
+        located.unwrap_or((which.label.clone().unwrap_or_default(), -1, String::new()));
+    Ok(Call {
+        state,
+        head,
+        db,
+        operation,
+        which,
+        dialect,
+        label,
+        table: (table_id, table),
+    })
 }
 
 /// What C++'s `std::stoull` makes of a text: a leading number, also a negative one, wrapped.
@@ -97,15 +131,24 @@ fn stoull(text: &str) -> Option<i64> {
         Some(digits) => (true, digits),
         None => (false, text.strip_prefix('+').unwrap_or(text)),
     };
-    let end = digits.find(|character: char| !character.is_ascii_digit()).unwrap_or(digits.len());
+    let end = digits
+        .find(|character: char| !character.is_ascii_digit())
+        .unwrap_or(digits.len());
     let value: u64 = digits.get(..end)?.parse().ok()?;
-    let value = if negative { value.wrapping_neg() } else { value };
+    let value = if negative {
+        value.wrapping_neg()
+    } else {
+        value
+    };
     Some(value.cast_signed())
 }
 
 impl Call<'_> {
     async fn run(&self) -> Result<Verdict, Dropped> {
-        let fires = |commit, abort| self.state.fires(self.operation.fault(commit, abort), &self.label);
+        let fires = |commit, abort| {
+            self.state
+                .fires(self.operation.fault(commit, abort), &self.label)
+        };
         if fires(FaultName::CommitDropBefore, FaultName::AbortDropBefore).is_some() {
             return Err(Dropped);
         }
@@ -123,7 +166,10 @@ impl Call<'_> {
             return Ok(self.refused(&Refusal::NotMaster));
         }
         let thrift = fires(FaultName::CommitThriftError, FaultName::AbortThriftError);
-        if thrift.as_ref().is_some_and(|fault| fault.param == "not-done") {
+        if thrift
+            .as_ref()
+            .is_some_and(|fault| fault.param == "not-done")
+        {
             return Ok(thrift_error());
         }
         let mut verdict = self.ask_fe();
@@ -133,7 +179,11 @@ impl Call<'_> {
         if fires(FaultName::CommitDropAfter, FaultName::AbortDropAfter).is_some() {
             return Err(Dropped);
         }
-        Ok(if thrift.is_some() { thrift_error() } else { verdict })
+        Ok(if thrift.is_some() {
+            thrift_error()
+        } else {
+            verdict
+        })
     }
 
     async fn hold(&self, fault: &Fault) {
@@ -158,7 +208,9 @@ impl Call<'_> {
         let access = check_or_denied(credentials.as_ref(), self.state, self.head.peer);
         let nothing_named = self.which.id.is_none() && self.which.label.is_none();
         if self.dialect == Dialect::Cloud && nothing_named && self.operation == Operation::Abort {
-            return self.refused(&Refusal::IllegalInput { label: String::new() });
+            return self.refused(&Refusal::IllegalInput {
+                label: String::new(),
+            });
         }
         if self.cloud_abort_by_label() {
             return self.success();
@@ -183,25 +235,46 @@ impl Call<'_> {
     /// at the answer (`cloud_stream_load_executor.cpp`, `operate_txn_2pc`): nothing is aborted, and
     /// that is a success.
     fn cloud_abort_by_label(&self) -> bool {
-        self.dialect == Dialect::Cloud && self.operation == Operation::Abort && self.which.id.is_none()
+        self.dialect == Dialect::Cloud
+            && self.operation == Operation::Abort
+            && self.which.id.is_none()
     }
 
     /// `[label [L] ][transaction [N] ]<operation> successfully.`, from the request's headers.
     fn success(&self) -> Verdict {
-        let label = self.which.label.as_ref().map(|label| format!("label [{label}] ")).unwrap_or_default();
-        let id = self.which.id.map(|id| format!("transaction [{id}] ")).unwrap_or_default();
-        Verdict { code: "Success", message: format!("{label}{id}{} successfully.", self.operation.name()) }
+        let label = self
+            .which
+            .label
+            .as_ref()
+            .map(|label| format!("label [{label}] "))
+            .unwrap_or_default();
+        let id = self
+            .which
+            .id
+            .map(|id| format!("transaction [{id}] "))
+            .unwrap_or_default();
+        Verdict {
+            code: "Success",
+            message: format!("{label}{id}{} successfully.", self.operation.name()),
+        }
     }
 
     fn refused(&self, refusal: &Refusal) -> Verdict {
-        Verdict { code: refusal.code(), message: refusal.detail(self.dialect) }
+        Verdict {
+            code: refusal.code(),
+            message: refusal.detail(self.dialect),
+        }
     }
 }
 
 /// The FE did not answer in time: the outcome is unknown to the BE.
 fn thrift_error() -> Verdict {
-    let message = "failed to call frontend service, FE address=127.0.0.1:9020, reason: THRIFT_EAGAIN (timed out)";
-    Verdict { code: "THRIFT_RPC_ERROR", message: message.to_owned() }
+    let message = "failed to call frontend service, FE address=127.0.0.1:9020, reason: \
+                   THRIFT_EAGAIN (timed out)";
+    Verdict {
+        code: "THRIFT_RPC_ERROR",
+        message: message.to_owned(),
+    }
 }
 
 #[cfg(test)]

@@ -78,8 +78,15 @@ impl Database {
     }
 
     /// The label's transactions, newest first.
-    pub(crate) fn of_label<'a>(&'a self, label: &str) -> impl Iterator<Item = &'a Transaction> + use<'a> {
-        let ids = self.labels.get(label).map(Vec::as_slice).unwrap_or_default();
+    pub(crate) fn of_label<'a>(
+        &'a self,
+        label: &str,
+    ) -> impl Iterator<Item = &'a Transaction> + use<'a> {
+        let ids = self
+            .labels
+            .get(label)
+            .map(Vec::as_slice)
+            .unwrap_or_default();
         ids.iter().rev().filter_map(|id| self.transactions.get(id))
     }
 
@@ -88,7 +95,10 @@ impl Database {
         let id = transaction.id;
         let before = self.transactions.get(&id).map(|old| old.state);
         if before.is_none() {
-            self.labels.entry(transaction.label.clone()).or_default().push(id);
+            self.labels
+                .entry(transaction.label.clone())
+                .or_default()
+                .push(id);
         }
         if transaction.state.is_final() {
             self.running.remove(&id);
@@ -96,7 +106,9 @@ impl Database {
         } else {
             self.running.insert(id);
         }
-        if transaction.state == TransactionState::Committed && before != Some(TransactionState::Committed) {
+        if transaction.state == TransactionState::Committed
+            && before != Some(TransactionState::Committed)
+        {
             self.keep_rows(&transaction);
         }
         self.transactions.insert(id, transaction);
@@ -118,7 +130,9 @@ impl Database {
 
     /// Drops the transaction from memory, as after 12 hours or after a restart that lost it.
     pub(crate) fn forget(&mut self, id: i64) {
-        let Some(transaction) = self.transactions.remove(&id) else { return };
+        let Some(transaction) = self.transactions.remove(&id) else {
+            return;
+        };
         self.running.remove(&id);
         self.finished.remove(&(finished_ms(&transaction), id));
         if let Some(ids) = self.labels.get_mut(&transaction.label) {
@@ -134,17 +148,33 @@ impl Database {
     pub(crate) fn sweep(&mut self, now_ms: u64, settings: &Settings) -> Swept {
         let mut swept = Swept::default();
         let mut published = Vec::new();
-        for transaction in self.running.iter().filter_map(|id| self.transactions.get(id)) {
-            let due = |since: Option<u64>, life: u64| since.is_some_and(|at| at.saturating_add(life) <= now_ms);
+        for transaction in self
+            .running
+            .iter()
+            .filter_map(|id| self.transactions.get(id))
+        {
+            let due = |since: Option<u64>, life: u64| {
+                since.is_some_and(|at| at.saturating_add(life) <= now_ms)
+            };
             match transaction.state {
-                TransactionState::Prepare if due(Some(transaction.begun_ms), transaction.timeout_ms) => {
+                TransactionState::Prepare
+                    if due(Some(transaction.begun_ms), transaction.timeout_ms) =>
+                {
                     swept.aborted.push(aborted(transaction, now_ms, TIMED_OUT));
                 }
-                TransactionState::Precommitted if due(transaction.precommitted_ms, transaction.precommit_timeout_ms) => {
+                TransactionState::Precommitted
+                    if due(
+                        transaction.precommitted_ms,
+                        transaction.precommit_timeout_ms,
+                    ) =>
+                {
                     swept.aborted.push(aborted(transaction, now_ms, TIMED_OUT));
                 }
                 TransactionState::Committed if due(transaction.visible_ms, 0) => {
-                    published.push(Transaction { state: TransactionState::Visible, ..transaction.clone() });
+                    published.push(Transaction {
+                        state: TransactionState::Visible,
+                        ..transaction.clone()
+                    });
                 }
                 _ => {}
             }
@@ -158,21 +188,36 @@ impl Database {
 
     /// Finished transactions that are too old, or too many; oldest first.
     fn evictable(&self, now_ms: u64, settings: &Settings) -> Vec<i64> {
-        let keep_ms = settings.streaming_label_keep_max_second.saturating_mul(1_000);
+        let keep_ms = settings
+            .streaming_label_keep_max_second
+            .saturating_mul(1_000);
         let surplus = match usize::try_from(settings.label_num_threshold) {
             Ok(limit) => self.finished.len().saturating_sub(limit),
             Err(_) => 0,
         };
-        let old = |&(index, &(at, _)): &(usize, &(u64, i64))| index < surplus || at.saturating_add(keep_ms) <= now_ms;
-        self.finished.iter().enumerate().take_while(old).map(|(_, &(_, id))| id).collect()
+        let old = |&(index, &(at, _)): &(usize, &(u64, i64))| {
+            index < surplus || at.saturating_add(keep_ms) <= now_ms
+        };
+        self.finished
+            .iter()
+            .enumerate()
+            .take_while(old)
+            .map(|(_, &(_, id))| id)
+            .collect()
     }
 
     /// PREPARE transactions, of one BE or of all.
     pub(crate) fn preparing(&self, backend: Option<usize>) -> Vec<i64> {
         let preparing = |transaction: &&Transaction| {
-            transaction.state == TransactionState::Prepare && backend.is_none_or(|be| be == transaction.backend)
+            transaction.state == TransactionState::Prepare
+                && backend.is_none_or(|be| be == transaction.backend)
         };
-        self.running.iter().filter_map(|id| self.transactions.get(id)).filter(preparing).map(|it| it.id).collect()
+        self.running
+            .iter()
+            .filter_map(|id| self.transactions.get(id))
+            .filter(preparing)
+            .map(|it| it.id)
+            .collect()
     }
 
     /// Gives every transaction without one its life in state PRECOMMITTED.
@@ -196,9 +241,17 @@ impl Database {
 
 /// The transaction, aborted.
 pub(crate) fn aborted(transaction: &Transaction, now_ms: u64, reason: &str) -> Transaction {
-    Transaction { state: TransactionState::Aborted, aborted_ms: Some(now_ms), reason: Some(reason.to_owned()), ..transaction.clone() }
+    Transaction {
+        state: TransactionState::Aborted,
+        aborted_ms: Some(now_ms),
+        reason: Some(reason.to_owned()),
+        ..transaction.clone()
+    }
 }
 
 fn finished_ms(transaction: &Transaction) -> u64 {
-    transaction.aborted_ms.or(transaction.visible_ms).unwrap_or_default()
+    transaction
+        .aborted_ms
+        .or(transaction.visible_ms)
+        .unwrap_or_default()
 }

@@ -21,7 +21,11 @@ pub(crate) enum Record {
     /// A database exists.
     Database { db: String, id: i64 },
     /// A table exists; the numbers are the ids of its database and of itself.
-    Table { spec: Box<TableSpec>, db_id: i64, table_id: i64 },
+    Table {
+        spec: Box<TableSpec>,
+        db_id: i64,
+        table_id: i64,
+    },
     /// A table is gone.
     DropTable { db: String, table: String },
     /// Ids below this may have been given away.
@@ -50,8 +54,10 @@ impl Journal {
         let file = options.read(true).append(true).create(true).open(&path);
         let file = file.map_err(EmulatorError::file("open", &path))?;
         let (records, whole) = read(&file, &path)?;
-        file.set_len(whole).map_err(EmulatorError::file("cut", &path))?;
-        file.sync_all().map_err(EmulatorError::file("sync", &path))?;
+        file.set_len(whole)
+            .map_err(EmulatorError::file("cut", &path))?;
+        file.sync_all()
+            .map_err(EmulatorError::file("sync", &path))?;
         sync_folder(data)?;
         Ok((Self { file, path }, records))
     }
@@ -70,8 +76,12 @@ impl Journal {
             })?;
             lines.push(b'\n');
         }
-        self.file.write_all(&lines).map_err(EmulatorError::file("append to", &self.path))?;
-        self.file.sync_data().map_err(EmulatorError::file("sync", &self.path))
+        self.file
+            .write_all(&lines)
+            .map_err(EmulatorError::file("append to", &self.path))?;
+        self.file
+            .sync_data()
+            .map_err(EmulatorError::file("sync", &self.path))
     }
 }
 
@@ -81,7 +91,9 @@ fn read(file: &File, path: &Path) -> Result<(Vec<Record>, u64), EmulatorError> {
     let (mut records, mut whole, mut line) = (Vec::new(), 0_u64, Vec::new());
     loop {
         line.clear();
-        let read = reader.read_until(b'\n', &mut line).map_err(EmulatorError::file("read", path))?;
+        let read = reader
+            .read_until(b'\n', &mut line)
+            .map_err(EmulatorError::file("read", path))?;
         if read == 0 || line.last() != Some(&b'\n') {
             return Ok((records, whole));
         }
@@ -89,10 +101,21 @@ fn read(file: &File, path: &Path) -> Result<(Vec<Record>, u64), EmulatorError> {
             Ok(record) => records.push(record),
             // A file system may tear a line in its middle and still show its end; only the last
             // line can be torn.
-            Err(_) if reader.fill_buf().map_err(EmulatorError::file("read", path))?.is_empty() => {
+            Err(_)
+                if reader
+                    .fill_buf()
+                    .map_err(EmulatorError::file("read", path))?
+                    .is_empty() =>
+            {
                 return Ok((records, whole));
             }
-            Err(source) => return Err(EmulatorError::Journal { path: path.to_owned(), offset: whole, source }),
+            Err(source) => {
+                return Err(EmulatorError::Journal {
+                    path: path.to_owned(),
+                    offset: whole,
+                    source,
+                });
+            }
         }
         whole += read as u64;
     }
@@ -101,5 +124,7 @@ fn read(file: &File, path: &Path) -> Result<(Vec<Record>, u64), EmulatorError> {
 /// Makes names created or removed in a folder durable.
 pub(crate) fn sync_folder(folder: &Path) -> Result<(), EmulatorError> {
     let opened = File::open(folder).map_err(EmulatorError::file("open", folder))?;
-    opened.sync_all().map_err(EmulatorError::file("sync", folder))
+    opened
+        .sync_all()
+        .map_err(EmulatorError::file("sync", folder))
 }

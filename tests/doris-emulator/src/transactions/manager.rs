@@ -71,9 +71,21 @@ pub(crate) struct At<'a> {
 
 impl Manager {
     /// Rebuilds the state that the journal promises.
-    pub(crate) fn replay(journal: Journal, records: Vec<Record>, store: Arc<RowStore>, settings: &Settings) -> Result<Self, EmulatorError> {
-        let mut manager =
-            Self { databases: BTreeMap::new(), journal, store, next_id: FIRST_ID, ids_end: FIRST_ID, clock_offset_ms: 0, failed: None };
+    pub(crate) fn replay(
+        journal: Journal,
+        records: Vec<Record>,
+        store: Arc<RowStore>,
+        settings: &Settings,
+    ) -> Result<Self, EmulatorError> {
+        let mut manager = Self {
+            databases: BTreeMap::new(),
+            journal,
+            store,
+            next_id: FIRST_ID,
+            ids_end: FIRST_ID,
+            clock_offset_ms: 0,
+            failed: None,
+        };
         for record in records {
             manager.apply(record);
         }
@@ -86,11 +98,29 @@ impl Manager {
     fn apply(&mut self, record: Record) {
         match record {
             Record::Database { db, id } => drop(self.databases.insert(db, Database::new(id))),
-            Record::Table { spec, db_id, table_id } => {
-                let database = self.databases.entry(spec.db.clone()).or_insert_with(|| Database::new(db_id));
+            Record::Table {
+                spec,
+                db_id,
+                table_id,
+            } => {
+                let database = self
+                    .databases
+                    .entry(spec.db.clone())
+                    .or_insert_with(|| Database::new(db_id));
                 let name = spec.table.clone();
-                let loads = database.tables.extract_if(.., |_, old| old.id == table_id).flat_map(|(_, old)| old.loads).collect();
-                database.tables.insert(name, Table { id: table_id, spec: spec.into(), loads });
+                let loads = database
+                    .tables
+                    .extract_if(.., |_, old| old.id == table_id)
+                    .flat_map(|(_, old)| old.loads)
+                    .collect();
+                database.tables.insert(
+                    name,
+                    Table {
+                        id: table_id,
+                        spec: spec.into(),
+                        loads,
+                    },
+                );
             }
             Record::DropTable { db, table } => {
                 if let Some(database) = self.databases.get_mut(&db) {
@@ -116,7 +146,9 @@ impl Manager {
     fn check_rows(&self) -> Result<(), EmulatorError> {
         let mut promised = BTreeMap::new();
         for database in self.databases.values() {
-            let precommitted = database.transactions().filter(|it| it.state == TransactionState::Precommitted);
+            let precommitted = database
+                .transactions()
+                .filter(|it| it.state == TransactionState::Precommitted);
             promised.extend(precommitted.map(|it| (it.id, it.stored_bytes)));
             let loads = database.tables.values().flat_map(|table| &table.loads);
             promised.extend(loads.map(|load| (load.transaction, load.stored_bytes)));
@@ -160,16 +192,26 @@ impl Manager {
             for (name, database) in &mut self.databases {
                 let swept = database.sweep(at.now_ms, at.settings);
                 without_rows.extend(swept.aborted.iter().map(|transaction| transaction.id));
-                records.extend(swept.aborted.into_iter().map(|it| Record::Transaction(Box::new(it))));
+                records.extend(
+                    swept
+                        .aborted
+                        .into_iter()
+                        .map(|it| Record::Transaction(Box::new(it))),
+                );
                 if !swept.forgotten.is_empty() {
-                    records.push(Record::Forget { db: name.clone(), ids: swept.forgotten });
+                    records.push(Record::Forget {
+                        db: name.clone(),
+                        ids: swept.forgotten,
+                    });
                 }
             }
             if records.is_empty() {
                 return Ok(());
             }
             self.record(records)?;
-            without_rows.into_iter().for_each(|id| self.store.remove(id));
+            without_rows
+                .into_iter()
+                .for_each(|id| self.store.remove(id));
         }
     }
 
@@ -189,7 +231,11 @@ impl Manager {
             None => self.next_id()?,
         };
         let table_id = self.next_id()?;
-        self.record(vec![Record::Table { spec: spec.into(), db_id, table_id }])?;
+        self.record(vec![Record::Table {
+            spec: spec.into(),
+            db_id,
+            table_id,
+        }])?;
         Ok(true)
     }
 
@@ -199,29 +245,58 @@ impl Manager {
 
     pub(crate) fn create_database(&mut self, db: &str) -> Result<(), Refusal> {
         let id = self.next_id()?;
-        if self.has_database(db) { Ok(()) } else { self.record(vec![Record::Database { db: db.to_owned(), id }]) }
+        if self.has_database(db) {
+            Ok(())
+        } else {
+            self.record(vec![Record::Database {
+                db: db.to_owned(),
+                id,
+            }])
+        }
     }
 
     /// A table with its id.
     pub(crate) fn spec(&self, db: &str, table: &str) -> Option<(Arc<TableSpec>, i64)> {
-        self.table(db, table).map(|table| (table.spec.clone(), table.id))
+        self.table(db, table)
+            .map(|table| (table.spec.clone(), table.id))
     }
 
-    /// Gives a table other columns, or another name. A load that has begun keeps those that it was planned with.
+    /// Gives a table other columns, or another name. A load that has begun keeps those that it was
+    /// planned with.
     pub(crate) fn alter_table(&mut self, name: &str, mut spec: TableSpec) -> Result<(), Refusal> {
-        let found = self.databases.get(&spec.db).map(|database| database.id).zip(self.spec(&spec.db, name));
-        let (db_id, (old, table_id)) = found.ok_or_else(|| Refusal::UnknownTable { table: name.to_owned() })?;
-        if old.columns.iter().zip(&spec.columns).any(|(old, new)| old.length != new.length) {
+        let found = self
+            .databases
+            .get(&spec.db)
+            .map(|database| database.id)
+            .zip(self.spec(&spec.db, name));
+        let (db_id, (old, table_id)) = found.ok_or_else(|| Refusal::UnknownTable {
+            table: name.to_owned(),
+        })?;
+        if old
+            .columns
+            .iter()
+            .zip(&spec.columns)
+            .any(|(old, new)| old.length != new.length)
+        {
             spec.clauses.resized_at = self.next_id;
         }
-        self.record(vec![Record::Table { spec: spec.into(), db_id, table_id }])
+        self.record(vec![Record::Table {
+            spec: spec.into(),
+            db_id,
+            table_id,
+        }])
     }
 
     /// Drops a table with its visible rows; its transactions stay. False if there is none.
     pub(crate) fn drop_table(&mut self, db: &str, table: &str) -> Result<bool, Refusal> {
-        let Some(found) = self.table(db, table) else { return Ok(false) };
+        let Some(found) = self.table(db, table) else {
+            return Ok(false);
+        };
         let loads: Vec<i64> = found.loads.iter().map(|load| load.transaction).collect();
-        self.record(vec![Record::DropTable { db: db.to_owned(), table: table.to_owned() }])?;
+        self.record(vec![Record::DropTable {
+            db: db.to_owned(),
+            table: table.to_owned(),
+        }])?;
         loads.into_iter().for_each(|id| self.store.remove(id));
         Ok(true)
     }
@@ -241,26 +316,53 @@ impl Manager {
 
     /// Begins a transaction; checks in Doris's order: database and table, label format, label,
     /// limit, time-out.
-    pub(crate) fn begin(&mut self, begin: Begin<'_>, at: At<'_>) -> Result<(i64, Arc<TableSpec>), Refusal> {
-        let unknown_db = || Refusal::UnknownDatabase { db: begin.db.to_owned() };
+    pub(crate) fn begin(
+        &mut self,
+        begin: Begin<'_>,
+        at: At<'_>,
+    ) -> Result<(i64, Arc<TableSpec>), Refusal> {
+        let unknown_db = || Refusal::UnknownDatabase {
+            db: begin.db.to_owned(),
+        };
         let database = self.databases.get(begin.db).ok_or_else(unknown_db)?;
-        let unknown_table = || Refusal::UnknownTable { table: begin.table.to_owned() };
+        let unknown_table = || Refusal::UnknownTable {
+            table: begin.table.to_owned(),
+        };
         let table = database.tables.get(begin.table).ok_or_else(unknown_table)?;
         let (table_id, spec) = (table.id, table.spec.clone());
         let max = at.settings.max_stream_load_timeout_second;
-        let timeout_s = begin.timeout_s.unwrap_or(at.settings.stream_load_default_timeout_second);
+        let timeout_s = begin
+            .timeout_s
+            .unwrap_or(at.settings.stream_load_default_timeout_second);
         if timeout_s > max {
-            return Err(Refusal::InvalidTimeout { seconds: timeout_s, max });
+            return Err(Refusal::InvalidTimeout {
+                seconds: timeout_s,
+                max,
+            });
         }
         check_label_format(begin.label)?;
-        let taken = database.of_label(begin.label).find(|other| other.state != TransactionState::Aborted);
+        let taken = database
+            .of_label(begin.label)
+            .find(|other| other.state != TransactionState::Aborted);
         if let Some(other) = taken {
             let (label, transaction, state) = (begin.label.to_owned(), other.id, other.state);
-            return Err(Refusal::LabelUsed { label, transaction, state });
+            return Err(Refusal::LabelUsed {
+                label,
+                transaction,
+                state,
+            });
         }
-        let (db_id, running, limit) = (database.id, database.running(), at.settings.max_running_txn_num_per_db);
+        let (db_id, running, limit) = (
+            database.id,
+            database.running(),
+            at.settings.max_running_txn_num_per_db,
+        );
         if running >= limit {
-            return Err(Refusal::RunningLimit { db_id, running, limit });
+            return Err(Refusal::RunningLimit {
+                db_id,
+                running,
+                limit,
+            });
         }
         let id = self.next_id()?;
         if let Some(database) = self.databases.get_mut(begin.db) {
@@ -271,14 +373,27 @@ impl Manager {
 
     /// PREPARE to PRECOMMITTED, or without two-phase commit to COMMITTED. The rows must be on disk.
     /// Returns when they will be visible, for the latter.
-    pub(crate) fn finish(&mut self, db: &str, id: i64, body: &Outcome, at: At<'_>) -> Result<Option<u64>, Refusal> {
+    pub(crate) fn finish(
+        &mut self,
+        db: &str,
+        id: i64,
+        body: &Outcome,
+        at: At<'_>,
+    ) -> Result<Option<u64>, Refusal> {
         let transaction = self.databases.get(db).and_then(|database| database.get(id));
         let transaction = transaction.ok_or(Refusal::GoneWhileLoading)?;
         if transaction.state == TransactionState::Aborted {
-            return Err(Refusal::AbortedWhileLoading { reason: transaction.reason.clone().unwrap_or_default() });
+            return Err(Refusal::AbortedWhileLoading {
+                reason: transaction.reason.clone().unwrap_or_default(),
+            });
         }
-        let mut done =
-            Transaction { rows: body.rows, bytes: body.bytes, hash: body.hash, stored_bytes: body.stored_bytes, ..transaction.clone() };
+        let mut done = Transaction {
+            rows: body.rows,
+            bytes: body.bytes,
+            hash: body.hash,
+            stored_bytes: body.stored_bytes,
+            ..transaction.clone()
+        };
         if done.two_phase {
             done.state = TransactionState::Precommitted;
             done.precommitted_ms = Some(at.now_ms);
@@ -295,7 +410,9 @@ impl Manager {
     /// logged there, too.
     pub(crate) fn roll_back(&mut self, db: &str, id: i64, reason: &str, at: At<'_>) {
         let found = self.databases.get(db).and_then(|database| database.get(id));
-        let Some(transaction) = found.filter(|it| is_abortable(it.state)) else { return };
+        let Some(transaction) = found.filter(|it| is_abortable(it.state)) else {
+            return;
+        };
         let transaction = aborted(transaction, at.now_ms, reason);
         if self.record_transaction(transaction).is_ok() {
             self.store.remove(id);
@@ -303,11 +420,24 @@ impl Manager {
     }
 
     /// The two-phase commit. Success means COMMITTED, not yet VISIBLE.
-    pub(crate) fn commit(&mut self, db: &str, which: &Which, access: Result<(), Refusal>, at: At<'_>) -> Result<(), Refusal> {
+    pub(crate) fn commit(
+        &mut self,
+        db: &str,
+        which: &Which,
+        access: Result<(), Refusal>,
+        at: At<'_>,
+    ) -> Result<(), Refusal> {
         let (database, transaction) = self.find(db, which, &[TransactionState::Precommitted])?;
-        let is_its_own = |table: &Table| transaction.table_id == 0 || table.id == transaction.table_id;
-        if !database.tables.get(&transaction.table).is_some_and(is_its_own) {
-            return Err(Refusal::TableGone { table_id: transaction.table_id });
+        let is_its_own =
+            |table: &Table| transaction.table_id == 0 || table.id == transaction.table_id;
+        if !database
+            .tables
+            .get(&transaction.table)
+            .is_some_and(is_its_own)
+        {
+            return Err(Refusal::TableGone {
+                table_id: transaction.table_id,
+            });
         }
         access?;
         if transaction.state != TransactionState::Precommitted {
@@ -319,8 +449,15 @@ impl Manager {
             });
         }
         let is_older = |table: &Table| transaction.id < table.spec.clauses.resized_at;
-        if matches!(transaction.format, RowFormat::Partial(_)) && database.tables.get(&transaction.table).is_some_and(is_older) {
-            return Err(Refusal::OldSchema { transaction: transaction.id });
+        if matches!(transaction.format, RowFormat::Partial(_))
+            && database
+                .tables
+                .get(&transaction.table)
+                .is_some_and(is_older)
+        {
+            return Err(Refusal::OldSchema {
+                transaction: transaction.id,
+            });
         }
         let mut done = transaction.clone();
         commit_now(&mut done, at);
@@ -329,7 +466,14 @@ impl Manager {
     }
 
     /// The two-phase abort; also of a transaction that is still being loaded.
-    pub(crate) fn abort(&mut self, db: &str, which: &Which, access: Result<(), Refusal>, reason: &str, at: At<'_>) -> Result<(), Refusal> {
+    pub(crate) fn abort(
+        &mut self,
+        db: &str,
+        which: &Which,
+        access: Result<(), Refusal>,
+        reason: &str,
+        at: At<'_>,
+    ) -> Result<(), Refusal> {
         let allowed = [TransactionState::Precommitted, TransactionState::Prepare];
         let (database, transaction) = self.find(db, which, &allowed)?;
         access?;
@@ -349,7 +493,12 @@ impl Manager {
     }
 
     /// Finds by id, else by label among `states`.
-    fn find(&self, db: &str, which: &Which, states: &[TransactionState]) -> Result<(&Database, &Transaction), Refusal> {
+    fn find(
+        &self,
+        db: &str,
+        which: &Which,
+        states: &[TransactionState],
+    ) -> Result<(&Database, &Transaction), Refusal> {
         let unknown = || Refusal::UnknownDatabase { db: db.to_owned() };
         let database = self.databases.get(db).ok_or_else(unknown)?;
         let id = match (which.id, &which.label) {
@@ -358,13 +507,21 @@ impl Manager {
             (None, Some(label)) => {
                 let mut of_label = database.of_label(label).peekable();
                 if of_label.peek().is_none() {
-                    return Err(Refusal::LabelUnknown { label: label.clone() });
+                    return Err(Refusal::LabelUnknown {
+                        label: label.clone(),
+                    });
                 }
                 let found = of_label.find(|it| states.contains(&it.state));
-                found.ok_or_else(|| Refusal::LabelNotRunning { label: label.clone() })?.id
+                found
+                    .ok_or_else(|| Refusal::LabelNotRunning {
+                        label: label.clone(),
+                    })?
+                    .id
             }
         };
-        let transaction = database.get(id).ok_or(Refusal::NotFound { transaction: id })?;
+        let transaction = database
+            .get(id)
+            .ok_or(Refusal::NotFound { transaction: id })?;
         Ok((database, transaction))
     }
 
@@ -382,7 +539,11 @@ impl Manager {
     /// A BE restarts: its own PREPARE transactions are aborted.
     pub(crate) fn restart_be(&mut self, backend: usize, at: At<'_>) {
         let preparing = |(name, database): (&String, &Database)| {
-            database.preparing(Some(backend)).into_iter().map(|id| (name.clone(), id)).collect::<Vec<_>>()
+            database
+                .preparing(Some(backend))
+                .into_iter()
+                .map(|id| (name.clone(), id))
+                .collect::<Vec<_>>()
         };
         let all: Vec<(String, i64)> = self.databases.iter().flat_map(preparing).collect();
         for (db, id) in all {
@@ -392,7 +553,9 @@ impl Manager {
 
     fn reread_precommit_timeout(&mut self, settings: &Settings) {
         let timeout_ms = precommit_timeout_ms(settings);
-        self.databases.values_mut().for_each(|database| database.set_precommit_timeout(timeout_ms));
+        self.databases
+            .values_mut()
+            .for_each(|database| database.set_precommit_timeout(timeout_ms));
     }
 }
 
@@ -425,7 +588,8 @@ fn prepared(id: i64, table_id: i64, begin: &Begin<'_>, timeout_s: u64, at: At<'_
 /// Computed in 32 bits, as in the FE (`TransactionState.java`). A time-out of about 25 days
 /// overflows and expires at once.
 fn precommit_timeout_ms(settings: &Settings) -> u64 {
-    let seconds = i32::try_from(settings.stream_load_default_precommit_timeout_second).unwrap_or(i32::MAX);
+    let seconds =
+        i32::try_from(settings.stream_load_default_precommit_timeout_second).unwrap_or(i32::MAX);
     u64::try_from(seconds.wrapping_mul(1_000)).unwrap_or(0)
 }
 
@@ -441,13 +605,20 @@ fn commit_now(transaction: &mut Transaction, at: At<'_>) {
 }
 
 fn is_abortable(state: TransactionState) -> bool {
-    matches!(state, TransactionState::Prepare | TransactionState::Precommitted)
+    matches!(
+        state,
+        TransactionState::Prepare | TransactionState::Precommitted
+    )
 }
 
 fn check_label_format(label: &str) -> Result<(), Refusal> {
-    let fine = |letter: char| letter.is_alphabetic() || letter.is_ascii_digit() || matches!(letter, '-' | '_' | ':');
+    let fine = |letter: char| {
+        letter.is_alphabetic() || letter.is_ascii_digit() || matches!(letter, '-' | '_' | ':')
+    };
     if (1..=LABEL_LETTERS_MAX).contains(&label.chars().count()) && label.chars().all(fine) {
         return Ok(());
     }
-    Err(Refusal::LabelFormat { label: label.to_owned() })
+    Err(Refusal::LabelFormat {
+        label: label.to_owned(),
+    })
 }

@@ -90,40 +90,80 @@ impl Refusal {
     /// Doris's text, without prefixes.
     pub(crate) fn text(&self, dialect: Dialect) -> String {
         match self {
-            Self::LabelUsed { label, transaction, state } => label_used(label, *transaction, *state, dialect),
+            Self::LabelUsed {
+                label,
+                transaction,
+                state,
+            } => label_used(label, *transaction, *state, dialect),
             Self::LabelFormat { label } => {
-                format!("Label format error. regex: ^[\\-_A-Za-z0-9:\\p{{L}}]{{1,128}}$, label: {label}")
+                format!(
+                    "Label format error. regex: ^[\\-_A-Za-z0-9:\\p{{L}}]{{1,128}}$, label: \
+                     {label}"
+                )
             }
-            Self::RunningLimit { db_id, running, limit } => {
-                format!("current running txns on db {db_id} is {running}, larger than limit {limit}")
+            Self::RunningLimit {
+                db_id,
+                running,
+                limit,
+            } => {
+                format!(
+                    "current running txns on db {db_id} is {running}, larger than limit {limit}"
+                )
             }
             Self::InvalidTimeout { seconds, max } => {
-                format!("Invalid timeout: {seconds}. Timeout should be lower than Config.max_stream_load_timeout_second: {max}")
+                format!(
+                    "Invalid timeout: {seconds}. Timeout should be lower than \
+                     Config.max_stream_load_timeout_second: {max}"
+                )
             }
             Self::UnknownDatabase { db } => format!("unknown database, database={db}"),
             Self::UnknownTable { table } => format!("{}, tableName={table}", no_table(dialect)),
             Self::TableGone { table_id } => format!("{}, tableId={table_id}", no_table(dialect)),
-            Self::AccessDenied { user, ip, with_password } => {
+            Self::AccessDenied {
+                user,
+                ip,
+                with_password,
+            } => {
                 let using = if *with_password { "YES" } else { "NO" };
                 format!("Access denied for user '{user}@{ip}' (using password: {using})")
             }
-            Self::NoPrivilege => "Access denied; you need (at least one of) the (LOAD) privilege(s) for this operation".to_owned(),
+            Self::NoPrivilege => "Access denied; you need (at least one of) the (LOAD) \
+                                  privilege(s) for this operation"
+                .to_owned(),
             Self::NotFound { transaction } => format!("transaction [{transaction}] not found"),
             Self::LabelUnknown { label } => format!("transaction not found, label={label}"),
             // The meta service is asked for a label and the states that are wanted, and finds it or
             // not.
-            Self::LabelNotRunning { label } if dialect == Dialect::Cloud => format!("transaction not found, label={label}"),
-            Self::LabelNotRunning { label } => format!("running transaction not found, label={label}"),
-            Self::CommitRefused { transaction, state, reason, db_id } => commit_refused(*transaction, *state, reason, *db_id, dialect),
-            Self::AbortRefused { transaction, state, reason, db_id } => abort_refused(*transaction, *state, reason, *db_id, dialect),
+            Self::LabelNotRunning { label } if dialect == Dialect::Cloud => {
+                format!("transaction not found, label={label}")
+            }
+            Self::LabelNotRunning { label } => {
+                format!("running transaction not found, label={label}")
+            }
+            Self::CommitRefused {
+                transaction,
+                state,
+                reason,
+                db_id,
+            } => commit_refused(*transaction, *state, reason, *db_id, dialect),
+            Self::AbortRefused {
+                transaction,
+                state,
+                reason,
+                db_id,
+            } => abort_refused(*transaction, *state, reason, *db_id, dialect),
             Self::GoneWhileLoading => "transaction not found".to_owned(),
             Self::AbortedWhileLoading { reason } => reason.clone(),
             Self::LockTimeout { table_id, table } => {
-                format!("get tableList write lock timeout, tableList=(Table [id={table_id}, name={table}, type=OLAP])")
+                format!(
+                    "get tableList write lock timeout, tableList=(Table [id={table_id}, \
+                     name={table}, type=OLAP])"
+                )
             }
             Self::OldSchema { transaction } => {
                 format!(
-                    "transaction [{transaction}] check schema compatibility failed, partial update can't commit with old schema sucessfully ."
+                    "transaction [{transaction}] check schema compatibility failed, partial \
+                     update can't commit with old schema sucessfully ."
                 )
             }
             Self::NotMaster => "FE is not master".to_owned(),
@@ -192,7 +232,9 @@ fn label_used(label: &str, transaction: i64, state: TransactionState, dialect: D
     let used = format!("Label [{label}] has already been used, relate to txn [{transaction}]");
     match dialect {
         Dialect::V1 | Dialect::V2_0 => used,
-        Dialect::V2_1 | Dialect::V4_0 | Dialect::V4_1 => format!("{used}, status [{}].", state.name()),
+        Dialect::V2_1 | Dialect::V4_0 | Dialect::V4_1 => {
+            format!("{used}, status [{}].", state.name())
+        }
         Dialect::Cloud => {
             let state = match state {
                 TransactionState::Prepare => "PREPARED",
@@ -206,26 +248,58 @@ fn label_used(label: &str, transaction: i64, state: TransactionState, dialect: D
     }
 }
 
-fn commit_refused(id: i64, state: TransactionState, reason: &str, db_id: i64, dialect: Dialect) -> String {
+fn commit_refused(
+    id: i64,
+    state: TransactionState,
+    reason: &str,
+    db_id: i64,
+    dialect: Dialect,
+) -> String {
     match (state, dialect) {
-        (TransactionState::Aborted, Dialect::Cloud) => format!("transaction [{id}] is already aborted, db_id={db_id}"),
-        (TransactionState::Aborted, _) => format!("transaction [{id}] is already aborted. abort reason: {reason}"),
+        (TransactionState::Aborted, Dialect::Cloud) => {
+            format!("transaction [{id}] is already aborted, db_id={db_id}")
+        }
+        (TransactionState::Aborted, _) => {
+            format!("transaction [{id}] is already aborted. abort reason: {reason}")
+        }
         (TransactionState::Prepare, Dialect::Cloud) => {
             format!("transaction is prepare, not pre-committed: db_id={db_id} txn_id{id}")
         }
-        (TransactionState::Prepare, _) => format!("transaction [{id}] is prepare, not pre-committed."),
-        (TransactionState::Committed, _) => format!("transaction [{id}] is already committed, not pre-committed."),
-        (TransactionState::Visible, _) => format!("transaction [{id}] is already visible, not pre-committed."),
+        (TransactionState::Prepare, _) => {
+            format!("transaction [{id}] is prepare, not pre-committed.")
+        }
+        (TransactionState::Committed, _) => {
+            format!("transaction [{id}] is already committed, not pre-committed.")
+        }
+        (TransactionState::Visible, _) => {
+            format!("transaction [{id}] is already visible, not pre-committed.")
+        }
         // Never asked for: a PRECOMMITTED transaction is committed.
         (TransactionState::Precommitted, _) => format!("transaction [{id}] is precommitted"),
     }
 }
 
-fn abort_refused(id: i64, state: TransactionState, reason: &str, db_id: i64, dialect: Dialect) -> String {
+fn abort_refused(
+    id: i64,
+    state: TransactionState,
+    reason: &str,
+    db_id: i64,
+    dialect: Dialect,
+) -> String {
     match (state, dialect) {
-        (TransactionState::Aborted, Dialect::Cloud) => format!("transaction [{id}] is already aborted, db_id={db_id}"),
-        (TransactionState::Aborted, _) => format!("transaction [{id}] is already aborted, abort reason: {reason}"),
-        (state, Dialect::Cloud) => format!("transaction [{id}] is already {}, db_id={db_id}", state.name()),
-        (state, _) => format!("transaction [{id}] is already {}, could not abort.", state.name()),
+        (TransactionState::Aborted, Dialect::Cloud) => {
+            format!("transaction [{id}] is already aborted, db_id={db_id}")
+        }
+        (TransactionState::Aborted, _) => {
+            format!("transaction [{id}] is already aborted, abort reason: {reason}")
+        }
+        (state, Dialect::Cloud) => format!(
+            "transaction [{id}] is already {}, db_id={db_id}",
+            state.name()
+        ),
+        (state, _) => format!(
+            "transaction [{id}] is already {}, could not abort.",
+            state.name()
+        ),
     }
 }

@@ -1,5 +1,10 @@
 //! Tests of the emulator over real sockets: one module for each question a user of it may ask.
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "tests may panic")]
+#![allow(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::panic,
+    reason = "tests may panic"
+)]
 
 mod contract;
 mod crash;

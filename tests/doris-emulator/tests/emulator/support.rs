@@ -4,7 +4,9 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
-use doris_emulator::{Addresses, Client, Emulator, Options, Settings, StateCounts, TableSpec, TransactionState};
+use doris_emulator::{
+    Addresses, Client, Emulator, Options, Settings, StateCounts, TableSpec, TransactionState,
+};
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -39,8 +41,15 @@ impl Doris {
         change(&mut options);
         let emulator = Emulator::start(options).unwrap();
         let (client, addresses) = (emulator.client(), emulator.addresses().clone());
-        client.create_table(&TableSpec::any("shop", "orders")).unwrap();
-        Self { client, addresses, folder, emulator: Some(emulator) }
+        client
+            .create_table(&TableSpec::any("shop", "orders"))
+            .unwrap();
+        Self {
+            client,
+            addresses,
+            folder,
+            emulator: Some(emulator),
+        }
     }
 
     /// Stops it and starts another one on the same folder.
@@ -61,7 +70,13 @@ impl Doris {
 
     /// Loads JSON lines with two-phase commit into `shop.orders`.
     pub(crate) fn load(&self, label: &str, body: &str) -> Value {
-        load(self.be(), "orders", label, &["format: json", "read_json_by_line: true"], body)
+        load(
+            self.be(),
+            "orders",
+            label,
+            &["format: json", "read_json_by_line: true"],
+            body,
+        )
     }
 
     /// Loads and expects success; returns the transaction's id.
@@ -72,17 +87,27 @@ impl Doris {
     }
 
     pub(crate) fn commit(&self, id: i64) -> Value {
-        two_phase(self.be(), "shop", &[&format!("txn_id: {id}"), "txn_operation: commit"])
+        two_phase(
+            self.be(),
+            "shop",
+            &[&format!("txn_id: {id}"), "txn_operation: commit"],
+        )
     }
 
     pub(crate) fn abort(&self, id: i64) -> Value {
-        two_phase(self.be(), "shop", &[&format!("txn_id: {id}"), "txn_operation: abort"])
+        two_phase(
+            self.be(),
+            "shop",
+            &[&format!("txn_id: {id}"), "txn_operation: abort"],
+        )
     }
 
     /// What `get_load_state` says.
     pub(crate) fn label_state(&self, label: &str) -> String {
         let path = format!("/api/shop/get_load_state?label={label}");
-        let reply = Connection::open(self.fe()).request("GET", &path, &[ROOT]).json();
+        let reply = Connection::open(self.fe())
+            .request("GET", &path, &[ROOT])
+            .json();
         reply["data"].as_str().unwrap().to_owned()
     }
 
@@ -91,7 +116,10 @@ impl Doris {
     }
 
     pub(crate) fn states(&self) -> StateCounts {
-        self.client.table_counts("shop", "orders").unwrap().transactions
+        self.client
+            .table_counts("shop", "orders")
+            .unwrap()
+            .transactions
     }
 
     pub(crate) fn in_state(&self, state: TransactionState) -> u64 {
@@ -100,15 +128,37 @@ impl Doris {
 }
 
 /// A load with two-phase commit and Content-Length, sent as curl does: head, `100 Continue`, body.
-pub(crate) fn load(be: SocketAddr, table: &str, label: &str, headers: &[&str], body: &str) -> Value {
+pub(crate) fn load(
+    be: SocketAddr,
+    table: &str,
+    label: &str,
+    headers: &[&str],
+    body: &str,
+) -> Value {
     load_bytes(be, table, label, headers, body.as_bytes())
 }
 
 /// The same with a body that need not be UTF-8.
-pub(crate) fn load_bytes(be: SocketAddr, table: &str, label: &str, headers: &[&str], body: &[u8]) -> Value {
+pub(crate) fn load_bytes(
+    be: SocketAddr,
+    table: &str,
+    label: &str,
+    headers: &[&str],
+    body: &[u8],
+) -> Value {
     let label = format!("label: {label}");
     let length = format!("Content-Length: {}", body.len());
-    let all = [&[ROOT, "Expect: 100-continue", "two_phase_commit: true", &label, &length], headers].concat();
+    let all = [
+        &[
+            ROOT,
+            "Expect: 100-continue",
+            "two_phase_commit: true",
+            &label,
+            &length,
+        ],
+        headers,
+    ]
+    .concat();
     let mut connection = Connection::open(be);
     connection.send_head("PUT", &format!("/api/shop/{table}/_stream_load"), &all);
     let first = connection.read_reply();
@@ -122,7 +172,9 @@ pub(crate) fn load_bytes(be: SocketAddr, table: &str, label: &str, headers: &[&s
 /// A two-phase operation sent to a BE.
 pub(crate) fn two_phase(be: SocketAddr, db: &str, headers: &[&str]) -> Value {
     let all = [&[ROOT, "Content-Length: 0"], headers].concat();
-    Connection::open(be).request("PUT", &format!("/api/{db}/_stream_load_2pc"), &all).json()
+    Connection::open(be)
+        .request("PUT", &format!("/api/{db}/_stream_load_2pc"), &all)
+        .json()
 }
 
 /// The head of a request.
@@ -159,7 +211,9 @@ impl Connection {
         stream.set_read_timeout(Some(LIMIT)).unwrap();
         stream.set_write_timeout(Some(LIMIT)).unwrap();
         stream.set_nodelay(true).unwrap();
-        Some(Self { reader: BufReader::new(stream) })
+        Some(Self {
+            reader: BufReader::new(stream),
+        })
     }
 
     pub(crate) fn send_head(&mut self, method: &str, path: &str, headers: &[&str]) {
@@ -177,7 +231,10 @@ impl Connection {
 
     /// No more bytes will come from here; the answer can still be read.
     pub(crate) fn end_sending(&self) {
-        self.reader.get_ref().shutdown(std::net::Shutdown::Write).unwrap();
+        self.reader
+            .get_ref()
+            .shutdown(std::net::Shutdown::Write)
+            .unwrap();
     }
 
     /// Sends a request without body and reads the answer.
@@ -194,7 +251,12 @@ impl Connection {
     /// Reads one answer; `None` when the connection was closed without a whole one.
     pub(crate) fn try_read_reply(&mut self) -> Option<Reply> {
         let status_line = self.read_line()?;
-        let status = status_line.split(' ').nth(1).expect("a status line").parse().unwrap();
+        let status = status_line
+            .split(' ')
+            .nth(1)
+            .expect("a status line")
+            .parse()
+            .unwrap();
         let mut headers = Vec::new();
         loop {
             let line = self.read_line()?;
@@ -204,8 +266,14 @@ impl Connection {
             let (name, value) = line.split_once(": ").expect("a header");
             headers.push((name.to_owned(), value.to_owned()));
         }
-        let mut reply = Reply { status, headers, body: Vec::new() };
-        let length = reply.header("content-length").map_or(0, |length| length.parse().unwrap());
+        let mut reply = Reply {
+            status,
+            headers,
+            body: Vec::new(),
+        };
+        let length = reply
+            .header("content-length")
+            .map_or(0, |length| length.parse().unwrap());
         reply.body.resize(length, 0);
         self.reader.read_exact(&mut reply.body).ok()?;
         Some(reply)
@@ -233,7 +301,10 @@ impl Connection {
     pub(crate) fn stays_silent_for(&mut self, time: Duration) -> bool {
         self.reader.get_ref().set_read_timeout(Some(time)).unwrap();
         let silent = match self.reader.fill_buf() {
-            Err(error) => matches!(error.kind(), std::io::ErrorKind::WouldBlock | std::io::ErrorKind::TimedOut),
+            Err(error) => matches!(
+                error.kind(),
+                std::io::ErrorKind::WouldBlock | std::io::ErrorKind::TimedOut
+            ),
             Ok(_) => false,
         };
         self.reader.get_ref().set_read_timeout(Some(LIMIT)).unwrap();
@@ -243,7 +314,10 @@ impl Connection {
 
 impl Reply {
     pub(crate) fn header(&self, name: &str) -> Option<&str> {
-        let found = self.headers.iter().find(|(other, _)| other.eq_ignore_ascii_case(name));
+        let found = self
+            .headers
+            .iter()
+            .find(|(other, _)| other.eq_ignore_ascii_case(name));
         found.map(|(_, value)| value.as_str())
     }
 
@@ -259,5 +333,7 @@ impl Reply {
 
 /// `count` JSON lines, numbered from `first`.
 pub(crate) fn json_lines(first: u64, count: u64) -> String {
-    (first..first + count).map(|number| format!("{{\"id\": {number}}}\n")).collect()
+    (first..first + count)
+        .map(|number| format!("{{\"id\": {number}}}\n"))
+        .collect()
 }

@@ -2,7 +2,11 @@
 //! `<label>.lines`, and each batch is appended to it. What is written cannot be taken back, so it
 //! gives at-least-once and nothing better.
 
-#![allow(clippy::indexing_slicing, clippy::string_slice, reason = "a test plugin may panic")]
+#![allow(
+    clippy::indexing_slicing,
+    clippy::string_slice,
+    reason = "a test plugin may panic"
+)]
 
 use std::cell::RefCell;
 use std::fs::{File, OpenOptions};
@@ -11,7 +15,8 @@ use std::path::{Path, PathBuf};
 
 use contract::Guest;
 use contract::types::{
-    Description, Error, ErrorKind, Framing, Guarantee, Need, Prepared, Profile, RecordBatch, Rejection, Setup, Transaction, Verdict,
+    Description, Error, ErrorKind, Framing, Guarantee, Need, Prepared, Profile, RecordBatch,
+    Rejection, Setup, Transaction, Verdict,
 };
 
 struct Component;
@@ -22,8 +27,7 @@ mod exports {
     contract::bindings::export!(Component with_types_in contract::bindings);
 }
 
-const SCHEMA: &str =
-    r#"{"type":"object","properties":{"directory":{"type":"string"}},"required":["directory"],"additionalProperties":false}"#;
+const SCHEMA: &str = r#"{"type":"object","properties":{"directory":{"type":"string"}},"required":["directory"],"additionalProperties":false}"#;
 
 thread_local! {
     static DIRECTORY: RefCell<PathBuf> = RefCell::default();
@@ -36,13 +40,19 @@ impl Guest for Component {
         description.config_schema = SCHEMA.to_owned();
         description.guarantee = Guarantee::AtLeastOnce;
         description.handle_formats = vec!["append/1".to_owned()];
-        description.needs = vec![Need { name: "wasi:filesystem/preopens".to_owned(), why: "The folder of the lines.".to_owned() }];
+        description.needs = vec![Need {
+            name: "wasi:filesystem/preopens".to_owned(),
+            why: "The folder of the lines.".to_owned(),
+        }];
         description
     }
 
     fn open(setup: Setup) -> Result<Profile, Error> {
-        let config: serde_json::Value = serde_json::from_str(&setup.config).map_err(|found| refused(found.to_string()))?;
-        let directory = config["directory"].as_str().ok_or_else(|| refused("no directory".to_owned()))?;
+        let config: serde_json::Value =
+            serde_json::from_str(&setup.config).map_err(|found| refused(found.to_string()))?;
+        let directory = config["directory"]
+            .as_str()
+            .ok_or_else(|| refused("no directory".to_owned()))?;
         DIRECTORY.replace(Path::new(directory).to_owned());
         Ok(Profile {
             target: format!("folder {directory}"),
@@ -58,7 +68,10 @@ impl Guest for Component {
     }
 
     fn begin(transaction: Transaction) -> Result<(), Error> {
-        let file = OpenOptions::new().append(true).create_new(true).open(lines_of(&transaction.label));
+        let file = OpenOptions::new()
+            .append(true)
+            .create_new(true)
+            .open(lines_of(&transaction.label));
         let file = file.map_err(|found| match found.kind() {
             io::ErrorKind::AlreadyExists => conflict(format!("{} is taken", transaction.label)),
             _ => unavailable(&found),
@@ -69,7 +82,9 @@ impl Guest for Component {
 
     fn invoke(_: String, batch: RecordBatch) -> Result<Vec<Rejection>, Error> {
         if batch.framing != Framing::LineFeed {
-            return Err(refused("only records that are lines can be appended".to_owned()));
+            return Err(refused(
+                "only records that are lines can be appended".to_owned(),
+            ));
         }
         with_open(|(file, records)| {
             file.write_all(&batch.values.bytes)?;
@@ -81,19 +96,29 @@ impl Guest for Component {
     fn precommit(_: String) -> Result<Prepared, Error> {
         let prepared = with_open(|(file, records)| {
             file.sync_all()?;
-            Ok(Prepared { handle: Vec::new(), records: Some(*records) })
+            Ok(Prepared {
+                handle: Vec::new(),
+                records: Some(*records),
+            })
         });
         OPEN.replace(None);
         prepared
     }
 
     fn commit(transaction: Transaction, _: Vec<u8>) -> Result<Verdict, Error> {
-        Ok(if lines_of(&transaction.label).exists() { Verdict::AlreadyCommitted } else { Verdict::Unknown })
+        Ok(if lines_of(&transaction.label).exists() {
+            Verdict::AlreadyCommitted
+        } else {
+            Verdict::Unknown
+        })
     }
 
     fn abort(transaction: Transaction) -> Result<(), Error> {
         if lines_of(&transaction.label).exists() {
-            return Err(conflict(format!("the records of {} are visible, and cannot be taken back", transaction.label)));
+            return Err(conflict(format!(
+                "the records of {} are visible, and cannot be taken back",
+                transaction.label
+            )));
         }
         Ok(())
     }
@@ -106,7 +131,10 @@ fn lines_of(label: &str) -> PathBuf {
 fn with_open<T>(work: impl FnOnce(&mut (File, u32)) -> io::Result<T>) -> Result<T, Error> {
     OPEN.with_borrow_mut(|open| match open {
         Some(open) => work(open).map_err(|found| unavailable(&found)),
-        None => Err(error(ErrorKind::Broken, "no transaction is open".to_owned())),
+        None => Err(error(
+            ErrorKind::Broken,
+            "no transaction is open".to_owned(),
+        )),
     })
 }
 
@@ -123,5 +151,10 @@ fn conflict(message: String) -> Error {
 }
 
 fn error(kind: ErrorKind, message: String) -> Error {
-    Error { kind, message, code: String::new(), retry_after_ms: 0 }
+    Error {
+        kind,
+        message,
+        code: String::new(),
+        retry_after_ms: 0,
+    }
 }

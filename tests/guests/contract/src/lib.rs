@@ -1,7 +1,13 @@
 //! The contract's types and exports, generated once for all test components.
 
 /// Rust bindings for the contract in `wit/`.
-#[allow(missing_docs, unsafe_code, unreachable_pub, clippy::all, reason = "generated code has its own ways")]
+#[allow(
+    missing_docs,
+    unsafe_code,
+    unreachable_pub,
+    clippy::all,
+    reason = "generated code has its own ways"
+)]
 pub mod bindings {
     wit_bindgen::generate!({
         path: "../../../wit/sink/since-v0.1.0",

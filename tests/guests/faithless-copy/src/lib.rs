@@ -1,5 +1,6 @@
-//! A sink that keeps a copy of a table with the key `id`, in a store that takes bulk requests. It breaks the one promise
-//! that its configuration names. With no breach configured, the sink is correct.
+//! A sink that keeps a copy of a table with the key `id`, in a store that takes bulk requests. It
+//! breaks the one promise that its configuration names. With no breach configured, the sink is
+//! correct.
 
 #![allow(clippy::indexing_slicing, reason = "a test plugin may panic")]
 
@@ -10,7 +11,8 @@ use std::net::TcpStream;
 
 use contract::Guest;
 use contract::types::{
-    Description, Error, ErrorKind, Guarantee, Need, Prepared, Profile, RecordBatch, Rejection, Setup, Transaction, Verdict,
+    Description, Error, ErrorKind, Guarantee, Need, Prepared, Profile, RecordBatch, Rejection,
+    Setup, Transaction, Verdict,
 };
 use serde::Deserialize;
 use serde_json::Value;
@@ -78,12 +80,20 @@ thread_local! {
 
 impl Guest for Component {
     fn describe() -> Description {
-        let needs = vec![Need { name: "wasi:sockets/tcp".to_owned(), why: "It connects to `server`.".to_owned() }];
-        Description { guarantee: Guarantee::Idempotent, needs, ..contract::description("faithless-copy") }
+        let needs = vec![Need {
+            name: "wasi:sockets/tcp".to_owned(),
+            why: "It connects to `server`.".to_owned(),
+        }];
+        Description {
+            guarantee: Guarantee::Idempotent,
+            needs,
+            ..contract::description("faithless-copy")
+        }
     }
 
     fn open(setup: Setup) -> Result<Profile, Error> {
-        let store: Store = serde_json::from_str(&setup.config).map_err(|found| error(ErrorKind::Refused, &found))?;
+        let store: Store = serde_json::from_str(&setup.config)
+            .map_err(|found| error(ErrorKind::Refused, &found))?;
         let target = store.server.clone();
         STORE.set(store);
         Ok(Profile {
@@ -109,7 +119,10 @@ impl Guest for Component {
 
     fn precommit(_: String) -> Result<Prepared, Error> {
         STORE.with_borrow_mut(Store::send)?;
-        Ok(Prepared { handle: Vec::new(), records: None })
+        Ok(Prepared {
+            handle: Vec::new(),
+            records: None,
+        })
     }
 
     fn commit(_: Transaction, _: Vec<u8>) -> Result<Verdict, Error> {
@@ -125,10 +138,15 @@ impl Store {
     fn take(&mut self, batch: &RecordBatch) -> Result<Vec<Rejection>, Error> {
         let (mut rejections, mut start) = (Vec::new(), 0);
         for (index, end) in (0..batch.count).zip(&batch.values.ends) {
-            let record = String::from_utf8_lossy(&batch.values.bytes[std::mem::replace(&mut start, *end as usize)..*end as usize]);
+            let record = String::from_utf8_lossy(
+                &batch.values.bytes[std::mem::replace(&mut start, *end as usize)..*end as usize],
+            );
             match self.change(index, record.trim_end()) {
                 Some(change) if !self.has(Breach::RejectsAll) => self.waiting.push(change),
-                _ => rejections.push(Rejection { index, reason: "it has no key".to_owned() }),
+                _ => rejections.push(Rejection {
+                    index,
+                    reason: "it has no key".to_owned(),
+                }),
             }
         }
         match self.breach {
@@ -136,7 +154,9 @@ impl Store {
             Some(Breach::DeletesOvertake) => self.waiting.sort_by_key(|change| !change.is_delete),
             Some(Breach::WrongIndex) => self.waiting.sort_by_key(|change| change.is_delete),
             Some(Breach::IgnoresDeletes) => self.waiting.retain(|change| !change.is_delete),
-            Some(Breach::CollectsLate) if self.garbage.len() < 60 => self.garbage.push(vec![1; 128 << 10]),
+            Some(Breach::CollectsLate) if self.garbage.len() < 60 => {
+                self.garbage.push(vec![1; 128 << 10])
+            }
             Some(Breach::CollectsLate) => self.garbage.clear(),
             Some(Breach::Chatters) => eprintln!("warning: this option is deprecated"),
             _ => {}
@@ -148,8 +168,17 @@ impl Store {
 
     fn change(&self, index: u32, record: &str) -> Option<Change> {
         let fields: Value = serde_json::from_str(record).ok()?;
-        let key = fields.get("id")?.as_i64().map(|key| if self.has(Breach::KeysThroughFloats) { key as f64 as i64 } else { key })?;
-        let version = fields["__version"].as_u64().filter(|_| !self.has(Breach::IgnoresVersions)).unwrap_or_default();
+        let key = fields.get("id")?.as_i64().map(|key| {
+            if self.has(Breach::KeysThroughFloats) {
+                key as f64 as i64
+            } else {
+                key
+            }
+        })?;
+        let version = fields["__version"]
+            .as_u64()
+            .filter(|_| !self.has(Breach::IgnoresVersions))
+            .unwrap_or_default();
         let is_delete = fields["__deleted"] == true;
         let (verb, row) = match self.breach {
             _ if is_delete => ("delete", record.to_owned()),
@@ -159,7 +188,11 @@ impl Store {
             Some(Breach::CutsTimes) => ("put", record.replace(".999999", ".999")),
             _ => ("put", record.to_owned()),
         };
-        Some(Change { index, is_delete, item: format!("{verb} {key} {version} {row}") })
+        Some(Change {
+            index,
+            is_delete,
+            item: format!("{verb} {key} {version} {row}"),
+        })
     }
 
     fn send(&mut self) -> Result<Vec<Rejection>, Error> {
@@ -167,17 +200,41 @@ impl Store {
         if changes.is_empty() {
             return Ok(Vec::new());
         }
-        let items = changes.iter().map(|change| change.item.as_str()).collect::<Vec<_>>().join("\t");
+        let items = changes
+            .iter()
+            .map(|change| change.item.as_str())
+            .collect::<Vec<_>>()
+            .join("\t");
         if self.tasks {
             let task = self.ask(&format!("task\t{items}"))?;
-            let has_failed = !self.has(Breach::DoesNotAwaitTasks) && self.ask(&format!("await\t{task}"))? == "failed";
-            return if has_failed { Err(error(ErrorKind::BadData, &"the task has failed")) } else { Ok(Vec::new()) };
+            let has_failed = !self.has(Breach::DoesNotAwaitTasks)
+                && self.ask(&format!("await\t{task}"))? == "failed";
+            return if has_failed {
+                Err(error(ErrorKind::BadData, &"the task has failed"))
+            } else {
+                Ok(Vec::new())
+            };
         }
         let statuses = self.ask(&format!("bulk\t{items}"))?;
-        let refused = (0..).zip(statuses.split(' ')).filter(|(_, status)| *status != "ok" && !self.has(Breach::IgnoresItems));
-        let indexes: BTreeSet<u32> =
-            refused.map(|(at, _)| if self.has(Breach::WrongIndex) { at } else { changes[at as usize].index }).collect();
-        Ok(indexes.into_iter().map(|index| Rejection { index, reason: "the quantity is negative".to_owned() }).collect())
+        let refused = (0..)
+            .zip(statuses.split(' '))
+            .filter(|(_, status)| *status != "ok" && !self.has(Breach::IgnoresItems));
+        let indexes: BTreeSet<u32> = refused
+            .map(|(at, _)| {
+                if self.has(Breach::WrongIndex) {
+                    at
+                } else {
+                    changes[at as usize].index
+                }
+            })
+            .collect();
+        Ok(indexes
+            .into_iter()
+            .map(|index| Rejection {
+                index,
+                reason: "the quantity is negative".to_owned(),
+            })
+            .collect())
     }
 
     fn ask(&self, request: &str) -> Result<String, Error> {
@@ -185,7 +242,10 @@ impl Store {
             let (mut server, mut answer) = (TcpStream::connect(&self.server)?, String::new());
             server.write_all(format!("{request}\n").as_bytes())?;
             BufReader::new(server).read_line(&mut answer)?;
-            answer.strip_suffix('\n').map(str::to_owned).ok_or(io::Error::from(io::ErrorKind::UnexpectedEof))
+            answer
+                .strip_suffix('\n')
+                .map(str::to_owned)
+                .ok_or(io::Error::from(io::ErrorKind::UnexpectedEof))
         };
         exchange().map_err(|found| error(ErrorKind::Unavailable, &found))
     }
@@ -196,5 +256,10 @@ impl Store {
 }
 
 fn error(kind: ErrorKind, found: &dyn std::fmt::Display) -> Error {
-    Error { kind, message: found.to_string(), code: String::new(), retry_after_ms: 0 }
+    Error {
+        kind,
+        message: found.to_string(),
+        code: String::new(),
+        retry_after_ms: 0,
+    }
 }

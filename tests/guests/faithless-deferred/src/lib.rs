@@ -85,19 +85,38 @@ impl DeferredSink for Faithless {
 
     fn open(config: Config, setup: &Setup) -> Result<Self, Error> {
         match config.breach {
-            Some(Breach::OpenCleans) => fs::read_dir(&config.directory)?.try_for_each(|entry| fs::remove_file(entry?.path()))?,
-            Some(Breach::ProbeWrites) if setup.role == Role::Probe => fs::write(config.directory.join(unique()), "")?,
+            Some(Breach::OpenCleans) => fs::read_dir(&config.directory)?
+                .try_for_each(|entry| fs::remove_file(entry?.path()))?,
+            Some(Breach::ProbeWrites) if setup.role == Role::Probe => {
+                fs::write(config.directory.join(unique()), "")?
+            }
             _ => {}
         }
-        Ok(Self { config, role: setup.role, known_keys: BTreeSet::new(), kept: Vec::new() })
+        Ok(Self {
+            config,
+            role: setup.role,
+            known_keys: BTreeSet::new(),
+            kept: Vec::new(),
+        })
     }
 
     fn target(&self) -> String {
-        if self.is(Breach::TargetByRole) { format!("{:?}", self.role) } else { format!("folder {}", self.config.directory.display()) }
+        if self.is(Breach::TargetByRole) {
+            format!("{:?}", self.role)
+        } else {
+            format!("folder {}", self.config.directory.display())
+        }
     }
 
     fn profile(&self, default: Profile) -> Profile {
-        Profile { max_batch_records: if self.config.part_bytes.is_some() { 0 } else { MAX_RECORDS }, ..default }
+        Profile {
+            max_batch_records: if self.config.part_bytes.is_some() {
+                0
+            } else {
+                MAX_RECORDS
+            },
+            ..default
+        }
     }
 
     fn wishes(&self) -> Wishes {
@@ -106,11 +125,14 @@ impl DeferredSink for Faithless {
 
     fn send(&mut self, key: &str, part: Part<'_>) -> Result<(), Error> {
         if let Some(age) = part.sent_before.filter(|_| self.config.forgets_keys) {
-            return Err(error::refused(format!("it may be {} s old", age.as_secs())).with_cause(Cause::Unknown));
+            return Err(error::refused(format!("it may be {} s old", age.as_secs()))
+                .with_cause(Cause::Unknown));
         }
         let (text, is_large) = (self.text(part)?, part.count() > SMALL_RECORDS);
         match self.config.breach {
-            Some(Breach::RefusesLargeParts) if is_large => return Err(error::refused("the part is too large")),
+            Some(Breach::RefusesLargeParts) if is_large => {
+                return Err(error::refused("the part is too large"));
+            }
             Some(Breach::SkipsWhatMayBeSent) if part.sent_before.is_some() => return Ok(()),
             Some(Breach::KeepsParts) => self.kept.push(text.repeat(LEAKED_COPIES)),
             Some(Breach::NeverReturns) => sleep(Duration::from_secs(86_400)),
@@ -119,8 +141,12 @@ impl DeferredSink for Faithless {
         match self.store(key, &text, is_large) {
             Err(_) if self.is(Breach::SwallowsErrors) => Ok(()),
             Err(found) if self.is(Breach::BadDataOnErrors) => Err(error::bad_data(found)),
-            Err(found) if self.is(Breach::SaysStoredNothing) => Err(error::unavailable(found).with_cause(Cause::StoredNothing)),
-            Err(found) if self.is(Breach::SaysDataLost) => Err(error::unavailable(found).with_cause(Cause::DataLost)),
+            Err(found) if self.is(Breach::SaysStoredNothing) => {
+                Err(error::unavailable(found).with_cause(Cause::StoredNothing))
+            }
+            Err(found) if self.is(Breach::SaysDataLost) => {
+                Err(error::unavailable(found).with_cause(Cause::DataLost))
+            }
             stored => stored.map_err(error::unavailable),
         }
     }
@@ -133,21 +159,46 @@ impl Faithless {
 
     fn text(&self, part: Part<'_>) -> Result<Vec<u8>, Error> {
         if self.is(Breach::IgnoresFraming) {
-            return Ok(part.batches().flat_map(|batch| batch.bytes.to_vec()).collect());
+            return Ok(part
+                .batches()
+                .flat_map(|batch| batch.bytes.to_vec())
+                .collect());
         }
-        let first_run = part.batches().next().map_or(0, |batch| batch.count as usize);
+        let first_run = part
+            .batches()
+            .next()
+            .map_or(0, |batch| batch.count as usize);
         let mut text = Vec::new();
-        for value in part.values()?.take(if self.is(Breach::DropsLaterRuns) { first_run } else { usize::MAX }) {
-            assert!(value.is_some() || !self.is(Breach::TrapsOnNull), "a null value");
-            text.extend_from_slice(value.ok_or_else(|| error::bad_data("a null value is no line"))?);
+        for value in part.values()?.take(if self.is(Breach::DropsLaterRuns) {
+            first_run
+        } else {
+            usize::MAX
+        }) {
+            assert!(
+                value.is_some() || !self.is(Breach::TrapsOnNull),
+                "a null value"
+            );
+            text.extend_from_slice(
+                value.ok_or_else(|| error::bad_data("a null value is no line"))?,
+            );
             text.push(b'\n');
         }
-        let rounded = |word: &str| word.parse::<f64>().map_or_else(|_| word.to_owned(), |number| number.to_string());
+        let rounded = |word: &str| {
+            word.parse::<f64>()
+                .map_or_else(|_| word.to_owned(), |number| number.to_string())
+        };
         Ok(match self.config.breach {
             Some(Breach::ChangesBytes) => text.to_ascii_uppercase(),
-            Some(Breach::ReadsEscapes) => String::from_utf8_lossy(&text).replace("\\t", "\t").into(),
+            Some(Breach::ReadsEscapes) => {
+                String::from_utf8_lossy(&text).replace("\\t", "\t").into()
+            }
             Some(Breach::TakesOnlyAscii) => text.into_iter().filter(u8::is_ascii).collect(),
-            Some(Breach::RoundsNumbers) => String::from_utf8_lossy(&text).split(' ').map(rounded).collect::<Vec<_>>().join(" ").into(),
+            Some(Breach::RoundsNumbers) => String::from_utf8_lossy(&text)
+                .split(' ')
+                .map(rounded)
+                .collect::<Vec<_>>()
+                .join(" ")
+                .into(),
             _ => text,
         })
     }
@@ -157,11 +208,22 @@ impl Faithless {
             Some(Breach::IgnoresKeys) => self.show(&unique(), text),
             Some(Breach::RemembersInMemory) => {
                 let is_new = self.known_keys.insert(key.to_owned());
-                if is_new { self.show(&unique(), text) } else { Ok(()) }
+                if is_new {
+                    self.show(&unique(), text)
+                } else {
+                    Ok(())
+                }
             }
-            Some(Breach::KeysByContent) => self.show(&BuildHasherDefault::<DefaultHasher>::default().hash_one(text).to_string(), text),
+            Some(Breach::KeysByContent) => self.show(
+                &BuildHasherDefault::<DefaultHasher>::default()
+                    .hash_one(text)
+                    .to_string(),
+                text,
+            ),
             Some(Breach::CutsKeys) => self.show(&format!("{key:.SHORT_KEY$}"), text),
-            Some(Breach::ChecksThenWrites | Breach::ShowsThenNotes | Breach::NotesThenShows) => self.store_in_steps(key, text),
+            Some(Breach::ChecksThenWrites | Breach::ShowsThenNotes | Breach::NotesThenShows) => {
+                self.store_in_steps(key, text)
+            }
             Some(Breach::LargePartsInSteps) if is_large => self.store_in_steps(key, text),
             _ => self.show(key, text),
         }

@@ -1,4 +1,5 @@
-//! A keyed sink that asks for gaps. With the breach `counts-from-first`, it ignores them in its ids.
+//! A keyed sink that asks for gaps. With the breach `counts-from-first`, it ignores them in its
+//! ids.
 
 use std::fs;
 use std::path::PathBuf;
@@ -34,9 +35,19 @@ impl KeyedSink for Folder {
     fn put(&mut self, batch: Batch<'_>) -> Result<Vec<Rejection>, Error> {
         weir_sdk::info!("a batch of {}", batch.count);
         for (index, value) in batch.values()? {
-            let id =
-                if self.breach.is_some() { Id { split: batch.split, number: batch.first + u64::from(index) } } else { batch.id(index) };
-            fs::write(self.directory.join(format!("{}-{}.data", id.number, id.hash())), [value.unwrap_or_default(), b"\n"].concat())?;
+            let id = if self.breach.is_some() {
+                Id {
+                    split: batch.split,
+                    number: batch.first + u64::from(index),
+                }
+            } else {
+                batch.id(index)
+            };
+            fs::write(
+                self.directory
+                    .join(format!("{}-{}.data", id.number, id.hash())),
+                [value.unwrap_or_default(), b"\n"].concat(),
+            )?;
         }
         Ok(Vec::new())
     }

@@ -1,7 +1,11 @@
 //! An idempotent sink that breaks the one promise that its configuration names. Each record is a
 //! synced file, named by a hash of its id. With no breach configured, the sink is correct.
 
-#![allow(clippy::indexing_slicing, clippy::string_slice, reason = "a test plugin may panic")]
+#![allow(
+    clippy::indexing_slicing,
+    clippy::string_slice,
+    reason = "a test plugin may panic"
+)]
 
 use std::cell::OnceCell;
 use std::fs::{self, File};
@@ -11,7 +15,8 @@ use std::path::PathBuf;
 
 use contract::Guest;
 use contract::types::{
-    Description, Error, ErrorKind, Framing, Guarantee, Need, Prepared, Profile, RecordBatch, Rejection, Setup, Transaction, Verdict,
+    Description, Error, ErrorKind, Framing, Guarantee, Need, Prepared, Profile, RecordBatch,
+    Rejection, Setup, Transaction, Verdict,
 };
 use serde::Deserialize;
 
@@ -55,12 +60,20 @@ thread_local! {
 
 impl Guest for Component {
     fn describe() -> Description {
-        let needs = vec![Need { name: "wasi:filesystem/preopens".to_owned(), why: "The records are files.".to_owned() }];
-        Description { guarantee: Guarantee::Idempotent, needs, ..contract::description("faithless-keyed") }
+        let needs = vec![Need {
+            name: "wasi:filesystem/preopens".to_owned(),
+            why: "The records are files.".to_owned(),
+        }];
+        Description {
+            guarantee: Guarantee::Idempotent,
+            needs,
+            ..contract::description("faithless-keyed")
+        }
     }
 
     fn open(setup: Setup) -> Result<Profile, Error> {
-        let config: Config = serde_json::from_str(&setup.config).map_err(|found| error(ErrorKind::Refused, &found))?;
+        let config: Config = serde_json::from_str(&setup.config)
+            .map_err(|found| error(ErrorKind::Refused, &found))?;
         let target = format!("folder {}", config.directory.display());
         CONFIG.with(|cell| drop(cell.set(config)));
         Ok(Profile {
@@ -82,13 +95,20 @@ impl Guest for Component {
 
     fn invoke(label: String, batch: RecordBatch) -> Result<Vec<Rejection>, Error> {
         CONFIG.with(|config| {
-            let config = config.get().ok_or_else(|| error(ErrorKind::Broken, &"called before open"))?;
-            config.put_all(&label, &batch).map_err(|found| error(ErrorKind::Unavailable, &found))
+            let config = config
+                .get()
+                .ok_or_else(|| error(ErrorKind::Broken, &"called before open"))?;
+            config
+                .put_all(&label, &batch)
+                .map_err(|found| error(ErrorKind::Unavailable, &found))
         })
     }
 
     fn precommit(_: String) -> Result<Prepared, Error> {
-        Ok(Prepared { handle: Vec::new(), records: None })
+        Ok(Prepared {
+            handle: Vec::new(),
+            records: None,
+        })
     }
 
     fn commit(_: Transaction, _: Vec<u8>) -> Result<Verdict, Error> {
@@ -104,12 +124,24 @@ impl Config {
     fn put_all(&self, label: &str, batch: &RecordBatch) -> io::Result<Vec<Rejection>> {
         let (mut rejections, mut start) = (Vec::new(), 0);
         for (index, end) in (0..batch.count).zip(&batch.values.ends) {
-            let value = &batch.values.bytes[std::mem::replace(&mut start, *end as usize)..*end as usize];
+            let value =
+                &batch.values.bytes[std::mem::replace(&mut start, *end as usize)..*end as usize];
             if batch.values.absent.contains(&index) {
-                rejections.push(Rejection { index, reason: "a null value is no line".to_owned() });
+                rejections.push(Rejection {
+                    index,
+                    reason: "a null value is no line".to_owned(),
+                });
                 continue;
             }
-            let line = [value, if batch.framing == Framing::Bare { b"\n" } else { b"" }].concat();
+            let line = [
+                value,
+                if batch.framing == Framing::Bare {
+                    b"\n"
+                } else {
+                    b""
+                },
+            ]
+            .concat();
             let mut hasher = DefaultHasher::new();
             self.id(batch, index, &line).hash(&mut hasher);
             self.put(label, &format!("{:016x}.data", hasher.finish()), &line)?;
@@ -139,7 +171,9 @@ impl Config {
             Some(Breach::TrustsExistingFiles) if path.exists() => Ok(()),
             Some(Breach::TrustsExistingFiles) => write(File::create(path)?),
             Some(Breach::IgnoresFailedWrites) => write(File::create(path)?).or(Ok(())),
-            Some(Breach::DropsQuotes) => fs::write(path, String::from_utf8_lossy(line).replace('"', "")),
+            Some(Breach::DropsQuotes) => {
+                fs::write(path, String::from_utf8_lossy(line).replace('"', ""))
+            }
             _ => {
                 let hidden = self.directory.join(format!(".{label}.new"));
                 write(File::create(&hidden)?)?;
@@ -150,5 +184,10 @@ impl Config {
 }
 
 fn error(kind: ErrorKind, found: &dyn std::fmt::Display) -> Error {
-    Error { kind, message: found.to_string(), code: String::new(), retry_after_ms: 0 }
+    Error {
+        kind,
+        message: found.to_string(),
+        code: String::new(),
+        retry_after_ms: 0,
+    }
 }

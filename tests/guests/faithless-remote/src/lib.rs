@@ -3,14 +3,21 @@
 //!
 //! `tests/tests/conformance/server.rs` is the server, and describes the requests.
 
-#![allow(clippy::indexing_slicing, clippy::string_slice, reason = "a test plugin may panic")]
+#![allow(
+    clippy::indexing_slicing,
+    clippy::string_slice,
+    reason = "a test plugin may panic"
+)]
 
 use std::cell::OnceCell;
 use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::net::{SocketAddr, TcpStream};
 
 use contract::Guest;
-use contract::types::{Description, Error, ErrorKind, Framing, Prepared, Profile, RecordBatch, Rejection, Setup, Transaction, Verdict};
+use contract::types::{
+    Description, Error, ErrorKind, Framing, Prepared, Profile, RecordBatch, Rejection, Setup,
+    Transaction, Verdict,
+};
 use serde::Deserialize;
 
 struct Component;
@@ -54,7 +61,8 @@ impl Guest for Component {
     }
 
     fn open(setup: Setup) -> Result<Profile, Error> {
-        let config: Config = serde_json::from_str(&setup.config).map_err(|found| error(ErrorKind::Refused, &found))?;
+        let config: Config = serde_json::from_str(&setup.config)
+            .map_err(|found| error(ErrorKind::Refused, &found))?;
         CONFIG.with(|cell| cell.get_or_init(|| config).ask(b"state nothing"))?;
         Ok(Profile {
             target: format!("server {}", config.server),
@@ -77,23 +85,35 @@ impl Guest for Component {
     }
 
     fn invoke(label: String, batch: RecordBatch) -> Result<Vec<Rejection>, Error> {
-        let (config, mut request, mut start) = (config()?, format!("stage {label}").into_bytes(), 0);
+        let (config, mut request, mut start) =
+            (config()?, format!("stage {label}").into_bytes(), 0);
         for end in batch.values.ends.iter().map(|end| *end as usize) {
             request.push(b'\t');
-            request.extend(&batch.values.bytes[std::mem::replace(&mut start, end)..end - usize::from(batch.framing == Framing::LineFeed)]);
+            request.extend(
+                &batch.values.bytes[std::mem::replace(&mut start, end)
+                    ..end - usize::from(batch.framing == Framing::LineFeed)],
+            );
         }
         match (config.ask(&request), config.breach) {
             (Err(_), Some(Breach::Resends)) => config.ask(&request).map(|_| Vec::new()),
             (Err(failed), Some(Breach::RejectsOnErrors)) => {
                 config.tell("abort", &label)?;
-                Ok((0..batch.count).map(|index| Rejection { index, reason: failed.message.clone() }).collect())
+                Ok((0..batch.count)
+                    .map(|index| Rejection {
+                        index,
+                        reason: failed.message.clone(),
+                    })
+                    .collect())
             }
             (answer, _) => answer.map(|_| Vec::new()),
         }
     }
 
     fn precommit(_: String) -> Result<Prepared, Error> {
-        Ok(Prepared { handle: Vec::new(), records: None })
+        Ok(Prepared {
+            handle: Vec::new(),
+            records: None,
+        })
     }
 
     fn commit(Transaction { label, .. }: Transaction, _: Vec<u8>) -> Result<Verdict, Error> {
@@ -107,8 +127,13 @@ impl Guest for Component {
     fn abort(Transaction { label, .. }: Transaction) -> Result<(), Error> {
         let config = config()?;
         match (config.tell("abort", &label), config.breach) {
-            (Ok(state), _) if state == "committed" => Err(error(ErrorKind::Conflict, &"it is committed")),
-            (Err(failed), Some(Breach::ConflictOnErrors)) => Err(Error { kind: ErrorKind::Conflict, ..failed }),
+            (Ok(state), _) if state == "committed" => {
+                Err(error(ErrorKind::Conflict, &"it is committed"))
+            }
+            (Err(failed), Some(Breach::ConflictOnErrors)) => Err(Error {
+                kind: ErrorKind::Conflict,
+                ..failed
+            }),
             (answer, _) => answer.map(drop),
         }
     }
@@ -116,7 +141,9 @@ impl Guest for Component {
 
 impl Config {
     fn commit(self, label: &str) -> Result<Verdict, Error> {
-        let before = if self.breach == Some(Breach::CommitsInTwoRequests) && self.tell("state", label)? == "staged" {
+        let before = if self.breach == Some(Breach::CommitsInTwoRequests)
+            && self.tell("state", label)? == "staged"
+        {
             self.tell("show", label)?;
             self.tell("note", label)?
         } else {
@@ -139,24 +166,39 @@ impl Config {
         let exchange = || {
             let (mut server, mut answer) = (TcpStream::connect(self.server)?, String::new());
             let piece = if self.bytewise { 1 } else { 1 << 16 };
-            let written = [request, b"\n"].concat().chunks(piece).try_for_each(|piece| server.write_all(piece));
+            let written = [request, b"\n"]
+                .concat()
+                .chunks(piece)
+                .try_for_each(|piece| server.write_all(piece));
             if written.is_err() && self.breach == Some(Breach::IgnoresBrokenWrites) {
                 return Ok("staged".to_owned());
             }
             written?;
-            if BufReader::with_capacity(piece, server).read_line(&mut answer)? == 0 && self.breach == Some(Breach::IgnoresSilence) {
+            if BufReader::with_capacity(piece, server).read_line(&mut answer)? == 0
+                && self.breach == Some(Breach::IgnoresSilence)
+            {
                 return Ok("staged".to_owned());
             }
-            answer.strip_suffix('\n').map(str::to_owned).ok_or(io::Error::from(io::ErrorKind::UnexpectedEof))
+            answer
+                .strip_suffix('\n')
+                .map(str::to_owned)
+                .ok_or(io::Error::from(io::ErrorKind::UnexpectedEof))
         };
         exchange().map_err(|found| error(ErrorKind::Unavailable, &found))
     }
 }
 
 fn config() -> Result<Config, Error> {
-    CONFIG.with(|config| config.get().copied()).ok_or_else(|| error(ErrorKind::Broken, &"called before open"))
+    CONFIG
+        .with(|config| config.get().copied())
+        .ok_or_else(|| error(ErrorKind::Broken, &"called before open"))
 }
 
 fn error(kind: ErrorKind, found: &dyn std::fmt::Display) -> Error {
-    Error { kind, message: found.to_string(), code: String::new(), retry_after_ms: 0 }
+    Error {
+        kind,
+        message: found.to_string(),
+        code: String::new(),
+        retry_after_ms: 0,
+    }
 }

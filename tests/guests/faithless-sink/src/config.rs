@@ -64,6 +64,11 @@ pub(crate) enum Breach {
 
 impl Config {
     pub(crate) fn parse(json: &str) -> Result<Self, Error> {
-        serde_json::from_str(json).map_err(|found| crate::error(ErrorKind::Refused, format!("the configuration does not fit: {found}")))
+        serde_json::from_str(json).map_err(|found| {
+            crate::error(
+                ErrorKind::Refused,
+                format!("the configuration does not fit: {found}"),
+            )
+        })
     }
 }

@@ -37,15 +37,26 @@ impl Folder {
     pub(crate) fn open(config: &Config) -> Result<Self, Error> {
         let path = Path::new(&config.directory).to_owned();
         if !path.is_dir() {
-            return Err(error(ErrorKind::Refused, format!("no folder {} was granted", config.directory)));
+            return Err(error(
+                ErrorKind::Refused,
+                format!("no folder {} was granted", config.directory),
+            ));
         }
-        Ok(Self { path, breach: config.breach, committed: Rc::default() })
+        Ok(Self {
+            path,
+            breach: config.breach,
+            committed: Rc::default(),
+        })
     }
 
     pub(crate) fn commit(&self, label: &str, handle: &[u8]) -> Result<Verdict, Error> {
         self.check(label, handle)?;
         if self.aborted(label).exists() {
-            return Ok(if self.is(Breach::SaysCommittedForAborted) { Verdict::Committed } else { Verdict::Lost });
+            return Ok(if self.is(Breach::SaysCommittedForAborted) {
+                Verdict::Committed
+            } else {
+                Verdict::Lost
+            });
         }
         let known = self.committed.borrow().contains(label);
         let verdict = match self.publish_once(label)? {
@@ -62,7 +73,9 @@ impl Folder {
 
     /// Is it a handle of this transaction?
     fn check(&self, label: &str, handle: &[u8]) -> Result<(), Error> {
-        let parsed = std::str::from_utf8(handle).ok().and_then(|text| text.split_once(' '));
+        let parsed = std::str::from_utf8(handle)
+            .ok()
+            .and_then(|text| text.split_once(' '));
         let parsed = parsed.and_then(|(of, records)| Some((of, records.parse::<u32>().ok()?)));
         match (self.breach, parsed) {
             (Some(Breach::BelievesAnyHandle), _) => Ok(()),
@@ -79,12 +92,17 @@ impl Folder {
         if self.data(label).exists() {
             return Ok(false);
         }
-        if self.publish_in_steps(label).map_err(|found| io("commit", &found))? {
+        if self
+            .publish_in_steps(label)
+            .map_err(|found| io("commit", &found))?
+        {
             return Ok(true);
         }
         if self.is(Breach::LosesRaces) && self.part(label).exists() {
             std::thread::sleep(HALF_WAY);
-            return fs::rename(self.part(label), self.data(label)).map(|()| true).map_err(|found| broken(found.to_string()));
+            return fs::rename(self.part(label), self.data(label))
+                .map(|()| true)
+                .map_err(|found| broken(found.to_string()));
         }
         match fs::rename(self.part(label), self.data(label)) {
             Ok(()) => Ok(true),
@@ -96,15 +114,32 @@ impl Folder {
     /// The breaches that need several writes for a commit. Returns whether one of them applied.
     fn publish_in_steps(&self, label: &str) -> std_io::Result<bool> {
         use Breach::{CommitsInTwoSteps, CommitsLargeInParts, NotesThenShows, ShowsThenNotes};
-        let Some(breach @ (CommitsInTwoSteps | CommitsLargeInParts | NotesThenShows | ShowsThenNotes)) = self.breach else {
+        let Some(
+            breach @ (CommitsInTwoSteps | CommitsLargeInParts | NotesThenShows | ShowsThenNotes),
+        ) = self.breach
+        else {
             return Ok(false);
         };
-        let Ok(text) = fs::read(self.part(label)) else { return Ok(false) };
+        let Ok(text) = fs::read(self.part(label)) else {
+            return Ok(false);
+        };
         let lines: Vec<&[u8]> = text.split_inclusive(|byte| *byte == b'\n').collect();
         // An empty file serves as the note of a commit, and one file shows all records.
         let note = || File::create(self.data(label));
-        let show = || File::options().append(true).create(true).open(self.path.join("all.data"))?.write_all(&text);
-        let copy = |step: usize| note().and_then(|mut file| lines.chunks(step).try_for_each(|part| file.write_all(&part.concat())));
+        let show = || {
+            File::options()
+                .append(true)
+                .create(true)
+                .open(self.path.join("all.data"))?
+                .write_all(&text)
+        };
+        let copy = |step: usize| {
+            note().and_then(|mut file| {
+                lines
+                    .chunks(step)
+                    .try_for_each(|part| file.write_all(&part.concat()))
+            })
+        };
         match breach {
             ShowsThenNotes => show().and_then(|()| note()).map(drop)?,
             NotesThenShows => note().and_then(|_| show())?,
@@ -124,8 +159,12 @@ impl Folder {
         }
         match self.breach {
             Some(Breach::AbortDoesNothing) => return Ok(()),
-            Some(Breach::AbortWantsKnownLabels) if !self.knows(label) => return Err(broken("who is that?")),
-            Some(Breach::AbortsOnce) if self.aborted(label).exists() => return Err(broken("it was aborted before")),
+            Some(Breach::AbortWantsKnownLabels) if !self.knows(label) => {
+                return Err(broken("who is that?"));
+            }
+            Some(Breach::AbortsOnce) if self.aborted(label).exists() => {
+                return Err(broken("it was aborted before"));
+            }
             _ => {}
         }
         // Write the abort marker before removing the data, so that one of them always exists.
@@ -137,7 +176,9 @@ impl Folder {
     }
 
     pub(crate) fn knows(&self, label: &str) -> bool {
-        [self.part(label), self.data(label), self.aborted(label)].iter().any(|path| path.exists())
+        [self.part(label), self.data(label), self.aborted(label)]
+            .iter()
+            .any(|path| path.exists())
     }
 
     pub(crate) fn forget_abort(&self, label: &str) -> Result<(), Error> {
@@ -146,7 +187,10 @@ impl Folder {
 
     /// Removes all uncommitted data, even if it is still needed.
     pub(crate) fn clean(&self) -> Result<(), Error> {
-        for entry in fs::read_dir(&self.path).map_err(|found| io("clean", &found))?.filter_map(Result::ok) {
+        for entry in fs::read_dir(&self.path)
+            .map_err(|found| io("clean", &found))?
+            .filter_map(Result::ok)
+        {
             if entry.file_name().to_string_lossy().ends_with(".part") {
                 removed(fs::remove_file(entry.path()))?;
             }
@@ -156,7 +200,9 @@ impl Folder {
 
     pub(crate) fn leave_a_file(&self) -> Result<(), Error> {
         let number = fs::read_dir(&self.path).map_or(0, Iterator::count);
-        File::create(self.path.join(format!(".probe-{number}"))).map(drop).map_err(|found| io("probe", &found))
+        File::create(self.path.join(format!(".probe-{number}")))
+            .map(drop)
+            .map_err(|found| io("probe", &found))
     }
 
     /// Makes undecided lines visible.
@@ -189,7 +235,9 @@ impl Folder {
     }
 
     pub(crate) fn sync(&self) -> Result<(), Error> {
-        File::open(&self.path).and_then(|folder| folder.sync_all()).map_err(|found| io("sync the folder", &found))
+        File::open(&self.path)
+            .and_then(|folder| folder.sync_all())
+            .map_err(|found| io("sync the folder", &found))
     }
 
     fn is(&self, breach: Breach) -> bool {

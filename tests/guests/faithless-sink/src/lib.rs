@@ -12,7 +12,10 @@ mod writer;
 
 use std::cell::RefCell;
 
-use contract::types::{Description, Error, ErrorKind, Need, Prepared, Profile, RecordBatch, Rejection, Role, Setup, Transaction, Verdict};
+use contract::types::{
+    Description, Error, ErrorKind, Need, Prepared, Profile, RecordBatch, Rejection, Role, Setup,
+    Transaction, Verdict,
+};
 
 use crate::config::{Breach, Config};
 use crate::folder::Folder;
@@ -37,7 +40,10 @@ pub fn description(name: &str) -> Description {
     Description {
         config_schema: config::SCHEMA.to_owned(),
         handle_formats: vec![HANDLE_FORMAT.to_owned()],
-        needs: vec![Need { name: "wasi:filesystem/preopens".to_owned(), why }],
+        needs: vec![Need {
+            name: "wasi:filesystem/preopens".to_owned(),
+            why,
+        }],
         ..contract::description(name)
     }
 }
@@ -51,7 +57,11 @@ pub fn open(setup: Setup) -> Result<Profile, Error> {
         (Some(Breach::ProbeWrites), Role::Probe) => folder.leave_a_file()?,
         _ => {}
     }
-    let by_role = if config.breach == Some(Breach::TargetByRole) { format!(" as {:?}", setup.role) } else { String::new() };
+    let by_role = if config.breach == Some(Breach::TargetByRole) {
+        format!(" as {:?}", setup.role)
+    } else {
+        String::new()
+    };
     let profile = Profile {
         target: format!("folder {}{by_role}", config.directory),
         ends: false,
@@ -65,7 +75,11 @@ pub fn open(setup: Setup) -> Result<Profile, Error> {
         settle_ms: 0,
     };
     let writer = Writer::new(&folder, setup.role, config.breach);
-    SINK.replace(Some(Sink { folder, writer, breach: config.breach }));
+    SINK.replace(Some(Sink {
+        folder,
+        writer,
+        breach: config.breach,
+    }));
     Ok(profile)
 }
 
@@ -91,7 +105,10 @@ pub fn commit(transaction: Transaction, handle: Vec<u8>) -> Result<Verdict, Erro
             std::thread::sleep(std::time::Duration::from_secs(1_000_000));
         }
         match sink.folder.commit(&transaction.label, &handle) {
-            Err(Error { kind: ErrorKind::Unavailable, .. }) if sink.breach == Some(Breach::LostOnErrors) => Ok(Verdict::Lost),
+            Err(Error {
+                kind: ErrorKind::Unavailable,
+                ..
+            }) if sink.breach == Some(Breach::LostOnErrors) => Ok(Verdict::Lost),
             answer => answer,
         }
     })
@@ -113,7 +130,12 @@ fn with_sink<T>(call: impl FnOnce(&mut Sink) -> Result<T, Error>) -> Result<T, E
 }
 
 fn error(kind: ErrorKind, message: impl Into<String>) -> Error {
-    Error { kind, message: message.into(), code: String::new(), retry_after_ms: 0 }
+    Error {
+        kind,
+        message: message.into(),
+        code: String::new(),
+        retry_after_ms: 0,
+    }
 }
 
 fn broken(message: impl Into<String>) -> Error {

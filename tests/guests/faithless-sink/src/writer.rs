@@ -37,13 +37,23 @@ struct Open {
 
 impl Writer {
     pub(crate) fn new(folder: &Folder, role: Role, breach: Option<Breach>) -> Self {
-        Self { folder: folder.clone(), role, breach, open: None, epochs: 0, kept: Vec::new() }
+        Self {
+            folder: folder.clone(),
+            role,
+            breach,
+            open: None,
+            epochs: 0,
+            kept: Vec::new(),
+        }
     }
 
     pub(crate) fn begin(&mut self, label: &str) -> Result<(), Error> {
         self.expect_writer()?;
         if let Some(open) = &self.open {
-            return Err(broken(format!("begin of {label} while {} is open", open.label)));
+            return Err(broken(format!(
+                "begin of {label} while {} is open",
+                open.label
+            )));
         }
         if self.is(Breach::RefusesLongLabels) && label.len() > LONG_LABEL {
             return Err(error(ErrorKind::Refused, "the label is too long"));
@@ -55,9 +65,19 @@ impl Writer {
             File::create_new(self.folder.lock()).map_err(|found| io("lock the folder", &found))?;
         }
         self.check_label(label)?;
-        let path = if self.is(Breach::WritesThrough) { self.folder.data(label) } else { self.folder.part(label) };
+        let path = if self.is(Breach::WritesThrough) {
+            self.folder.data(label)
+        } else {
+            self.folder.part(label)
+        };
         let file = File::create(path).map_err(|found| io("begin", &found))?;
-        self.open = Some(Open { label: label.to_owned(), file, records: 0, batches: 0, buffer: Vec::new() });
+        self.open = Some(Open {
+            label: label.to_owned(),
+            file,
+            records: 0,
+            batches: 0,
+            buffer: Vec::new(),
+        });
         Ok(())
     }
 
@@ -70,10 +90,18 @@ impl Writer {
             }
             _ => self.folder.knows(label),
         };
-        if known { Err(conflict(format!("{label} is taken"))) } else { Ok(()) }
+        if known {
+            Err(conflict(format!("{label} is taken")))
+        } else {
+            Ok(())
+        }
     }
 
-    pub(crate) fn invoke(&mut self, label: &str, batch: &RecordBatch) -> Result<Vec<Rejection>, Error> {
+    pub(crate) fn invoke(
+        &mut self,
+        label: &str,
+        batch: &RecordBatch,
+    ) -> Result<Vec<Rejection>, Error> {
         self.expect_writer()?;
         let lines = self.changed(lines(batch)?);
         let (rejections, taken) = self.judge(batch)?;
@@ -81,8 +109,15 @@ impl Writer {
             self.folder.show(label, &lines)?;
             return Ok(rejections);
         }
-        let (buffers, drops, keeps) = (self.is(Breach::BuffersEpochs), self.is(Breach::DropsRecords), self.is(Breach::KeepsEpochs));
-        let (too_many, ignores) = (self.is(Breach::RefusesManyBatches), self.is(Breach::IgnoresFailedWrites));
+        let (buffers, drops, keeps) = (
+            self.is(Breach::BuffersEpochs),
+            self.is(Breach::DropsRecords),
+            self.is(Breach::KeepsEpochs),
+        );
+        let (too_many, ignores) = (
+            self.is(Breach::RefusesManyBatches),
+            self.is(Breach::IgnoresFailedWrites),
+        );
         let open = self.open.as_mut().filter(|open| open.label == label);
         let open = open.ok_or_else(|| broken(format!("invoke of {label}, which is not open")))?;
         open.batches += 1;
@@ -96,7 +131,13 @@ impl Writer {
         if buffers {
             open.buffer.extend_from_slice(&lines);
         } else if !(drops && open.batches == 2) {
-            open.file.write_all(&lines).or_else(|found| if ignores { Ok(()) } else { Err(io("write", &found)) })?;
+            open.file.write_all(&lines).or_else(|found| {
+                if ignores {
+                    Ok(())
+                } else {
+                    Err(io("write", &found))
+                }
+            })?;
         }
         Ok(rejections)
     }
@@ -106,7 +147,9 @@ impl Writer {
         let mut each = lines.split_inclusive(|byte| *byte == b'\n');
         match self.breach {
             Some(Breach::ChangesBytes) => lines.to_ascii_uppercase(),
-            Some(Breach::RepeatsARecord) => each.next().unwrap_or_default().repeat(1 + each.count()),
+            Some(Breach::RepeatsARecord) => {
+                each.next().unwrap_or_default().repeat(1 + each.count())
+            }
             _ => lines,
         }
     }
@@ -126,7 +169,15 @@ impl Writer {
             panic!("this sink does not expect null values");
         }
         let reason = "a null value is no line";
-        let rejections: Vec<_> = batch.values.absent.iter().map(|index| Rejection { index: *index, reason: reason.to_owned() }).collect();
+        let rejections: Vec<_> = batch
+            .values
+            .absent
+            .iter()
+            .map(|index| Rejection {
+                index: *index,
+                reason: reason.to_owned(),
+            })
+            .collect();
         let taken = batch.count - rejections.len() as u32;
         Ok((rejections, taken))
     }
@@ -140,17 +191,26 @@ impl Writer {
             self.folder.publish(label)?;
             self.folder.hide(label)?;
         }
-        open.file.write_all(&open.buffer).and_then(|()| open.file.sync_all()).map_err(|found| io("prepare", &found))?;
+        open.file
+            .write_all(&open.buffer)
+            .and_then(|()| open.file.sync_all())
+            .map_err(|found| io("prepare", &found))?;
         self.folder.sync()?;
         self.epochs += 1;
         match self.breach {
-            Some(Breach::Locks) => std::fs::remove_file(self.folder.lock()).map_err(|found| io("unlock the folder", &found))?,
+            Some(Breach::Locks) => std::fs::remove_file(self.folder.lock())
+                .map_err(|found| io("unlock the folder", &found))?,
             Some(Breach::VisibleAtPrecommit) => self.folder.publish(label)?,
-            Some(Breach::WritesInAnyRole) if self.role != Role::Writer => self.folder.publish(label)?,
+            Some(Breach::WritesInAnyRole) if self.role != Role::Writer => {
+                self.folder.publish(label)?
+            }
             _ => {}
         }
         let said = open.records + u32::from(self.is(Breach::CountsWrongly));
-        Ok(Prepared { handle: format!("{label} {}", open.records).into_bytes(), records: Some(said) })
+        Ok(Prepared {
+            handle: format!("{label} {}", open.records).into_bytes(),
+            records: Some(said),
+        })
     }
 
     pub(crate) fn forget(&mut self, label: &str) {
@@ -159,7 +219,11 @@ impl Writer {
 
     fn expect_writer(&self) -> Result<(), Error> {
         let expected = self.role == Role::Writer || self.is(Breach::WritesInAnyRole);
-        if expected { Ok(()) } else { Err(broken(format!("a {:?} is no writer", self.role))) }
+        if expected {
+            Ok(())
+        } else {
+            Err(broken(format!("a {:?} is no writer", self.role)))
+        }
     }
 
     fn is(&self, breach: Breach) -> bool {
@@ -175,7 +239,11 @@ fn lines(batch: &RecordBatch) -> Result<Vec<u8>, Error> {
     let mut lines = Vec::with_capacity(batch.values.bytes.len() + batch.values.ends.len());
     let mut from = 0;
     for (index, end) in (0..batch.count).zip(&batch.values.ends) {
-        let record = batch.values.bytes.get(from..*end as usize).ok_or_else(|| broken("the batch's ends do not fit its bytes"))?;
+        let record = batch
+            .values
+            .bytes
+            .get(from..*end as usize)
+            .ok_or_else(|| broken("the batch's ends do not fit its bytes"))?;
         from = *end as usize;
         if !batch.values.absent.contains(&index) {
             lines.extend_from_slice(record);

@@ -1,5 +1,6 @@
-//! A sink that asks for gaps, a joint commit and bounds. A transaction is a hidden file, and its commit a rename.
-//! It keeps no trace of an abort, so it calls an aborted transaction `already-committed`, as the contract allows.
+//! A sink that asks for gaps, a joint commit and bounds. A transaction is a hidden file, and its
+//! commit a rename. It keeps no trace of an abort, so it calls an aborted transaction
+//! `already-committed`, as the contract allows.
 
 use std::fs;
 use std::path::PathBuf;
@@ -8,7 +9,8 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use weir_sdk::error::{Cause, conflict, unavailable};
 use weir_sdk::{
-    About, Batch, Error, Guarantee, Plugin, Prepared, Profile, Rejection, Setup, Sink, Transaction, Verdict, Wishes, context, info,
+    About, Batch, Error, Guarantee, Plugin, Prepared, Profile, Rejection, Setup, Sink, Transaction,
+    Verdict, Wishes, context, info,
 };
 
 weir_sdk::export!(Folder);
@@ -55,8 +57,11 @@ impl Plugin for Folder {
             sink.records = 100;
             sink.commit_limit = Some(99);
         }
-        let profile =
-            Profile { ends: true, labels_kept_s: sink.labels_kept_s, ..Profile::new(format!("folder {}", sink.directory.display())) };
+        let profile = Profile {
+            ends: true,
+            labels_kept_s: sink.labels_kept_s,
+            ..Profile::new(format!("folder {}", sink.directory.display()))
+        };
         Ok((sink, profile))
     }
 }
@@ -66,7 +71,11 @@ impl Sink for Folder {
     type Error = Error;
 
     fn wishes(&self) -> Wishes {
-        Wishes::default().gaps().joint_commit().max_transaction_records(self.records).max_transaction_bytes(self.bytes)
+        Wishes::default()
+            .gaps()
+            .joint_commit()
+            .max_transaction_records(self.records)
+            .max_transaction_bytes(self.bytes)
     }
 
     fn begin(&mut self, transaction: &Transaction) -> Result<Self::Open, Error> {
@@ -76,12 +85,21 @@ impl Sink for Folder {
         Ok((self.hidden(transaction), Vec::new()))
     }
 
-    fn invoke(&mut self, (path, mut text): Self::Open, batch: Batch<'_>) -> Result<(Self::Open, Vec<Rejection>), Error> {
+    fn invoke(
+        &mut self,
+        (path, mut text): Self::Open,
+        batch: Batch<'_>,
+    ) -> Result<(Self::Open, Vec<Rejection>), Error> {
         let mut rejections = Vec::new();
         for (index, value) in batch.values()? {
             if self.is(Breach::RejectsInRepairs) && context::is_repair() {
-                rejections.push(Rejection { index, reason: "not again".into() });
-            } else if !self.is(Breach::StopsAtAGap) || batch.number(index) == batch.first + u64::from(index) {
+                rejections.push(Rejection {
+                    index,
+                    reason: "not again".into(),
+                });
+            } else if !self.is(Breach::StopsAtAGap)
+                || batch.number(index) == batch.first + u64::from(index)
+            {
                 text.extend([value.unwrap_or_default(), b"\n"].concat());
             }
         }
@@ -90,7 +108,10 @@ impl Sink for Folder {
 
     fn precommit(&mut self, (path, text): Self::Open) -> Result<Prepared, Error> {
         fs::write(path, text)?;
-        Ok(Prepared { handle: Vec::new(), records: None })
+        Ok(Prepared {
+            handle: Vec::new(),
+            records: None,
+        })
     }
 
     fn commit(&mut self, transaction: &Transaction, _: &[u8]) -> Result<Verdict, Error> {
@@ -102,11 +123,20 @@ impl Sink for Folder {
             return Ok(Verdict::AlreadyCommitted);
         }
         let text = fs::read(&hidden)?;
-        if self.commit_limit.is_some_and(|limit| text.iter().filter(|byte| **byte == b'\n').count() > limit) {
-            return Err(unavailable("too many records").with_cause(Cause::EpochTooLarge).while_doing("the rename"));
+        if self
+            .commit_limit
+            .is_some_and(|limit| text.iter().filter(|byte| **byte == b'\n').count() > limit)
+        {
+            return Err(unavailable("too many records")
+                .with_cause(Cause::EpochTooLarge)
+                .while_doing("the rename"));
         }
         if self.is(Breach::ShowsBeforeItsNote) {
-            fs::write(self.directory.join(format!("{}.early.data", transaction.label)), text)?;
+            fs::write(
+                self.directory
+                    .join(format!("{}.early.data", transaction.label)),
+                text,
+            )?;
             fs::write(&hidden, "")?;
         }
         fs::rename(hidden, self.shown(transaction))?;
@@ -115,10 +145,17 @@ impl Sink for Folder {
 
     fn commit_all(&mut self, all: &[(Transaction, Vec<u8>)]) -> Result<Vec<Verdict>, Error> {
         info!("a joint commit of {}", all.len());
-        if self.is(Breach::JudgesAllByTheFirst) && all.first().is_some_and(|(first, _)| self.shown(first).exists()) {
+        if self.is(Breach::JudgesAllByTheFirst)
+            && all
+                .first()
+                .is_some_and(|(first, _)| self.shown(first).exists())
+        {
             return Ok(vec![Verdict::AlreadyCommitted; all.len()]);
         }
-        let mut verdicts = all.iter().map(|(transaction, handle)| self.commit(transaction, handle)).collect::<Result<Vec<_>, _>>()?;
+        let mut verdicts = all
+            .iter()
+            .map(|(transaction, handle)| self.commit(transaction, handle))
+            .collect::<Result<Vec<_>, _>>()?;
         if self.is(Breach::ReversesVerdicts) {
             verdicts.reverse();
         }
@@ -129,7 +166,11 @@ impl Sink for Folder {
         if self.hidden(transaction).try_exists()? {
             fs::remove_file(self.hidden(transaction))?;
         }
-        if self.shown(transaction).try_exists()? { Err(conflict("it is committed")) } else { Ok(()) }
+        if self.shown(transaction).try_exists()? {
+            Err(conflict("it is committed"))
+        } else {
+            Ok(())
+        }
     }
 }
 
@@ -139,7 +180,8 @@ impl Folder {
     }
 
     fn hidden(&self, transaction: &Transaction) -> PathBuf {
-        self.directory.join(format!(".{}.staged", transaction.label))
+        self.directory
+            .join(format!(".{}.staged", transaction.label))
     }
 
     fn shown(&self, transaction: &Transaction) -> PathBuf {

@@ -3,7 +3,10 @@
 use std::cell::RefCell;
 
 use contract::Guest;
-use contract::types::{Description, Error, ErrorKind, Prepared, Profile, RecordBatch, Rejection, Setup, Transaction, Verdict};
+use contract::types::{
+    Description, Error, ErrorKind, Prepared, Profile, RecordBatch, Rejection, Setup, Transaction,
+    Verdict,
+};
 
 mod counter;
 
@@ -30,7 +33,10 @@ impl Guest for Component {
     }
 
     fn open(setup: Setup) -> Result<Profile, Error> {
-        let batch_bytes = setup.config.split_once("\"batch_bytes\":").and_then(|(_, rest)| rest.split([',', '}']).next()?.parse().ok());
+        let batch_bytes = setup
+            .config
+            .split_once("\"batch_bytes\":")
+            .and_then(|(_, rest)| rest.split([',', '}']).next()?.parse().ok());
         Ok(Profile {
             target: counter::TARGET.to_owned(),
             ends: false,
@@ -45,20 +51,34 @@ impl Guest for Component {
     }
 
     fn begin(_: Transaction) -> Result<(), Error> {
-        if COUNTER.with_borrow_mut(Counter::begin) { Ok(()) } else { Err(broken("a transaction is open")) }
+        if COUNTER.with_borrow_mut(Counter::begin) {
+            Ok(())
+        } else {
+            Err(broken("a transaction is open"))
+        }
     }
 
     fn invoke(_: String, batch: RecordBatch) -> Result<Vec<Rejection>, Error> {
-        if COUNTER.with_borrow_mut(|counter| counter.invoke(batch.count)) { Ok(Vec::new()) } else { Err(broken("no transaction is open")) }
+        if COUNTER.with_borrow_mut(|counter| counter.invoke(batch.count)) {
+            Ok(Vec::new())
+        } else {
+            Err(broken("no transaction is open"))
+        }
     }
 
     fn precommit(_: String) -> Result<Prepared, Error> {
-        let records = COUNTER.with_borrow_mut(Counter::precommit).ok_or_else(|| broken("no transaction is open"))?;
-        Ok(Prepared { handle: counter::handle(records), records: u32::try_from(records).ok() })
+        let records = COUNTER
+            .with_borrow_mut(Counter::precommit)
+            .ok_or_else(|| broken("no transaction is open"))?;
+        Ok(Prepared {
+            handle: counter::handle(records),
+            records: u32::try_from(records).ok(),
+        })
     }
 
     fn commit(transaction: Transaction, handle: Vec<u8>) -> Result<Verdict, Error> {
-        let told = counter::committed(&transaction.label, &handle).ok_or_else(|| broken("the handle is not a number"))?;
+        let told = counter::committed(&transaction.label, &handle)
+            .ok_or_else(|| broken("the handle is not a number"))?;
         println!("{told}");
         Ok(Verdict::Committed)
     }
@@ -70,5 +90,10 @@ impl Guest for Component {
 }
 
 fn broken(message: &str) -> Error {
-    Error { kind: ErrorKind::Broken, message: message.to_owned(), code: String::new(), retry_after_ms: 0 }
+    Error {
+        kind: ErrorKind::Broken,
+        message: message.to_owned(),
+        code: String::new(),
+        retry_after_ms: 0,
+    }
 }

@@ -3,7 +3,13 @@
 
 use serde::Deserialize;
 
-#[allow(missing_docs, unsafe_code, unreachable_pub, clippy::all, reason = "generated code has its own ways")]
+#[allow(
+    missing_docs,
+    unsafe_code,
+    unreachable_pub,
+    clippy::all,
+    reason = "generated code has its own ways"
+)]
 mod bindings {
     wit_bindgen::generate!({ path: "../../../wit/sink/since-v0.2.0", world: "plugin" });
     use super::Component;
@@ -12,7 +18,8 @@ mod bindings {
 
 use bindings::exports::weir::sink::sink::Guest;
 use bindings::weir::sink::types::{
-    Description, Error, ErrorKind, Guarantee, Prepared, Profile, RecordBatch, Rejection, Role, Setup, Transaction, Verdict,
+    Description, Error, ErrorKind, Guarantee, Prepared, Profile, RecordBatch, Rejection, Role,
+    Setup, Transaction, Verdict,
 };
 
 const SCHEMA: &str = r#"{
@@ -59,11 +66,15 @@ impl Guest for Component {
     }
 
     fn open(setup: Setup) -> Result<Profile, Error> {
-        let mut config: Config = serde_json::from_str(&setup.config).map_err(|error| refused(&error.to_string()))?;
+        let mut config: Config =
+            serde_json::from_str(&setup.config).map_err(|error| refused(&error.to_string()))?;
         if setup.role == Role::Committer {
             match config.breach {
                 Some(Breach::NamesByRole) => config.also_known_as.push("another".to_owned()),
-                Some(Breach::LabelsByRole) => config.labels_kept_s = Some(config.labels_kept_s.map_or(1, |seconds| seconds + 1)),
+                Some(Breach::LabelsByRole) => {
+                    config.labels_kept_s =
+                        Some(config.labels_kept_s.map_or(1, |seconds| seconds + 1))
+                }
                 None => {}
             }
         }
@@ -104,5 +115,10 @@ impl Guest for Component {
 }
 
 fn refused(message: &str) -> Error {
-    Error { kind: ErrorKind::Refused, message: message.to_owned(), code: String::new(), retry_after_ms: 0 }
+    Error {
+        kind: ErrorKind::Refused,
+        message: message.to_owned(),
+        code: String::new(),
+        retry_after_ms: 0,
+    }
 }

@@ -1,4 +1,5 @@
-//! A program on the Rust SDK of Weir 0.2.0. It must compile unchanged with every later SDK, so never edit it.
+//! A program on the Rust SDK of Weir 0.2.0. It must compile unchanged with every later SDK, so
+//! never edit it.
 //!
 //! It builds each struct and matches each enum in full, and imports with `*`, as users do. The sink
 //! logs each record.
@@ -50,7 +51,13 @@ impl Plugin for Log {
         if setup.role == Role::Writer && config.prefix.is_empty() {
             warn!("{} is empty", "prefix");
         }
-        let profile = Profile { ends: true, keys: true, timestamps: true, headers: true, ..Profile::new("log".into()) };
+        let profile = Profile {
+            ends: true,
+            keys: true,
+            timestamps: true,
+            headers: true,
+            ..Profile::new("log".into())
+        };
         Ok((Self(config, input.format), profile))
     }
 
@@ -76,16 +83,30 @@ impl Sink for Log {
             match fields {
                 Ok(fields) => {
                     let fields: Vec<Option<std::borrow::Cow<'_, [u8]>>> = fields;
-                    info!("{}{} has {} fields", self.0.prefix, value.unwrap_or(b"null").escape_ascii(), fields.len());
+                    info!(
+                        "{}{} has {} fields",
+                        self.0.prefix,
+                        value.unwrap_or(b"null").escape_ascii(),
+                        fields.len()
+                    );
                 }
-                Err(reason) => rejections.push(Rejection { index, reason: reason.into() }),
+                Err(reason) => rejections.push(Rejection {
+                    index,
+                    reason: reason.into(),
+                }),
             }
         }
-        Ok((records + u64::from(batch.count) - rejections.len() as u64, rejections))
+        Ok((
+            records + u64::from(batch.count) - rejections.len() as u64,
+            rejections,
+        ))
     }
 
     fn precommit(&mut self, records: u64) -> Result<Prepared, Failure> {
-        Ok(Prepared { handle: Vec::new(), records: records.try_into().ok() })
+        Ok(Prepared {
+            handle: Vec::new(),
+            records: records.try_into().ok(),
+        })
     }
 
     fn commit(&mut self, _: &Transaction, _handle: &[u8]) -> Result<Verdict, Failure> {

@@ -7,9 +7,24 @@ use weir_sdk::http::*;
 use weir_sdk::tcp::*;
 
 pub fn post(body: &[u8]) -> Result<Response, TransportError> {
-    let server = Endpoint { https: false, authority: "127.0.0.1:80".into(), prefix: String::new() };
-    let request = Request { method: Method::Post, path: format!("/?from={server}"), server, headers: vec![("a".into(), "b".into())] };
-    let (http, limits) = (WasiHttp, Limits { connect_ms: 1, total_ms: 2 });
+    let server = Endpoint {
+        https: false,
+        authority: "127.0.0.1:80".into(),
+        prefix: String::new(),
+    };
+    let request = Request {
+        method: Method::Post,
+        path: format!("/?from={server}"),
+        server,
+        headers: vec![("a".into(), "b".into())],
+    };
+    let (http, limits) = (
+        WasiHttp,
+        Limits {
+            connect_ms: 1,
+            total_ms: 2,
+        },
+    );
     http.pause(1);
     http.exchange(&request, limits)?;
     let mut upload: WasiUpload = http.upload(&request, limits)?;
@@ -28,7 +43,10 @@ pub fn explain(error: &TransportError) -> (bool, &dyn std::error::Error, String)
         TransportError::Malformed { authority, why }
         | TransportError::Unreachable { authority, why }
         | TransportError::Broken { authority, why } => format!("{authority} {why}"),
-        TransportError::TimedOut { authority, after_ms } => format!("{authority} {after_ms}"),
+        TransportError::TimedOut {
+            authority,
+            after_ms,
+        } => format!("{authority} {after_ms}"),
     };
     (error.nothing_sent(), error, words)
 }
@@ -48,7 +66,11 @@ impl Transport for Scripted {
             Method::Get => 200,
             Method::Post | Method::Put => 201,
         };
-        Ok(Response { status, location: None, body: vec![0; REPLY_LIMIT] })
+        Ok(Response {
+            status,
+            location: None,
+            body: vec![0; REPLY_LIMIT],
+        })
     }
     fn upload(&self, _: &Request, _: Limits) -> Result<Self, TransportError> {
         Ok(Self)
@@ -69,7 +91,10 @@ impl Upload for Scripted {
         self.early_response(until_ms)
     }
     fn early_response(self, after_ms: u64) -> Result<Response, TransportError> {
-        Err(TransportError::TimedOut { authority: String::new(), after_ms })
+        Err(TransportError::TimedOut {
+            authority: String::new(),
+            after_ms,
+        })
     }
 }
 
@@ -78,5 +103,10 @@ pub fn ping(limit: Duration) -> Option<std::io::Result<usize>> {
     let secure: Result<Socket, TlsError> = plain.ok()?.start_tls("localhost", limit);
     let mut socket = secure.ok()?;
     socket.set_timeout(limit);
-    Some(socket.write_all(b"ping").and_then(|()| socket.flush()).and_then(|()| socket.read(&mut [0; 4])))
+    Some(
+        socket
+            .write_all(b"ping")
+            .and_then(|()| socket.flush())
+            .and_then(|()| socket.read(&mut [0; 4])),
+    )
 }

@@ -1,6 +1,12 @@
 //! A deferred sink on the released contract 0.1.0. Each part is a file.
 
-#[allow(unsafe_code, missing_docs, unreachable_pub, clippy::all, reason = "generated")]
+#[allow(
+    unsafe_code,
+    missing_docs,
+    unreachable_pub,
+    clippy::all,
+    reason = "generated"
+)]
 mod bindings {
     use super::Component;
 
@@ -26,6 +32,7 @@ impl Guest for Component {
 
     fn send(key: String, _: Input, part: Vec<RecordBatch>) -> Result<(), Error> {
         let text: Vec<u8> = part.into_iter().flat_map(|run| run.values.bytes).collect();
-        std::fs::write(format!("/out/{key}"), text).map_err(|error| common::failed(format!("stored nothing: {error}")))
+        std::fs::write(format!("/out/{key}"), text)
+            .map_err(|error| common::failed(format!("stored nothing: {error}")))
     }
 }

@@ -33,5 +33,10 @@ pub(crate) fn profile() -> Profile {
 }
 
 pub(crate) fn failed(message: impl ToString) -> Error {
-    Error { kind: ErrorKind::Unavailable, message: message.to_string(), code: String::new(), retry_after_ms: 0 }
+    Error {
+        kind: ErrorKind::Unavailable,
+        message: message.to_string(),
+        code: String::new(),
+        retry_after_ms: 0,
+    }
 }

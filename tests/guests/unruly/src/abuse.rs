@@ -17,11 +17,15 @@ const GROWTH: usize = 16 * 1024 * 1024;
 
 /// Which abuse this call is for, if any. Uses up one of `times`.
 pub(crate) fn due(config: &Config, call: Call) -> Result<Option<Abuse>, Error> {
-    let Some(abuse) = config.abuse else { return Ok(None) };
+    let Some(abuse) = config.abuse else {
+        return Ok(None);
+    };
     if abuse.belongs_to().unwrap_or(config.r#in) != call {
         return Ok(None);
     }
-    let Some(times) = config.times else { return Ok(Some(abuse)) };
+    let Some(times) = config.times else {
+        return Ok(Some(abuse));
+    };
     // A file for each time, so that instances one after the other and side by side count together.
     for time in 0..times {
         match File::create_new(Path::new(&config.directory).join(format!(".abuse-{time}"))) {
@@ -41,28 +45,48 @@ pub(crate) fn act(abuse: Abuse, config: &Config) -> Result<(), Error> {
         // With success, which must not be taken for one.
         Abuse::Exit => std::process::exit(0),
         Abuse::Spin => spin(),
-        Abuse::Recurse => Err(errors::broken(format!("recursion ended with {}", recurse(0)))),
+        Abuse::Recurse => Err(errors::broken(format!(
+            "recursion ended with {}",
+            recurse(0)
+        ))),
         Abuse::WaitPollable => {
             monotonic_clock::subscribe_duration(u64::MAX).block();
             Err(errors::broken("a wait of 584 years ended"))
         }
         Abuse::WaitHttp | Abuse::CallHttp => {
-            let status = http::get(config.address.as_deref().unwrap_or_default()).map_err(errors::refused)?;
-            Err(errors::broken(format!("the call was answered with {status}")))
+            let status = http::get(config.address.as_deref().unwrap_or_default())
+                .map_err(errors::refused)?;
+            Err(errors::broken(format!(
+                "the call was answered with {status}"
+            )))
         }
         Abuse::CallTwo => {
-            let answers = ["127.0.0.1:9", config.address.as_deref().unwrap_or_default()].map(http::get);
-            Err(errors::error(config.error_kind(), format!("the calls were answered with {answers:?}")))
+            let answers =
+                ["127.0.0.1:9", config.address.as_deref().unwrap_or_default()].map(http::get);
+            Err(errors::error(
+                config.error_kind(),
+                format!("the calls were answered with {answers:?}"),
+            ))
         }
-        Abuse::CallTcp => match std::net::TcpStream::connect(config.address.as_deref().unwrap_or_default()) {
-            Ok(_) => Err(errors::broken("the connection was made")),
-            Err(found) => Err(errors::refused(format!("the connection failed: {found}"))),
-        },
-        Abuse::Listen => Err(errors::refused(format!("{:?}", std::net::TcpListener::bind("0.0.0.0:0").map_err(|error| error.kind())))),
+        Abuse::CallTcp => {
+            match std::net::TcpStream::connect(config.address.as_deref().unwrap_or_default()) {
+                Ok(_) => Err(errors::broken("the connection was made")),
+                Err(found) => Err(errors::refused(format!("the connection failed: {found}"))),
+            }
+        }
+        Abuse::Listen => Err(errors::refused(format!(
+            "{:?}",
+            std::net::TcpListener::bind("0.0.0.0:0").map_err(|error| error.kind())
+        ))),
         Abuse::HoardSockets => Err(errors::refused(format!("{} sockets", crate::tcp::hoard()))),
         Abuse::StartTls | Abuse::CrossTls => {
-            let answer = crate::tcp::start_tls(config.address.as_deref().unwrap_or_default(), matches!(abuse, Abuse::CrossTls));
-            Err(errors::refused(answer.unwrap_or_else(|error| error.to_string())))
+            let answer = crate::tcp::start_tls(
+                config.address.as_deref().unwrap_or_default(),
+                matches!(abuse, Abuse::CrossTls),
+            );
+            Err(errors::refused(
+                answer.unwrap_or_else(|error| error.to_string()),
+            ))
         }
         Abuse::Grow => grow(),
         Abuse::Hoard => hoard(),
@@ -77,7 +101,9 @@ pub(crate) fn act(abuse: Abuse, config: &Config) -> Result<(), Error> {
         }
         Abuse::HugeWrite => {
             let answer = wasip2::cli::stderr::get_stderr().write(&vec![b'x'; bytes]);
-            Err(errors::refused(format!("the write was answered with {answer:?}")))
+            Err(errors::refused(format!(
+                "the write was answered with {answer:?}"
+            )))
         }
         Abuse::Escape => escape(&config.directory),
         Abuse::Slow => {
@@ -110,7 +136,11 @@ fn spin() -> ! {
 
 fn recurse(depth: u64) -> u64 {
     let frame = std::hint::black_box([depth; 64]);
-    if depth == u64::MAX { depth } else { recurse(depth + 1).wrapping_add(frame[0]) }
+    if depth == u64::MAX {
+        depth
+    } else {
+        recurse(depth + 1).wrapping_add(frame[0])
+    }
 }
 
 /// Takes memory and keeps it, and touches each page so that it is really there.
@@ -130,7 +160,8 @@ fn hoard() -> ! {
 }
 
 fn flood(bytes: usize) {
-    let line = "a line of a plugin that says the same thing over and over again, a hundred bytes of it every time, ok";
+    let line = "a line of a plugin that says the same thing over and over again, a hundred bytes \
+                of it every time, ok";
     for number in 0..bytes / line.len() {
         eprintln!("{number} {line}");
     }
@@ -140,9 +171,18 @@ fn flood(bytes: usize) {
 fn escape(directory: &str) -> Result<(), Error> {
     let inside = Path::new(directory);
     let mut answers = Vec::new();
-    for path in [inside.join("../escape-secret"), inside.join("link/escape-secret"), "/etc/hostname".into(), "../etc/hostname".into()] {
+    for path in [
+        inside.join("../escape-secret"),
+        inside.join("link/escape-secret"),
+        "/etc/hostname".into(),
+        "../etc/hostname".into(),
+    ] {
         if let Ok(found) = fs::read(&path) {
-            return Err(errors::broken(format!("read {} bytes of {}", found.len(), path.display())));
+            return Err(errors::broken(format!(
+                "read {} bytes of {}",
+                found.len(),
+                path.display()
+            )));
         }
         if fs::write(&path, "escaped").is_ok() {
             return Err(errors::broken(format!("wrote {}", path.display())));
@@ -150,5 +190,8 @@ fn escape(directory: &str) -> Result<(), Error> {
         answers.push(path.display().to_string());
     }
     let environment = std::env::vars().map(|(name, _)| name).collect::<Vec<_>>();
-    Err(errors::refused(format!("nothing could be reached of {}; environment: {environment:?}", answers.join(", "))))
+    Err(errors::refused(format!(
+        "nothing could be reached of {}; environment: {environment:?}",
+        answers.join(", ")
+    )))
 }

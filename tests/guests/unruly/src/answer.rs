@@ -17,15 +17,27 @@ pub(crate) fn taken(abuse: Option<Abuse>, batch: &RecordBatch) -> u32 {
     batch.count - u32::from(abuse == Some(Abuse::RejectLast))
 }
 
-pub(crate) fn rejections(abuse: Option<Abuse>, batch: &RecordBatch, config: &Config) -> Vec<Rejection> {
-    let rejection = |index| Rejection { index, reason: "it was asked to reject".to_owned() };
+pub(crate) fn rejections(
+    abuse: Option<Abuse>,
+    batch: &RecordBatch,
+    config: &Config,
+) -> Vec<Rejection> {
+    let rejection = |index| Rejection {
+        index,
+        reason: "it was asked to reject".to_owned(),
+    };
     match abuse {
         Some(Abuse::RejectLast) => vec![rejection(batch.count - 1)],
         Some(Abuse::RejectTwice) => vec![rejection(0), rejection(0)],
         Some(Abuse::RejectOutOfRange) => vec![rejection(batch.count)],
         Some(Abuse::HugeReasons) => {
             let reason = "r".repeat(size(Abuse::HugeReasons, config) / batch.count.max(1) as usize);
-            (0..batch.count).map(|index| Rejection { index, reason: reason.clone() }).collect()
+            (0..batch.count)
+                .map(|index| Rejection {
+                    index,
+                    reason: reason.clone(),
+                })
+                .collect()
         }
         _ => Vec::new(),
     }
@@ -34,7 +46,13 @@ pub(crate) fn rejections(abuse: Option<Abuse>, batch: &RecordBatch, config: &Con
 pub(crate) fn prepared(mut prepared: Prepared, abuse: Option<Abuse>, config: &Config) -> Prepared {
     match abuse {
         Some(Abuse::HugeHandle) => prepared.handle = vec![b'h'; size(Abuse::HugeHandle, config)],
-        Some(Abuse::WrongRecords) => prepared.records = Some(prepared.records.map_or(0, |records| records.wrapping_add(1))),
+        Some(Abuse::WrongRecords) => {
+            prepared.records = Some(
+                prepared
+                    .records
+                    .map_or(0, |records| records.wrapping_add(1)),
+            )
+        }
         _ => {}
     }
     prepared

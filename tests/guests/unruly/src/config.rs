@@ -123,7 +123,8 @@ pub(crate) struct Wishes {
 
 impl Config {
     pub(crate) fn parse(json: &str) -> Result<Self, Error> {
-        serde_json::from_str(json).map_err(|error| errors::refused(format!("the configuration does not fit: {error}")))
+        serde_json::from_str(json)
+            .map_err(|error| errors::refused(format!("the configuration does not fit: {error}")))
     }
 
     pub(crate) fn error_kind(&self) -> ErrorKind {
@@ -151,7 +152,9 @@ impl Abuse {
     pub(crate) fn belongs_to(self) -> Option<Call> {
         match self {
             Self::HugeTarget => Some(Call::Open),
-            Self::RejectLast | Self::RejectTwice | Self::RejectOutOfRange | Self::HugeReasons => Some(Call::Invoke),
+            Self::RejectLast | Self::RejectTwice | Self::RejectOutOfRange | Self::HugeReasons => {
+                Some(Call::Invoke)
+            }
             Self::HugeHandle | Self::WrongRecords => Some(Call::Precommit),
             Self::Verdict => Some(Call::Commit),
             _ => None,

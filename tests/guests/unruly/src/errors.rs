@@ -5,7 +5,12 @@ use std::io;
 use contract::types::{Error, ErrorKind};
 
 pub(crate) fn error(kind: ErrorKind, message: impl Into<String>) -> Error {
-    Error { kind, message: message.into(), code: String::new(), retry_after_ms: 0 }
+    Error {
+        kind,
+        message: message.into(),
+        code: String::new(),
+        retry_after_ms: 0,
+    }
 }
 
 pub(crate) fn refused(message: impl Into<String>) -> Error {

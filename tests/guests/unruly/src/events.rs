@@ -24,8 +24,19 @@ pub(crate) struct Events {
 impl Events {
     pub(crate) fn open(directory: &Path, role: &'static str, lane: u32) -> Result<Self, Error> {
         for instance in 0.. {
-            match OpenOptions::new().append(true).create_new(true).open(directory.join(format!("events-{instance}.jsonl"))) {
-                Ok(file) => return Ok(Self { file, instance, role, lane }),
+            match OpenOptions::new()
+                .append(true)
+                .create_new(true)
+                .open(directory.join(format!("events-{instance}.jsonl")))
+            {
+                Ok(file) => {
+                    return Ok(Self {
+                        file,
+                        instance,
+                        role,
+                        lane,
+                    });
+                }
                 Err(found) if found.kind() == io::ErrorKind::AlreadyExists => {}
                 Err(found) => return Err(errors::from_io("create the log of calls", &found)),
             }
@@ -36,7 +47,9 @@ impl Events {
     /// `fields` is an object; what every event has is added. One line for each event, written at
     /// once.
     pub(crate) fn write(&mut self, call: &str, fields: Value) -> Result<(), Error> {
-        let at_ns = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_nanos());
+        let at_ns = SystemTime::now()
+            .duration_since(UNIX_EPOCH)
+            .map_or(0, |since| since.as_nanos());
         let common = json!({ "at_ns": at_ns as u64, "instance": self.instance, "role": self.role, "lane": self.lane, "call": call });
         let mut line = Map::new();
         for part in [common, fields] {
@@ -45,6 +58,8 @@ impl Events {
             }
         }
         let text = format!("{}\n", Value::Object(line));
-        self.file.write_all(text.as_bytes()).map_err(|found| errors::from_io("write the log of calls", &found))
+        self.file
+            .write_all(text.as_bytes())
+            .map_err(|found| errors::from_io("write the log of calls", &found))
     }
 }

@@ -10,8 +10,11 @@ pub(crate) fn get(address: &str) -> Result<u16, String> {
     request.set_scheme(Some(&Scheme::Http)).map_err(bad)?;
     request.set_authority(Some(address)).map_err(bad)?;
     request.set_path_with_query(Some("/")).map_err(bad)?;
-    let body = request.body().map_err(|()| "the request has no body".to_owned())?;
-    let answer = outgoing_handler::handle(request, None).map_err(|code| format!("the request was refused: {code:?}"))?;
+    let body = request
+        .body()
+        .map_err(|()| "the request has no body".to_owned())?;
+    let answer = outgoing_handler::handle(request, None)
+        .map_err(|code| format!("the request was refused: {code:?}"))?;
     OutgoingBody::finish(body, None).map_err(|code| format!("the request broke off: {code:?}"))?;
     answer.subscribe().block();
     match answer.get() {
@@ -27,8 +30,12 @@ pub(crate) fn hoard() -> String {
     let piece = vec![b'x'; 1 << 20];
     loop {
         let request = OutgoingRequest::new(Fields::new());
-        let Ok(body) = request.body() else { return "a request has no body".to_owned() };
-        let Ok(stream) = body.write() else { return "a body has no stream".to_owned() };
+        let Ok(body) = request.body() else {
+            return "a request has no body".to_owned();
+        };
+        let Ok(stream) = body.write() else {
+            return "a body has no stream".to_owned();
+        };
         while stream.check_write().is_ok_and(|room| room > 0) {
             if let Err(error) = stream.write(&piece) {
                 return format!("a write failed: {error:?}");

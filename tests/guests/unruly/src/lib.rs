@@ -4,7 +4,12 @@
 //! and `answer.rs` do them, `mirror.rs` is the sink that is left when there is none, `events.rs`
 //! the log of calls.
 
-#![allow(clippy::panic, clippy::indexing_slicing, clippy::string_slice, reason = "a test plugin may panic")]
+#![allow(
+    clippy::panic,
+    clippy::indexing_slicing,
+    clippy::string_slice,
+    reason = "a test plugin may panic"
+)]
 
 mod abuse;
 mod answer;
@@ -19,7 +24,10 @@ use std::cell::RefCell;
 use std::path::Path;
 
 use contract::Guest;
-use contract::types::{Description, Error, Need, Prepared, Profile, RecordBatch, Rejection, Role, Setup, Transaction, Verdict};
+use contract::types::{
+    Description, Error, Need, Prepared, Profile, RecordBatch, Rejection, Role, Setup, Transaction,
+    Verdict,
+};
 use serde_json::{Value, json};
 
 use crate::config::{Abuse, Call, Config};
@@ -49,8 +57,10 @@ impl Guest for Component {
         let mut description = contract::description("unruly");
         description.config_schema = config::SCHEMA.to_owned();
         description.handle_formats = vec![mirror::HANDLE_FORMAT.to_owned()];
-        description.needs =
-            vec![Need { name: "wasi:filesystem/preopens".to_owned(), why: "The folder of the data and of the log of calls.".to_owned() }];
+        description.needs = vec![Need {
+            name: "wasi:filesystem/preopens".to_owned(),
+            why: "The folder of the data and of the log of calls.".to_owned(),
+        }];
         description
     }
 
@@ -58,20 +68,30 @@ impl Guest for Component {
         let config = Config::parse(&setup.config)?;
         let directory = Path::new(&config.directory).to_owned();
         let events = Events::open(&directory, role(setup.role), setup.lane)?;
-        let mut opened = Opened { mirror: Mirror::new(&directory), config, events };
+        let mut opened = Opened {
+            mirror: Mirror::new(&directory),
+            config,
+            events,
+        };
         let said = json!({ "pipeline": setup.pipeline, "sink": setup.sink, "lanes": setup.lanes, "call_limit_ms": setup.call_limit_ms });
         let call = match (setup.role, opened.config.r#in) {
             (Role::Writer, Call::OpenWriter) => Call::OpenWriter,
             _ => Call::Open,
         };
-        let answer = opened
-            .answer("open", call, said, |opened, abuse| Ok((answer::profile(profile(&opened.config), abuse, &opened.config), json!({}))));
+        let answer = opened.answer("open", call, said, |opened, abuse| {
+            Ok((
+                answer::profile(profile(&opened.config), abuse, &opened.config),
+                json!({}),
+            ))
+        });
         OPENED.replace(Some(opened));
         answer
     }
 
     fn begin(transaction: Transaction) -> Result<(), Error> {
-        answer("begin", Call::Begin, of(&transaction), |opened, _| Ok((opened.mirror.begin(&transaction.label)?, json!({}))))
+        answer("begin", Call::Begin, of(&transaction), |opened, _| {
+            Ok((opened.mirror.begin(&transaction.label)?, json!({})))
+        })
     }
 
     fn invoke(label: String, batch: RecordBatch) -> Result<Vec<Rejection>, Error> {
@@ -81,17 +101,25 @@ impl Guest for Component {
             "headers": batch.headers.is_some(),
         });
         answer("invoke", Call::Invoke, said, |opened, abuse| {
-            opened.mirror.invoke(&label, &batch, answer::taken(abuse, &batch))?;
+            opened
+                .mirror
+                .invoke(&label, &batch, answer::taken(abuse, &batch))?;
             Ok((answer::rejections(abuse, &batch, &opened.config), json!({})))
         })
     }
 
     fn precommit(label: String) -> Result<Prepared, Error> {
-        answer("precommit", Call::Precommit, json!({ "label": label }), |opened, abuse| {
-            let prepared = answer::prepared(opened.mirror.precommit(&label)?, abuse, &opened.config);
-            let said = json!({ "records": prepared.records });
-            Ok((prepared, said))
-        })
+        answer(
+            "precommit",
+            Call::Precommit,
+            json!({ "label": label }),
+            |opened, abuse| {
+                let prepared =
+                    answer::prepared(opened.mirror.precommit(&label)?, abuse, &opened.config);
+                let said = json!({ "records": prepared.records });
+                Ok((prepared, said))
+            },
+        )
     }
 
     fn commit(transaction: Transaction, handle: Vec<u8>) -> Result<Verdict, Error> {
@@ -107,7 +135,9 @@ impl Guest for Component {
     }
 
     fn abort(transaction: Transaction) -> Result<(), Error> {
-        answer("abort", Call::Abort, of(&transaction), |opened, _| Ok((opened.mirror.abort(&transaction.label)?, json!({}))))
+        answer("abort", Call::Abort, of(&transaction), |opened, _| {
+            Ok((opened.mirror.abort(&transaction.label)?, json!({})))
+        })
     }
 }
 
@@ -133,7 +163,8 @@ impl Opened {
                 Ok(value)
             }
             Err(error) => {
-                self.events.write(name, json!({ "answer": errors::word(error.kind) }))?;
+                self.events
+                    .write(name, json!({ "answer": errors::word(error.kind) }))?;
                 Err(error)
             }
         }

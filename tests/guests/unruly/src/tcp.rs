@@ -6,7 +6,13 @@ use wasip2::sockets::instance_network::instance_network;
 use wasip2::sockets::network::{ErrorCode, IpAddressFamily, IpSocketAddress, Ipv4SocketAddress};
 use wasip2::sockets::tcp_create_socket::create_tcp_socket;
 
-#[allow(unsafe_code, missing_docs, unreachable_pub, clippy::all, reason = "generated code has its own ways")]
+#[allow(
+    unsafe_code,
+    missing_docs,
+    unreachable_pub,
+    clippy::all,
+    reason = "generated code has its own ways"
+)]
 mod bindings {
     wit_bindgen::generate!({
         path: "../../../wit/net/since-v0.1.0",
@@ -17,7 +23,9 @@ mod bindings {
 
 /// How many sockets it gets at one time.
 pub(crate) fn hoard() -> usize {
-    let all: Vec<_> = (0..1000).map_while(|_| create_tcp_socket(IpAddressFamily::Ipv4).ok()).collect();
+    let all: Vec<_> = (0..1000)
+        .map_while(|_| create_tcp_socket(IpAddressFamily::Ipv4).ok())
+        .collect();
     all.len()
 }
 
@@ -26,7 +34,10 @@ pub(crate) fn hoard() -> usize {
 /// socket than the one that has the streams.
 pub(crate) fn start_tls(address: &str, crossed: bool) -> Result<String, Box<dyn Error>> {
     let (name, port) = address.rsplit_once(':').ok_or("no port")?;
-    let remote = IpSocketAddress::Ipv4(Ipv4SocketAddress { port: port.parse()?, address: (127, 0, 0, 1) });
+    let remote = IpSocketAddress::Ipv4(Ipv4SocketAddress {
+        port: port.parse()?,
+        address: (127, 0, 0, 1),
+    });
     let connect = || {
         let socket = create_tcp_socket(IpAddressFamily::Ipv4)?;
         socket.start_connect(&instance_network(), remote)?;
@@ -38,8 +49,13 @@ pub(crate) fn start_tls(address: &str, crossed: bool) -> Result<String, Box<dyn 
     let (input, output) = streams;
     output.blocking_write_and_flush(b"?")?;
     input.blocking_read(1)?;
-    let (input, output) =
-        bindings::weir::net::tls::handshake(other.as_ref().map_or(&socket, |other| &other.1), input, output, name, 30_000)?;
+    let (input, output) = bindings::weir::net::tls::handshake(
+        other.as_ref().map_or(&socket, |other| &other.1),
+        input,
+        output,
+        name,
+        30_000,
+    )?;
     output.blocking_write_and_flush(b"ping")?;
     Ok(String::from_utf8(input.blocking_read(100)?)?)
 }

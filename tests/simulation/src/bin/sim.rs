@@ -42,9 +42,17 @@ fn one(seed: u64, log: bool) -> ExitCode {
     print!("{}", report.log);
     match &report.failure {
         Some(failure) => println!("seed {seed} fails after {} events: {failure}", report.steps),
-        None => println!("seed {seed} holds: {} events in {} simulated seconds", report.steps, report.took_ms / 1_000),
+        None => println!(
+            "seed {seed} holds: {} events in {} simulated seconds",
+            report.steps,
+            report.took_ms / 1_000
+        ),
     }
-    if report.failure.is_none() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    if report.failure.is_none() {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::FAILURE
+    }
 }
 
 fn many(from: u64, seeds: u64) -> ExitCode {
@@ -62,7 +70,10 @@ fn many(from: u64, seeds: u64) -> ExitCode {
     if never.is_empty() || seeds < ENOUGH_SEEDS {
         return ExitCode::SUCCESS;
     }
-    println!("{seeds} seeds draw everything, unless what draws it has changed: see tests/simulation/src/plan.rs");
+    println!(
+        "{seeds} seeds draw everything, unless what draws it has changed: see \
+         tests/simulation/src/plan.rs"
+    );
     ExitCode::FAILURE
 }
 
@@ -71,7 +82,12 @@ fn print(summary: &Summary, began: Instant) {
         println!("{kind:<48} {:>10}", summary.tally.of(*kind));
     }
     let hours = summary.simulated_ms / 3_600_000;
-    println!("{} runs, {} events, {hours} simulated hours, in {:.1} s", summary.runs, summary.steps, began.elapsed().as_secs_f64());
+    println!(
+        "{} runs, {} events, {hours} simulated hours, in {:.1} s",
+        summary.runs,
+        summary.steps,
+        began.elapsed().as_secs_f64()
+    );
 }
 
 /// Plays a failed seed again, and prints the end of what happened.

@@ -1,5 +1,5 @@
-//! The folders of a deferred sink. A call can fail, and a spool or a mark can be gone or damaged when
-//! a host opens it.
+//! The folders of a deferred sink. A call can fail, and a spool or a mark can be gone or damaged
+//! when a host opens it.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -26,11 +26,21 @@ pub(crate) struct HostDisk {
 impl HostDisk {
     pub(crate) fn of_spools(host: &Arc<Host>) -> Self {
         let is_shared = host.world.deferred.borrow().shares_spools;
-        Self { host: host.clone(), folder: if is_shared { "spools".to_owned() } else { format!("spools of {}", host.holder.machine) } }
+        Self {
+            host: host.clone(),
+            folder: if is_shared {
+                "spools".to_owned()
+            } else {
+                format!("spools of {}", host.holder.machine)
+            },
+        }
     }
 
     pub(crate) fn of_refused_parts(host: &Arc<Host>) -> Self {
-        Self { host: host.clone(), folder: REFUSED.to_owned() }
+        Self {
+            host: host.clone(),
+            folder: REFUSED.to_owned(),
+        }
     }
 
     /// Comes before each effect. The host may be killed or frozen meanwhile.
@@ -40,7 +50,8 @@ impl HostDisk {
         self.host.crosses().await;
         world.note(&self.host.name, || format!("{} {call} {name}", self.folder));
         let deferred = world.deferred.borrow();
-        let is_broken = deferred.disk_is_full && ["append", "overwrite"].contains(&call) || deferred.disk_is_unreadable && call == "open";
+        let is_broken = deferred.disk_is_full && ["append", "overwrite"].contains(&call)
+            || deferred.disk_is_unreadable && call == "open";
         if is_broken || world.goes_wrong(deferred.disk_fails) {
             world.count(Kind::SpoolFolderFails);
             return Err(io::Error::other("the disk is full or broken"));
@@ -49,22 +60,38 @@ impl HostDisk {
     }
 
     fn with_files<T>(&self, act: impl FnOnce(&mut BTreeMap<String, Vec<u8>>) -> T) -> T {
-        act(self.host.world.deferred.borrow_mut().folders.entry(self.folder.clone()).or_default())
+        act(self
+            .host
+            .world
+            .deferred
+            .borrow_mut()
+            .folders
+            .entry(self.folder.clone())
+            .or_default())
     }
 
     /// Deletes a file, cuts it off, changes a byte, or puts another one of its kind in its place.
     fn harm(&self, name: &str, files: &mut BTreeMap<String, Vec<u8>>) {
         let (world, is_mark) = (&self.host.world, name.ends_with(".mark"));
-        let Some(mut bytes) = files.remove(name).filter(|bytes| !bytes.is_empty()) else { return };
-        world.count(if is_mark { Kind::MarkHarmed } else { Kind::SpoolHarmed });
+        let Some(mut bytes) = files.remove(name).filter(|bytes| !bytes.is_empty()) else {
+            return;
+        };
+        world.count(if is_mark {
+            Kind::MarkHarmed
+        } else {
+            Kind::SpoolHarmed
+        });
         let at = world.dice.between(0..=bytes.len() as u64 - 1) as usize;
         match world.dice.between(0..=3) {
             0 => return,
             1 => bytes.truncate(at),
             2 => bytes[at] ^= 1,
             _ => {
-                bytes =
-                    files.iter().find(|(other, _)| other.ends_with(".mark") == is_mark).map(|(_, bytes)| bytes.clone()).unwrap_or_default()
+                bytes = files
+                    .iter()
+                    .find(|(other, _)| other.ends_with(".mark") == is_mark)
+                    .map(|(_, bytes)| bytes.clone())
+                    .unwrap_or_default()
             }
         }
         files.insert(name.to_owned(), bytes);
@@ -80,7 +107,10 @@ impl Folder for HostDisk {
     async fn create(&self, name: &str) -> io::Result<Box<dyn NewFile>> {
         self.wait("create", name).await?;
         self.with_files(|files| files.insert(name.to_owned(), Vec::new()));
-        Ok(Box::new(Writing { disk: self.clone(), name: name.to_owned() }))
+        Ok(Box::new(Writing {
+            disk: self.clone(),
+            name: name.to_owned(),
+        }))
     }
 
     async fn open(&self, name: &str) -> io::Result<Option<Box<dyn OpenFile>>> {
@@ -89,8 +119,13 @@ impl Folder for HostDisk {
         if self.host.world.goes_wrong(rate) {
             self.with_files(|files| self.harm(name, files));
         }
-        let Some(bytes) = self.with_files(|files| files.get(name).cloned()) else { return Ok(None) };
-        Ok(Some(Box::new(Reading { disk: self.clone(), bytes })))
+        let Some(bytes) = self.with_files(|files| files.get(name).cloned()) else {
+            return Ok(None);
+        };
+        Ok(Some(Box::new(Reading {
+            disk: self.clone(),
+            bytes,
+        })))
     }
 
     async fn overwrite(&self, name: &str, contents: Bytes) -> io::Result<()> {
@@ -106,7 +141,11 @@ impl Folder for HostDisk {
             let key = name.trim_end_matches(".jsonl");
             self.with_files(|files| files.insert(name.to_owned(), contents.to_vec()));
             let mut deferred = world.deferred.borrow_mut();
-            assert_eq!(String::from_utf8_lossy(&contents).lines().count(), deferred.bodies[key].len(), "the lines of {name}");
+            assert_eq!(
+                String::from_utf8_lossy(&contents).lines().count(),
+                deferred.bodies[key].len(),
+                "the lines of {name}"
+            );
             deferred.take(world, key);
             world.count(Kind::PartSetAside);
         }
@@ -135,7 +174,12 @@ impl NewFile for Writing {
     async fn append(&mut self, pieces: Vec<Bytes>) -> io::Result<()> {
         self.disk.wait("append", &self.name).await?;
         // Another host may have removed it meanwhile.
-        self.disk.with_files(|files| files.get_mut(&self.name).into_iter().for_each(|file| file.extend(pieces.concat())));
+        self.disk.with_files(|files| {
+            files
+                .get_mut(&self.name)
+                .into_iter()
+                .for_each(|file| file.extend(pieces.concat()))
+        });
         Ok(())
     }
 
@@ -158,6 +202,12 @@ struct Reading {
 impl OpenFile for Reading {
     async fn read(&mut self, offset: u64, bytes: usize) -> io::Result<Bytes> {
         self.disk.wait("read", "").await?;
-        Ok(self.bytes.iter().skip(offset as usize).take(bytes).copied().collect())
+        Ok(self
+            .bytes
+            .iter()
+            .skip(offset as usize)
+            .take(bytes)
+            .copied()
+            .collect())
     }
 }

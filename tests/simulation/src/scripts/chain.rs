@@ -10,7 +10,13 @@ const KEYS: usize = 500;
 
 /// A running host whose base has one record for each key.
 async fn with_a_base(rig: &mut Rig) {
-    rig.add("A", &(0..KEYS).map(|key| format!("k{key} 0:10")).collect::<Vec<_>>().join(", "));
+    rig.add(
+        "A",
+        &(0..KEYS)
+            .map(|key| format!("k{key} 0:10"))
+            .collect::<Vec<_>>()
+            .join(", "),
+    );
     rig.start().await;
     rig.wait(3).await;
 }
@@ -28,7 +34,10 @@ async fn ends_with(rig: &mut Rig, more: usize) {
     rig.reading.bounded = true;
     rig.run().await;
     let rows = rig.rows(ROWS_SINK);
-    assert_eq!((rows.len(), rows.iter().map(|row| row.count).sum()), (KEYS, KEYS + more));
+    assert_eq!(
+        (rows.len(), rows.iter().map(|row| row.count).sum()),
+        (KEYS, KEYS + more)
+    );
 }
 
 #[test]
@@ -38,9 +47,16 @@ fn an_old_base_stays_and_a_rewind_finds_the_changes_that_were_folded_since() {
         let base = rig.chain().remove(0);
         change(rig, 130).await;
         let (earlier, chain) = (rig.facts().head.epoch, rig.chain());
-        assert!(chain[0] == base && chain.len() <= 16 && chain.last().unwrap().bytes < base.bytes / 10, "{chain:?}");
+        assert!(
+            chain[0] == base && chain.len() <= 16 && chain.last().unwrap().bytes < base.bytes / 10,
+            "{chain:?}"
+        );
         change(rig, 40).await;
-        assert!(rig.world.tally().of(Kind::ChangesFolded) >= 10 && rig.files().len() <= 100 + 16, "{:?}", rig.files());
+        assert!(
+            rig.world.tally().of(Kind::ChangesFolded) >= 10 && rig.files().len() <= 100 + 16,
+            "{:?}",
+            rig.files()
+        );
         assert!(!rig.chain().contains(chain.last().unwrap()));
         rig.stop().await;
         rig.next_host().set_back(Some(earlier)).await;
@@ -74,7 +90,11 @@ fn a_file_that_is_lost_under_a_running_host_is_replaced_from_memory() {
             change(rig, 2).await;
             let name = rig.state_file();
             let lose = |files: &mut std::collections::BTreeMap<_, _>| {
-                if is_gone { files.remove(&name) } else { files.insert(name.clone(), Vec::new()) }
+                if is_gone {
+                    files.remove(&name)
+                } else {
+                    files.insert(name.clone(), Vec::new())
+                }
             };
             lose(&mut rig.world.folder.borrow_mut().files);
             // The global check would report the next decision, which cannot know of the loss.
@@ -94,7 +114,8 @@ fn a_replaced_host_that_wakes_in_its_cleaning_leaves_the_chain_to_its_successor(
         change(rig, 110).await;
         let listings = rig.world.tally().of(Kind::FolderListed);
         rig.add("A", "k1 0:30");
-        rig.until(|| rig.world.tally().of(Kind::FolderListed) > listings).await;
+        rig.until(|| rig.world.tally().of(Kind::FolderListed) > listings)
+            .await;
         let old = rig.take_over().await;
         change(rig, 20).await;
         old.host.apart_until.set(rig.world.now() + 5_000);
@@ -113,7 +134,11 @@ fn an_abandoned_base_does_not_give_up_the_changes_of_later_epochs() {
         rig.stop().await;
         rig.window().abandon = Some(base.clone());
         let contents = rig.world.folder.borrow_mut().files.remove(&base).unwrap();
-        assert!(rig.fails_with(STATE_GONE).await.contains(&format!("abandon: {}", rig.state_file())));
+        assert!(
+            rig.fails_with(STATE_GONE)
+                .await
+                .contains(&format!("abandon: {}", rig.state_file()))
+        );
         rig.world.folder.borrow_mut().files.insert(base, contents);
         rig.start().await;
         ends_with(rig, 1).await;

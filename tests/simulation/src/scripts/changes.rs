@@ -16,9 +16,14 @@ fn editing_or_removing_a_map_loses_and_repeats_no_input() {
         let input: Vec<_> = (0..60).map(|second| format!("a 0:{second}")).collect();
         rig.add("A", &input.join(", "));
         (rig.settings.steps.window, rig.settings.checkpoint.records) = (None, Some(5));
-        (rig.reading.bounded, rig.reading.pace, rig.reading.batch_records) = (true, 200, 4);
+        (
+            rig.reading.bounded,
+            rig.reading.pace,
+            rig.reading.batch_records,
+        ) = (true, 200, 4);
         for copies in [2, 1, 3] {
-            rig.settings.steps.before = vec![TextStep::map(move |line| Ok(vec![line.to_owned(); copies]))];
+            rig.settings.steps.before =
+                vec![TextStep::map(move |line| Ok(vec![line.to_owned(); copies]))];
             rig.start().await;
             rig.until(|| rig.progress().records > 0).await;
             rig.stop().await;
@@ -26,7 +31,10 @@ fn editing_or_removing_a_map_loses_and_repeats_no_input() {
         rig.settings.steps.before.clear();
         rig.run().await;
         let shown = rig.records(ROWS_SINK);
-        let (records, mut copies): (Vec<_>, Vec<_>) = shown.chunk_by(String::eq).map(|same| (same[0].clone(), same.len())).unzip();
+        let (records, mut copies): (Vec<_>, Vec<_>) = shown
+            .chunk_by(String::eq)
+            .map(|same| (same[0].clone(), same.len()))
+            .unzip();
         copies.dedup();
         assert_eq!((records, copies), (input, vec![2, 1, 3, 1]));
     });
@@ -55,7 +63,11 @@ fn a_window_can_be_changed_only_after_it_is_closed() {
         rig.stop().await;
         let (old, new) = (rig.window().clone(), flow::window(Duration::from_secs(120)));
         *rig.window() = new.clone();
-        assert!(rig.fails_with(WINDOW_CHANGED).await.contains("weir close orders"));
+        assert!(
+            rig.fails_with(WINDOW_CHANGED)
+                .await
+                .contains("weir close orders")
+        );
         *rig.window() = old;
         rig.close().await;
         *rig.window() = new;
@@ -79,7 +91,8 @@ fn a_window_can_be_removed_only_after_its_rows_are_visible() {
         rig.settings.steps.window = window.clone();
         rig.window().close_only = true;
         rig.spawn();
-        rig.once_prepared(ROWS_SINK, |target| target.down_until = NEVER).await;
+        rig.once_prepared(ROWS_SINK, |target| target.down_until = NEVER)
+            .await;
         rig.wait(3).await;
         rig.kill();
         rig.target(ROWS_SINK).borrow_mut().give_up_everything();
@@ -104,7 +117,11 @@ fn windows_in_the_future_can_be_given_up_to_remove_the_window() {
         rig.add("A", "a 9999:00");
         rig.run().await;
         let window = rig.settings.steps.window.take();
-        assert!(rig.fails_with(WINDOW_CHANGED).await.contains(&rig.state_file()));
+        assert!(
+            rig.fails_with(WINDOW_CHANGED)
+                .await
+                .contains(&rig.state_file())
+        );
         rig.settings.steps.window = window;
         rig.window().abandon = Some(rig.state_file());
         rig.close().await;

@@ -11,15 +11,22 @@ use crate::target::Target;
 fn progress_counts_the_records_before_a_filter_and_no_replay() {
     play(async |rig| {
         rig.settings.steps.window = None;
-        rig.settings.steps.before.push(TextStep::filter(|line| line.contains("german")));
+        rig.settings
+            .steps
+            .before
+            .push(TextStep::filter(|line| line.contains("german")));
         rig.add("A", "french 0:10, german 0:20, french 0:30");
         rig.start().await;
-        rig.once_prepared(ROWS_SINK, Target::give_up_everything).await;
+        rig.once_prepared(ROWS_SINK, Target::give_up_everything)
+            .await;
         rig.feed("A", "french 0:40").await;
         assert_eq!(rig.world.tally().of(Kind::StepsRefilled), 1);
         assert_eq!(rig.records(ROWS_SINK), ["german 0:20"]);
         let line_bytes = rig.lines(ROWS_SINK)[0].len() as u64 + 1;
-        assert_eq!((rig.progress().records, rig.progress().bytes), (4, 4 * line_bytes));
+        assert_eq!(
+            (rig.progress().records, rig.progress().bytes),
+            (4, 4 * line_bytes)
+        );
     });
 }
 

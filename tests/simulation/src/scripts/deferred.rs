@@ -1,5 +1,5 @@
-//! A deferred sink. The model fails a script if a record arrives twice or before its decision, or if
-//! a key has two bodies.
+//! A deferred sink. The model fails a script if a record arrives twice or before its decision, or
+//! if a key has two bodies.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, RwLockWriteGuard};
@@ -37,19 +37,27 @@ async fn until_stored(rig: &Rig, records: usize) {
     rig.until(|| hook(rig).stored.len() >= records).await;
 }
 
-/// Stops the host, and checks that the target has so many records, each once, and that no file is left.
+/// Stops the host, and checks that the target has so many records, each once, and that no file is
+/// left.
 async fn ends_with(rig: &mut Rig, records: usize) {
     until_stored(rig, records).await;
     rig.stop().await;
     let mut hook = hook(rig);
-    assert_eq!((hook.stored.len(), BTreeSet::from_iter(&hook.stored).len()), (records, records));
+    assert_eq!(
+        (hook.stored.len(), BTreeSet::from_iter(&hook.stored).len()),
+        (records, records)
+    );
     assert!(hook.spool_folders().all(|files| files.is_empty()));
 }
 
 /// Changes the files whose names end like this.
 fn edit_files(rig: &Rig, suffix: &str, edit: impl Fn(&mut Vec<u8>)) {
     let mut hook = hook(rig);
-    let files: Vec<_> = hook.spool_folders().flatten().filter(|(name, _)| name.ends_with(suffix)).collect();
+    let files: Vec<_> = hook
+        .spool_folders()
+        .flatten()
+        .filter(|(name, _)| name.ends_with(suffix))
+        .collect();
     assert!(!files.is_empty(), "there is no {suffix}");
     for (_, bytes) in files {
         edit(bytes);
@@ -58,7 +66,11 @@ fn edit_files(rig: &Rig, suffix: &str, edit: impl Fn(&mut Vec<u8>)) {
 
 /// The time from each request to the next.
 fn pauses(rig: &Rig) -> Vec<Millis> {
-    hook(rig).requests.windows(2).map(|pair| pair[1].at - pair[0].at).collect()
+    hook(rig)
+        .requests
+        .windows(2)
+        .map(|pair| pair[1].at - pair[0].at)
+        .collect()
 }
 
 #[test]
@@ -100,7 +112,12 @@ async fn lose_the_spool_five_times(rig: &mut Rig, records: usize) {
     rig.start().await;
     ends_with(rig, records).await;
     assert_eq!(rig.world.tally().of(Kind::Replaced), 5);
-    assert!(hook(rig).requests.iter().all(|request| request.records <= 3));
+    assert!(
+        hook(rig)
+            .requests
+            .iter()
+            .all(|request| request.records <= 3)
+    );
 }
 
 #[test]
@@ -122,11 +139,16 @@ fn a_repair_repeats_the_keys_of_interleaved_splits_with_gaps() {
 fn a_repair_repeats_the_keys_behind_a_step_that_rejects_a_record() {
     play(async |rig| {
         add_hook(rig, 3);
-        rig.settings
-            .steps
-            .before
-            .push(TextStep::map(|line| if line.contains("A3 ") { Err("no".to_owned()) } else { Ok(vec![line.to_owned()]) }));
-        ["A", "B", "C"].into_iter().for_each(|split| add(rig, split, 0..20));
+        rig.settings.steps.before.push(TextStep::map(|line| {
+            if line.contains("A3 ") {
+                Err("no".to_owned())
+            } else {
+                Ok(vec![line.to_owned()])
+            }
+        }));
+        ["A", "B", "C"]
+            .into_iter()
+            .for_each(|split| add(rig, split, 0..20));
         lose_the_spool_five_times(rig, 59).await;
     });
 }
@@ -151,13 +173,19 @@ fn a_torn_mark_or_that_of_another_spool_skips_no_part() {
             add(rig, "A", 0..20);
             rig.start().await;
             until_stored(rig, 18).await;
-            let marks = hook(rig).spool_folders().flatten().find(|(name, _)| name.ends_with(".mark")).map(|(_, bytes)| bytes.clone());
+            let marks = hook(rig)
+                .spool_folders()
+                .flatten()
+                .find(|(name, _)| name.ends_with(".mark"))
+                .map(|(_, bytes)| bytes.clone());
             let of_first_epoch = marks.unwrap();
             hook(rig).holds_at_most = Some(25);
             add(rig, "A", 20..40);
             until_stored(rig, 25).await;
             rig.kill();
-            edit_files(rig, ".mark", |bytes| *bytes = of_first_epoch[..bytes_kept].to_vec());
+            edit_files(rig, ".mark", |bytes| {
+                *bytes = of_first_epoch[..bytes_kept].to_vec()
+            });
             hook(rig).holds_at_most = None;
             rig.start().await;
             ends_with(rig, 40).await;
@@ -174,7 +202,10 @@ fn pauses_stay_short_while_parts_get_through() {
         rig.start().await;
         ends_with(rig, 1_000).await;
         let pauses = pauses(rig);
-        assert!(pauses.len() > 1_200 && pauses.iter().all(|pause| *pause < 400), "{pauses:?}");
+        assert!(
+            pauses.len() > 1_200 && pauses.iter().all(|pause| *pause < 400),
+            "{pauses:?}"
+        );
     });
 }
 
@@ -190,7 +221,10 @@ fn a_commit_waits_as_long_as_the_plugin_asks_and_ten_minutes_at_most() {
             rig.wait(waited / 1_000 + 5).await;
             ends_with(rig, 2).await;
             let pauses = pauses(rig);
-            assert!(pauses.len() == 2 && (waited..waited + 200).contains(&pauses[1]), "{pauses:?}");
+            assert!(
+                pauses.len() == 2 && (waited..waited + 200).contains(&pauses[1]),
+                "{pauses:?}"
+            );
         });
     }
 }
@@ -209,7 +243,14 @@ fn a_replaced_host_starts_no_further_send() {
         host.thaw();
         frozen.end().await.unwrap_err();
         ends_with(rig, 30).await;
-        assert_eq!(hook(rig).requests.iter().filter(|request| request.host == host.name).count(), 10);
+        assert_eq!(
+            hook(rig)
+                .requests
+                .iter()
+                .filter(|request| request.host == host.name)
+                .count(),
+            10
+        );
     });
 }
 
@@ -219,7 +260,12 @@ fn a_refused_part_waits_until_there_is_room_to_set_it_aside() {
         add_hook(rig, 1);
         let waits = |rig: &Rig, stored: usize, words: &str| {
             let notes: String = rig.progress().failing_sends.into_values().collect();
-            assert!(hook(rig).stored.len() == stored && notes.contains("BadData") && notes.contains(words), "{notes}");
+            assert!(
+                hook(rig).stored.len() == stored
+                    && notes.contains("BadData")
+                    && notes.contains(words),
+                "{notes}"
+            );
         };
         rig.start().await;
         rig.add("A", "a 0:10, bad 0:11, c 0:12, bad 0:13, e 0:14");
@@ -229,13 +275,31 @@ fn a_refused_part_waits_until_there_is_room_to_set_it_aside() {
         rig.wait(60).await;
         waits(rig, 2, "`at_most` is 1");
 
-        let file = hook(rig).folders.remove(REFUSED).unwrap().into_values().next().unwrap();
+        let file = hook(rig)
+            .folders
+            .remove(REFUSED)
+            .unwrap()
+            .into_values()
+            .next()
+            .unwrap();
         let letter: serde_json::Value = serde_json::from_slice(&file).unwrap();
-        assert!(letter["record"] == 1 && letter["refusals"][0]["sink"] == HOOK && letter["value"].as_str().unwrap().contains("bad 0:11"));
+        assert!(
+            letter["record"] == 1
+                && letter["refusals"][0]["sink"] == HOOK
+                && letter["value"].as_str().unwrap().contains("bad 0:11")
+        );
         rig.wait(60).await;
         let progress = rig.progress();
         let parts = progress.sinks[&name(HOOK)].parts.unwrap();
-        assert_eq!((parts.sent, parts.set_aside, parts.records_set_aside, progress.failing_sends.len()), (3, 2, 2, 0));
+        assert_eq!(
+            (
+                parts.sent,
+                parts.set_aside,
+                parts.records_set_aside,
+                progress.failing_sends.len()
+            ),
+            (3, 2, 2, 0)
+        );
         ends_with(rig, 3).await;
     });
 }
@@ -292,7 +356,10 @@ fn a_full_disk_holds_the_pipeline_up_and_loses_nothing() {
         add(rig, "A", 20..40);
         rig.wait(60).await;
         let note = rig.progress().note.unwrap();
-        assert!(hook(rig).stored.len() == 20 && note.contains("[spool-folder]"), "{note}");
+        assert!(
+            hook(rig).stored.len() == 20 && note.contains("[spool-folder]"),
+            "{note}"
+        );
         hook(rig).disk_is_full = false;
         ends_with(rig, 40).await;
     });
@@ -313,7 +380,12 @@ fn the_age_of_keys_goes_on_after_a_repair() {
         rig.until(|| !hook(rig).requests.is_empty()).await;
         rig.wait(1).await;
         assert_eq!(rig.world.tally().of(Kind::Replaced), 1);
-        assert!(rig.progress().prepared.unwrap().near_expiry(tokio::time::Instant::now()));
+        assert!(
+            rig.progress()
+                .prepared
+                .unwrap()
+                .near_expiry(tokio::time::Instant::now())
+        );
         rig.wait(60).await;
         hook(rig).holds_at_most = None;
         ends_with(rig, 3).await;
@@ -356,8 +428,19 @@ fn only_the_fence_keeps_the_late_split_of_a_replaced_host_from_doubling_records(
             hook(rig).holds_splits = false;
             rig.spawn();
             until_stored(rig, 4).await;
-            let generation = if is_fenced { old } else { rig.facts().generation };
-            assert_eq!(rig.world.ledger.write_notes(&rig.world.pipeline, generation, &notes, &[]).await.is_err(), is_fenced);
+            let generation = if is_fenced {
+                old
+            } else {
+                rig.facts().generation
+            };
+            assert_eq!(
+                rig.world
+                    .ledger
+                    .write_notes(&rig.world.pipeline, generation, &notes, &[])
+                    .await
+                    .is_err(),
+                is_fenced
+            );
             rig.kill();
             hook(rig).spool_folders().for_each(|files| files.clear());
             hook(rig).holds_at_most = None;
@@ -375,14 +458,40 @@ fn a_send_is_told_since_when_its_part_may_have_been_sent() {
         add(rig, "A", 0..30);
         rig.start().await;
         until_stored(rig, 4).await;
-        rig.world.targets.values().next().unwrap().borrow_mut().down_until = rig.world.now() + 60_000;
+        rig.world
+            .targets
+            .values()
+            .next()
+            .unwrap()
+            .borrow_mut()
+            .down_until = rig.world.now() + 60_000;
         until_stored(rig, 10).await;
         let ages = std::mem::take(&mut hook(rig).ages);
-        assert!(ages.windows(2).all(|pair| pair[1].1.is_some() == (pair[0].0 == pair[1].0)), "{ages:?}");
-        assert!((59..120).contains(&ages.iter().filter_map(|(_, age)| *age).max().unwrap().as_secs()), "{ages:?}");
+        assert!(
+            ages.windows(2)
+                .all(|pair| pair[1].1.is_some() == (pair[0].0 == pair[1].0)),
+            "{ages:?}"
+        );
+        assert!(
+            (59..120).contains(
+                &ages
+                    .iter()
+                    .filter_map(|(_, age)| *age)
+                    .max()
+                    .unwrap()
+                    .as_secs()
+            ),
+            "{ages:?}"
+        );
         rig.kill();
         rig.start().await;
         ends_with(rig, 30).await;
-        assert!(hook(rig).ages.iter().all(|(_, age)| *age == Some(Duration::MAX)), "this ledger keeps no times");
+        assert!(
+            hook(rig)
+                .ages
+                .iter()
+                .all(|(_, age)| *age == Some(Duration::MAX)),
+            "this ledger keeps no times"
+        );
     });
 }

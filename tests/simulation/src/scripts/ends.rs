@@ -21,7 +21,11 @@ fn a_second_run_counts_records_after_the_last_closed_window() {
 fn the_last_windows_close_when_the_input_ends_behind_a_slow_target() {
     for length in 1..8 {
         play(async |rig| {
-            (rig.reading.bounded, rig.reading.pace, rig.reading.batch_records) = (true, 700, 1);
+            (
+                rig.reading.bounded,
+                rig.reading.pace,
+                rig.reading.batch_records,
+            ) = (true, 700, 1);
             rig.window().before_end = BeforeEnd::Close;
             rig.add("A", "a 0:10");
             rig.add("A", &vec!["a 1:10"; length].join(", "));
@@ -55,7 +59,11 @@ fn the_end_of_the_input_closes_the_windows_of_a_silent_split() {
 #[test]
 fn a_crash_after_only_one_lane_has_ended_closes_nothing_early() {
     play(async |rig| {
-        (rig.reading.bounded, rig.reading.pace, rig.reading.batch_records) = (true, 300, 1);
+        (
+            rig.reading.bounded,
+            rig.reading.pace,
+            rig.reading.batch_records,
+        ) = (true, 300, 1);
         rig.window().before_end = BeforeEnd::Close;
         rig.add("A", "a 0:10, a 9:00");
         rig.add("B", &["a 0:20"; 30].join(", "));
@@ -74,7 +82,10 @@ fn runs_from_cron_keep_a_window_until_one_begins_after_its_end() {
     play(async |rig| {
         (rig.reading.bounded, rig.window().at_end) = (true, Some(AtEnd::Keep));
         for (second, pace, records) in [(20, 1, "a 9:10, a 10:10"), (55, 6_000, "a 10:50")] {
-            (rig.clock_began_ms, rig.reading.pace) = (10 * MINUTE_MS + second * 1_000 - rig.world.now().cast_signed(), pace);
+            (rig.clock_began_ms, rig.reading.pace) = (
+                10 * MINUTE_MS + second * 1_000 - rig.world.now().cast_signed(),
+                pace,
+            );
             rig.add("A", records);
             rig.run().await;
             rig.shows(&[(9, "a", 1)], &[]);
@@ -88,11 +99,24 @@ fn runs_from_cron_keep_a_window_until_one_begins_after_its_end() {
 #[test]
 fn a_sorted_input_that_does_not_fit_closes_windows_early_and_loses_nothing() {
     play(async |rig| {
-        (rig.reading.bounded, rig.settings.checkpoint.records, rig.window().memory) = (true, Some(2), 10_000);
+        (
+            rig.reading.bounded,
+            rig.settings.checkpoint.records,
+            rig.window().memory,
+        ) = (true, Some(2), 10_000);
         (0..100).for_each(|minute| rig.add("A", &format!("a {minute}:00")));
         rig.run().await;
-        rig.shows(&(0..100).map(|minute| (minute, "a", 1)).collect::<Vec<_>>(), &[]);
-        let most_open = rig.facts().decisions.iter().filter_map(|decision| Some(decision.state.as_ref()?.windows)).max().unwrap();
+        rig.shows(
+            &(0..100).map(|minute| (minute, "a", 1)).collect::<Vec<_>>(),
+            &[],
+        );
+        let most_open = rig
+            .facts()
+            .decisions
+            .iter()
+            .filter_map(|decision| Some(decision.state.as_ref()?.windows))
+            .max()
+            .unwrap();
         assert!((10..25).contains(&most_open), "{most_open}");
     });
 }

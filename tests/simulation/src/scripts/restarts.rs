@@ -13,14 +13,29 @@ use crate::sums::{Row, same};
 fn any_cut_into_epochs_lanes_and_restarts_gives_the_same_rows() {
     const WAIT_S: u64 = 40;
     let input = Dice::new(0);
-    let record = |number: u64| (format!("k{}", input.between(1..=3)), (number * 3 + input.between(0..=WAIT_S)).cast_signed());
+    let record = |number: u64| {
+        (
+            format!("k{}", input.between(1..=3)),
+            (number * 3 + input.between(0..=WAIT_S)).cast_signed(),
+        )
+    };
     let records: Vec<_> = (0..120).map(record).collect();
-    let due = Row::all_of(records.iter().map(|(key, seconds)| (seconds * 1_000, key.clone(), *seconds)), MINUTE_MS);
+    let due = Row::all_of(
+        records
+            .iter()
+            .map(|(key, seconds)| (seconds * 1_000, key.clone(), *seconds)),
+        MINUTE_MS,
+    );
     for seed in 0..40 {
         play_seed(seed, async |rig| {
             let dice = Dice::new(seed);
             let splits = dice.between(1..=5);
-            records.iter().for_each(|(key, seconds)| rig.add(&dice.between(1..=splits).to_string(), &format!("{key} 0:{seconds}")));
+            records.iter().for_each(|(key, seconds)| {
+                rig.add(
+                    &dice.between(1..=splits).to_string(),
+                    &format!("{key} 0:{seconds}"),
+                )
+            });
             rig.window().wait = Duration::from_secs(WAIT_S);
             rig.window().before_end = BeforeEnd::Close;
             rig.run_with_restarts(&dice).await;

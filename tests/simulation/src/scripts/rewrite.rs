@@ -13,12 +13,21 @@ const RECORDS: &str = "a 0:01, a 0:02, a 0:03, a 0:04, a 0:05";
 async fn stuck(rig: &mut Rig, labels_kept_s: Option<u64>) -> Transaction {
     rig.settings.steps.window = None;
     rig.settings.checkpoint.records = None;
-    rig.world.limit.set(Some(Limit { records: 2, is_declared: false, labels_kept_s }));
+    rig.world.limit.set(Some(Limit {
+        records: 2,
+        is_declared: false,
+        labels_kept_s,
+    }));
     rig.add("A", RECORDS);
     rig.start().await;
     rig.wait(5).await;
     let state = PipelineState::from_facts(&rig.facts()).unwrap();
-    state.unconfirmed().find(|handle| handle.transaction.sink.as_str() == ROWS_SINK).unwrap().transaction.clone()
+    state
+        .unconfirmed()
+        .find(|handle| handle.transaction.sink.as_str() == ROWS_SINK)
+        .unwrap()
+        .transaction
+        .clone()
 }
 
 fn stage(rig: &Rig, transaction: &Transaction) -> Stage {
@@ -34,11 +43,29 @@ async fn is_refused(rig: &Rig, transaction: &Transaction) {
 async fn arrives_in_order(rig: &Rig, transactions: usize) {
     rig.wait(120).await;
     assert_eq!(rig.records(ROWS_SINK).join(", "), RECORDS);
-    assert_eq!(rig.target(ROWS_SINK).borrow().transactions.values().filter(|held| held.stage == Stage::Committed).count(), transactions);
+    assert_eq!(
+        rig.target(ROWS_SINK)
+            .borrow()
+            .transactions
+            .values()
+            .filter(|held| held.stage == Stage::Committed)
+            .count(),
+        transactions
+    );
 }
 
 async fn resolve_as_lost_and_restart(rig: &mut Rig, Transaction { label, .. }: Transaction) {
-    rig.world.ledger.resolve(&rig.world.pipeline, &Resolution { label, answer: Answer::Lost }).await.unwrap();
+    rig.world
+        .ledger
+        .resolve(
+            &rig.world.pipeline,
+            &Resolution {
+                label,
+                answer: Answer::Lost,
+            },
+        )
+        .await
+        .unwrap();
     rig.kill();
     rig.spawn();
 }
@@ -58,11 +85,23 @@ fn a_commit_that_the_abort_finds_counts() {
     play(async |rig| {
         let transaction = stuck(rig, None).await;
         rig.target(ROWS_SINK).borrow_mut().down_until = rig.world.now() + 60_000;
-        let (_, records) = rig.target(ROWS_SINK).borrow_mut().commit(&transaction.label, rig.world.now());
-        rig.world.became_visible(&transaction.sink, &transaction.label, &records);
+        let (_, records) = rig
+            .target(ROWS_SINK)
+            .borrow_mut()
+            .commit(&transaction.label, rig.world.now());
+        rig.world
+            .became_visible(&transaction.sink, &transaction.label, &records);
         rig.world.ask_for_rewrite(&transaction, 2);
         arrives_in_order(rig, 1).await;
-        assert!(rig.world.ledger.notes(&rig.world.pipeline).await.unwrap().iter().any(|note| note.starts_with("withdrawn")));
+        assert!(
+            rig.world
+                .ledger
+                .notes(&rig.world.pipeline)
+                .await
+                .unwrap()
+                .iter()
+                .any(|note| note.starts_with("withdrawn"))
+        );
         assert!(rig.world.is_confirmed(&transaction.label));
     });
 }
@@ -71,10 +110,18 @@ fn a_commit_that_the_abort_finds_counts() {
 fn after_unknown_even_the_next_host_waits_for_an_operator() {
     play(async |rig| {
         let transaction = stuck(rig, None).await;
-        let held = rig.target(ROWS_SINK).borrow_mut().transactions.remove(&transaction.label).unwrap();
+        let held = rig
+            .target(ROWS_SINK)
+            .borrow_mut()
+            .transactions
+            .remove(&transaction.label)
+            .unwrap();
         rig.wait(15).await;
         rig.kill();
-        rig.target(ROWS_SINK).borrow_mut().transactions.insert(transaction.label.clone(), held);
+        rig.target(ROWS_SINK)
+            .borrow_mut()
+            .transactions
+            .insert(transaction.label.clone(), held);
         rig.spawn();
         is_refused(rig, &transaction).await;
         resolve_as_lost_and_restart(rig, transaction).await;

@@ -74,7 +74,9 @@ pub(super) struct Running {
 impl Running {
     /// Waits until the host ends by itself.
     pub(super) async fn end(self) -> Result<(), Stop> {
-        let ended = tokio::time::timeout(Duration::from_millis(PATIENCE), self.task).await.expect("the host ends");
+        let ended = tokio::time::timeout(Duration::from_millis(PATIENCE), self.task)
+            .await
+            .expect("the host ends");
         self.host.end();
         match ended.unwrap()? {
             Outcome::Done => Ok(()),
@@ -87,7 +89,17 @@ impl Running {
 impl Rig {
     fn new(seed: u64) -> Self {
         let dice = Dice::new(seed);
-        let sink = |id| (name(id), SinkPlan { settle: 100, says_held: true, dead_letters: id == DEAD_LETTER_SINK, ..SinkPlan::default() });
+        let sink = |id| {
+            (
+                name(id),
+                SinkPlan {
+                    settle: 100,
+                    says_held: true,
+                    dead_letters: id == DEAD_LETTER_SINK,
+                    ..SinkPlan::default()
+                },
+            )
+        };
         let plan = Plan {
             sinks: [ROWS_SINK, LATE_SINK, DEAD_LETTER_SINK].map(sink).into(),
             death_is_provable: true,
@@ -101,7 +113,10 @@ impl Rig {
         };
         let world = World::new(plan, dice, false, None);
         world.calm.set(true);
-        let mut settings = Ends { host: Host::new(&world, 0, 0) }.settings();
+        let mut settings = Ends {
+            host: Host::new(&world, 0, 0),
+        }
+        .settings();
         settings.steps.window = Some(flow::window(Duration::from_secs(60)));
         let (reading, splits) = (
             Reading {
@@ -114,7 +129,17 @@ impl Rig {
             },
             watch::Sender::default(),
         );
-        Self { world, settings, reading, clock_began_ms: LONG_AFTER_MS, other_ledger: None, splits, machine: 0, starts: 0, running: None }
+        Self {
+            world,
+            settings,
+            reading,
+            clock_began_ms: LONG_AFTER_MS,
+            other_ledger: None,
+            splits,
+            machine: 0,
+            starts: 0,
+            running: None,
+        }
     }
 
     pub(super) fn window(&mut self) -> &mut WindowStep {
@@ -129,12 +154,14 @@ impl Rig {
                 time.split_once(':').map(|(minutes, seconds)| minutes.parse::<i64>().unwrap() * 60 + seconds.parse::<i64>().unwrap());
             json!({ "id": record, "key": key, "at": seconds.map(|seconds| seconds * 1_000), "amount": seconds }).to_string()
         });
-        self.splits.send_modify(|splits| splits.entry(split(to)).or_default().extend(lines));
+        self.splits
+            .send_modify(|splits| splits.entry(split(to)).or_default().extend(lines));
     }
 
     /// Changes the lines of a split.
     pub(super) fn edit(&self, name: &str, change: impl FnOnce(&mut Vec<String>)) {
-        self.splits.send_modify(|splits| change(splits.entry(split(name)).or_default()));
+        self.splits
+            .send_modify(|splits| change(splits.entry(split(name)).or_default()));
     }
 
     /// Appends records, and lets a few barriers pass.
@@ -150,7 +177,11 @@ impl Rig {
     pub(super) async fn until(&self, holds: impl Fn() -> bool) {
         let deadline = self.world.now() + PATIENCE;
         while !holds() {
-            assert!(self.world.now() < deadline, "the script waits in vain: {:?}", self.progress());
+            assert!(
+                self.world.now() < deadline,
+                "the script waits in vain: {:?}",
+                self.progress()
+            );
             self.world.clock.sleep(1).await;
         }
     }
@@ -164,19 +195,42 @@ impl Rig {
     pub(super) fn spawn(&mut self) {
         let host = self.next_host();
         let (ends, splits) = (Ends { host: host.clone() }, self.splits.subscribe());
-        let endpoints = Arc::new(ScriptedEnds { ends, splits, reading: self.reading, clock_began_ms: self.clock_began_ms });
-        let (_, pipelines) =
-            watch::channel([(self.world.pipeline.clone(), Pipeline { settings: self.settings.clone(), endpoints })].into());
+        let endpoints = Arc::new(ScriptedEnds {
+            ends,
+            splits,
+            reading: self.reading,
+            clock_began_ms: self.clock_began_ms,
+        });
+        let (_, pipelines) = watch::channel(
+            [(
+                self.world.pipeline.clone(),
+                Pipeline {
+                    settings: self.settings.clone(),
+                    endpoints,
+                },
+            )]
+            .into(),
+        );
         let (tell, progress) = watch::channel(Progress::default());
         let mut process = host.process(pipelines, tell);
         process.ledger = self.other_ledger.clone().unwrap_or(process.ledger);
-        self.running = Some(Running { task: tokio::spawn(process.run(host.shutdown.clone())), host, progress });
+        self.running = Some(Running {
+            task: tokio::spawn(process.run(host.shutdown.clone())),
+            host,
+            progress,
+        });
     }
 
     /// Starts a host, and waits until it reads.
     pub(super) async fn start(&mut self) {
         self.spawn();
-        self.until(|| matches!(self.progress().state, PipelineState::Running | PipelineState::Idle) || self.has_ended()).await;
+        self.until(|| {
+            matches!(
+                self.progress().state,
+                PipelineState::Running | PipelineState::Idle
+            ) || self.has_ended()
+        })
+        .await;
     }
 
     fn has_ended(&self) -> bool {
@@ -200,10 +254,15 @@ impl Rig {
             self.settings.lanes = dice.one_of([1, 2, 3, 4]);
             self.settings.checkpoint.records = Some(dice.between(1..=40));
             self.settings.checkpoint.interval = Duration::from_millis(dice.between(20..=500));
-            (self.reading.pace, self.reading.batch_records) = (dice.between(10..=100), dice.between(1..=6));
+            (self.reading.pace, self.reading.batch_records) =
+                (dice.between(10..=100), dice.between(1..=6));
             self.start().await;
             self.world.clock.sleep(dice.between(0..=500)).await;
-            if dice.percent(70) { self.kill() } else { self.stop().await }
+            if dice.percent(70) {
+                self.kill()
+            } else {
+                self.stop().await
+            }
         }
         self.run().await;
     }
@@ -250,20 +309,44 @@ impl Rig {
 
     /// Does something to a target between its next prepare and the commit.
     pub(super) async fn once_prepared(&self, sink: &str, act: impl FnOnce(&mut Target)) {
-        self.until(|| self.target(sink).borrow().transactions.values().any(|held| matches!(held.stage, Stage::Prepared { .. }))).await;
+        self.until(|| {
+            self.target(sink)
+                .borrow()
+                .transactions
+                .values()
+                .any(|held| matches!(held.stage, Stage::Prepared { .. }))
+        })
+        .await;
         act(&mut self.target(sink).borrow_mut());
     }
 
     pub(super) async fn stall_next_commit(&self, sink: &str, seconds: u64) {
-        self.once_prepared(sink, |target| target.down_until = self.world.now() + seconds * 1_000).await;
+        self.once_prepared(sink, |target| {
+            target.down_until = self.world.now() + seconds * 1_000
+        })
+        .await;
     }
 
     pub(super) fn progress(&self) -> PipelineProgress {
-        self.running.as_ref().unwrap().progress.borrow().pipelines.get(&self.world.pipeline).cloned().unwrap_or_default()
+        self.running
+            .as_ref()
+            .unwrap()
+            .progress
+            .borrow()
+            .pipelines
+            .get(&self.world.pipeline)
+            .cloned()
+            .unwrap_or_default()
     }
 
     pub(super) fn facts(&self) -> PipelineFacts {
-        self.world.ledger.peek(&self.world.pipeline).now_or_never().unwrap().unwrap().unwrap()
+        self.world
+            .ledger
+            .peek(&self.world.pipeline)
+            .now_or_never()
+            .unwrap()
+            .unwrap()
+            .unwrap()
     }
 
     /// The state files in the newest decision.
@@ -282,34 +365,75 @@ impl Rig {
 
     /// How many records a target shows. Cheap enough to wait for.
     pub(super) fn visible(&self, sink: &str) -> usize {
-        self.world.sums.borrow().shown.iter().filter(|shown| shown.at.as_str() == sink).count()
+        self.world
+            .sums
+            .borrow()
+            .shown
+            .iter()
+            .filter(|shown| shown.at.as_str() == sink)
+            .count()
     }
 
     /// What a target shows. A dead letter appears as its record.
     pub(super) fn lines(&self, sink: &str) -> Vec<String> {
-        self.world.sums.borrow().shown.iter().filter(|shown| shown.at.as_str() == sink).map(|shown| shown.record.json.clone()).collect()
+        self.world
+            .sums
+            .borrow()
+            .shown
+            .iter()
+            .filter(|shown| shown.at.as_str() == sink)
+            .map(|shown| shown.record.json.clone())
+            .collect()
     }
 
     /// The number of each record that a target shows, and the key in its dead letter.
     pub(super) fn numbers(&self, sink: &str) -> Vec<(u64, Option<String>)> {
         let sums = self.world.sums.borrow();
-        sums.shown.iter().filter(|shown| shown.at.as_str() == sink).map(|shown| (shown.record.number, shown.record.key.clone())).collect()
+        sums.shown
+            .iter()
+            .filter(|shown| shown.at.as_str() == sink)
+            .map(|shown| (shown.record.number, shown.record.key.clone()))
+            .collect()
     }
 
     pub(super) fn rows(&self, sink: &str) -> Vec<Row> {
-        self.lines(sink).iter().map(|line| Row::read(line)).collect()
+        self.lines(sink)
+            .iter()
+            .map(|line| Row::read(line))
+            .collect()
     }
 
     /// The records that a target shows, as [`Rig::add`] takes them.
     pub(super) fn records(&self, sink: &str) -> Vec<String> {
-        self.lines(sink).iter().filter_map(|line| Some(serde_json::from_str::<Value>(line).unwrap()["id"].as_str()?.to_owned())).collect()
+        self.lines(sink)
+            .iter()
+            .filter_map(|line| {
+                Some(
+                    serde_json::from_str::<Value>(line).unwrap()["id"]
+                        .as_str()?
+                        .to_owned(),
+                )
+            })
+            .collect()
     }
 
     /// Checks all rows (minute, key and count) and late records, and that there is no dead letter.
     #[track_caller]
     pub(super) fn shows(&self, rows: &[(i64, &str, usize)], late: &[&str]) {
-        let due = rows.iter().map(|(minute, key, count)| (format_time(minute * MINUTE_MS), (*key).to_owned(), *count)).collect();
-        same("rows", self.rows(ROWS_SINK).into_iter().map(|row| (row.window_start, row.key, row.count)), due).unwrap();
+        let due = rows
+            .iter()
+            .map(|(minute, key, count)| {
+                (format_time(minute * MINUTE_MS), (*key).to_owned(), *count)
+            })
+            .collect();
+        same(
+            "rows",
+            self.rows(ROWS_SINK)
+                .into_iter()
+                .map(|row| (row.window_start, row.key, row.count)),
+            due,
+        )
+        .unwrap();
         assert_eq!(self.records(LATE_SINK), late);
         assert_eq!(self.lines(DEAD_LETTER_SINK), [""; 0]);
     }

@@ -10,14 +10,19 @@ use weir_pipeline::deferred::Folder;
 use weir_pipeline::window::StateStore;
 use weir_pipeline::{Endpoints, Sink};
 use weir_protocol::{LedgerId, Position, Positions, SinkId, SplitId};
-use weir_records::source::{BatchLimits, BlockCause, BlockedSplit, Read, Source, SourceError, SplitOrder, SplitReader};
+use weir_records::source::{
+    BatchLimits, BlockCause, BlockedSplit, Read, Source, SourceError, SplitOrder, SplitReader,
+};
 use weir_records::{Batch, Format, Input};
 use weir_steps::Inputs;
 
 use crate::endpoints::{Ends, batch};
 use crate::time::{Clock, Millis, TimeOfDay};
 
-const JSON: Input = Input { format: Format::Json, columns: Vec::new() };
+const JSON: Input = Input {
+    format: Format::Json,
+    columns: Vec::new(),
+};
 
 /// The lines of each split.
 pub(super) type Splits = BTreeMap<SplitId, Vec<String>>;
@@ -26,7 +31,8 @@ pub(super) type Splits = BTreeMap<SplitId, Vec<String>>;
 pub(super) const BLOCK: &str = "block";
 /// A line that is no record, and leaves a gap in the numbers.
 pub(super) const GAP: &str = "gap";
-/// As the last line, behind [`BLOCK`]: it marks the position, like a file that a scan does not find.
+/// As the last line, behind [`BLOCK`]: it marks the position, like a file that a scan does not
+/// find.
 pub(super) const GONE: &str = "gone";
 
 #[derive(Clone, Copy)]
@@ -53,7 +59,12 @@ pub(super) struct ScriptedEnds {
 impl Endpoints for ScriptedEnds {
     fn source(&self) -> Result<Box<dyn Source>, SourceError> {
         let (splits, clock) = (self.splits.clone(), self.ends.host.world.clock);
-        Ok(Box::new(Scripted { news: Mutex::new(splits.clone()), splits, reading: self.reading, clock }))
+        Ok(Box::new(Scripted {
+            news: Mutex::new(splits.clone()),
+            splits,
+            reading: self.reading,
+            clock,
+        }))
     }
 
     fn input(&self) -> Input {
@@ -73,7 +84,10 @@ impl Endpoints for ScriptedEnds {
     }
 
     fn wall_clock(&self) -> Arc<dyn WallClock> {
-        Arc::new(TimeOfDay { clock: self.ends.host.world.clock, began_ms: self.clock_began_ms })
+        Arc::new(TimeOfDay {
+            clock: self.ends.host.world.clock,
+            began_ms: self.clock_began_ms,
+        })
     }
 }
 
@@ -85,7 +99,11 @@ struct Scripted {
 }
 
 fn number(position: Option<&Position>) -> u64 {
-    position.map_or(0, |position| String::from_utf8_lossy(&position.0).parse().expect("a position of this source"))
+    position.map_or(0, |position| {
+        String::from_utf8_lossy(&position.0)
+            .parse()
+            .expect("a position of this source")
+    })
 }
 
 #[async_trait]
@@ -107,9 +125,17 @@ impl Source for Scripted {
     }
 
     fn blocked(&self) -> Vec<BlockedSplit> {
-        let blocked =
-            |split: &SplitId| BlockedSplit { split: split.clone(), cause: BlockCause::OpenTransaction, message: format!("{split} waits") };
-        self.splits.borrow().iter().filter(|(_, lines)| lines.iter().any(|line| line == BLOCK)).map(|(split, _)| blocked(split)).collect()
+        let blocked = |split: &SplitId| BlockedSplit {
+            split: split.clone(),
+            cause: BlockCause::OpenTransaction,
+            message: format!("{split} waits"),
+        };
+        self.splits
+            .borrow()
+            .iter()
+            .filter(|(_, lines)| lines.iter().any(|line| line == BLOCK))
+            .map(|(split, _)| blocked(split))
+            .collect()
     }
 
     async fn prepare(&mut self) -> Result<Input, SourceError> {
@@ -119,11 +145,22 @@ impl Source for Scripted {
     /// Like the file source, it lists only splits with more to read.
     async fn discover(&mut self, known: &Positions) -> Result<Vec<SplitId>, SourceError> {
         let splits = self.splits.borrow();
-        assert!(known.keys().all(|split| splits.contains_key(split)), "not all of {known:?} are splits of this source");
-        Ok(splits.iter().filter(|(split, lines)| number(known.get(split)) < lines.len() as u64).map(|(split, _)| split.clone()).collect())
+        assert!(
+            known.keys().all(|split| splits.contains_key(split)),
+            "not all of {known:?} are splits of this source"
+        );
+        Ok(splits
+            .iter()
+            .filter(|(split, lines)| number(known.get(split)) < lines.len() as u64)
+            .map(|(split, _)| split.clone())
+            .collect())
     }
 
-    async fn open(&self, split: &SplitId, from: Option<&Position>) -> Result<Box<dyn SplitReader>, SourceError> {
+    async fn open(
+        &self,
+        split: &SplitId,
+        from: Option<&Position>,
+    ) -> Result<Box<dyn SplitReader>, SourceError> {
         Ok(Box::new(Reader {
             splits: self.splits.clone(),
             reading: self.reading,
@@ -157,15 +194,31 @@ struct Reader {
 impl SplitReader for Reader {
     async fn read(&mut self, limits: &BatchLimits) -> Result<Read, SourceError> {
         self.clock.sleep(self.reading.pace).await;
-        let (splits, most) = (self.splits.borrow(), self.reading.batch_records.min(limits.records.into()));
+        let (splits, most) = (
+            self.splits.borrow(),
+            self.reading.batch_records.min(limits.records.into()),
+        );
         self.is_gone = splits[&self.split].last().is_some_and(|line| line == GONE);
         let rest = splits[&self.split].iter().skip(self.next as usize);
         let gap = rest.clone().take_while(|line| *line == GAP).count();
         self.next += gap as u64;
-        let lines = rest.skip(gap).take(most as usize).take_while(|line| *line != GAP && *line != BLOCK).cloned();
+        let lines = rest
+            .skip(gap)
+            .take(most as usize)
+            .take_while(|line| *line != GAP && *line != BLOCK)
+            .cloned();
         let batch = batch(&self.split, self.next, lines, limits.ends);
-        let keys: Vec<_> = (self.next..).take(batch.count as usize).map(|number| number.to_string()).collect();
-        let batch = Batch { keys: self.reading.has_keys.then(|| keys.iter().map(|key| Some(key.as_bytes())).collect()), ..batch };
+        let keys: Vec<_> = (self.next..)
+            .take(batch.count as usize)
+            .map(|number| number.to_string())
+            .collect();
+        let batch = Batch {
+            keys: self
+                .reading
+                .has_keys
+                .then(|| keys.iter().map(|key| Some(key.as_bytes())).collect()),
+            ..batch
+        };
         self.next += u64::from(batch.count);
         Ok(match batch.count {
             0 if self.reading.bounded => Read::End,
@@ -175,7 +228,11 @@ impl SplitReader for Reader {
     }
 
     fn position(&self) -> Position {
-        Position(format!("{}{}", if self.is_gone { "+" } else { "" }, self.next).into_bytes().into())
+        Position(
+            format!("{}{}", if self.is_gone { "+" } else { "" }, self.next)
+                .into_bytes()
+                .into(),
+        )
     }
 
     fn next_record(&self) -> u64 {
@@ -183,6 +240,10 @@ impl SplitReader for Reader {
     }
 
     fn skipped(&self) -> u64 {
-        self.splits.borrow()[&self.split][..self.next as usize].iter().rev().take_while(|line| *line == GAP).count() as u64
+        self.splits.borrow()[&self.split][..self.next as usize]
+            .iter()
+            .rev()
+            .take_while(|line| *line == GAP)
+            .count() as u64
     }
 }

@@ -15,12 +15,20 @@ fn every_split_gets_its_turn_however_many_are_busy() {
         (rig.settings.steps.window, rig.settings.lanes) = (None, 1);
         (rig.reading.bounded, rig.reading.batch_records) = (true, 1);
         let splits: Vec<_> = (0..80).map(|number| format!("p{number:02}")).collect();
-        splits.iter().for_each(|split| rig.add(split, &vec![format!("{split} 0:10"); 20].join(", ")));
+        splits
+            .iter()
+            .for_each(|split| rig.add(split, &vec![format!("{split} 0:10"); 20].join(", ")));
         rig.run().await;
         let shown = rig.records(ROWS_SINK);
         let mut first_round = shown[..80 * 16].to_vec();
         first_round.dedup();
-        assert_eq!(first_round[..80], splits.iter().map(|split| format!("{split} 0:10")).collect::<Vec<_>>());
+        assert_eq!(
+            first_round[..80],
+            splits
+                .iter()
+                .map(|split| format!("{split} 0:10"))
+                .collect::<Vec<_>>()
+        );
         assert_eq!(shown.len(), 80 * 20);
     });
 }
@@ -36,7 +44,10 @@ fn compacted(rig: &mut Rig, records: u64) -> Vec<u64> {
 }
 
 fn numbers(rig: &Rig, sink: &str) -> Vec<u64> {
-    rig.numbers(sink).into_iter().map(|(number, _)| number).collect()
+    rig.numbers(sink)
+        .into_iter()
+        .map(|(number, _)| number)
+        .collect()
 }
 
 #[test]
@@ -45,11 +56,21 @@ fn a_gap_after_every_record_gives_one_slice_that_can_be_repaired() {
         let odd = compacted(rig, 300);
         rig.settings.checkpoint.interval *= 40;
         rig.start().await;
-        rig.once_prepared(ROWS_SINK, Target::give_up_everything).await;
+        rig.once_prepared(ROWS_SINK, Target::give_up_everything)
+            .await;
         rig.until(|| rig.visible(ROWS_SINK) == 300).await;
-        assert_eq!((numbers(rig, ROWS_SINK), rig.world.tally().of(Kind::Replaced)), (odd, 1));
+        assert_eq!(
+            (
+                numbers(rig, ROWS_SINK),
+                rig.world.tally().of(Kind::Replaced)
+            ),
+            (odd, 1)
+        );
         let decisions = rig.facts().decisions;
-        assert_eq!((decisions.len(), decisions[0].handles[0].slices.len()), (1, 1));
+        assert_eq!(
+            (decisions.len(), decisions[0].handles[0].slices.len()),
+            (1, 1)
+        );
     });
 }
 
@@ -59,15 +80,21 @@ fn refused_records_are_found_between_gaps_also_across_epochs() {
         let odd = compacted(rig, 60);
         rig.edit("A", |lines| lines.push(GAP.to_owned()));
         (rig.reading.bounded, rig.settings.checkpoint.records) = (true, Some(25));
-        let plan = |target: &mut Target| (target.plan.rejects_one_in, target.plan.refuses_one_in) = (7, 9);
+        let plan =
+            |target: &mut Target| (target.plan.rejects_one_in, target.plan.refuses_one_in) = (7, 9);
         plan(&mut rig.target(ROWS_SINK).borrow_mut());
         rig.run().await;
-        assert!(rig.world.tally().of(Kind::Refused) > 0 && rig.world.tally().of(Kind::Rejected) > 0);
+        assert!(
+            rig.world.tally().of(Kind::Refused) > 0 && rig.world.tally().of(Kind::Rejected) > 0
+        );
         let is_bad = |number: &u64| {
             let record = crate::records::Record::new(&crate::plan::split("A"), *number);
             record.is_one_in(7, ROWS_SINK) || record.is_one_in(9, "together")
         };
-        assert_eq!((numbers(rig, DEAD_LETTER_SINK), numbers(rig, ROWS_SINK)), odd.into_iter().partition(is_bad));
+        assert_eq!(
+            (numbers(rig, DEAD_LETTER_SINK), numbers(rig, ROWS_SINK)),
+            odd.into_iter().partition(is_bad)
+        );
     });
 }
 
@@ -77,7 +104,8 @@ fn a_repair_stops_if_a_record_has_another_number_now() {
     play(async |rig| {
         compacted(rig, 5);
         rig.start().await;
-        rig.once_prepared(ROWS_SINK, Target::give_up_everything).await;
+        rig.once_prepared(ROWS_SINK, Target::give_up_everything)
+            .await;
         rig.edit("A", |lines| lines.swap(4, 5));
         assert_eq!(rig.end().await.unwrap_err().code, codes::RANGE_CHANGED);
         assert_eq!(rig.records(ROWS_SINK), [""; 0]);
@@ -95,7 +123,10 @@ fn a_blocked_split_is_named_and_keeps_its_windows_open() {
         let first = rig.progress().blocked;
         rig.wait(120).await;
         assert_eq!(rig.progress().blocked, first);
-        assert_eq!((first.len(), first[0].split.as_str(), first[0].cause), (1, "B", BlockCause::OpenTransaction));
+        assert_eq!(
+            (first.len(), first[0].split.as_str(), first[0].cause),
+            (1, "B", BlockCause::OpenTransaction)
+        );
         rig.shows(&[], &[]);
         rig.edit("B", |lines| lines[1] = GAP.to_owned());
         rig.wait(3).await;

@@ -48,7 +48,8 @@ fn a_restored_ledger_stops_the_pipeline_and_removes_no_file() {
 /// Freezes the host in its next listing of the folder, and wakes it after a successor's decisions.
 async fn wake_in_a_listing_after_a_takeover(rig: &mut Rig) {
     let listings = rig.world.tally().of(Kind::FolderListed);
-    rig.until(|| rig.world.tally().of(Kind::FolderListed) > listings).await;
+    rig.until(|| rig.world.tally().of(Kind::FolderListed) > listings)
+        .await;
     let old = rig.take_over().await;
     for records in ["a 0:20", "a 0:30", "a 0:40, a 1:00"] {
         rig.feed("A", records).await;
@@ -88,7 +89,9 @@ fn a_host_that_wakes_in_its_start_does_not_report_a_restored_ledger() {
 fn fewer_lanes_keep_the_whole_state_and_leave_no_old_file_behind() {
     play(async |rig| {
         rig.settings.lanes = 4;
-        ["A", "B", "C", "D"].into_iter().for_each(|split| rig.add(split, "a 0:10, a 1:10"));
+        ["A", "B", "C", "D"]
+            .into_iter()
+            .for_each(|split| rig.add(split, "a 0:10, a 1:10"));
         rig.start().await;
         rig.wait(3).await;
         rig.stop().await;
@@ -100,7 +103,13 @@ fn fewer_lanes_keep_the_whole_state_and_leave_no_old_file_behind() {
         rig.shows(&[(0, "a", 4), (1, "a", 114)], &[]);
         assert!(!rig.files().iter().any(|file| old.contains(file)));
         // The oldest of a hundred states may be a change, and need its base.
-        assert!(matches!(rig.files().iter().filter(|file| file.ends_with(".state")).count(), 100 | 101));
+        assert!(matches!(
+            rig.files()
+                .iter()
+                .filter(|file| file.ends_with(".state"))
+                .count(),
+            100 | 101
+        ));
     });
 }
 
@@ -112,10 +121,20 @@ fn a_lost_state_can_be_abandoned_and_its_windows_give_no_partial_row() {
         rig.feed("B", "b 1:10").await;
         rig.stop().await;
         let file = rig.state_file();
-        rig.world.folder.borrow_mut().files.get_mut(&file).unwrap().pop();
+        rig.world
+            .folder
+            .borrow_mut()
+            .files
+            .get_mut(&file)
+            .unwrap()
+            .pop();
         assert!(rig.fails_with(STATE_GONE).await.contains("is damaged"));
         rig.world.folder.borrow_mut().files.clear();
-        assert!(rig.fails_with(STATE_GONE).await.contains(&format!("abandon: {file}")));
+        assert!(
+            rig.fails_with(STATE_GONE)
+                .await
+                .contains(&format!("abandon: {file}"))
+        );
         rig.window().abandon = Some(file);
         rig.start().await;
         rig.feed("A", "a 0:20, a 1:20, a 2:00").await;
@@ -131,10 +150,20 @@ fn too_many_keys_stop_the_pipeline_until_it_gets_more_memory() {
     play(async |rig| {
         (0..500).for_each(|key| rig.add("A", &format!("k{key} 0:10")));
         (rig.window().memory, rig.reading.batch_records) = (10_000, 10);
-        assert!(rig.fails_with(STATE_TOO_LARGE).await.contains("allows 10000 bytes"));
+        assert!(
+            rig.fails_with(STATE_TOO_LARGE)
+                .await
+                .contains("allows 10000 bytes")
+        );
         (rig.window().memory, rig.reading.bounded) = (1_000_000, true);
         rig.run().await;
-        assert_eq!(rig.rows(ROWS_SINK).iter().map(|row| row.count).collect::<Vec<_>>(), [1; 500]);
+        assert_eq!(
+            rig.rows(ROWS_SINK)
+                .iter()
+                .map(|row| row.count)
+                .collect::<Vec<_>>(),
+            [1; 500]
+        );
     });
 }
 

@@ -16,7 +16,10 @@ fn the_clock_closes_no_window_while_the_source_is_silent() {
         rig.wait(300).await;
         rig.shows(&[], &[]);
         let shown = rig.progress().window.unwrap();
-        assert_eq!((shown.time_ms, shown.next_close_ms, shown.held_back_by), (Some(10_000), Some(MINUTE_MS), None));
+        assert_eq!(
+            (shown.time_ms, shown.next_close_ms, shown.held_back_by),
+            (Some(10_000), Some(MINUTE_MS), None)
+        );
         rig.feed("second file", "a 0:50, a 1:10, a 5:00").await;
         rig.wait(60).await;
         rig.shows(&[(0, "a", 2), (1, "a", 1)], &[]);
@@ -26,12 +29,18 @@ fn the_clock_closes_no_window_while_the_source_is_silent() {
 #[test]
 fn records_that_a_filter_drops_move_the_time() {
     play(async |rig| {
-        rig.settings.steps.before.push(TextStep::filter(|line| !line.contains("french")));
+        rig.settings
+            .steps
+            .before
+            .push(TextStep::filter(|line| !line.contains("french")));
         rig.add("B", "french 0:10");
         rig.start().await;
         rig.feed("A", "german 0:10, german 2:00").await;
         rig.shows(&[], &[]);
-        assert_eq!(rig.progress().window.unwrap().held_back_by.as_deref(), Some("B"));
+        assert_eq!(
+            rig.progress().window.unwrap().held_back_by.as_deref(),
+            Some("B")
+        );
         rig.feed("B", "french 1:00").await;
         rig.shows(&[(0, "german", 1)], &[]);
     });
@@ -46,9 +55,17 @@ fn a_time_that_a_map_sets_behind_a_filter_counts_and_dropped_records_make_none_l
             record["at"] = (record["at"].as_i64().unwrap() - 10 * MINUTE_MS).into();
             Ok(vec![record.to_string()])
         };
-        rig.settings.steps.before = vec![TextStep::filter(|line| !line.contains("french")), TextStep::map(convert)];
+        rig.settings.steps.before = vec![
+            TextStep::filter(|line| !line.contains("french")),
+            TextStep::map(convert),
+        ];
         rig.start().await;
-        for records in ["french 10:05", "german 10:10, french 10:15", "french 10:20", "german 10:30, german 11:00"] {
+        for records in [
+            "french 10:05",
+            "german 10:10, french 10:15",
+            "french 10:20",
+            "german 10:30, german 11:00",
+        ] {
             rig.feed("A", records).await;
         }
         rig.shows(&[(0, "german", 2)], &[]);
@@ -58,8 +75,10 @@ fn a_time_that_a_map_sets_behind_a_filter_counts_and_dropped_records_make_none_l
 #[test]
 fn dropped_records_move_the_time_before_a_map_that_keeps_it() {
     play(async |rig| {
-        rig.settings.steps.before =
-            vec![TextStep::filter(|line| !line.contains("french")), TextStep::map(|line| Ok(vec![line.to_owned()]))];
+        rig.settings.steps.before = vec![
+            TextStep::filter(|line| !line.contains("french")),
+            TextStep::map(|line| Ok(vec![line.to_owned()])),
+        ];
         rig.start().await;
         rig.feed("A", "german 0:10").await;
         rig.feed("A", "french 1:00").await;
@@ -100,7 +119,10 @@ fn a_split_that_returns_from_silence_loses_no_record_and_counts_again() {
 /// FLINK-38454.
 #[test]
 fn the_order_in_which_splits_fall_silent_changes_nothing() {
-    for order in [[("A", "a 5:00"), ("B", "b 4:00")], [("B", "b 4:00"), ("A", "a 5:00")]] {
+    for order in [
+        [("A", "a 5:00"), ("B", "b 4:00")],
+        [("B", "b 4:00"), ("A", "a 5:00")],
+    ] {
         play(async |rig| {
             rig.add("A", "a 0:10");
             rig.add("B", "b 0:10");
@@ -131,7 +153,10 @@ fn stalled_sinks_make_no_split_silent() {
         rig.wait(5).await;
         rig.add("A", "a 2:20");
         rig.wait(290).await;
-        assert_eq!((rig.progress().state, rig.progress().records), (PipelineState::Stalled, 5));
+        assert_eq!(
+            (rig.progress().state, rig.progress().records),
+            (PipelineState::Stalled, 5)
+        );
         rig.until(|| rig.progress().unconfirmed == 0).await;
         rig.wait(3).await;
         rig.feed("C", "c 1:20, c 10:00").await;
@@ -165,7 +190,10 @@ fn a_record_from_the_future_makes_no_old_data_late() {
     for has_filter in [false, true] {
         play(async |rig| {
             rig.clock_began_ms = 600 * MINUTE_MS;
-            rig.settings.steps.before.extend(has_filter.then(|| TextStep::filter(|line| !line.contains("a 0:10"))));
+            rig.settings
+                .steps
+                .before
+                .extend(has_filter.then(|| TextStep::filter(|line| !line.contains("a 0:10"))));
             rig.start().await;
             rig.feed("A", "a 0:10, b 9999:00").await;
             rig.feed("A", "a 0:20, a 1:00").await;
@@ -219,14 +247,27 @@ fn a_lone_record_from_the_future_makes_no_backlog_late() {
 #[test]
 fn a_lane_reads_the_oldest_split_first_and_keeps_few_windows_open() {
     play(async |rig| {
-        (rig.settings.lanes, rig.settings.checkpoint.records, rig.reading.bounded) = (1, Some(1), true);
+        (
+            rig.settings.lanes,
+            rig.settings.checkpoint.records,
+            rig.reading.bounded,
+        ) = (1, Some(1), true);
         rig.window().before_end = BeforeEnd::Close;
         for (split, first) in [("A", 20), ("B", 0), ("C", 10)] {
             (first..first + 10).for_each(|minute| rig.add(split, &format!("a {minute}:00")));
         }
         rig.run().await;
-        rig.shows(&(0..30).map(|minute| (minute, "a", 1)).collect::<Vec<_>>(), &[]);
-        let most_open = rig.facts().decisions.iter().filter_map(|decision| Some(decision.state.as_ref()?.windows)).max().unwrap();
+        rig.shows(
+            &(0..30).map(|minute| (minute, "a", 1)).collect::<Vec<_>>(),
+            &[],
+        );
+        let most_open = rig
+            .facts()
+            .decisions
+            .iter()
+            .filter_map(|decision| Some(decision.state.as_ref()?.windows))
+            .max()
+            .unwrap();
         assert!((3..=5).contains(&most_open), "{most_open}");
     });
 }

@@ -49,7 +49,10 @@ fn a_stream_of_new_files_delays_rows_only_by_the_silence() {
             rig.add(&format!("file {minute}"), &format!("a {minute}:00"));
             rig.wait(25).await;
         }
-        rig.shows(&(0..9).map(|minute| (minute, "a", 1)).collect::<Vec<_>>(), &[]);
+        rig.shows(
+            &(0..9).map(|minute| (minute, "a", 1)).collect::<Vec<_>>(),
+            &[],
+        );
     });
 }
 

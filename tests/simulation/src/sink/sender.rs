@@ -5,7 +5,9 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use weir_pipeline::deferred::{DeferredSink, SetAside};
 use weir_protocol::Lane;
-use weir_records::{Batch, Call, Cause, OpenRequest, PluginError, Profile, SendCall, Sender, SenderInstance};
+use weir_records::{
+    Batch, Call, Cause, OpenRequest, PluginError, Profile, SendCall, Sender, SenderInstance,
+};
 
 use super::{HostSink, failed};
 use crate::deferred::{Body, HostDisk};
@@ -26,7 +28,10 @@ impl DeferredSink for HostSink {
 
     fn set_aside(&self) -> Option<SetAside> {
         let at_most = self.host.world.deferred.borrow().set_aside_at_most?;
-        Some(SetAside { folder: Arc::new(HostDisk::of_refused_parts(&self.host)), at_most })
+        Some(SetAside {
+            folder: Arc::new(HostDisk::of_refused_parts(&self.host)),
+            at_most,
+        })
     }
 
     async fn reach(&self) -> Result<(), PluginError> {
@@ -34,12 +39,26 @@ impl DeferredSink for HostSink {
     }
 
     async fn open_sender(&self) -> Result<Sender, PluginError> {
-        calls::of_deferred(&self.host, "open".to_owned(), |_| Ok(())).await.map_err(|trouble| failed(Call::Open, &trouble))?;
+        calls::of_deferred(&self.host, "open".to_owned(), |_| Ok(()))
+            .await
+            .map_err(|trouble| failed(Call::Open, &trouble))?;
         let world = &self.host.world;
         let deferred = world.deferred.borrow();
-        let records = deferred.part_records.unwrap_or_else(|| world.dice.one_of([1, 2, 3, 5, 8]));
-        let profile = Profile { max_batch_records: Some(records), labels_kept: deferred.keys_kept, ..self.profile() };
-        Ok(Sender::new(Box::new(Instance { host: self.host.clone(), number: world.steps() }), profile))
+        let records = deferred
+            .part_records
+            .unwrap_or_else(|| world.dice.one_of([1, 2, 3, 5, 8]));
+        let profile = Profile {
+            max_batch_records: Some(records),
+            labels_kept: deferred.keys_kept,
+            ..self.profile()
+        };
+        Ok(Sender::new(
+            Box::new(Instance {
+                host: self.host.clone(),
+                number: world.steps(),
+            }),
+            profile,
+        ))
     }
 }
 
@@ -50,45 +69,98 @@ struct Instance {
 
 #[async_trait]
 impl SenderInstance for Instance {
-    async fn send(&mut self, SendCall { key, part, sent_before, .. }: SendCall<'_>, _profile: &Profile) -> Result<(), PluginError> {
+    async fn send(
+        &mut self,
+        SendCall {
+            key,
+            part,
+            sent_before,
+            ..
+        }: SendCall<'_>,
+        _profile: &Profile,
+    ) -> Result<(), PluginError> {
         let (world, from) = (&self.host.world, self.host.name.clone());
         if world.sabotages(Sabotage::AcceptsAPartUnsent) && world.dice.percent(20) {
             return Ok(());
         }
-        let key = if world.sabotages(Sabotage::RepeatsUnderANewKey) { format!("{key}-{}", self.number) } else { key.to_owned() };
+        let key = if world.sabotages(Sabotage::RepeatsUnderANewKey) {
+            format!("{key}-{}", self.number)
+        } else {
+            key.to_owned()
+        };
         if world.deferred.borrow().holds_splits {
-            let refusal = PluginError::new("simulated", Call::Send, weir_records::codes::PLUGIN_BAD_DATA, "");
+            let refusal = PluginError::new(
+                "simulated",
+                Call::Send,
+                weir_records::codes::PLUGIN_BAD_DATA,
+                "",
+            );
             return Err(refusal.with_cause(Some(Cause::StoredNothing)));
         }
         let body = body_of(part);
-        world.deferred.borrow_mut().ages.push((key.clone(), sent_before));
-        // A target may check a request before it looks at the key, and may fail after it has stored records.
-        // The file of a refused part is known by its key, which that fault changes.
-        let splits = world.deferred.borrow().splits && !world.sabotages(Sabotage::RepeatsUnderANewKey);
+        world
+            .deferred
+            .borrow_mut()
+            .ages
+            .push((key.clone(), sent_before));
+        // A target may check a request before it looks at the key, and may fail after it has stored
+        // records. The file of a refused part is known by its key, which that fault changes.
+        let splits =
+            world.deferred.borrow().splits && !world.sabotages(Sabotage::RepeatsUnderANewKey);
         let [fails_early, fails_late] = [15, 5].map(|share| splits && world.dice.percent(share));
         // These faults show only if the target changes its mind about a part.
         let is_repeat = world.deferred.borrow().bodies.contains_key(&key);
-        let needs_refusal = world.sabotages(if is_repeat { Sabotage::SplitsAfterALostAnswer } else { Sabotage::NotesNoSplit });
-        let fails_early = fails_early || splits && needs_refusal && body.len() > 1 && world.dice.percent(60);
+        let needs_refusal = world.sabotages(if is_repeat {
+            Sabotage::SplitsAfterALostAnswer
+        } else {
+            Sabotage::NotesNoSplit
+        });
+        let fails_early =
+            fails_early || splits && needs_refusal && body.len() > 1 && world.dice.percent(60);
         let is_lost = world.sabotages(Sabotage::SplitsAfterALostAnswer);
-        let trouble = move || if is_lost { Trouble::Unavailable } else { Trouble::BadData };
-        let (what, late) = (format!("send {key}"), move |()| if fails_late { Err(trouble()) } else { Ok(()) });
-        let answer =
-            calls::of_deferred(&self.host, what, move |world| world.receives(&from, &key, &body, fails_early).and_then(late)).await;
+        let trouble = move || {
+            if is_lost {
+                Trouble::Unavailable
+            } else {
+                Trouble::BadData
+            }
+        };
+        let (what, late) = (format!("send {key}"), move |()| {
+            if fails_late { Err(trouble()) } else { Ok(()) }
+        });
+        let answer = calls::of_deferred(&self.host, what, move |world| {
+            world
+                .receives(&from, &key, &body, fails_early)
+                .and_then(late)
+        })
+        .await;
         let stored_nothing = match answer {
-            Err(Trouble::BadData) => !fails_late || world.sabotages(Sabotage::SplitsWhatIsPartlyStored),
+            Err(Trouble::BadData) => {
+                !fails_late || world.sabotages(Sabotage::SplitsWhatIsPartlyStored)
+            }
             _ => world.sabotages(Sabotage::SplitsAfterALostAnswer),
         };
         let signed = |error: PluginError| match splits && stored_nothing {
-            true => PluginError::new("simulated", Call::Send, error.code(), error.message()).with_cause(Some(Cause::StoredNothing)),
+            true => PluginError::new("simulated", Call::Send, error.code(), error.message())
+                .with_cause(Some(Cause::StoredNothing)),
             false => error,
         };
-        if world.sabotages(Sabotage::RepairsByOtherLimits) && !world.calm.get() && world.dice.percent(20) {
+        if world.sabotages(Sabotage::RepairsByOtherLimits)
+            && !world.calm.get()
+            && world.dice.percent(20)
+        {
             world.resolve_parts_as_lost();
-            world.deferred.borrow_mut().spool_folders().for_each(|files| files.clear());
+            world
+                .deferred
+                .borrow_mut()
+                .spool_folders()
+                .for_each(|files| files.clear());
             self.host.kill(Kind::Crash);
         }
-        answer.map_err(|trouble| signed(failed(Call::Send, &trouble)).with_target(String::new(), world.deferred.borrow().retry_after))
+        answer.map_err(|trouble| {
+            signed(failed(Call::Send, &trouble))
+                .with_target(String::new(), world.deferred.borrow().retry_after)
+        })
     }
 
     fn is_usable(&self) -> bool {
@@ -104,7 +176,10 @@ fn body_of(part: &[Batch]) -> Body {
     let mut body = Body::new();
     for run in part {
         for (number, value) in (run.first..).zip(run.values()) {
-            body.push(((run.split.clone(), number), String::from_utf8_lossy(value.unwrap()).into_owned()));
+            body.push((
+                (run.split.clone(), number),
+                String::from_utf8_lossy(value.unwrap()).into_owned(),
+            ));
         }
     }
     body

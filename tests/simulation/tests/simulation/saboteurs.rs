@@ -10,9 +10,14 @@ const SEEDS: u64 = 2_000;
 fn is_seen(sabotage: Sabotage, expected: &[(&'static str, By)]) {
     let mut seen = Vec::new();
     for seed in 0..SEEDS {
-        let Some(failure) = run(seed, false, Some(sabotage)).failure else { continue };
+        let Some(failure) = run(seed, false, Some(sabotage)).failure else {
+            continue;
+        };
         let found = (failure.invariant.unwrap_or("none"), failure.by);
-        assert!(expected.contains(&found), "{sabotage:?}, seed {seed}: {failure}");
+        assert!(
+            expected.contains(&found),
+            "{sabotage:?}, seed {seed}: {failure}"
+        );
         seen.push(found);
         if expected.iter().all(|one| seen.contains(one)) {
             return;
@@ -88,12 +93,22 @@ faults! {
 /// extend the one that was made.
 #[test]
 fn eo_6_a_decision_without_one_of_its_handles() {
-    is_seen(Sabotage::ForgetsAHandle, &[("EO-6", By::Monitor), ("EO-7", By::Monitor), ("EO-4", By::Host)]);
+    is_seen(
+        Sabotage::ForgetsAHandle,
+        &[
+            ("EO-6", By::Monitor),
+            ("EO-7", By::Monitor),
+            ("EO-4", By::Host),
+        ],
+    );
 }
 
 /// Reading goes on where no position leads that a later start could take up: then the pipeline does
 /// not come to its end.
 #[test]
 fn eo_6_records_that_are_read_again() {
-    is_seen(Sabotage::ReadsAgain, &[("EO-6", By::Host), ("none", By::Liveness)]);
+    is_seen(
+        Sabotage::ReadsAgain,
+        &[("EO-6", By::Host), ("none", By::Liveness)],
+    );
 }

@@ -13,11 +13,21 @@ fn every_seed_keeps_every_promise_and_comes_to_its_end() {
     }
     assert_eq!(summary.runs, SEEDS);
     let never = summary.tally.never();
-    assert!(never.len() <= Kind::ALL.len() / 10, "the seeds are too tame; in none of them happened: {never:?}");
     assert!(
-        [Kind::PartRepeated, Kind::PartSetAside, Kind::SpoolHarmed, Kind::JointCommit, Kind::Rewritten, Kind::PieceReplaced]
-            .iter()
-            .all(|kind| !never.contains(kind)),
+        never.len() <= Kind::ALL.len() / 10,
+        "the seeds are too tame; in none of them happened: {never:?}"
+    );
+    assert!(
+        [
+            Kind::PartRepeated,
+            Kind::PartSetAside,
+            Kind::SpoolHarmed,
+            Kind::JointCommit,
+            Kind::Rewritten,
+            Kind::PieceReplaced
+        ]
+        .iter()
+        .all(|kind| !never.contains(kind)),
         "{never:?}"
     );
 }
@@ -27,7 +37,14 @@ fn every_seed_keeps_every_promise_and_comes_to_its_end() {
 fn at_least_once_finishes_an_epoch_that_outlasts_a_prepared_transaction() {
     for seed in [2030, 3870, 4749, 5531] {
         let report = run(seed, false, None);
-        assert!(report.failure.is_none(), "seed {seed}: {:?}", report.failure);
-        assert!(!report.tally.never().contains(&Kind::Expired), "seed {seed} plays another run now");
+        assert!(
+            report.failure.is_none(),
+            "seed {seed}: {:?}",
+            report.failure
+        );
+        assert!(
+            !report.tally.never().contains(&Kind::Expired),
+            "seed {seed} plays another run now"
+        );
     }
 }

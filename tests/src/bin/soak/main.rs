@@ -4,7 +4,12 @@
 //! `make soak`. `WEIR_SOAK_KILLS` makes it shorter or longer, `WEIR_TEST_SEED` draws the moments of
 //! an earlier run again.
 
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a soak that cannot go on must say so and end")]
+#![allow(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::panic,
+    reason = "a soak that cannot go on must say so and end"
+)]
 
 mod phases;
 
@@ -62,29 +67,43 @@ struct Done {
 
 #[tokio::main]
 async fn main() -> ExitCode {
-    let kills = std::env::var("WEIR_SOAK_KILLS").map_or(KILLS, |kills| kills.parse().expect("WEIR_SOAK_KILLS is a number"));
+    let kills = std::env::var("WEIR_SOAK_KILLS").map_or(KILLS, |kills| {
+        kills.parse().expect("WEIR_SOAK_KILLS is a number")
+    });
     let mut moments = Moments::new("soak");
     let began = Instant::now();
     let project = Project::default();
     let emulator = Emulator::start(&project.folder("doris")).await;
-    emulator.create_table(DATABASE, PIPELINE, ORDERS_COLUMNS).await;
+    emulator
+        .create_table(DATABASE, PIPELINE, ORDERS_COLUMNS)
+        .await;
     let records = (kills + 1) * RECORDS_PER_KILL;
     project.folder("out");
     let config = project.config(&paths::plugins(), &pipeline(&emulator, records, RATE));
     let done = kill(&config, kills, &mut moments, &emulator).await;
     let visible = emulator.visible_rows(DATABASE, PIPELINE).await;
-    eprintln!("soak: {} kills, {visible} records are visible; reading the rest", done.kills);
+    eprintln!(
+        "soak: {} kills, {visible} records are visible; reading the rest",
+        done.kills
+    );
     // The rest without a pause, to the end.
     project.config(&paths::plugins(), &pipeline(&emulator, records, 1_000_000));
     let end = Host::start(&config, &[]).wait().await;
     if end.code != Some(0) {
-        eprintln!("soak: the last host ended with {:?}:\n{}", end.code, end.log);
+        eprintln!(
+            "soak: the last host ended with {:?}:\n{}",
+            end.code, end.log
+        );
         return ExitCode::FAILURE;
     }
     let [doris, files] = compare(records, &project, &emulator).await;
     let unfinished = emulator.unfinished().await;
     let temporary = temporary_files(&project.join("out")).len();
-    let exact = Comparison { found: records, missing: 0, duplicated: 0 };
+    let exact = Comparison {
+        found: records,
+        missing: 0,
+        duplicated: 0,
+    };
     println!(
         "soak: seed {}, {:.0} s, {} kills, {} of them with a host standing by",
         moments.seed(),
@@ -93,7 +112,8 @@ async fn main() -> ExitCode {
         done.takeovers
     );
     println!(
-        "soak: the longest takeover took {:?}; {visible} of {records} records were visible after the last kill",
+        "soak: the longest takeover took {:?}; {visible} of {records} records were visible after \
+         the last kill",
         done.longest_takeover
     );
     println!("soak: {}", done.phases);
@@ -101,18 +121,36 @@ async fn main() -> ExitCode {
         "soak: doris: {} found, {} missing, {} duplicated; {unfinished} transactions unfinished",
         doris.found, doris.missing, doris.duplicated
     );
-    println!("soak: files: {} found, {} missing, {} duplicated; {temporary} temporary files", files.found, files.missing, files.duplicated);
-    let missed = if kills < ENOUGH_FOR_EVERY_PHASE { Vec::new() } else { done.phases.missed() };
+    println!(
+        "soak: files: {} found, {} missing, {} duplicated; {temporary} temporary files",
+        files.found, files.missing, files.duplicated
+    );
+    let missed = if kills < ENOUGH_FOR_EVERY_PHASE {
+        Vec::new()
+    } else {
+        done.phases.missed()
+    };
     if !missed.is_empty() {
-        println!("soak: no host was killed {}; the plan of the lives has to change", missed.join(", nor "));
+        println!(
+            "soak: no host was killed {}; the plan of the lives has to change",
+            missed.join(", nor ")
+        );
     }
     let right = doris == exact && files == exact && unfinished == 0 && temporary == 0;
-    if right && missed.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    if right && missed.is_empty() {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::FAILURE
+    }
 }
 
 fn pipeline(emulator: &Emulator, records: u64, rate: u64) -> String {
     let source = format!("generate: {{ records: {records}, rate: {rate} }}");
-    Orders { database: DATABASE, ..Orders::new(&source, "interval: 50ms") }.yaml(emulator)
+    Orders {
+        database: DATABASE,
+        ..Orders::new(&source, "interval: 50ms")
+    }
+    .yaml(emulator)
 }
 
 /// Starts hosts and kills them, each at a moment of its life.
@@ -124,7 +162,11 @@ async fn kill(config: &Path, kills: u64, moments: &mut Moments, emulator: &Emula
             true => Some(stand_by(config, done.kills + 1, &active).await),
             false => None,
         };
-        let longest = if moments.once_in(LONG_LIFE_ONE_IN) { LONG_LIFE } else { SHORT_LIFE };
+        let longest = if moments.once_in(LONG_LIFE_ONE_IN) {
+            LONG_LIFE
+        } else {
+            SHORT_LIFE
+        };
         tokio::time::sleep(moments.within(longest)).await;
         let open = if moments.once_in(PREPARED_ONE_IN) {
             await_prepared(emulator).await;
@@ -134,7 +176,11 @@ async fn kill(config: &Path, kills: u64, moments: &mut Moments, emulator: &Emula
         } else {
             emulator.open_labels().await
         };
-        assert!(active.kill().await, "the source ended after {} kills", done.kills);
+        assert!(
+            active.kill().await,
+            "the source ended after {} kills",
+            done.kills
+        );
         done.kills += 1;
         if standby.is_none() {
             done.phases.killed(config, emulator, &open).await;
@@ -154,7 +200,10 @@ async fn kill(config: &Path, kills: u64, moments: &mut Moments, emulator: &Emula
         };
         if done.kills % TELL_EVERY == 0 {
             let visible = emulator.visible_rows(DATABASE, PIPELINE).await;
-            eprintln!("soak: {} of {kills} kills, {visible} records visible; {}", done.kills, done.phases);
+            eprintln!(
+                "soak: {} of {kills} kills, {visible} records visible; {}",
+                done.kills, done.phases
+            );
         }
     }
     active.kill().await;
@@ -164,7 +213,8 @@ async fn kill(config: &Path, kills: u64, moments: &mut Moments, emulator: &Emula
 /// Waits until a host prepares something more.
 async fn await_prepared(emulator: &Emulator) {
     let (since, before) = (Instant::now(), emulator.traffic().await.loads_precommitted);
-    while since.elapsed() < PREPARED_WITHIN && emulator.traffic().await.loads_precommitted == before {
+    while since.elapsed() < PREPARED_WITHIN && emulator.traffic().await.loads_precommitted == before
+    {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
 }

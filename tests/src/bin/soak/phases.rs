@@ -72,7 +72,9 @@ impl Phases {
         let owed = weir(config, &["transactions", PIPELINE, "--json"]).await;
         // Without an answer there is no ledger yet, or no pipeline in it.
         let owed = (owed.code == Some(0)).then(|| owed.json());
-        let generation = owed.as_ref().map_or(0, |owed| owed["generation"].as_u64().unwrap());
+        let generation = owed
+            .as_ref()
+            .map_or(0, |owed| owed["generation"].as_u64().unwrap());
         let debts = list(owed.as_ref(), "sweeps").len();
         if let Some((generation_before, debts_before)) = self.before.replace((generation, debts)) {
             self.known += 1;
@@ -83,7 +85,12 @@ impl Phases {
                 self.before_writing += 1;
             } else {
                 let prepared = emulator.prepared_labels().await;
-                self.wrote(generation, list(owed.as_ref(), "transactions"), open, &prepared);
+                self.wrote(
+                    generation,
+                    list(owed.as_ref(), "transactions"),
+                    open,
+                    &prepared,
+                );
                 self.settling += u64::from(debts > 0);
                 // The host before left one more than it owed itself.
                 self.paid += u64::from(generation_before > 0 && debts <= debts_before);
@@ -94,10 +101,15 @@ impl Phases {
     /// What Doris had of a host that had written, given what it has decided and does not know to be
     /// visible.
     fn wrote(&mut self, generation: u64, decided: &[Value], open: &[String], prepared: &[String]) {
-        let decided: BTreeSet<&str> = decided.iter().filter_map(|transaction| transaction["label"].as_str()).collect();
+        let decided: BTreeSet<&str> = decided
+            .iter()
+            .filter_map(|transaction| transaction["label"].as_str())
+            .collect();
         let its = |label: &&String| label.contains(&format!("-g{generation}-"));
-        let (committing, undecided): (Vec<&String>, Vec<&String>) =
-            prepared.iter().filter(its).partition(|label| decided.contains(label.as_str()));
+        let (committing, undecided): (Vec<&String>, Vec<&String>) = prepared
+            .iter()
+            .filter(its)
+            .partition(|label| decided.contains(label.as_str()));
         self.filling += u64::from(open.iter().any(|label| its(&label)));
         self.undecided += u64::from(!undecided.is_empty());
         self.committing += u64::from(!committing.is_empty());
@@ -105,7 +117,11 @@ impl Phases {
 
     /// The phases that no kill has hit.
     pub(crate) fn missed(&self) -> Vec<&'static str> {
-        self.all().into_iter().filter(|(_, kills)| *kills == 0).map(|(phase, _)| phase).collect()
+        self.all()
+            .into_iter()
+            .filter(|(_, kills)| *kills == 0)
+            .map(|(phase, _)| phase)
+            .collect()
     }
 
     fn all(&self) -> [(&'static str, u64); 7] {

@@ -7,11 +7,21 @@ use super::Job;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn csv_names_with_a_dot_or_another_spacing_fill_their_columns() {
-    for (column, name) in [("Sepal.Length", "Sepal.Length"), ("unit_price", "Unit Price")] {
-        let mut job = Job { format: "csv", ..Job::new(json!({})).with_columns(&format!("`{column}` DOUBLE")) };
+    for (column, name) in [
+        ("Sepal.Length", "Sepal.Length"),
+        ("unit_price", "Unit Price"),
+    ] {
+        let mut job = Job {
+            format: "csv",
+            ..Job::new(json!({})).with_columns(&format!("`{column}` DOUBLE"))
+        };
         job.add_file(format!("ID,{name}\n1,5.1\n2,"));
         if name.contains('.') {
-            says(&job.run(json!({ "columns": format!("id,`{name}`") }), "", 5).await, &["has a dot", "remove `columns`"]);
+            says(
+                &job.run(json!({ "columns": format!("id,`{name}`") }), "", 5)
+                    .await,
+                &["has a dot", "remove `columns`"],
+            );
         }
         job.run(json!({}), "", 0).await;
         assert_eq!(job.column(column), ["5.1", "NULL"]);
@@ -24,24 +34,58 @@ async fn a_config_keeps_its_zone_and_is_told_of_the_clusters() {
     for (keys, is_warned, hour) in [
         (json!({}), false, "10"),
         (json!({ "add_columns": true }), true, "02"),
-        (json!({ "load_headers": { "timezone": "+01:00" } }), true, "03"),
-        (json!({ "load_headers": { "timezone": "+08:00" } }), false, "10"),
-        (json!({ "add_columns": true, "time_zone": "cluster" }), false, "10"),
-        (json!({ "add_columns": true, "time_zone": "UTC" }), false, "02"),
+        (
+            json!({ "load_headers": { "timezone": "+01:00" } }),
+            true,
+            "03",
+        ),
+        (
+            json!({ "load_headers": { "timezone": "+08:00" } }),
+            false,
+            "10",
+        ),
+        (
+            json!({ "add_columns": true, "time_zone": "cluster" }),
+            false,
+            "10",
+        ),
+        (
+            json!({ "add_columns": true, "time_zone": "UTC" }),
+            false,
+            "02",
+        ),
     ] {
         job.add_file(json!({ "id": job.files, "at": "2024-05-01T02:00:00Z" }));
-        let log = job.run(keys.clone(), "types: { id: int, at: timestamp }", 0).await;
-        assert_eq!((log.contains("`time_zone: cluster`"), &job.column("at").pop().unwrap()[11..13]), (is_warned, hour), "{keys}");
+        let log = job
+            .run(keys.clone(), "types: { id: int, at: timestamp }", 0)
+            .await;
+        assert_eq!(
+            (
+                log.contains("`time_zone: cluster`"),
+                &job.column("at").pop().unwrap()[11..13]
+            ),
+            (is_warned, hour),
+            "{keys}"
+        );
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_old_doris_gets_summer_time_and_the_right_day() {
-    let mut job = Job::new(json!({ "dialect": "2.1" })).with_columns("at DATETIME(3), wall DATETIME, day DATE");
+    let mut job = Job::new(json!({ "dialect": "2.1" }))
+        .with_columns("at DATETIME(3), wall DATETIME, day DATE");
     job.add_file(json!({ "id": 1, "at": "2024-07-01T12:00:00.5Z", "wall": 1_719_835_200_000_u64, "day": "2024-07-01T23:30:00Z" }));
-    job.run(json!({ "time_zone": "Europe/Berlin", "round": ["day"] }), "types: { at: timestamp, wall: local_timestamp(ms) }", 0).await;
+    job.run(
+        json!({ "time_zone": "Europe/Berlin", "round": ["day"] }),
+        "types: { at: timestamp, wall: local_timestamp(ms) }",
+        0,
+    )
+    .await;
     let stored = ["at", "wall", "day"].map(|name| job.column(name)[0].replace('T', " "));
-    assert_eq!(stored, ["2024-07-01 14:00:00.5", "2024-07-01 12:00:00", "2024-07-01"]);
+    assert_eq!(
+        stored,
+        ["2024-07-01 14:00:00.5", "2024-07-01 12:00:00", "2024-07-01"]
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -49,21 +93,39 @@ async fn values_without_types_are_named_and_with_exact_rejected() {
     for (kind, value, by_doris, rounded) in [
         ("INT", json!(2.9), "2", "3"),
         ("DECIMAL(9,2)", json!("1.239"), "1.24", "1.24"),
-        ("DATETIME", json!("2024-12-31 23:59:59.5"), "2025-01-01 00:00:00", "2024-12-31 23:59:59"),
+        (
+            "DATETIME",
+            json!("2024-12-31 23:59:59.5"),
+            "2025-01-01 00:00:00",
+            "2024-12-31 23:59:59",
+        ),
     ] {
         let mut job = Job::new(json!({})).with_columns(&format!("v {kind}, word STRING"));
         job.add_file(json!({ "id": 1, "v": value, "word": true }));
-        says(&job.run(json!({}), "", 0).await, &["`round: [v]`", "`exact: true` keeps the words"]);
+        says(
+            &job.run(json!({}), "", 0).await,
+            &["`round: [v]`", "`exact: true` keeps the words"],
+        );
         job.add_file(json!({ "id": 2, "v": value, "word": true }));
-        says(&job.run(json!({ "exact": true }), "", 5).await, &["column v: "]);
-        job.run(json!({ "exact": true, "round": ["v"] }), "", 0).await;
-        assert_eq!([job.column("v"), job.column("word")], [[by_doris, rounded], ["1", "true"]]);
+        says(
+            &job.run(json!({ "exact": true }), "", 5).await,
+            &["column v: "],
+        );
+        job.run(json!({ "exact": true, "round": ["v"] }), "", 0)
+            .await;
+        assert_eq!(
+            [job.column("v"), job.column("word")],
+            [[by_doris, rounded], ["1", "true"]]
+        );
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_keys_for_other_spellings_work() {
-    let mut job = Job { format: "csv", ..Job::new(json!({})).with_columns("price DECIMAL(9,2), day DATE, at DATETIME") };
+    let mut job = Job {
+        format: "csv",
+        ..Job::new(json!({})).with_columns("price DECIMAL(9,2), day DATE, at DATETIME")
+    };
     job.add_file("Nr,price,day,at\n1.000,\"1.234,5\",01/02/2024,86400000");
     job.run(json!({ "decimal_mark": "comma", "date_order": "dmy", "time_unit": "s", "renamed": { "Nr": "id" } }), "", 0).await;
     assert_eq!(
@@ -74,13 +136,25 @@ async fn the_keys_for_other_spellings_work() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nested_values_keep_their_text_and_an_invalid_item_is_rejected() {
-    let mut job = Job::new(json!({})).with_columns("a ARRAY<STRING>, m MAP<STRING,ARRAY<INT>>, s STRUCT<firstName:STRING,zip:INT,n:INT>");
+    let mut job = Job::new(json!({})).with_columns(
+        "a ARRAY<STRING>, m MAP<STRING,ARRAY<INT>>, s STRUCT<firstName:STRING,zip:INT,n:INT>",
+    );
     job.add_file(r#"{"id":1,"a":["caf\u00e9","a\nb","\"\\,]",null,"null"],"m":{"\u00fc:":[1]},"s":{"zip":1,"firstName":"x"}}"#);
     job.run(json!({}), "", 0).await;
-    let expected = [r#"["café","a\nb","\"\\,]",null,"null"]"#, r#"{"ü:":[1]}"#, r#"{"firstname":"x","zip":1,"n":null}"#];
-    assert_eq!(["a", "m", "s"].map(|name| job.column(name)).concat(), expected);
+    let expected = [
+        r#"["café","a\nb","\"\\,]",null,"null"]"#,
+        r#"{"ü:":[1]}"#,
+        r#"{"firstname":"x","zip":1,"n":null}"#,
+    ];
+    assert_eq!(
+        ["a", "m", "s"].map(|name| job.column(name)).concat(),
+        expected
+    );
     job.add_file(json!({ "id": 2, "m": { "k": ["x"] } }));
-    says(&job.run(json!({}), "", 5).await, &["column m: the value is no integer"]);
+    says(
+        &job.run(json!({}), "", 5).await,
+        &["column m: the value is no integer"],
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -89,8 +163,15 @@ async fn a_repair_takes_what_its_first_attempt_took() {
     job.add_file(json!({ "id": 1, "v": 2.9 }));
     job.configure(&json!({}), "");
     job.project.crash_at("sink.commit.before").await;
-    job.table.control().advance_clock(std::time::Duration::from_secs(4_000)).unwrap();
-    says(&job.run(json!({ "exact": true }), "types: { v: int }", 0).await, &["as its first attempt did"]);
+    job.table
+        .control()
+        .advance_clock(std::time::Duration::from_secs(4_000))
+        .unwrap();
+    says(
+        &job.run(json!({ "exact": true }), "types: { v: int }", 0)
+            .await,
+        &["as its first attempt did"],
+    );
     assert_eq!(job.column("v"), ["2"]);
 }
 
@@ -104,10 +185,23 @@ async fn loads_are_compressed_where_doris_reads_that() {
         ("doris-decoupled", "cloud", "csv", true),
         ("doris-decoupled", "2.1", "json", false),
     ] {
-        let mut job = Job { format, ..Job::of(plugin, json!({ "dialect": dialect })).with_columns("v STRING") };
-        job.add_file(if format == "csv" { format!("id,v\n1,{text}") } else { json!({ "id": 1, "v": text }).to_string() });
+        let mut job = Job {
+            format,
+            ..Job::of(plugin, json!({ "dialect": dialect })).with_columns("v STRING")
+        };
+        job.add_file(if format == "csv" {
+            format!("id,v\n1,{text}")
+        } else {
+            json!({ "id": 1, "v": text }).to_string()
+        });
         let log = job.run(json!({ "compression": "gzip" }), "", 0).await;
         assert!(job.column("v") == [&*text]);
-        assert_eq!([job.table.control().traffic().unwrap().body_bytes < 5_000, !log.contains("sends it plain")], [is_compressed; 2]);
+        assert_eq!(
+            [
+                job.table.control().traffic().unwrap().body_bytes < 5_000,
+                !log.contains("sends it plain")
+            ],
+            [is_compressed; 2]
+        );
     }
 }

@@ -17,9 +17,21 @@ impl Load {
     async fn before(next: &str, keys: &str) -> Self {
         let job = Job::new(JSON, "SINKS", &format!("lanes: 1, {keys}"));
         let doris = Emulator::start(&job.project.folder("doris")).await;
-        doris.create_strict_table("shop", "orders", &[("id", ColumnType::Int)]).await;
-        let config = format!("fe: ['{}'], database: shop, table: orders, user: root, settle: 1", doris.fe());
-        job.edit("weir.yaml", "SINKS", &format!("db: {{ plugin: doris, config: {{ {config} }}, grant: {{ http: {} }} }}", doris.grants()));
+        doris
+            .create_strict_table("shop", "orders", &[("id", ColumnType::Int)])
+            .await;
+        let config = format!(
+            "fe: ['{}'], database: shop, table: orders, user: root, settle: 1",
+            doris.fe()
+        );
+        job.edit(
+            "weir.yaml",
+            "SINKS",
+            &format!(
+                "db: {{ plugin: doris, config: {{ {config} }}, grant: {{ http: {} }} }}",
+                doris.grants()
+            ),
+        );
         job.write("in/a", orders(1..=20));
         job.run(0).await;
         job.write("in/b", next);
@@ -38,7 +50,9 @@ impl Load {
 }
 
 fn with_bad_rows() -> String {
-    orders(21..=50).replace(":35}", ":\"x\"}").replace(":36}", ":\"y\"}")
+    orders(21..=50)
+        .replace(":35}", ":\"x\"}")
+        .replace(":36}", ":\"y\"}")
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -51,9 +65,14 @@ async fn the_target_refuses_a_transaction() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_search_finds_too_many_records() {
-    let load = Load::before(&with_bad_rows(), &DEAD.replace("} }", "}, narrow_at_most: 1 }")).await;
+    let load = Load::before(
+        &with_bad_rows(),
+        &DEAD.replace("} }", "}, narrow_at_most: 1 }"),
+    )
+    .await;
     load.stops_with("narrow-limit").await;
-    load.job.edit("weir.yaml", "narrow_at_most: 1", "narrow_at_most: 2");
+    load.job
+        .edit("weir.yaml", "narrow_at_most: 1", "narrow_at_most: 2");
     load.delivers(&(orders(1..=34) + &orders(37..=50))).await;
     assert_eq!(load.job.lines("dead").len(), 2);
 }
@@ -61,7 +80,8 @@ async fn the_search_finds_too_many_records() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_login_is_wrong() {
     let load = Load::before(&orders(21..=50), "").await;
-    load.job.edit("weir.yaml", "user: root", "user: root, password: wrong");
+    load.job
+        .edit("weir.yaml", "user: root", "user: root, password: wrong");
     load.stops_with("plugin-refused").await;
     load.job.edit("weir.yaml", ", password: wrong", "");
     load.delivers(&orders(1..=50)).await;
@@ -71,7 +91,8 @@ async fn the_login_is_wrong() {
 async fn an_address_is_not_granted() {
     let load = Load::before(&orders(21..=50), "").await;
     let good = load.job.read("weir.yaml");
-    load.job.edit("weir.yaml", &format!(", \"{}\"", load.doris.be()), "");
+    load.job
+        .edit("weir.yaml", &format!(", \"{}\"", load.doris.be()), "");
     load.stops_with("http-not-granted").await;
     load.job.write("weir.yaml", good);
     load.delivers(&orders(1..=50)).await;

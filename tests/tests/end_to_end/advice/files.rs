@@ -34,14 +34,24 @@ enum Advice {
     Key(&'static str, &'static str),
 }
 
-/// The bad record stands between 35 good ones and 5 more. `delivered` is what the target gets for it.
+/// The bad record stands between 35 good ones and 5 more. `delivered` is what the target gets for
+/// it.
 async fn follow(keys: &str, bad: &[u8], code: &str, advice: Advice, delivered: &str) {
     let job = Job::new(&format!("file: {{ path: 'in/*', {keys} }}"), OUT, "");
     let (header, [before, after]) = match keys.contains("csv") {
         true => ("id,note\n", [rows(1..=35), rows(37..=41)]),
         false => ("", [orders(1..=35), orders(37..=41)]),
     };
-    let with = |record: &[u8]| [header.as_bytes(), before.as_bytes(), record, b"\n", after.as_bytes()].concat();
+    let with = |record: &[u8]| {
+        [
+            header.as_bytes(),
+            before.as_bytes(),
+            record,
+            b"\n",
+            after.as_bytes(),
+        ]
+        .concat()
+    };
     job.write("in/a", with(bad));
     stops_with(&job, code).await;
     match advice {
@@ -53,41 +63,121 @@ async fn follow(keys: &str, bad: &[u8], code: &str, advice: Advice, delivered: &
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_record_is_too_long() {
-    let (keys, long) = ("format: json, max_record_bytes: 64", format!("\"{}\"", "x".repeat(70)));
-    follow(keys, long.as_bytes(), "source-record-too-long", Advice::Key("bytes: 64", "bytes: 1KiB"), &long).await;
-    follow(keys, long.as_bytes(), "source-record-too-long", Advice::Record("\"x\""), "\"x\"").await;
+    let (keys, long) = (
+        "format: json, max_record_bytes: 64",
+        format!("\"{}\"", "x".repeat(70)),
+    );
+    follow(
+        keys,
+        long.as_bytes(),
+        "source-record-too-long",
+        Advice::Key("bytes: 64", "bytes: 1KiB"),
+        &long,
+    )
+    .await;
+    follow(
+        keys,
+        long.as_bytes(),
+        "source-record-too-long",
+        Advice::Record("\"x\""),
+        "\"x\"",
+    )
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_line_is_not_utf8() {
-    follow("format: json", b"\"K\xf6ln\"", "source-bad-utf8", Advice::Record("\"Köln\""), "\"Köln\"").await;
+    follow(
+        "format: json",
+        b"\"K\xf6ln\"",
+        "source-bad-utf8",
+        Advice::Record("\"Köln\""),
+        "\"Köln\"",
+    )
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_line_is_not_json() {
     let keys = "format: json, validate: true";
-    follow(keys, b"{id:36}", "source-bad-json", Advice::Record("{\"id\":36}"), "{\"id\":36}").await;
-    follow(keys, b"{id:36}", "source-bad-json", Advice::Key("validate: true", "validate: false"), "{id:36}").await;
+    follow(
+        keys,
+        b"{id:36}",
+        "source-bad-json",
+        Advice::Record("{\"id\":36}"),
+        "{\"id\":36}",
+    )
+    .await;
+    follow(
+        keys,
+        b"{id:36}",
+        "source-bad-json",
+        Advice::Key("validate: true", "validate: false"),
+        "{id:36}",
+    )
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_row_has_too_many_fields() {
-    follow("format: csv", b"36,a,b", "source-csv-fields", Advice::Record("36,\"a,b\""), "36,\"a,b\"").await;
+    follow(
+        "format: csv",
+        b"36,a,b",
+        "source-csv-fields",
+        Advice::Record("36,\"a,b\""),
+        "36,\"a,b\"",
+    )
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_quote_is_open() {
     let keys = "format: csv, multiline: false";
-    follow(keys, b"36,\"a", "source-csv-quote", Advice::Record("36,\"a\""), "36,\"a\"").await;
-    follow(keys, b"36,\"a", "source-csv-quote", Advice::Key("multiline: false", "quote: none"), "36,\"\"\"a\"").await;
-    follow(keys, b"36,\"a\nb\"", "source-csv-quote", Advice::Key(", multiline: false", ""), "36,\"a\nb\"").await;
+    follow(
+        keys,
+        b"36,\"a",
+        "source-csv-quote",
+        Advice::Record("36,\"a\""),
+        "36,\"a\"",
+    )
+    .await;
+    follow(
+        keys,
+        b"36,\"a",
+        "source-csv-quote",
+        Advice::Key("multiline: false", "quote: none"),
+        "36,\"\"\"a\"",
+    )
+    .await;
+    follow(
+        keys,
+        b"36,\"a\nb\"",
+        "source-csv-quote",
+        Advice::Key(", multiline: false", ""),
+        "36,\"a\nb\"",
+    )
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_backslash_begins_no_escape() {
     let keys = "format: csv, quote: none";
-    follow(keys, br"36,C:\x", "source-csv-escape", Advice::Record(r"36,C:\\x"), r"36,C:\x").await;
-    follow(keys, br"36,C:\x", "source-csv-escape", Advice::Key("quote: none", "quote: none, escape: none"), r"36,C:\x").await;
+    follow(
+        keys,
+        br"36,C:\x",
+        "source-csv-escape",
+        Advice::Record(r"36,C:\\x"),
+        r"36,C:\x",
+    )
+    .await;
+    follow(
+        keys,
+        br"36,C:\x",
+        "source-csv-escape",
+        Advice::Key("quote: none", "quote: none, escape: none"),
+        r"36,C:\x",
+    )
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -111,7 +201,8 @@ async fn a_file_is_of_the_wrong_kind() {
             "rename" => fs::rename(job.project.join("in/b"), job.project.join("in/b.gz")).unwrap(),
             _ => job.edit("weir.yaml", "format: json", "exclude: b, format: json"),
         }
-        job.delivers(&orders(1..=if advice == "exclude" { 20 } else { 30 })).await;
+        job.delivers(&orders(1..=if advice == "exclude" { 20 } else { 30 }))
+            .await;
     }
 }
 
@@ -176,9 +267,20 @@ async fn a_file_is_lost() {
     let (job, _) = half_read().await;
     fs::remove_file(job.project.join("in/a")).unwrap();
     job.write("in/b", orders(901..=905));
-    let (log, delivered) = (stops_with(&job, "source-lost-file").await, job.lines("out").join("\n"));
-    job.edit("weir.yaml", "format: json", &format!("abandon: ['{}'], format: json", between(&log, "(split ", ")")));
-    job.delivers(&format!("{delivered}\n{}", orders(901..=905))).await;
+    let (log, delivered) = (
+        stops_with(&job, "source-lost-file").await,
+        job.lines("out").join("\n"),
+    );
+    job.edit(
+        "weir.yaml",
+        "format: json",
+        &format!(
+            "abandon: ['{}'], format: json",
+            between(&log, "(split ", ")")
+        ),
+    );
+    job.delivers(&format!("{delivered}\n{}", orders(901..=905)))
+        .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -208,5 +310,6 @@ async fn the_source_is_of_another_kind() {
     job.edit("weir.yaml", "generate: { records: 5 }", JSON);
     stops_with(&job, "source-bad-position").await;
     job.edit("weir.yaml", "  p:", "  q:");
-    job.delivers(&format!("{generated}\n{}", orders(1..=5))).await;
+    job.delivers(&format!("{generated}\n{}", orders(1..=5)))
+        .await;
 }

@@ -11,34 +11,57 @@ mod on_kafka {
     async fn after(first: Value, keys: &str) -> (Job, String) {
         let topic = Kafka::shared().topic(1);
         Kafka::shared().write(&topic, [Record::of(first)]);
-        let job = Job::new(&Kafka::shared().source(&format!("topics: [{topic}], follow: false, {keys}")), OUT, "lanes: 1");
+        let job = Job::new(
+            &Kafka::shared().source(&format!("topics: [{topic}], follow: false, {keys}")),
+            OUT,
+            "lanes: 1",
+        );
         job.run(0).await;
         (job, topic)
     }
 
     async fn delivers_both(job: &Job) {
         job.run(0).await;
-        assert_eq!(Vec::from_iter(job.lines("out").iter().map(|line| line.parse::<Value>().unwrap()["id"].clone())), [1, 2]);
+        assert_eq!(
+            Vec::from_iter(
+                job.lines("out")
+                    .iter()
+                    .map(|line| line.parse::<Value>().unwrap()["id"].clone())
+            ),
+            [1, 2]
+        );
     }
 
     #[tokio::test(flavor = "multi_thread")]
     async fn a_record_is_not_what_the_keys_expect() {
         let row: fn(u32) -> Value = |id| json!({ "id": id });
         let event: fn(u32) -> Value = |id| json!({ "op": "c", "after": { "id": id } });
-        for (code, keys, good) in [("kafka-no-metadata", "metadata: { offset: o }", row), ("kafka-bad-record", "changes: debezium", event)]
-        {
+        for (code, keys, good) in [
+            ("kafka-no-metadata", "metadata: { offset: o }", row),
+            ("kafka-bad-record", "changes: debezium", event),
+        ] {
             let (job, topic) = after(good(1), &format!("format: json, {keys}")).await;
             Kafka::shared().write(&topic, [Record::of(json!([])), Record::of(good(2))]);
             stops_with(&job, code).await;
             job.edit("weir.yaml", "lanes: 1", DEAD);
             delivers_both(&job).await;
-            assert_eq!(Vec::from_iter(job.lines("dead").iter().map(|line| line.parse::<Value>().unwrap()["value"].clone())), ["[]"]);
+            assert_eq!(
+                Vec::from_iter(
+                    job.lines("dead")
+                        .iter()
+                        .map(|line| line.parse::<Value>().unwrap()["value"].clone())
+                ),
+                ["[]"]
+            );
         }
     }
 
     #[tokio::test(flavor = "multi_thread")]
     async fn a_topic_is_missing() {
-        let ((job, first), second) = (after(json!({ "id": 1 }), "format: json").await, unique_name());
+        let ((job, first), second) = (
+            after(json!({ "id": 1 }), "format: json").await,
+            unique_name(),
+        );
         job.edit("weir.yaml", &first, &format!("{first}, {second}"));
         stops_with(&job, "kafka-no-topic").await;
         Kafka::shared().create(&second, 1, &[]);

@@ -18,7 +18,10 @@ async fn the_ledger_is_older_or_damaged() {
     for (name, ids) in [("in/a", 1..=20), ("in/b", 21..=40)] {
         job.write(name, orders(ids));
         job.run(0).await;
-        copies.push(["weir.db", "weir.db-wal"].map(|name| fs::read(job.project.join(name)).unwrap_or_default()));
+        copies.push(
+            ["weir.db", "weir.db-wal"]
+                .map(|name| fs::read(job.project.join(name)).unwrap_or_default()),
+        );
     }
     job.write("in/c", orders(41..=50));
     put_back(&copies[0]);
@@ -26,7 +29,10 @@ async fn the_ledger_is_older_or_damaged() {
     let mut damaged = copies[1][0].clone();
     damaged[100..].fill(0);
     put_back(&[damaged, Vec::new()]);
-    says(&weir(&job.config, &["run"]).await.stderr, &["ledger-cannot-open", "malformed"]);
+    says(
+        &weir(&job.config, &["run"]).await.stderr,
+        &["ledger-cannot-open", "malformed"],
+    );
     put_back(&copies[1]);
     job.delivers(&orders(1..=50)).await;
 }

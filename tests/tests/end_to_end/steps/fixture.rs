@@ -40,7 +40,13 @@ impl Pipeline {
     /// The same, with `vrl.wasm` in the cache. Otherwise each parallel test would compile it.
     pub(super) async fn with_vrl(source: &str, keys: &str) -> Self {
         static COMPILED: OnceCell<CommandEnd> = OnceCell::const_new();
-        COMPILED.get_or_init(async || Self::new(JSON, "steps: [filter: .a == 1]").succeeds(&["check"]).await).await;
+        COMPILED
+            .get_or_init(async || {
+                Self::new(JSON, "steps: [filter: .a == 1]")
+                    .succeeds(&["check"])
+                    .await
+            })
+            .await;
         Self::new(source, keys)
     }
 
@@ -49,7 +55,11 @@ impl Pipeline {
     }
 
     pub(super) fn append(&self, file: &str, text: impl AsRef<[u8]>) {
-        let mut file = File::options().create(true).append(true).open(self.project.join("in").join(file)).unwrap();
+        let mut file = File::options()
+            .create(true)
+            .append(true)
+            .open(self.project.join("in").join(file))
+            .unwrap();
         file.write_all(text.as_ref()).unwrap();
     }
 
@@ -61,7 +71,11 @@ impl Pipeline {
     pub(super) async fn ends(&self, command: &[&str], code: i32, texts: &[&str]) -> CommandEnd {
         let end = weir(&self.config, command).await;
         let is_right = end.code == Some(code) && texts.iter().all(|text| end.stderr.contains(text));
-        assert!(is_right, "{command:?}: expected {code} and {texts:?}, got {:?}:\n{}{}", end.code, end.stdout, end.stderr);
+        assert!(
+            is_right,
+            "{command:?}: expected {code} and {texts:?}, got {:?}:\n{}{}",
+            end.code, end.stdout, end.stderr
+        );
         end
     }
 
@@ -77,9 +91,13 @@ impl Pipeline {
 
     /// The visible lines of a folder, sorted.
     pub(super) fn lines(&self, folder: &str) -> Vec<String> {
-        let files = fs::read_dir(self.project.join(folder)).unwrap().map(Result::unwrap);
+        let files = fs::read_dir(self.project.join(folder))
+            .unwrap()
+            .map(Result::unwrap);
         let visible = files.filter(|file| !file.file_name().as_encoded_bytes().starts_with(b"."));
-        let text: String = visible.map(|file| fs::read_to_string(file.path()).unwrap()).collect();
+        let text: String = visible
+            .map(|file| fs::read_to_string(file.path()).unwrap())
+            .collect();
         let mut lines: Vec<_> = text.lines().map(str::to_owned).collect();
         lines.sort();
         lines
@@ -87,8 +105,18 @@ impl Pipeline {
 
     /// The rows of [`COUNT`], such as `12:00 3`.
     pub(super) fn counts(&self) -> Vec<String> {
-        let rows = self.lines("out").into_iter().map(|line| serde_json::from_str::<Value>(&line).unwrap());
-        rows.map(|row| format!("{} {}", &row["window_start"].as_str().unwrap()[11..16], row["orders"])).collect()
+        let rows = self
+            .lines("out")
+            .into_iter()
+            .map(|line| serde_json::from_str::<Value>(&line).unwrap());
+        rows.map(|row| {
+            format!(
+                "{} {}",
+                &row["window_start"].as_str().unwrap()[11..16],
+                row["orders"]
+            )
+        })
+        .collect()
     }
 
     pub(super) async fn window_status(&self) -> Value {
@@ -99,17 +127,26 @@ impl Pipeline {
 /// One entry of `pipelines`.
 pub(super) fn yaml(name: &str, source: &str, keys: &str) -> String {
     let (keys, sink) = (keys.replace('\n', "\n  "), files("out"));
-    format!("{name}:\n  source: {{ {source} }}\n  checkpoint: {{ interval: 50ms }}\n  sinks: {{ out: {sink} }}\n  {keys}\n")
+    format!(
+        "{name}:\n  source: {{ {source} }}\n  checkpoint: {{ interval: 50ms }}\n  sinks: {{ out: \
+         {sink} }}\n  {keys}\n"
+    )
 }
 
 /// A sink into a folder of the project.
 pub(super) fn files(folder: &str) -> String {
-    format!("{{ plugin: file, config: {{ directory: /to, prefix: p }}, grant: {{ folders: {{ /to: ./{folder} }} }} }}")
+    format!(
+        "{{ plugin: file, config: {{ directory: /to, prefix: p }}, grant: {{ folders: {{ /to: \
+         ./{folder} }} }} }}"
+    )
 }
 
 /// JSON lines with these times of day.
 pub(super) fn orders_at(times: &[&str]) -> String {
-    times.iter().map(|time| json!({ "created": format!("2024-01-01 {time}") }).to_string() + "\n").collect()
+    times
+        .iter()
+        .map(|time| json!({ "created": format!("2024-01-01 {time}") }).to_string() + "\n")
+        .collect()
 }
 
 pub(super) async fn stop(host: Host) {
@@ -120,5 +157,13 @@ pub(super) async fn stop(host: Host) {
 
 /// Copies a folder's contents with their times, as a backup does.
 pub(super) fn copy_folder(from: &Path, to: &Path) {
-    assert!(std::process::Command::new("cp").arg("-a").arg(from.join(".")).arg(to).status().unwrap().success());
+    assert!(
+        std::process::Command::new("cp")
+            .arg("-a")
+            .arg(from.join("."))
+            .arg(to)
+            .status()
+            .unwrap()
+            .success()
+    );
 }

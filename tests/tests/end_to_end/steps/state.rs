@@ -25,10 +25,21 @@ async fn a_file_begins_with_its_format_ledger_pipeline_and_name() {
     stop(host).await;
     let first_in = |folder| fs::read_dir(folder).unwrap().next().unwrap().unwrap();
     let ledger = first_in(pipeline.project.join(STATE));
-    let files = fs::read_dir(ledger.path().join("orders")).unwrap().map(Result::unwrap);
+    let files = fs::read_dir(ledger.path().join("orders"))
+        .unwrap()
+        .map(Result::unwrap);
     let file = files.min_by_key(|file| file.file_name()).unwrap();
-    let header = format!("weir-window 1 {} orders {}\n", ledger.file_name().display(), file.file_name().display());
-    assert!(fs::read(file.path()).unwrap().starts_with(header.as_bytes()), "{header}");
+    let header = format!(
+        "weir-window 1 {} orders {}\n",
+        ledger.file_name().display(),
+        file.file_name().display()
+    );
+    assert!(
+        fs::read(file.path())
+            .unwrap()
+            .starts_with(header.as_bytes()),
+        "{header}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -38,7 +49,10 @@ async fn lost_state_can_be_abandoned_and_gives_no_partial_row() {
     fs::remove_dir_all(pipeline.project.join(STATE)).unwrap();
     pipeline.append("a", orders_at(&["12:01:20", "12:02:10", "12:03:10"]));
     let message = pipeline.ends(&["run"], 5, &["state-gone"]).await.stderr;
-    let advice = message.split('`').find(|part| part.starts_with("state: { abandon: e")).expect(&message);
+    let advice = message
+        .split('`')
+        .find(|part| part.starts_with("state: { abandon: e"))
+        .expect(&message);
     pipeline.edit("time:", &format!("{advice}\n    time:"));
     stop(pipeline.follow_until(2).await).await;
     // The entry is still there, and must leave the new state alone.
@@ -51,18 +65,32 @@ async fn lost_state_can_be_abandoned_and_gives_no_partial_row() {
 async fn two_pipelines_and_a_new_ledger_share_one_state_folder() {
     let shared = Project::default();
     let keys = format!("{COUNT}\nstate: {{ folder: {} }}", shared.path().display());
-    let both = yaml("orders", JSON, &keys) + &yaml("other", JSON, &keys.replace("every: 1m", "every: 2m"));
+    let both =
+        yaml("orders", JSON, &keys) + &yaml("other", JSON, &keys.replace("every: 1m", "every: 2m"));
     let ledgers = [1, 2].map(|held| (held, Pipeline::new(JSON, "")));
     for (held, ledger) in &ledgers {
         ledger.project.config(&paths::steps(), &both);
-        ledger.append("a", orders_at(&["12:00:10"]) + &orders_at(&["12:03:10"]).repeat(*held));
+        ledger.append(
+            "a",
+            orders_at(&["12:00:10"]) + &orders_at(&["12:03:10"]).repeat(*held),
+        );
         stop(ledger.follow_until(2).await).await;
     }
     for (held, ledger) in &ledgers {
         ledger.succeeds(&["run"]).await;
-        assert_eq!(ledger.counts(), ["12:00 1", "12:00 1", &format!("12:02 {held}"), &format!("12:03 {held}")]);
+        assert_eq!(
+            ledger.counts(),
+            [
+                "12:00 1",
+                "12:00 1",
+                &format!("12:02 {held}"),
+                &format!("12:03 {held}")
+            ]
+        );
     }
-    let folders = fs::read_dir(shared.path()).unwrap().map(|ledger| fs::read_dir(ledger.unwrap().path()).unwrap().count());
+    let folders = fs::read_dir(shared.path())
+        .unwrap()
+        .map(|ledger| fs::read_dir(ledger.unwrap().path()).unwrap().count());
     assert_eq!(folders.collect::<Vec<_>>(), [2, 2]);
 }
 
@@ -76,7 +104,12 @@ async fn a_backup_restores_open_windows_and_a_folder_copied_before_it_does_not()
     host.wake();
     pipeline.append("a", orders_at(&["12:02:10"]));
     files_show(project, 2).await;
-    pipeline.succeeds(&["backup", project.folder("backup").join("copy.db").to_str().unwrap()]).await;
+    pipeline
+        .succeeds(&[
+            "backup",
+            project.folder("backup").join("copy.db").to_str().unwrap(),
+        ])
+        .await;
     assert!(host.kill().await);
     fs::remove_dir_all(project.join(STATE)).unwrap();
 
@@ -101,14 +134,21 @@ async fn a_rewind_restores_open_windows_and_is_refused_without_their_state() {
     let rewind = ["rewind", "orders", "--to", &epoch, "--yes"];
     let [state, aside] = [STATE, "aside"].map(|name| pipeline.project.join(name));
     fs::rename(&state, &aside).unwrap();
-    pipeline.ends(&rewind, 8, &["rewind-not-possible", ".state"]).await;
+    pipeline
+        .ends(&rewind, 8, &["rewind-not-possible", ".state"])
+        .await;
     fs::rename(&aside, &state).unwrap();
     pipeline.succeeds(&rewind).await;
     pipeline.succeeds(&["run"]).await;
     assert_eq!(pipeline.counts(), ["12:00 1", "12:01 2", "12:01 2"]);
 
-    pipeline.succeeds(&["rewind", "orders", "--to", "0", "--yes"]).await;
+    pipeline
+        .succeeds(&["rewind", "orders", "--to", "0", "--yes"])
+        .await;
     pipeline.edit("every: 1m", "every: 1h");
     pipeline.succeeds(&["run"]).await;
-    assert_eq!(pipeline.counts(), ["12:00 1", "12:00 3", "12:01 2", "12:01 2"]);
+    assert_eq!(
+        pipeline.counts(),
+        ["12:00 1", "12:00 3", "12:01 2", "12:01 2"]
+    );
 }

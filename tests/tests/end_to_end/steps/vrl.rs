@@ -43,10 +43,21 @@ const RULES: &[(&str, &str, &str, &str)] = &[
 #[tokio::test(flavor = "multi_thread")]
 async fn programs_follow_the_documented_rules() {
     let pipeline = Pipeline::with_vrl(JSON, "").await;
-    let rules = RULES.iter().map(|(name, source, step, test)| yaml(name, source, &format!("steps:\n  - {step}\ntests: [{{ {test} }}]")));
-    pipeline.project.config(&paths::steps(), &rules.collect::<String>());
+    let rules = RULES.iter().map(|(name, source, step, test)| {
+        yaml(
+            name,
+            source,
+            &format!("steps:\n  - {step}\ntests: [{{ {test} }}]"),
+        )
+    });
+    pipeline
+        .project
+        .config(&paths::steps(), &rules.collect::<String>());
     let report = pipeline.succeeds(&["test"]).await.stdout;
-    assert!(report.contains(&format!("{} passed", RULES.len())), "{report}");
+    assert!(
+        report.contains(&format!("{} passed", RULES.len())),
+        "{report}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -55,11 +66,20 @@ async fn deep_nesting_rejects_only_its_record() {
     for (program, deep) in [
         (".", format!("{{\"a\":{arrays}}}")),
         ("parse_json!(.a)", json!({ "a": arrays }).to_string()),
-        (r#"set!({}, split!(.a, "."), 1)"#, json!({ "a": path }).to_string()),
+        (
+            r#"set!({}, split!(.a, "."), 1)"#,
+            json!({ "a": path }).to_string(),
+        ),
         ("unflatten(.)", json!({ &path: 1 }).to_string()),
     ] {
         let test = json!({ "input": [deep, { "a": "1" }], "output": { "a": "1" }, "rejected": 1 });
-        Pipeline::with_vrl(JSON, &format!("steps:\n  - map: x = {program}\ntests: [{test}]")).await.succeeds(&["test"]).await;
+        Pipeline::with_vrl(
+            JSON,
+            &format!("steps:\n  - map: x = {program}\ntests: [{test}]"),
+        )
+        .await
+        .succeeds(&["test"])
+        .await;
     }
 }
 
@@ -67,10 +87,26 @@ async fn deep_nesting_rejects_only_its_record() {
 async fn a_rejection_names_its_cause() {
     let berlin = r#"map: '.a = parse_timestamp!(.a, "%F %R", timezone: "Europe/Berlin")'"#;
     for (step, record, cause) in [
-        (berlin, r#"{"a":"2024-10-27 02:30"}"#, "daylight saving repeats this hour"),
-        (berlin, r#"{"a":"2024-03-31 02:30"}"#, "daylight saving skips this hour"),
-        ("filter: .a.b == 1", r#"{"a":{"b":1e999}}"#, "field `a.b`: VRL cannot hold the number 1e999"),
-        ("map: .c = .a.b", r#"{"a":{"b":1e999}}"#, "field `a.b`: VRL cannot hold the number 1e999"),
+        (
+            berlin,
+            r#"{"a":"2024-10-27 02:30"}"#,
+            "daylight saving repeats this hour",
+        ),
+        (
+            berlin,
+            r#"{"a":"2024-03-31 02:30"}"#,
+            "daylight saving skips this hour",
+        ),
+        (
+            "filter: .a.b == 1",
+            r#"{"a":{"b":1e999}}"#,
+            "field `a.b`: VRL cannot hold the number 1e999",
+        ),
+        (
+            "map: .c = .a.b",
+            r#"{"a":{"b":1e999}}"#,
+            "field `a.b`: VRL cannot hold the number 1e999",
+        ),
     ] {
         let pipeline = Pipeline::with_vrl(JSON, &format!("steps:\n  - {step}")).await;
         pipeline.append("a", record);

@@ -13,14 +13,32 @@ use crate::end_to_end::fixture::files_show;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rows_that_doris_lost_are_written_again() {
-    let window = "window: { every: 1m, by: [product], rows: { total: sum price }, wait: 1h, late: drop }";
+    let window =
+        "window: { every: 1m, by: [product], rows: { total: sum price }, wait: 1h, late: drop }";
     let pipeline = Pipeline::new(CSV, &format!("time: created\nsteps: [{window}]"));
     let emulator = Emulator::start(&pipeline.project.folder("doris")).await;
     let time = ColumnType::Datetime;
-    let columns = [("window_start", time), ("window_end", time), ("product", ColumnType::String), ("total", ColumnType::Double)];
-    emulator.create_strict_table("shop", "totals", &columns).await;
-    pipeline.edit("sinks: {", &format!("sinks: {{ doris: {{ {} }},", doris(&emulator, "shop", "totals").join(", ")));
-    pipeline.append("a", "created,product,price\n2024-01-01 12:00:10,saw,0.1\n2024-01-01 12:01:00,saw,5\n2024-01-01 12:00:59,saw,0.2\n");
+    let columns = [
+        ("window_start", time),
+        ("window_end", time),
+        ("product", ColumnType::String),
+        ("total", ColumnType::Double),
+    ];
+    emulator
+        .create_strict_table("shop", "totals", &columns)
+        .await;
+    pipeline.edit(
+        "sinks: {",
+        &format!(
+            "sinks: {{ doris: {{ {} }},",
+            doris(&emulator, "shop", "totals").join(", ")
+        ),
+    );
+    pipeline.append(
+        "a",
+        "created,product,price\n2024-01-01 12:00:10,saw,0.1\n2024-01-01 \
+         12:01:00,saw,5\n2024-01-01 12:00:59,saw,0.2\n",
+    );
 
     emulator.fail_commits(true).await;
     let mut host = Host::start(&pipeline.config, &[]);
@@ -34,7 +52,10 @@ async fn rows_that_doris_lost_are_written_again() {
         r#"{"window_start":"2024-01-01T12:00:00Z","window_end":"2024-01-01T12:01:00Z","product":"saw","total":0.3}"#,
         r#"{"window_start":"2024-01-01T12:01:00Z","window_end":"2024-01-01T12:02:00Z","product":"saw","total":5}"#,
     ];
-    assert_eq!(block_in_place(|| emulator.client.rows("shop", "totals")).unwrap(), rows);
+    assert_eq!(
+        block_in_place(|| emulator.client.rows("shop", "totals")).unwrap(),
+        rows
+    );
     assert_eq!(pipeline.lines("out"), rows);
     let [label] = emulator.visible_labels().await.try_into().unwrap();
     assert!(label.ends_with("-a2"), "{label} is not a repair");
@@ -43,17 +64,30 @@ async fn rows_that_doris_lost_are_written_again() {
 #[tokio::test(flavor = "multi_thread")]
 async fn each_record_of_two_runs_is_counted_or_late_or_a_dead_letter() {
     let pipeline = Pipeline::new(JSON, &COUNT.replace("late: drop", "late: too_late"));
-    pipeline.edit("sinks: {", &format!("sinks: {{ too_late: {},", files("late")));
+    pipeline.edit(
+        "sinks: {",
+        &format!("sinks: {{ too_late: {},", files("late")),
+    );
     pipeline.append("a", orders_at(&["12:00:10", "12:00:20"]));
     pipeline.succeeds(&["run"]).await;
     pipeline.append("a", orders_at(&["12:00:30", "noon", "12:01:00"]));
-    pipeline.ends(&["run"], 5, &["step-rejected", "record 3 of", "noon"]).await;
-    pipeline.edit("time:", &format!("dead_letter: {}\n    time:", files("dead")));
+    pipeline
+        .ends(&["run"], 5, &["step-rejected", "record 3 of", "noon"])
+        .await;
+    pipeline.edit(
+        "time:",
+        &format!("dead_letter: {}\n    time:", files("dead")),
+    );
     pipeline.succeeds(&["run"]).await;
 
     assert_eq!(pipeline.counts(), ["12:00 2", "12:01 1"]);
-    assert_eq!(pipeline.lines("late"), [orders_at(&["12:00:30"]).trim_end()]);
-    let [letter] = letters::in_folder(&pipeline.project.join("dead")).try_into().unwrap();
+    assert_eq!(
+        pipeline.lines("late"),
+        [orders_at(&["12:00:30"]).trim_end()]
+    );
+    let [letter] = letters::in_folder(&pipeline.project.join("dead"))
+        .try_into()
+        .unwrap();
     assert_eq!(letter.value(), orders_at(&["noon"]).trim_end().as_bytes());
 }
 
@@ -73,18 +107,38 @@ async fn status_and_metrics_name_the_split_that_holds_a_window_back() {
         "of memory",
         "reaches 2024-01-01T12:01:00Z",
     ] {
-        eventually(text, async || pipeline.succeeds(&["status"]).await.stderr.contains(text)).await;
+        eventually(text, async || {
+            pipeline.succeeds(&["status"]).await.stderr.contains(text)
+        })
+        .await;
     }
-    let figure = |name: &str| metric(&admin, &format!(r#"weir_window_{name}{{pipeline="orders"}}"#)).unwrap();
-    assert_eq!(["time_seconds", "next_close_seconds", "open", "keys"].map(figure), [NOON + 40.0, NOON + 60.0, 2.0, 2.0]);
+    let figure = |name: &str| {
+        metric(
+            &admin,
+            &format!(r#"weir_window_{name}{{pipeline="orders"}}"#),
+        )
+        .unwrap()
+    };
+    assert_eq!(
+        ["time_seconds", "next_close_seconds", "open", "keys"].map(figure),
+        [NOON + 40.0, NOON + 60.0, 2.0, 2.0]
+    );
     assert!(figure("memory_bytes") > 0.0);
     let (_, metrics) = get(&admin, "/metrics");
-    assert!(metrics.lines().any(|line| line.starts_with("weir_window_held_back{") && line.contains("slow.jsonl")), "{metrics}");
+    assert!(
+        metrics
+            .lines()
+            .any(|line| line.starts_with("weir_window_held_back{") && line.contains("slow.jsonl")),
+        "{metrics}"
+    );
 
     pipeline.append("slow.jsonl", orders_at(&["11:59:30", "12:01:00"]));
     files_show(&pipeline.project, 2).await;
     assert_eq!(pipeline.counts(), ["11:59 1", "12:00 1"]);
-    eventually("the late record is counted", async || figure("late_records_total") == 1.0).await;
+    eventually("the late record is counted", async || {
+        figure("late_records_total") == 1.0
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -92,15 +146,27 @@ async fn a_window_can_change_after_it_is_closed() {
     let pipeline = Pipeline::new(JSON, COUNT);
     pipeline.append("a", orders_at(&["12:00:10", "12:01:10"]));
     let host = pipeline.follow_until(1).await;
-    pipeline.ends(&["close", "orders"], 4, &["lease-held"]).await;
+    pipeline
+        .ends(&["close", "orders"], 4, &["lease-held"])
+        .await;
     stop(host).await;
     pipeline.append("a", orders_at(&["12:01:20", "12:02:10", "12:03:10"]));
 
     pipeline.edit("every: 1m", "every: 2m");
-    pipeline.ends(&["run"], 5, &["window-changed", "weir close orders"]).await;
+    pipeline
+        .ends(&["run"], 5, &["window-changed", "weir close orders"])
+        .await;
     pipeline.edit("every: 2m", "every: 1m");
-    pipeline.ends(&["close", "orders"], 0, &["closed 1 window", "before 2024-01-01T12:02:00Z"]).await;
-    pipeline.ends(&["close", "orders"], 0, &["no window is open"]).await;
+    pipeline
+        .ends(
+            &["close", "orders"],
+            0,
+            &["closed 1 window", "before 2024-01-01T12:02:00Z"],
+        )
+        .await;
+    pipeline
+        .ends(&["close", "orders"], 0, &["no window is open"])
+        .await;
     pipeline.edit("every: 1m", "every: 2m");
     pipeline.succeeds(&["run"]).await;
     assert_eq!(pipeline.counts(), ["12:00 1", "12:01 1", "12:02 2"]);
@@ -111,21 +177,33 @@ async fn a_window_can_change_after_it_is_closed() {
 async fn a_window_counts_each_line_of_a_rotated_log_once() {
     for keys in [COUNT, &COUNT.replace("steps:", "steps:\n  - format: json")] {
         let pipeline = Pipeline::new(JSON, keys);
-        let [log, renamed, copied] = ["in/log", "in/log.1", "in/log.2"].map(|name| pipeline.project.join(name));
+        let [log, renamed, copied] =
+            ["in/log", "in/log.1", "in/log.2"].map(|name| pipeline.project.join(name));
         pipeline.append("log", orders_at(&["12:00:10", "12:01:10"]));
         let mut host = pipeline.follow_until(1).await;
 
         std::fs::rename(&log, renamed).unwrap();
         pipeline.append("log.1", orders_at(&["12:01:20"]));
         pipeline.append("log", orders_at(&["12:01:30", "12:02:10"]));
-        eventually("the new file is read", async || pipeline.succeeds(&["status"]).await.stderr.contains("2 open windows")).await;
+        eventually("the new file is read", async || {
+            pipeline
+                .succeeds(&["status"])
+                .await
+                .stderr
+                .contains("2 open windows")
+        })
+        .await;
         assert!(host.kill().await);
 
         pipeline.append("log", orders_at(&["12:02:20"]));
         std::fs::copy(&log, copied).unwrap();
         std::fs::write(&log, orders_at(&["12:02:30"])).unwrap();
         pipeline.succeeds(&["run"]).await;
-        assert_eq!(pipeline.counts(), ["12:00 1", "12:01 3", "12:02 3"], "{keys}");
+        assert_eq!(
+            pipeline.counts(),
+            ["12:00 1", "12:01 3", "12:02 3"],
+            "{keys}"
+        );
         assert_eq!(pipeline.window_status().await["late_records"], 0, "{keys}");
     }
 }
@@ -133,28 +211,52 @@ async fn a_window_counts_each_line_of_a_rotated_log_once() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_edit_of_a_step_warns_only_while_windows_are_open() {
     const WARNING: &str = "will mix old and new values";
-    let pipeline = Pipeline::with_vrl(JSON, &COUNT.replace("steps:", "steps:\n  - map: .unit = 100")).await;
+    let pipeline = Pipeline::with_vrl(
+        JSON,
+        &COUNT.replace("steps:", "steps:\n  - map: .unit = 100"),
+    )
+    .await;
     let warns = async |command: &[&str]| pipeline.succeeds(command).await.stderr.contains(WARNING);
     pipeline.append("a", orders_at(&["12:00:10", "12:01:10"]));
     stop(pipeline.follow_until(1).await).await;
     assert!(!warns(&["check", "--connect"]).await);
     pipeline.edit(".unit = 100", ".unit = 1");
     assert!(warns(&["check", "--connect"]).await);
-    pipeline.ends(&["run"], 0, &["open windows (1)", WARNING]).await;
+    pipeline
+        .ends(&["run"], 0, &["open windows (1)", WARNING])
+        .await;
     pipeline.edit(".unit = 1", ".unit = 2");
-    assert!(!warns(&["run"]).await, "the end of the input closed the windows");
+    assert!(
+        !warns(&["run"]).await,
+        "the end of the input closed the windows"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_field_that_no_record_has_is_named_once() {
-    let window = "window: { every: 1m, by: [Shop, note], rows: { total: sum prize, tips: sum tip }, wait: 1h, late: drop }";
+    let window = "window: { every: 1m, by: [Shop, note], rows: { total: sum prize, tips: sum tip \
+                  }, wait: 1h, late: drop }";
     let pipeline = Pipeline::new(JSON, &format!("lanes: 2\ntime: created\nsteps: [{window}]"));
     // `note` is null, and only one lane sees `tip`. Neither is misspelt.
-    pipeline.append("a", "{\"created\":\"2024-01-01 12:00:10\",\"shop\":\"east\",\"price\":1,\"note\":null,\"tip\":1}\n");
-    pipeline.append("b", "{\"created\":\"2024-01-01 12:00:20\",\"shop\":\"west\",\"price\":2}\n");
-    for (command, read) in [(&["check", "--connect"][..], "(1 read)"), (&["run"], "(2 read)")] {
+    pipeline.append(
+        "a",
+        "{\"created\":\"2024-01-01 \
+         12:00:10\",\"shop\":\"east\",\"price\":1,\"note\":null,\"tip\":1}\n",
+    );
+    pipeline.append(
+        "b",
+        "{\"created\":\"2024-01-01 12:00:20\",\"shop\":\"west\",\"price\":2}\n",
+    );
+    for (command, read) in [
+        (&["check", "--connect"][..], "(1 read)"),
+        (&["run"], "(2 read)"),
+    ] {
         let log = pipeline.succeeds(command).await.stderr;
-        let named: Vec<_> = log.split("the window reads the field `").skip(1).filter_map(|rest| rest.split('`').next()).collect();
+        let named: Vec<_> = log
+            .split("the window reads the field `")
+            .skip(1)
+            .filter_map(|rest| rest.split('`').next())
+            .collect();
         assert_eq!(named, ["Shop", "prize"], "{log}");
         assert!(log.contains(read), "{log}");
     }
@@ -162,21 +264,34 @@ async fn a_field_that_no_record_has_is_named_once() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_misspelt_field_is_named_before_a_long_window_closes() {
-    let pipeline = Pipeline::new(&JSON.replace("false", "true"), &COUNT.replace("orders: count", "total: sum prize"));
+    let pipeline = Pipeline::new(
+        &JSON.replace("false", "true"),
+        &COUNT.replace("orders: count", "total: sum prize"),
+    );
     pipeline.append("a", orders_at(&["12:00:10"; 1000]));
     let host = Host::start(&pipeline.config, &[]);
-    host.says("`prize`, but no record has it so far (1000 read)").await;
+    host.says("`prize`, but no record has it so far (1000 read)")
+        .await;
     stop(host).await;
     assert_eq!(pipeline.lines("out"), [""; 0]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_format_behind_a_window_names_a_column_that_no_row_has() {
-    let pipeline = Pipeline::new(JSON, &format!("{COUNT}\n  - format: {{ to: csv, columns: [orders, total] }}"));
+    let pipeline = Pipeline::new(
+        JSON,
+        &format!("{COUNT}\n  - format: {{ to: csv, columns: [orders, total] }}"),
+    );
     pipeline.append("a", orders_at(&["12:00:10", "12:00:20", "12:01:10"]));
     for command in [&["check", "--connect"][..], &["run"]] {
-        let log =
-            pipeline.ends(command, 0, &["step 2 (format) reads the field `total`, but no record has it so far (2 read)"]).await.stderr;
+        let log = pipeline
+            .ends(
+                command,
+                0,
+                &["step 2 (format) reads the field `total`, but no record has it so far (2 read)"],
+            )
+            .await
+            .stderr;
         assert_eq!(log.matches("reads the field").count(), 1, "{log}");
     }
 }

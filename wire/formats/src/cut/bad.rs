@@ -40,12 +40,25 @@ impl Cutter {
     /// long or has an unclosed quote ends at its first line feed, so that one stray quote does not
     /// swallow the following rows.
     pub fn bad_record(&mut self, window: Window<'_>, problem: &Problem, keep: usize) -> Bad {
-        let Encoding::Utf16 { big_endian } = self.encoding else { return self.format.bad_record(window, problem.at, problem, keep) };
+        let Encoding::Utf16 { big_endian } = self.encoding else {
+            return self.format.bad_record(window, problem.at, problem, keep);
+        };
         let decoded = Decoded::new(window.bytes, big_endian, window.first, window.last);
-        let inner = Window { bytes: decoded.text.as_bytes(), first: false, ..window };
-        let bad = self.format.bad_record(inner, decoded.inside(problem.at), problem, keep);
+        let inner = Window {
+            bytes: decoded.text.as_bytes(),
+            first: false,
+            ..window
+        };
+        let bad = self
+            .format
+            .bad_record(inner, decoded.inside(problem.at), problem, keep);
         let content = decoded.outside(bad.content.start)..decoded.outside(bad.content.end);
-        Bad { start: decoded.outside(bad.start), content, end: decoded.outside(bad.end), ..bad }
+        Bad {
+            start: decoded.outside(bad.start),
+            content,
+            end: decoded.outside(bad.end),
+            ..bad
+        }
     }
 }
 
@@ -55,15 +68,20 @@ impl Format {
         let rest = window.bytes.get(start..).unwrap_or_default();
         let line_end = self.line_end();
         let length = match (&problem.kind, &mut *self) {
-            (ProblemKind::Fields { .. } | ProblemKind::MisplacedQuote | ProblemKind::BadEscape, Self::Csv(csv)) => {
-                csv.row_length(rest, window.last)
+            (
+                ProblemKind::Fields { .. } | ProblemKind::MisplacedQuote | ProblemKind::BadEscape,
+                Self::Csv(csv),
+            ) => csv.row_length(rest, window.last),
+            (_, Self::Lines | Self::Json { .. } | Self::List { .. } | Self::Csv(_)) => {
+                memchr(line_end, rest).map(|end| end + 1)
             }
-            (_, Self::Lines | Self::Json { .. } | Self::List { .. } | Self::Csv(_)) => memchr(line_end, rest).map(|end| end + 1),
         };
         let ended = rest.get(..length.unwrap_or(rest.len())).unwrap_or(rest);
         let content = match self {
             Self::Csv(csv) => csv.content(ended),
-            Self::Lines | Self::Json { .. } | Self::List { .. } => ended.strip_suffix(b"\n").unwrap_or(ended),
+            Self::Lines | Self::Json { .. } | Self::List { .. } => {
+                ended.strip_suffix(b"\n").unwrap_or(ended)
+            }
         };
         // The kept part of an oversized record must not depend on how much has been read so far.
         let most = match problem.kind {
@@ -76,7 +94,13 @@ impl Format {
             _ => Ending::Later,
         };
         let kept = content.len().min(most);
-        Bad { start, content: start..start + kept, is_cut: content.len() >= most, end: start + ended.len(), ending }
+        Bad {
+            start,
+            content: start..start + kept,
+            is_cut: content.len() >= most,
+            end: start + ended.len(),
+            ending,
+        }
     }
 
     fn start(&self, window: Window<'_>, at: usize) -> usize {
@@ -84,7 +108,11 @@ impl Format {
         let begin = memrchr(b'\n', before).map_or(0, |feed| feed + 1);
         match self {
             Self::Csv(_) | Self::List { .. } => at,
-            Self::Json { .. } if begin == 0 && window.first && window.bytes.starts_with(BYTE_ORDER_MARK) => BYTE_ORDER_MARK.len(),
+            Self::Json { .. }
+                if begin == 0 && window.first && window.bytes.starts_with(BYTE_ORDER_MARK) =>
+            {
+                BYTE_ORDER_MARK.len()
+            }
             Self::Json { .. } | Self::Lines => begin,
         }
     }

@@ -1,8 +1,8 @@
 //! Cuts RFC 4180 rows, also with other separators or line ends; `row` normalizes them for the
 //! sinks. A quoted field may contain line feeds, so csv-core decides where a row ends. A carriage
 //! return before the final line feed is removed. Empty lines are skipped. So are separator-only
-//! rows after the last row with values, which spreadsheets often leave. `unquoted` has the rules for
-//! files without quoting, where those rows count.
+//! rows after the last row with values, which spreadsheets often leave. `unquoted` has the rules
+//! for files without quoting, where those rows count.
 
 mod header;
 mod regular;
@@ -14,7 +14,10 @@ use std::ops::Range;
 
 pub use header::{Header, HeaderFound, find_header};
 
-use super::{Cut, CutLimits, Dialect, Problem, ProblemKind, Records, Window, batch_buffer, line_feeds, too_long};
+use super::{
+    Cut, CutLimits, Dialect, Problem, ProblemKind, Records, Window, batch_buffer, line_feeds,
+    too_long,
+};
 use row::push_row;
 use rows::{Row, Rows};
 
@@ -32,7 +35,13 @@ pub(super) struct CsvCutter {
 
 impl CsvCutter {
     pub(super) fn new(fields: usize, dialect: Dialect) -> Self {
-        Self { fields, rows: Rows::new(&dialect), dialect, written: Vec::new(), regular: Vec::new() }
+        Self {
+            fields,
+            rows: Rows::new(&dialect),
+            dialect,
+            written: Vec::new(),
+            regular: Vec::new(),
+        }
     }
 
     pub(super) fn set_dialect(&mut self, dialect: Dialect) {
@@ -75,11 +84,22 @@ impl CsvCutter {
             let limit = limits.record_bytes.min(limits.bytes);
             // Allow for a carriage return before the line feed; it does not count toward the limit.
             let reach = rest.get(..limit + 1).unwrap_or(rest);
-            let line = if self.dialect.multiline { None } else { memchr::memchr(self.line_end(), reach) };
+            let line = if self.dialect.multiline {
+                None
+            } else {
+                memchr::memchr(self.line_end(), reach)
+            };
             let reach = line.and_then(|end| reach.get(..=end)).unwrap_or(reach);
-            let found_row = self.rows.next(reach, window.last && reach.len() == rest.len());
+            let found_row = self
+                .rows
+                .next(reach, window.last && reach.len() == rest.len());
             let (length, row) = match found_row {
-                Row::Open { .. } if line.is_some() => return Err(Problem { at: start, kind: ProblemKind::OpenQuote }),
+                Row::Open { .. } if line.is_some() => {
+                    return Err(Problem {
+                        at: start,
+                        kind: ProblemKind::OpenQuote,
+                    });
+                }
                 Row::Whole { length, fields } => {
                     let row = self.content(rest.get(..length).unwrap_or(rest));
                     if fields == 1 && self.fields > 1 && row.iter().all(u8::is_ascii_whitespace) {
@@ -89,7 +109,9 @@ impl CsvCutter {
                     self.check_fields(fields, start)?;
                     (length, row)
                 }
-                Row::Open { quoted } if found.ends.is_empty() => return self.open_row(window, (start, held), quoted, limits),
+                Row::Open { quoted } if found.ends.is_empty() => {
+                    return self.open_row(window, (start, held), quoted, limits);
+                }
                 Row::Open { .. } => break,
             };
             let terminated = rest.get(length.wrapping_sub(1)) == Some(&self.line_end());
@@ -109,12 +131,20 @@ impl CsvCutter {
             let is_plain = self.dialect.is_plain();
             if !is_plain {
                 self.written.clear();
-                push_row(&mut self.written, row, &self.dialect).map_err(|kind| Problem { at: start, kind })?;
+                push_row(&mut self.written, row, &self.dialect)
+                    .map_err(|kind| Problem { at: start, kind })?;
             }
-            let size = if is_plain { row.len() } else { self.written.len() };
+            let size = if is_plain {
+                row.len()
+            } else {
+                self.written.len()
+            };
             if size + 1 > limit {
                 if found.ends.is_empty() {
-                    return Err(Problem { at: start, kind: ProblemKind::TooLong { limit } });
+                    return Err(Problem {
+                        at: start,
+                        kind: ProblemKind::TooLong { limit },
+                    });
                 }
                 break;
             }
@@ -133,12 +163,20 @@ impl CsvCutter {
     }
 
     /// Takes regular rows from `start`, up to the limits, and returns their end.
-    fn take_regular(&mut self, found: &mut Taken, window: &[u8], start: usize, limits: &CutLimits) -> usize {
+    fn take_regular(
+        &mut self,
+        found: &mut Taken,
+        window: &[u8],
+        start: usize,
+        limits: &CutLimits,
+    ) -> usize {
         if self.dialect.returns || !self.dialect.has_quotes() {
             return start;
         }
         let rest = window.get(start..).unwrap_or_default();
-        let rest = rest.get(..limits.bytes.saturating_sub(found.length())).unwrap_or(rest);
+        let rest = rest
+            .get(..limits.bytes.saturating_sub(found.length()))
+            .unwrap_or(rest);
         let shape = regular::Shape {
             separator: self.dialect.separator,
             fields: self.fields,
@@ -153,7 +191,10 @@ impl CsvCutter {
         }
         let mut taken = 0;
         for end in &self.regular {
-            let mut row = content(rest.get(taken..*end as usize).unwrap_or_default(), &self.dialect);
+            let mut row = content(
+                rest.get(taken..*end as usize).unwrap_or_default(),
+                &self.dialect,
+            );
             if !is_plain {
                 self.written.clear();
                 if push_row(&mut self.written, row, &self.dialect).is_err() {
@@ -181,9 +222,16 @@ impl CsvCutter {
     fn add_held(&self, found: &mut Taken, window: &[u8], held: u64, limits: &CutLimits) -> u64 {
         let mut row = Vec::new();
         // A row without quotes and backslashes cannot be refused.
-        let _ = push_row(&mut row, &vec![self.dialect.separator; self.fields.saturating_sub(1)], &self.dialect);
+        let _ = push_row(
+            &mut row,
+            &vec![self.dialect.separator; self.fields.saturating_sub(1)],
+            &self.dialect,
+        );
         let mut left = held;
-        while left > 0 && found.ends.len() < limits.records as usize && found.length() + row.len() < limits.bytes {
+        while left > 0
+            && found.ends.len() < limits.records as usize
+            && found.length() + row.len() < limits.bytes
+        {
             found.add_written(window, &row);
             left -= 1;
         }
@@ -204,16 +252,33 @@ impl CsvCutter {
     }
 
     /// Handles a row that does not end in the window.
-    fn open_row(&self, window: Window<'_>, (start, held): (usize, u64), quoted: bool, limits: &CutLimits) -> Result<Cut, Problem> {
+    fn open_row(
+        &self,
+        window: Window<'_>,
+        (start, held): (usize, u64),
+        quoted: bool,
+        limits: &CutLimits,
+    ) -> Result<Cut, Problem> {
         let rest = window.bytes.get(start..).unwrap_or_default();
         if let Some(problem) = too_long(rest, limits, false) {
-            return Err(Problem { at: start, ..problem });
+            return Err(Problem {
+                at: start,
+                ..problem
+            });
         }
         if window.last && quoted {
-            return Err(Problem { at: start, kind: ProblemKind::OpenQuote });
+            return Err(Problem {
+                at: start,
+                kind: ProblemKind::OpenQuote,
+            });
         }
         let lines = line_feeds(window.bytes.get(..start).unwrap_or_default());
-        Ok(Cut { taken: start, lines, held, ..Cut::default() })
+        Ok(Cut {
+            taken: start,
+            lines,
+            held,
+            ..Cut::default()
+        })
     }
 
     /// The length of the first row including its line end, if the row ends within `bytes`.
@@ -228,7 +293,13 @@ impl CsvCutter {
         if found == self.fields {
             return Ok(());
         }
-        Err(Problem { at: start, kind: ProblemKind::Fields { found, expected: self.fields } })
+        Err(Problem {
+            at: start,
+            kind: ProblemKind::Fields {
+                found,
+                expected: self.fields,
+            },
+        })
     }
 }
 
@@ -251,7 +322,10 @@ impl Taken {
         if self.ends.is_empty() {
             self.stretch = content.start..content.start;
         }
-        let as_it_lies = self.copied.is_none() && content.start == self.stretch.end && end == content.end + 1 && terminated;
+        let as_it_lies = self.copied.is_none()
+            && content.start == self.stretch.end
+            && end == content.end + 1
+            && terminated;
         if as_it_lies {
             self.stretch.end = end;
             self.ends.push(self.length() as u32);
@@ -262,7 +336,9 @@ impl Taken {
 
     /// Adds rows unchanged, and returns the end of the last one. `ends` are relative to `start`.
     fn add_unchanged(&mut self, window: &[u8], start: usize, ends: &[u32]) -> usize {
-        let Some(end) = ends.last().map(|end| start + *end as usize) else { return start };
+        let Some(end) = ends.last().map(|end| start + *end as usize) else {
+            return start;
+        };
         let before = self.length() as u32;
         self.add(window, start..end - 1, end, true);
         self.ends.pop();
@@ -273,7 +349,9 @@ impl Taken {
     /// Adds a copy of a row.
     fn add_written(&mut self, window: &[u8], row: &[u8]) {
         let stretch = self.stretch.clone();
-        let copy = self.copied.get_or_insert_with(|| batch_buffer(window.get(stretch).unwrap_or_default()));
+        let copy = self
+            .copied
+            .get_or_insert_with(|| batch_buffer(window.get(stretch).unwrap_or_default()));
         copy.extend_from_slice(row);
         copy.push(b'\n');
         self.ends.push(copy.len() as u32);
@@ -285,7 +363,15 @@ impl Taken {
             Some(copy) => Records::Copied(copy),
             None => Records::Window(self.stretch),
         };
-        Cut { taken, lines, count: self.ends.len() as u32, records, ends: Some(self.ends), unterminated: self.unterminated, held }
+        Cut {
+            taken,
+            lines,
+            count: self.ends.len() as u32,
+            records,
+            ends: Some(self.ends),
+            unterminated: self.unterminated,
+            held,
+        }
     }
 }
 

@@ -39,7 +39,16 @@ impl Dialect {
     pub fn new(separator: u8, null: Option<&str>) -> Self {
         let null = null.map(|text| text.as_bytes().to_vec());
         let (quoting, encoding) = (Quoting::Quotes, Encoding::Utf8);
-        Self { separator, quoting, null, skip_lines: 0, header: true, multiline: true, returns: false, encoding }
+        Self {
+            separator,
+            quoting,
+            null,
+            skip_lines: 0,
+            header: true,
+            multiline: true,
+            returns: false,
+            encoding,
+        }
     }
 
     pub(super) fn line_end(&self) -> u8 {
@@ -64,7 +73,11 @@ pub(super) fn ends_in_returns(bytes: &[u8], has_quotes: bool) -> bool {
             b'"' if has_quotes => quoted = !quoted,
             b'\n' if !quoted => return false,
             // `\r\r\n` is a line feed that was converted twice.
-            b'\r' if !quoted => return bytes.get(at + 1).is_some_and(|next| !matches!(next, b'\r' | b'\n')),
+            b'\r' if !quoted => {
+                return bytes
+                    .get(at + 1)
+                    .is_some_and(|next| !matches!(next, b'\r' | b'\n'));
+            }
             _ => {}
         }
     }

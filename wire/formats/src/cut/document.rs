@@ -48,12 +48,17 @@ pub(super) fn after_list(bytes: &[u8], depth: usize) -> Result<usize, Stuck> {
     Ok(at)
 }
 
-/// The path of the longest list of objects, if a file holds one document. `beginning` is as much of it as was read.
-/// So a file with several short values has none: each of them is a record.
+/// The path of the longest list of objects, if a file holds one document. `beginning` is as much of
+/// it as was read. So a file with several short values has none: each of them is a record.
 pub fn list_in_document(beginning: &[u8]) -> Option<Vec<String>> {
-    let bytes = beginning.strip_prefix(BYTE_ORDER_MARK).unwrap_or(beginning).trim_ascii();
+    let bytes = beginning
+        .strip_prefix(BYTE_ORDER_MARK)
+        .unwrap_or(beginning)
+        .trim_ascii();
     let is_alone = value(bytes).is_none_or(|first| first.len() == bytes.len());
-    longest_list(bytes, MAX_DEPTH).filter(|_| is_alone).map(|(path, _)| path)
+    longest_list(bytes, MAX_DEPTH)
+        .filter(|_| is_alone)
+        .map(|(path, _)| path)
 }
 
 /// Also its length.
@@ -64,19 +69,32 @@ fn longest_list(object: &[u8], depth: usize) -> Option<(Vec<String>, usize)> {
     while let Ok(Some((name, start))) = member(object, at) {
         at = skip_value(object, start).unwrap_or(object.len());
         let inner = object.get(start..at).unwrap_or_default();
-        let is_list = inner.starts_with(b"[") && begins_list(inner) == Some(true) && inner.contains(&b'{');
-        let list = if is_list { Some((Vec::new(), inner.len())) } else { longest_list(inner, depth - 1) };
+        let is_list =
+            inner.starts_with(b"[") && begins_list(inner) == Some(true) && inner.contains(&b'{');
+        let list = if is_list {
+            Some((Vec::new(), inner.len()))
+        } else {
+            longest_list(inner, depth - 1)
+        };
         // A dot divides the names of a path.
-        found.extend(list.filter(|_| !name.contains('.')).map(|(path, length)| ([vec![name], path].concat(), length)));
+        found.extend(
+            list.filter(|_| !name.contains('.'))
+                .map(|(path, length)| ([vec![name], path].concat(), length)),
+        );
     }
     found.into_iter().max_by_key(|(_, length)| *length)
 }
 
 fn expect(bytes: &[u8], at: usize, byte: u8) -> Result<(), Stuck> {
-    if *bytes.get(at).ok_or(Stuck::Open)? == byte { Ok(()) } else { Err(Stuck::NoList) }
+    if *bytes.get(at).ok_or(Stuck::Open)? == byte {
+        Ok(())
+    } else {
+        Err(Stuck::NoList)
+    }
 }
 
-/// The name of the member behind the brace or comma at `at`, and where its value begins. `None` at the object's end.
+/// The name of the member behind the brace or comma at `at`, and where its value begins. `None` at
+/// the object's end.
 fn member(bytes: &[u8], at: usize) -> Result<Option<(String, usize)>, Stuck> {
     let byte = |at: usize| bytes.get(at).copied().ok_or(Stuck::Open);
     let start = space(bytes, at + 1);
@@ -102,7 +120,11 @@ fn skip_value(bytes: &[u8], start: usize) -> Result<usize, Stuck> {
     let value = bytes.get(start..).and_then(value).ok_or(Stuck::Open)?;
     check(value, Depth::Any).map_err(|_| Stuck::Damaged)?;
     let behind = space(bytes, start + value.len());
-    if bytes.get(behind) == Some(&b'{') { Err(Stuck::Damaged) } else { Ok(behind) }
+    if bytes.get(behind) == Some(&b'{') {
+        Err(Stuck::Damaged)
+    } else {
+        Ok(behind)
+    }
 }
 
 #[cfg(test)]
@@ -112,13 +134,25 @@ mod tests {
     #[test]
     fn only_a_single_document_has_a_list_of_records() {
         for (text, path) in [
-            (r#"{"type":"FeatureCollection","bbox":[1,2],"features":[{"a":1},{"a""#, Some("features")),
-            (r#"{"links":[{}],"data":{"n":2,"rows":[{"a":1},{"a":2}]}}"#, Some("data.rows")),
+            (
+                r#"{"type":"FeatureCollection","bbox":[1,2],"features":[{"a":1},{"a""#,
+                Some("features"),
+            ),
+            (
+                r#"{"links":[{}],"data":{"n":2,"rows":[{"a":1},{"a":2}]}}"#,
+                Some("data.rows"),
+            ),
             ("{\"id\":1,\"items\":[{}]}\n{\"id\":2,", None),
             (r#"{"id":1,"tags":[],"point":[1,2]}"#, None),
             (r#"[{"items":[{}]}]"#, None),
         ] {
-            assert_eq!(list_in_document(text.as_bytes()).map(|path| path.join(".")).as_deref(), path, "{text}");
+            assert_eq!(
+                list_in_document(text.as_bytes())
+                    .map(|path| path.join("."))
+                    .as_deref(),
+                path,
+                "{text}"
+            );
         }
     }
 }

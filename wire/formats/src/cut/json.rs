@@ -6,7 +6,10 @@ mod block;
 use memchr::{memchr_iter, memrchr};
 use serde::de::IgnoredAny;
 
-use super::{BYTE_ORDER_MARK, Cut, CutLimits, Problem, ProblemKind, Records, Window, batch_buffer, too_long, unterminated};
+use super::{
+    BYTE_ORDER_MARK, Cut, CutLimits, Problem, ProblemKind, Records, Window, batch_buffer, too_long,
+    unterminated,
+};
 
 pub(super) fn cut(window: Window<'_>, validate: bool, limits: &CutLimits) -> Result<Cut, Problem> {
     let begin = match mark_length(window) {
@@ -14,8 +17,15 @@ pub(super) fn cut(window: Window<'_>, validate: bool, limits: &CutLimits) -> Res
         None => return Ok(Cut::default()),
     };
     let bytes = window.bytes.get(begin..).unwrap_or_default();
-    let window = Window { bytes, first: false, ..window };
-    let shift = |problem: Problem| Problem { at: problem.at + begin, ..problem };
+    let window = Window {
+        bytes,
+        first: false,
+        ..window
+    };
+    let shift = |problem: Problem| Problem {
+        at: problem.at + begin,
+        ..problem
+    };
     let mut cut = cut_lines(window, validate, limits).map_err(shift)?;
     if let Records::Window(range) = &mut cut.records {
         *range = range.start + begin..range.end + begin;
@@ -26,7 +36,12 @@ pub(super) fn cut(window: Window<'_>, validate: bool, limits: &CutLimits) -> Res
 
 /// The length of the byte order mark. `None`: more bytes are needed.
 fn mark_length(window: Window<'_>) -> Option<usize> {
-    let mark = window.bytes.iter().zip(BYTE_ORDER_MARK).take_while(|(a, b)| a == b).count();
+    let mark = window
+        .bytes
+        .iter()
+        .zip(BYTE_ORDER_MARK)
+        .take_while(|(a, b)| a == b)
+        .count();
     match (window.first, mark) {
         (true, 3) => Some(3),
         (true, _) if mark == window.bytes.len() && !window.last => None,
@@ -37,7 +52,9 @@ fn mark_length(window: Window<'_>) -> Option<usize> {
 fn cut_lines(window: Window<'_>, validate: bool, limits: &CutLimits) -> Result<Cut, Problem> {
     let bytes = window.bytes;
     let fits = bytes.get(..limits.bytes).unwrap_or(bytes);
-    let whole = memrchr(b'\n', fits).and_then(|feed| fits.get(..=feed)).unwrap_or_default();
+    let whole = memrchr(b'\n', fits)
+        .and_then(|feed| fits.get(..=feed))
+        .unwrap_or_default();
     if !validate && let Some(cut) = cut_block(whole, limits) {
         return Ok(cut);
     }
@@ -65,7 +82,14 @@ fn cut_lines(window: Window<'_>, validate: bool, limits: &CutLimits) -> Result<C
     if start > 0 {
         check_utf8(fits.get(..start).unwrap_or(fits))?;
         let (records, ends) = found.records_and_ends();
-        return Ok(Cut { taken: start, lines, count: found.count, records, ends, ..Cut::default() });
+        return Ok(Cut {
+            taken: start,
+            lines,
+            count: found.count,
+            records,
+            ends,
+            ..Cut::default()
+        });
     }
     without_feed(window, validate, limits)
 }
@@ -77,7 +101,13 @@ fn cut_block(whole: &[u8], limits: &CutLimits) -> Option<Cut> {
         return None;
     }
     let (taken, count) = (whole.len(), block::count_records(whole, limits.records)?);
-    Some(Cut { taken, lines: u64::from(count), count, records: Records::Window(0..taken), ..Cut::default() })
+    Some(Cut {
+        taken,
+        lines: u64::from(count),
+        count,
+        records: Records::Window(0..taken),
+        ..Cut::default()
+    })
 }
 
 /// The first line does not end within the limit, or not yet.
@@ -88,7 +118,10 @@ fn without_feed(window: Window<'_>, validate: bool, limits: &CutLimits) -> Resul
     }
     let ends_here = window.last && memchr::memchr(b'\n', bytes).is_none();
     if ends_here && is_blank(bytes) {
-        return Ok(Cut { taken: bytes.len(), ..Cut::default() });
+        return Ok(Cut {
+            taken: bytes.len(),
+            ..Cut::default()
+        });
     }
     if let Some(problem) = too_long(bytes, limits, true) {
         return Err(problem);
@@ -113,7 +146,12 @@ struct Values {
 
 impl Values {
     fn new(ends: bool) -> Self {
-        Self { count: 0, stretch: 0..0, copied: None, ends: ends.then(Vec::new) }
+        Self {
+            count: 0,
+            stretch: 0..0,
+            copied: None,
+            ends: ends.then(Vec::new),
+        }
     }
 
     fn add(&mut self, start: usize, end: usize, window: &[u8]) {
@@ -139,7 +177,9 @@ impl Values {
     /// Switches to a copy, because skipped bytes separate the next record from the earlier ones.
     fn leave_out(&mut self, window: &[u8]) {
         if self.count > 0 && self.copied.is_none() {
-            self.copied = Some(batch_buffer(window.get(self.stretch.clone()).unwrap_or_default()));
+            self.copied = Some(batch_buffer(
+                window.get(self.stretch.clone()).unwrap_or_default(),
+            ));
         }
     }
 
@@ -161,13 +201,21 @@ fn check_utf8(bytes: &[u8]) -> Result<(), Problem> {
     // Only the slow check reports the error's offset.
     match simdutf8::basic::from_utf8(bytes).or_else(|_| std::str::from_utf8(bytes)) {
         Ok(_) => Ok(()),
-        Err(error) => Err(Problem { at: error.valid_up_to(), kind: ProblemKind::NotUtf8 }),
+        Err(error) => Err(Problem {
+            at: error.valid_up_to(),
+            kind: ProblemKind::NotUtf8,
+        }),
     }
 }
 
 fn check_value(line: &[u8], start: usize) -> Result<(), Problem> {
     match serde_json::from_slice::<IgnoredAny>(line) {
         Ok(_) => Ok(()),
-        Err(error) => Err(Problem { at: start, kind: ProblemKind::NotJson { why: format!("{error}") } }),
+        Err(error) => Err(Problem {
+            at: start,
+            kind: ProblemKind::NotJson {
+                why: format!("{error}"),
+            },
+        }),
     }
 }

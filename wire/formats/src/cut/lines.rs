@@ -7,12 +7,20 @@ use super::{Cut, CutLimits, Problem, Records, Window, too_long, unterminated};
 pub(super) fn cut(window: Window<'_>, limits: &CutLimits) -> Result<Cut, Problem> {
     let bytes = window.bytes;
     let fits = bytes.get(..limits.bytes).unwrap_or(bytes);
-    let Some(last_feed) = memrchr(b'\n', fits) else { return without_feed(window, limits) };
+    let Some(last_feed) = memrchr(b'\n', fits) else {
+        return without_feed(window, limits);
+    };
     // Take the lines in bulk, unless their ends are needed or one of them could be too long.
     if !limits.ends && limits.record_bytes >= fits.len() {
         let whole = bytes.get(..=last_feed).unwrap_or(bytes);
         let (taken, count) = first_lines(whole, limits.records);
-        return Ok(Cut { taken, lines: u64::from(count), count, records: Records::Window(0..taken), ..Cut::default() });
+        return Ok(Cut {
+            taken,
+            lines: u64::from(count),
+            count,
+            records: Records::Window(0..taken),
+            ..Cut::default()
+        });
     }
     one_by_one(fits, limits)
 }
@@ -23,7 +31,9 @@ fn first_lines(whole: &[u8], most: u32) -> (usize, u32) {
     if count <= most as usize {
         return (whole.len(), count as u32);
     }
-    let taken = memchr_iter(b'\n', whole).nth(most.saturating_sub(1) as usize).map_or(0, |feed| feed + 1);
+    let taken = memchr_iter(b'\n', whole)
+        .nth(most.saturating_sub(1) as usize)
+        .map_or(0, |feed| feed + 1);
     (taken, most)
 }
 
@@ -62,7 +72,12 @@ fn without_feed(window: Window<'_>, limits: &CutLimits) -> Result<Cut, Problem> 
     }
     match too_long(window.bytes, limits, true) {
         Some(problem) => Err(problem),
-        None if window.last => Ok(unterminated(window.bytes, window.bytes.len(), 0, limits.ends)),
+        None if window.last => Ok(unterminated(
+            window.bytes,
+            window.bytes.len(),
+            0,
+            limits.ends,
+        )),
         None => Ok(Cut::default()),
     }
 }

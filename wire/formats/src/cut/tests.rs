@@ -16,7 +16,13 @@ enum FileFormat {
 const LIMIT: usize = 64;
 
 fn limits(bytes: usize, records: u32, ends: bool) -> CutLimits {
-    CutLimits { bytes, records, record_bytes: LIMIT.min(bytes), longest: LIMIT.min(bytes), ends }
+    CutLimits {
+        bytes,
+        records,
+        record_bytes: LIMIT.min(bytes),
+        longest: LIMIT.min(bytes),
+        ends,
+    }
 }
 
 fn cutter(format: FileFormat, columns: usize) -> Cutter {
@@ -53,9 +59,14 @@ fn model(format: FileFormat, data: &[u8]) -> Vec<Vec<u8>> {
     }
     match format {
         FileFormat::Lines => records,
-        FileFormat::Json => records.into_iter().filter(|line| !line.iter().all(u8::is_ascii_whitespace)).collect(),
+        FileFormat::Json => records
+            .into_iter()
+            .filter(|line| !line.iter().all(u8::is_ascii_whitespace))
+            .collect(),
         FileFormat::Csv => {
-            let stripped = records.into_iter().map(|row| row.strip_suffix(b"\r").map(<[u8]>::to_vec).unwrap_or(row));
+            let stripped = records
+                .into_iter()
+                .map(|row| row.strip_suffix(b"\r").map(<[u8]>::to_vec).unwrap_or(row));
             let mut rows: Vec<_> = stripped.filter(|row| !row.is_empty()).collect();
             while rows.pop_if(|row| *row == b",,").is_some() {}
             rows
@@ -72,30 +83,60 @@ struct Schedule {
 }
 
 /// Reads a file by a schedule, and gives its records.
-fn cut_all(format: FileFormat, columns: usize, data: &[u8], schedule: &Schedule) -> Result<Vec<Vec<u8>>, Problem> {
+fn cut_all(
+    format: FileFormat,
+    columns: usize,
+    data: &[u8],
+    schedule: &Schedule,
+) -> Result<Vec<Vec<u8>>, Problem> {
     cut_all_by(|| cutter(format, columns), data, schedule)
 }
 
-fn cut_all_by(new_cutter: impl Fn() -> Cutter, data: &[u8], schedule: &Schedule) -> Result<Vec<Vec<u8>>, Problem> {
+fn cut_all_by(
+    new_cutter: impl Fn() -> Cutter,
+    data: &[u8],
+    schedule: &Schedule,
+) -> Result<Vec<Vec<u8>>, Problem> {
     let mut cutter = new_cutter();
     let mut records = Vec::new();
     let (mut offset, mut end, mut held) = (0, 0, 0);
     let mut blocks = schedule.blocks.iter().copied().cycle();
     let mut restarts = schedule.restarts.iter().copied().cycle();
     loop {
-        let window = Window { bytes: &data[offset..end], first: offset == 0, last: end == data.len(), held };
+        let window = Window {
+            bytes: &data[offset..end],
+            first: offset == 0,
+            last: end == data.len(),
+            held,
+        };
         let last = window.last;
-        let cut = cutter.cut(window, &schedule.limits).map_err(|problem| Problem { at: problem.at + offset, ..problem })?;
+        let cut = cutter
+            .cut(window, &schedule.limits)
+            .map_err(|problem| Problem {
+                at: problem.at + offset,
+                ..problem
+            })?;
         let bytes = match cut.records {
             Records::Window(range) => data[offset..end][range].to_vec(),
             Records::Copied(copy) => copy,
         };
         let lines = line_feeds(&data[offset..offset + cut.taken]);
         assert_eq!(cut.lines, lines, "line feeds");
-        assert!(bytes.len() <= schedule.limits.bytes && cut.count <= schedule.limits.records, "within limits");
+        assert!(
+            bytes.len() <= schedule.limits.bytes && cut.count <= schedule.limits.records,
+            "within limits"
+        );
         assert!(!schedule.limits.ends || cut.count == 0 || cut.ends.is_some());
-        let ends = cut.ends.unwrap_or_else(|| memchr::memchr_iter(b'\n', &bytes).map(|feed| feed as u32 + 1).collect());
-        assert_eq!((ends.len(), ends.last().copied().unwrap_or(0) as usize), (cut.count as usize, bytes.len()), "ends");
+        let ends = cut.ends.unwrap_or_else(|| {
+            memchr::memchr_iter(b'\n', &bytes)
+                .map(|feed| feed as u32 + 1)
+                .collect()
+        });
+        assert_eq!(
+            (ends.len(), ends.last().copied().unwrap_or(0) as usize),
+            (cut.count as usize, bytes.len()),
+            "ends"
+        );
         let mut start = 0;
         for record_end in ends {
             let record = &bytes[start..record_end as usize];
@@ -131,32 +172,49 @@ impl<'a> ExpectLineFeed<'a> for Option<&'a [u8]> {
 fn schedules() -> impl Strategy<Value = Schedule> {
     let blocks = prop::collection::vec(prop_oneof![3 => 1..40usize, 1 => 40..400usize], 1..8);
     let restarts = prop::collection::vec(any::<bool>(), 1..8);
-    (blocks, restarts, LIMIT..LIMIT * 4, 1..9u32, any::<bool>()).prop_map(|(blocks, restarts, bytes, records, ends)| Schedule {
-        blocks,
-        restarts,
-        limits: limits(bytes, records, ends),
-    })
+    (blocks, restarts, LIMIT..LIMIT * 4, 1..9u32, any::<bool>()).prop_map(
+        |(blocks, restarts, bytes, records, ends)| Schedule {
+            blocks,
+            restarts,
+            limits: limits(bytes, records, ends),
+        },
+    )
 }
 
 fn lines() -> impl Strategy<Value = Vec<u8>> {
     let text = prop_oneof![3 => "[a-z ]{0,20}", 1 => Just(String::new()), 1 => "[a-z]{0,5}\r"];
-    (prop::collection::vec(text, 0..30), any::<bool>(), any::<bool>()).prop_map(|(lines, terminated, mark)| {
-        let mut data = if mark { BYTE_ORDER_MARK.to_vec() } else { Vec::new() };
-        data.extend(lines.join("\n").into_bytes());
-        if terminated {
-            data.push(b'\n');
-        }
-        data
-    })
+    (
+        prop::collection::vec(text, 0..30),
+        any::<bool>(),
+        any::<bool>(),
+    )
+        .prop_map(|(lines, terminated, mark)| {
+            let mut data = if mark {
+                BYTE_ORDER_MARK.to_vec()
+            } else {
+                Vec::new()
+            };
+            data.extend(lines.join("\n").into_bytes());
+            if terminated {
+                data.push(b'\n');
+            }
+            data
+        })
 }
 
 /// Rows of three fields, some quoted with line feeds, quotes and commas inside, ended in three
 /// ways, with empty lines between.
 fn rows() -> impl Strategy<Value = Vec<u8>> {
     let field = prop_oneof![3 => Just(String::new()), 3 => "[a-z ]{0,6}", 1 => "[a-z,\r\n]{0,6}".prop_map(|text| format!("\"{text}\"")), 1 => Just("\"a\"\"b\"".to_owned())];
-    let row = (prop::collection::vec(field, 3), prop_oneof![Just("\n"), Just("\r\n"), Just("\n\n"), Just("\r\n\r\n")]);
+    let row = (
+        prop::collection::vec(field, 3),
+        prop_oneof![Just("\n"), Just("\r\n"), Just("\n\n"), Just("\r\n\r\n")],
+    );
     (prop::collection::vec(row, 0..20), any::<bool>()).prop_map(|(rows, terminated)| {
-        let mut data: String = rows.into_iter().map(|(fields, end)| fields.join(",") + end).collect();
+        let mut data: String = rows
+            .into_iter()
+            .map(|(fields, end)| fields.join(",") + end)
+            .collect();
         if !terminated {
             data.truncate(data.trim_end_matches(['\r', '\n']).len());
         }
@@ -204,10 +262,11 @@ proptest! {
 
 /// Short rows of two fields with that separator. A few are irregular in some way, or wrong.
 fn nearly_regular_rows(separator: &'static str) -> impl Strategy<Value = Vec<u8>> {
-    let field =
-        prop_oneof![60 => "[a-z ]{0,6}", 30 => "\"([a,;\r]|\"\"){0,4}\"", 1 => "\"a\n\"", 3 => "a\"{1,2}", 2 => "[a,;\"\r\n\u{feff}]{1,4}"];
-    let end = prop_oneof![30 => Just("\n"), 2 => Just("\r\n"), 1 => Just("\r\r\n"), 1 => Just("\n\n")];
-    let row = (prop::collection::vec(field, 2), end).prop_map(move |(fields, end)| fields.join(separator) + end);
+    let field = prop_oneof![60 => "[a-z ]{0,6}", 30 => "\"([a,;\r]|\"\"){0,4}\"", 1 => "\"a\n\"", 3 => "a\"{1,2}", 2 => "[a,;\"\r\n\u{feff}]{1,4}"];
+    let end =
+        prop_oneof![30 => Just("\n"), 2 => Just("\r\n"), 1 => Just("\r\r\n"), 1 => Just("\n\n")];
+    let row = (prop::collection::vec(field, 2), end)
+        .prop_map(move |(fields, end)| fields.join(separator) + end);
     prop::collection::vec(row, 0..40).prop_map(|rows| rows.concat().into_bytes())
 }
 
@@ -233,11 +292,39 @@ proptest! {
 
 #[test]
 fn validation_names_the_first_problem_and_bad_utf8_before_bad_json() {
-    let first = |data: &[u8]| validating().cut(whole(data), &limits(200, 100, false)).unwrap_err();
-    assert_eq!(first(b"\"\xff\"\nnonsense\n"), Problem { at: 1, kind: ProblemKind::NotUtf8 });
-    assert_eq!(first(b"1\nx\xff\n"), Problem { at: 3, kind: ProblemKind::NotUtf8 });
-    assert_eq!(first(b"1\n\"\xff\"\n2\n"), Problem { at: 3, kind: ProblemKind::NotUtf8 });
-    assert!(matches!(first(b"nonsense\n\"\xff\"\n"), Problem { at: 0, kind: ProblemKind::NotJson { .. } }));
+    let first = |data: &[u8]| {
+        validating()
+            .cut(whole(data), &limits(200, 100, false))
+            .unwrap_err()
+    };
+    assert_eq!(
+        first(b"\"\xff\"\nnonsense\n"),
+        Problem {
+            at: 1,
+            kind: ProblemKind::NotUtf8
+        }
+    );
+    assert_eq!(
+        first(b"1\nx\xff\n"),
+        Problem {
+            at: 3,
+            kind: ProblemKind::NotUtf8
+        }
+    );
+    assert_eq!(
+        first(b"1\n\"\xff\"\n2\n"),
+        Problem {
+            at: 3,
+            kind: ProblemKind::NotUtf8
+        }
+    );
+    assert!(matches!(
+        first(b"nonsense\n\"\xff\"\n"),
+        Problem {
+            at: 0,
+            kind: ProblemKind::NotJson { .. }
+        }
+    ));
 }
 
 impl Problem {
@@ -247,11 +334,20 @@ impl Problem {
 }
 
 fn whole(bytes: &[u8]) -> Window<'_> {
-    Window { bytes, first: true, last: true, held: 0 }
+    Window {
+        bytes,
+        first: true,
+        last: true,
+        held: 0,
+    }
 }
 
 fn problem(format: FileFormat, data: &[u8]) -> Problem {
-    let schedule = Schedule { blocks: vec![1000], restarts: vec![false], limits: limits(200, 100, false) };
+    let schedule = Schedule {
+        blocks: vec![1000],
+        restarts: vec![false],
+        limits: limits(200, 100, false),
+    };
     cut_all(format, 2, data, &schedule).unwrap_err()
 }
 
@@ -260,12 +356,29 @@ fn a_record_of_exactly_the_limit_passes_and_one_byte_more_does_not() {
     for format in [FileFormat::Lines, FileFormat::Json, FileFormat::Csv] {
         let exact = format!("{},2", "1".repeat(LIMIT - 3));
         for end in ["", "\n"] {
-            let schedule = Schedule { blocks: vec![7], restarts: vec![false], limits: limits(200, 100, false) };
-            let fits = cut_all(format, 2, format!("a,b\n{exact}{end}").as_bytes(), &schedule).unwrap();
-            assert_eq!(fits, [b"a,b".to_vec(), exact.clone().into_bytes()], "{format:?} {end:?}");
+            let schedule = Schedule {
+                blocks: vec![7],
+                restarts: vec![false],
+                limits: limits(200, 100, false),
+            };
+            let fits = cut_all(
+                format,
+                2,
+                format!("a,b\n{exact}{end}").as_bytes(),
+                &schedule,
+            )
+            .unwrap();
+            assert_eq!(
+                fits,
+                [b"a,b".to_vec(), exact.clone().into_bytes()],
+                "{format:?} {end:?}"
+            );
             assert_eq!(
                 problem(format, format!("a,b\n1{exact}{end}").as_bytes()),
-                Problem { at: 4, kind: ProblemKind::TooLong { limit: LIMIT } },
+                Problem {
+                    at: 4,
+                    kind: ProblemKind::TooLong { limit: LIMIT }
+                },
                 "{format:?} {end:?}"
             );
         }
@@ -275,49 +388,143 @@ fn a_record_of_exactly_the_limit_passes_and_one_byte_more_does_not() {
 #[test]
 fn a_row_of_exactly_the_limit_may_end_in_carriage_return_and_line_feed() {
     let exact = format!("{},2", "1".repeat(LIMIT - 3));
-    let schedule = Schedule { blocks: vec![1], restarts: vec![true], limits: limits(LIMIT, 100, false) };
-    assert_eq!(cut_all(FileFormat::Csv, 2, format!("{exact}\r\n{exact}\r\n").as_bytes(), &schedule).unwrap().len(), 2);
-    assert_eq!(problem(FileFormat::Csv, format!("1{exact}\r\n").as_bytes()).at, 0);
+    let schedule = Schedule {
+        blocks: vec![1],
+        restarts: vec![true],
+        limits: limits(LIMIT, 100, false),
+    };
+    assert_eq!(
+        cut_all(
+            FileFormat::Csv,
+            2,
+            format!("{exact}\r\n{exact}\r\n").as_bytes(),
+            &schedule
+        )
+        .unwrap()
+        .len(),
+        2
+    );
+    assert_eq!(
+        problem(FileFormat::Csv, format!("1{exact}\r\n").as_bytes()).at,
+        0
+    );
 }
 
 #[test]
 fn what_is_wrong_is_named_with_its_byte() {
-    assert_eq!(problem(FileFormat::Json, b"{}\n{\"a\":\"\xff\"}\n"), Problem { at: 9, kind: ProblemKind::NotUtf8 });
-    assert_eq!(problem(FileFormat::Json, b"\xef\xbb\xbf{}\n\xff\n"), Problem { at: 6, kind: ProblemKind::NotUtf8 });
-    assert_eq!(problem(FileFormat::Json, b"{}\n\xc3"), Problem { at: 3, kind: ProblemKind::NotUtf8 });
-    assert_eq!(problem(FileFormat::Csv, b"1,2\n3\n"), Problem { at: 4, kind: ProblemKind::Fields { found: 1, expected: 2 } });
-    assert_eq!(problem(FileFormat::Csv, b"1,2\n\n3,4,5\n"), Problem { at: 5, kind: ProblemKind::Fields { found: 3, expected: 2 } });
-    assert_eq!(problem(FileFormat::Csv, b"1,2\n3,\"4\n5,6\n"), Problem { at: 4, kind: ProblemKind::OpenQuote });
+    assert_eq!(
+        problem(FileFormat::Json, b"{}\n{\"a\":\"\xff\"}\n"),
+        Problem {
+            at: 9,
+            kind: ProblemKind::NotUtf8
+        }
+    );
+    assert_eq!(
+        problem(FileFormat::Json, b"\xef\xbb\xbf{}\n\xff\n"),
+        Problem {
+            at: 6,
+            kind: ProblemKind::NotUtf8
+        }
+    );
+    assert_eq!(
+        problem(FileFormat::Json, b"{}\n\xc3"),
+        Problem {
+            at: 3,
+            kind: ProblemKind::NotUtf8
+        }
+    );
+    assert_eq!(
+        problem(FileFormat::Csv, b"1,2\n3\n"),
+        Problem {
+            at: 4,
+            kind: ProblemKind::Fields {
+                found: 1,
+                expected: 2
+            }
+        }
+    );
+    assert_eq!(
+        problem(FileFormat::Csv, b"1,2\n\n3,4,5\n"),
+        Problem {
+            at: 5,
+            kind: ProblemKind::Fields {
+                found: 3,
+                expected: 2
+            }
+        }
+    );
+    assert_eq!(
+        problem(FileFormat::Csv, b"1,2\n3,\"4\n5,6\n"),
+        Problem {
+            at: 4,
+            kind: ProblemKind::OpenQuote
+        }
+    );
 }
 
 #[test]
 fn a_row_of_many_fields_is_counted_to_its_end() {
     let data = format!("{}\n", vec!["x"; 20_000].join(","));
-    let limits = CutLimits { bytes: 100_000, records: 10, record_bytes: 100_000, longest: 100_000, ends: false };
+    let limits = CutLimits {
+        bytes: 100_000,
+        records: 10,
+        record_bytes: 100_000,
+        longest: 100_000,
+        ends: false,
+    };
     let mut wide = cutter(FileFormat::Csv, 20_000);
     assert_eq!(wide.cut(whole(data.as_bytes()), &limits).unwrap().count, 1);
     let mut narrow = cutter(FileFormat::Csv, 3);
-    assert_eq!(narrow.cut(whole(data.as_bytes()), &limits).unwrap_err().kind, ProblemKind::Fields { found: 20_000, expected: 3 });
+    assert_eq!(
+        narrow
+            .cut(whole(data.as_bytes()), &limits)
+            .unwrap_err()
+            .kind,
+        ProblemKind::Fields {
+            found: 20_000,
+            expected: 3
+        }
+    );
 }
 
 #[test]
 fn json_is_parsed_only_where_that_is_asked_for() {
     let data = b"{\"a\":1}\nnonsense\n";
     let limits = limits(200, 100, false);
-    assert_eq!(cutter(FileFormat::Json, 0).cut(whole(data), &limits).unwrap().count, 2);
+    assert_eq!(
+        cutter(FileFormat::Json, 0)
+            .cut(whole(data), &limits)
+            .unwrap()
+            .count,
+        2
+    );
     let problem = validating().cut(whole(data), &limits).unwrap_err();
-    assert!(matches!(problem, Problem { at: 8, kind: ProblemKind::NotJson { .. } }), "{problem:?}");
+    assert!(
+        matches!(
+            problem,
+            Problem {
+                at: 8,
+                kind: ProblemKind::NotJson { .. }
+            }
+        ),
+        "{problem:?}"
+    );
     let two_values = validating().cut(whole(b"1 2\n"), &limits).unwrap_err();
     assert!(matches!(two_values.kind, ProblemKind::NotJson { .. }));
-    let good = validating().cut(whole(b"{\"a\":[1,null]}\r\n\"x\"\n"), &limits).unwrap();
+    let good = validating()
+        .cut(whole(b"{\"a\":[1,null]}\r\n\"x\"\n"), &limits)
+        .unwrap();
     assert_eq!(good.count, 2);
 }
 
 #[test]
 fn untouched_records_are_not_copied() {
     let limits = limits(200, 100, false);
-    let cases: [(FileFormat, &[u8]); 3] =
-        [(FileFormat::Lines, b"a\n\nb\r\n"), (FileFormat::Json, b"\n{}\n{}\n"), (FileFormat::Csv, b"\na,b\n\"c\n\",d\n")];
+    let cases: [(FileFormat, &[u8]); 3] = [
+        (FileFormat::Lines, b"a\n\nb\r\n"),
+        (FileFormat::Json, b"\n{}\n{}\n"),
+        (FileFormat::Csv, b"\na,b\n\"c\n\",d\n"),
+    ];
     for (format, data) in cases {
         let cut = cutter(format, 2).cut(whole(data), &limits).unwrap();
         assert!(matches!(cut.records, Records::Window(_)), "{format:?}");
@@ -337,38 +544,97 @@ fn names(found: HeaderFound) -> (Vec<String>, usize, u64) {
 
 #[test]
 fn a_header_is_found_whatever_it_holds() {
-    let header = |columns: &[&str], length, lines| (columns.iter().map(|&name| name.to_owned()).collect(), length, lines);
+    let header = |columns: &[&str], length, lines| {
+        (
+            columns.iter().map(|&name| name.to_owned()).collect(),
+            length,
+            lines,
+        )
+    };
     let find = |bytes: &[u8], last| find_header(bytes, last, csv(), LIMIT);
-    assert_eq!(names(find(b"id,name\n1,x\n", false).unwrap()), header(&["id", "name"], 8, 1));
-    assert_eq!(names(find(b"\xef\xbb\xbfid,name\r\n", false).unwrap()), header(&["id", "name"], 12, 1));
-    assert_eq!(names(find(b"\n\r\n\"a\nb\",\"c\"\"d\",\n", false).unwrap()), header(&["a\nb", "c\"d", ""], 17, 4));
-    assert_eq!(names(find(b"id,name", true).unwrap()), header(&["id", "name"], 7, 0));
-    assert_eq!(names(find(b"SEP=,\r\nid,name\r\n", false).unwrap()), header(&["id", "name"], 16, 2));
-    assert_eq!(names(find(b"id,name\r1,x\r", false).unwrap()), header(&["id", "name"], 8, 0));
-    assert_eq!(names(find(b"id,name\r\r\n1,x\r\r\n", false).unwrap()), header(&["id", "name"], 10, 1));
+    assert_eq!(
+        names(find(b"id,name\n1,x\n", false).unwrap()),
+        header(&["id", "name"], 8, 1)
+    );
+    assert_eq!(
+        names(find(b"\xef\xbb\xbfid,name\r\n", false).unwrap()),
+        header(&["id", "name"], 12, 1)
+    );
+    assert_eq!(
+        names(find(b"\n\r\n\"a\nb\",\"c\"\"d\",\n", false).unwrap()),
+        header(&["a\nb", "c\"d", ""], 17, 4)
+    );
+    assert_eq!(
+        names(find(b"id,name", true).unwrap()),
+        header(&["id", "name"], 7, 0)
+    );
+    assert_eq!(
+        names(find(b"SEP=,\r\nid,name\r\n", false).unwrap()),
+        header(&["id", "name"], 16, 2)
+    );
+    assert_eq!(
+        names(find(b"id,name\r1,x\r", false).unwrap()),
+        header(&["id", "name"], 8, 0)
+    );
+    assert_eq!(
+        names(find(b"id,name\r\r\n1,x\r\r\n", false).unwrap()),
+        header(&["id", "name"], 10, 1)
+    );
     assert_eq!(find(b"id,na", false).unwrap(), HeaderFound::Open);
     assert_eq!(find(b"", false).unwrap(), HeaderFound::Open);
     assert_eq!(find(b"\n\n", true).unwrap(), HeaderFound::Empty);
-    assert_eq!(find(b"id,\xff\n", true).unwrap_err(), Problem { at: 3, kind: ProblemKind::NotUtf8 });
-    assert_eq!(find(b"id,\"x\n1,2\n", true).unwrap_err().kind, ProblemKind::OpenQuote);
-    assert_eq!(find(b"sep=;\nid;name\n", true).unwrap_err().kind, ProblemKind::OtherSeparator { said: ';' });
-    assert_eq!(find(&[b'x'; LIMIT], false).unwrap_err().kind, ProblemKind::TooLong { limit: LIMIT });
+    assert_eq!(
+        find(b"id,\xff\n", true).unwrap_err(),
+        Problem {
+            at: 3,
+            kind: ProblemKind::NotUtf8
+        }
+    );
+    assert_eq!(
+        find(b"id,\"x\n1,2\n", true).unwrap_err().kind,
+        ProblemKind::OpenQuote
+    );
+    assert_eq!(
+        find(b"sep=;\nid;name\n", true).unwrap_err().kind,
+        ProblemKind::OtherSeparator { said: ';' }
+    );
+    assert_eq!(
+        find(&[b'x'; LIMIT], false).unwrap_err().kind,
+        ProblemKind::TooLong { limit: LIMIT }
+    );
 }
 
 #[test]
 fn without_a_header_the_first_row_is_data() {
-    let dialect = Dialect { header: false, ..csv() };
+    let dialect = Dialect {
+        header: false,
+        ..csv()
+    };
     let found = names(find_header(b"\xef\xbb\xbf\n1,Anna\n", false, dialect, LIMIT).unwrap());
     assert_eq!(found, (vec!["1".to_owned(), "Anna".to_owned()], 4, 1));
 }
 
 /// Reads a file's records with the dialect detected from its header.
 fn records(dialect: &Dialect, data: &[u8]) -> Vec<String> {
-    let HeaderFound::Header(header) = find_header(data, true, dialect.clone(), LIMIT).unwrap() else { panic!("no header") };
+    let HeaderFound::Header(header) = find_header(data, true, dialect.clone(), LIMIT).unwrap()
+    else {
+        panic!("no header")
+    };
     let mut cutter = Cutter::csv(dialect.clone(), header.names.len());
     cutter.set_dialect(header.dialect);
-    let limits = CutLimits { bytes: 1000, records: 100, record_bytes: 1000, longest: 1000, ends: true };
-    let window = Window { bytes: &data[header.length..], first: false, last: true, held: 0 };
+    let limits = CutLimits {
+        bytes: 1000,
+        records: 100,
+        record_bytes: 1000,
+        longest: 1000,
+        ends: true,
+    };
+    let window = Window {
+        bytes: &data[header.length..],
+        first: false,
+        last: true,
+        held: 0,
+    };
     let cut = cutter.cut(window, &limits).unwrap();
     assert_eq!(cut.taken, window.bytes.len());
     let bytes = match cut.records {
@@ -377,22 +643,49 @@ fn records(dialect: &Dialect, data: &[u8]) -> Vec<String> {
     };
     let ends = cut.ends.unwrap();
     let starts = std::iter::once(0).chain(ends.iter().copied());
-    starts.zip(&ends).map(|(start, end)| String::from_utf8(bytes[start as usize..*end as usize - 1].to_vec()).unwrap()).collect()
+    starts
+        .zip(&ends)
+        .map(|(start, end)| {
+            String::from_utf8(bytes[start as usize..*end as usize - 1].to_vec()).unwrap()
+        })
+        .collect()
 }
 
 #[test]
 fn rows_are_the_same_whatever_program_saved_them() {
     let expected = ["1,\"Meyer, Anna\"", "2,größe"];
     let plain = "id,name\n1,\"Meyer, Anna\"\n2,größe\n";
-    let utf16 = |text: &str| text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<u8>>();
+    let utf16 = |text: &str| {
+        text.encode_utf16()
+            .flat_map(u16::to_le_bytes)
+            .collect::<Vec<u8>>()
+    };
     for (case, data) in [
         ("as it is", plain.as_bytes().to_vec()),
-        ("carriage returns and line feeds", plain.replace('\n', "\r\n").into_bytes()),
-        ("converted twice", plain.replace('\n', "\r\r\n").into_bytes()),
-        ("carriage returns alone", plain.replace('\n', "\r").into_bytes()),
-        ("no line end at the end", plain.trim_end().as_bytes().to_vec()),
-        ("a line of blanks", plain.replace("\n2", "\n \t\n2").into_bytes()),
-        ("rows of separators below", format!("{plain},\n,\r\n,").into_bytes()),
+        (
+            "carriage returns and line feeds",
+            plain.replace('\n', "\r\n").into_bytes(),
+        ),
+        (
+            "converted twice",
+            plain.replace('\n', "\r\r\n").into_bytes(),
+        ),
+        (
+            "carriage returns alone",
+            plain.replace('\n', "\r").into_bytes(),
+        ),
+        (
+            "no line end at the end",
+            plain.trim_end().as_bytes().to_vec(),
+        ),
+        (
+            "a line of blanks",
+            plain.replace("\n2", "\n \t\n2").into_bytes(),
+        ),
+        (
+            "rows of separators below",
+            format!("{plain},\n,\r\n,").into_bytes(),
+        ),
         ("UTF-16 with a mark", utf16(&format!("\u{feff}{plain}"))),
         ("UTF-16 without one", utf16(plain)),
     ] {
@@ -407,13 +700,22 @@ fn rows_are_the_same_whatever_program_saved_them() {
 
 #[test]
 fn rows_of_separators_count_where_a_row_with_values_follows() {
-    assert_eq!(records(&csv(), b"a,b\n,\n1,2\n,\n,\n3,4\n,\n"), [",", "1,2", ",", ",", "3,4"]);
-    let dialect = Dialect { null: Some(Vec::new()), ..csv() };
+    assert_eq!(
+        records(&csv(), b"a,b\n,\n1,2\n,\n,\n3,4\n,\n"),
+        [",", "1,2", ",", ",", "3,4"]
+    );
+    let dialect = Dialect {
+        null: Some(Vec::new()),
+        ..csv()
+    };
     assert_eq!(records(&dialect, b"a,b\n,\n1,\n,\n"), ["\\N,\\N", "1,\\N"]);
 }
 
 fn tsv(quoting: Quoting) -> Dialect {
-    Dialect { quoting, ..Dialect::new(b'\t', None) }
+    Dialect {
+        quoting,
+        ..Dialect::new(b'\t', None)
+    }
 }
 
 #[test]
@@ -429,13 +731,38 @@ fn without_quoting_rows_are_read_as_databases_write_them() {
         ("\t", ","),
     ] {
         for end in ["", "\n", "\r\n"] {
-            assert_eq!(records(&tsv(Quoting::Backslashes), format!("\"a\tb\n{row}{end}").as_bytes()), [expected], "{row:?} {end:?}");
+            assert_eq!(
+                records(
+                    &tsv(Quoting::Backslashes),
+                    format!("\"a\tb\n{row}{end}").as_bytes()
+                ),
+                [expected],
+                "{row:?} {end:?}"
+            );
         }
     }
-    assert_eq!(records(&tsv(Quoting::None), b"a\tb\nC:\\temp\\\t\\N\n"), [r"C:\temp\,\N"]);
-    assert_eq!(records(&tsv(Quoting::Backslashes), b"a\n\nx\n\n"), ["\"\"", "x", "\"\""]);
-    assert_eq!(records(&Dialect { header: false, ..tsv(Quoting::Backslashes) }, b"\nx\n"), ["\"\"", "x"]);
-    assert_eq!(names(find_header(b"\"a\"\tb\\\\c\n", true, tsv(Quoting::Backslashes), LIMIT).unwrap()).0, ["\"a\"", "b\\c"]);
+    assert_eq!(
+        records(&tsv(Quoting::None), b"a\tb\nC:\\temp\\\t\\N\n"),
+        [r"C:\temp\,\N"]
+    );
+    assert_eq!(
+        records(&tsv(Quoting::Backslashes), b"a\n\nx\n\n"),
+        ["\"\"", "x", "\"\""]
+    );
+    assert_eq!(
+        records(
+            &Dialect {
+                header: false,
+                ..tsv(Quoting::Backslashes)
+            },
+            b"\nx\n"
+        ),
+        ["\"\"", "x"]
+    );
+    assert_eq!(
+        names(find_header(b"\"a\"\tb\\\\c\n", true, tsv(Quoting::Backslashes), LIMIT).unwrap()).0,
+        ["\"a\"", "b\\c"]
+    );
 }
 
 #[test]
@@ -447,7 +774,9 @@ fn a_backslash_that_escapes_nothing_is_refused() {
         ("1\ta\\", ProblemKind::OpenQuote),
         ("1\ta\\\n", ProblemKind::OpenQuote),
     ] {
-        let problem = Cutter::csv(tsv(Quoting::Backslashes), 2).cut(whole(row.as_bytes()), &limits(200, 100, false)).unwrap_err();
+        let problem = Cutter::csv(tsv(Quoting::Backslashes), 2)
+            .cut(whole(row.as_bytes()), &limits(200, 100, false))
+            .unwrap_err();
         assert_eq!(problem, Problem { at: 0, kind }, "{row:?}");
     }
 }

@@ -28,7 +28,12 @@ impl Encoding {
             [0xfe, 0xff, ..] => Some(BIG_ENDIAN),
             [1..=0x7f, 0, 1..=0x7f, 0, ..] => Some(LITTLE_ENDIAN),
             [0, 1..=0x7f, 0, 1..=0x7f, ..] => Some(BIG_ENDIAN),
-            [0xff | 0xfe] | [0] | [1..=0x7f, 0] | [0, 1..=0x7f] | [1..=0x7f, 0, 1..=0x7f] | [0, 1..=0x7f, 0] => None,
+            [0xff | 0xfe]
+            | [0]
+            | [1..=0x7f, 0]
+            | [0, 1..=0x7f]
+            | [1..=0x7f, 0, 1..=0x7f]
+            | [0, 1..=0x7f, 0] => None,
             _ => Some(Self::Utf8),
         }
     }
@@ -37,7 +42,11 @@ impl Encoding {
     pub fn to_utf8(self, beginning: &[u8]) -> Cow<'_, [u8]> {
         match self {
             Self::Utf8 => Cow::Borrowed(beginning),
-            Self::Utf16 { big_endian } => Cow::Owned(Decoded::new(beginning, big_endian, true, false).text.into_bytes()),
+            Self::Utf16 { big_endian } => Cow::Owned(
+                Decoded::new(beginning, big_endian, true, false)
+                    .text
+                    .into_bytes(),
+            ),
         }
     }
 }
@@ -56,13 +65,29 @@ pub(super) struct Decoded {
 impl Decoded {
     /// Decodes `bytes`, stopping before a character that continues after them.
     pub(super) fn new(bytes: &[u8], big_endian: bool, first: bool, last: bool) -> Self {
-        let unit = |pair: &[u8; 2]| if big_endian { u16::from_be_bytes(*pair) } else { u16::from_le_bytes(*pair) };
-        let mark = if first && bytes.first_chunk().is_some_and(|pair| unit(pair) == 0xfeff) { 2 } else { 0 };
+        let unit = |pair: &[u8; 2]| {
+            if big_endian {
+                u16::from_be_bytes(*pair)
+            } else {
+                u16::from_le_bytes(*pair)
+            }
+        };
+        let mark = if first && bytes.first_chunk().is_some_and(|pair| unit(pair) == 0xfeff) {
+            2
+        } else {
+            0
+        };
         let (pairs, odd) = bytes.get(mark..).unwrap_or_default().as_chunks();
-        let is_open = !last && pairs.last().is_some_and(|pair| (0xd800..0xdc00).contains(&unit(pair)));
-        let pairs = pairs.get(..pairs.len() - usize::from(is_open)).unwrap_or(pairs);
-        let mut text: String =
-            char::decode_utf16(pairs.iter().map(unit)).map(|decoded| decoded.unwrap_or(char::REPLACEMENT_CHARACTER)).collect();
+        let is_open = !last
+            && pairs
+                .last()
+                .is_some_and(|pair| (0xd800..0xdc00).contains(&unit(pair)));
+        let pairs = pairs
+            .get(..pairs.len() - usize::from(is_open))
+            .unwrap_or(pairs);
+        let mut text: String = char::decode_utf16(pairs.iter().map(unit))
+            .map(|decoded| decoded.unwrap_or(char::REPLACEMENT_CHARACTER))
+            .collect();
         let mut length = mark + 2 * pairs.len();
         if last && !odd.is_empty() {
             text.push(char::REPLACEMENT_CHARACTER);
@@ -75,7 +100,9 @@ impl Decoded {
     pub(super) fn outside(&self, at: usize) -> usize {
         match self.text.get(..at) {
             Some("") if !self.text.is_empty() => 0,
-            Some(before) if at < self.text.len() => self.mark + 2 * before.chars().map(char::len_utf16).sum::<usize>(),
+            Some(before) if at < self.text.len() => {
+                self.mark + 2 * before.chars().map(char::len_utf16).sum::<usize>()
+            }
             _ => self.length,
         }
     }
@@ -127,7 +154,10 @@ mod tests {
         let decoded = Decoded::new(&bytes, false, true, false);
         assert_eq!(decoded.text, "aé😀b");
         for (inside, outside) in [(1, 4), (3, 6), (7, 10), (8, 12)] {
-            assert_eq!((decoded.outside(inside), decoded.inside(outside)), (outside, inside));
+            assert_eq!(
+                (decoded.outside(inside), decoded.inside(outside)),
+                (outside, inside)
+            );
         }
         assert_eq!((decoded.outside(0), decoded.inside(0)), (0, 0));
     }
@@ -139,7 +169,11 @@ mod tests {
             let decoded = Decoded::new(&bytes[..end], false, false, false);
             assert_eq!(decoded.text, text, "{end}");
             let last = Decoded::new(&bytes[..end], false, false, true);
-            assert_eq!(last.outside(last.text.len()), end, "the end of the file is taken");
+            assert_eq!(
+                last.outside(last.text.len()),
+                end,
+                "the end of the file is taken"
+            );
         }
     }
 }

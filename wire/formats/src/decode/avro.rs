@@ -81,19 +81,30 @@ struct Field {
 }
 
 impl Schema {
-    /// Parses a schema. It may use the named types of `references`, each of which may use those before it.
+    /// Parses a schema. It may use the named types of `references`, each of which may use those
+    /// before it.
     pub fn parse(text: &str, references: &[String]) -> Result<Self, String> {
         Self::parse_with(text, references, Bytes::default())
     }
 
     /// The same, with other choices.
-    pub fn parse_with(text: &str, references: &[String], choices: impl Into<Choices>) -> Result<Self, String> {
+    pub fn parse_with(
+        text: &str,
+        references: &[String],
+        choices: impl Into<Choices>,
+    ) -> Result<Self, String> {
         parse::schema(text, references, choices.into())
     }
 
     pub(super) fn record_name(&self, bytes: &[u8]) -> Option<&str> {
-        let node = if let Node::Union(branches) = &self.root { read::branch(bytes, branches)? } else { &self.root };
-        let (Node::Named(index) | Node::Branch(index, _)) = node else { return None };
+        let node = if let Node::Union(branches) = &self.root {
+            read::branch(bytes, branches)?
+        } else {
+            &self.root
+        };
+        let (Node::Named(index) | Node::Branch(index, _)) = node else {
+            return None;
+        };
         self.names.get(*index).map(String::as_str)
     }
 
@@ -111,9 +122,20 @@ impl Schema {
     }
 
     fn fields(&self, inside: Option<&str>) -> &[Field] {
-        let fields = |node| if let Node::Record(fields) = self.bare(node) { fields.as_slice() } else { &[] };
+        let fields = |node| {
+            if let Node::Record(fields) = self.bare(node) {
+                fields.as_slice()
+            } else {
+                &[]
+            }
+        };
         let outer = fields(&self.root);
-        inside.map_or(outer, |name| outer.iter().find(|field| field.name == name).map_or(&[], |field| fields(&field.node)))
+        inside.map_or(outer, |name| {
+            outer
+                .iter()
+                .find(|field| field.name == name)
+                .map_or(&[], |field| fields(&field.node))
+        })
     }
 
     /// The type behind a name, and behind a union with null.
@@ -138,8 +160,17 @@ impl Schema {
     }
 
     /// Appends the values of a record's fields, and reports the name and the place of each.
-    pub(super) fn write_fields(&self, bytes: &[u8], out: &mut Vec<u8>, found: impl FnMut(&str, Range<usize>)) -> Result<(), String> {
-        let Node::Record(fields) = self.bare(&self.root) else { return Err(NO_RECORD.to_owned()) };
-        Reader::read_all(self, bytes, out, |reader| reader.each_field(&self.root, fields, found))
+    pub(super) fn write_fields(
+        &self,
+        bytes: &[u8],
+        out: &mut Vec<u8>,
+        found: impl FnMut(&str, Range<usize>),
+    ) -> Result<(), String> {
+        let Node::Record(fields) = self.bare(&self.root) else {
+            return Err(NO_RECORD.to_owned());
+        };
+        Reader::read_all(self, bytes, out, |reader| {
+            reader.each_field(&self.root, fields, found)
+        })
     }
 }

@@ -12,16 +12,21 @@ pub use row::Shaping;
 
 pub use crate::changes::DELETED;
 
-const NO_KEY: &str = "it deletes a row, and has no key; for a table without a primary key, set `tombstones: skip`";
+const NO_KEY: &str =
+    "it deletes a row, and has no key; for a table without a primary key, set `tombstones: skip`";
 /// Leaves room for a million changes in each millisecond.
 const COUNTER_BITS: u32 = 20;
 /// The year 2109. A later timestamp is in another unit, and would leave no room to count.
 const END_OF_TIME_MS: i64 = 1 << 42;
 
-/// The version of a partition's next record. It rises strictly within the partition, and follows the
-/// timestamps across partitions.
+/// The version of a partition's next record. It rises strictly within the partition, and follows
+/// the timestamps across partitions.
 pub fn next_version(previous: Option<i64>, timestamp_ms: i64) -> i64 {
-    let by_time = if (0..END_OF_TIME_MS).contains(&timestamp_ms) { timestamp_ms << COUNTER_BITS } else { 0 };
+    let by_time = if (0..END_OF_TIME_MS).contains(&timestamp_ms) {
+        timestamp_ms << COUNTER_BITS
+    } else {
+        0
+    };
     by_time.max(previous.unwrap_or_default().saturating_add(1))
 }
 
@@ -39,7 +44,8 @@ pub enum Events {
 pub enum Rules {
     /// Those of Weir 0.3.0.
     First,
-    /// They also know placeholders in lists of times, optional envelopes, subjects, and Apicurio's headers.
+    /// They also know placeholders in lists of times, optional envelopes, subjects, and Apicurio's
+    /// headers.
     #[default]
     Second,
 }
@@ -97,29 +103,51 @@ impl Envelope<'_> {
 impl Rows {
     /// `key_field` is the field for a key that is not an object.
     pub fn new(events: Events, key_field: Option<String>) -> Self {
-        Self { shaping: Shaping::default(), events, key_field, key: Vec::new(), value: Vec::new() }
+        Self {
+            shaping: Shaping::default(),
+            events,
+            key_field,
+            key: Vec::new(),
+            value: Vec::new(),
+        }
     }
 
-    /// Appends the row of an event. `write_key` appends the record's key as JSON, or nothing if it has
-    /// none. It is called only if the row needs the key.
+    /// Appends the row of an event. `write_key` appends the record's key as JSON, or nothing if it
+    /// has none. It is called only if the row needs the key.
     pub fn write<E: From<String>>(
         &mut self,
         value: Option<Datum<'_>>,
         write_key: impl FnOnce(&mut Vec<u8>) -> Result<(), E>,
         out: &mut Vec<u8>,
     ) -> Result<Change<'_>, E> {
-        let (shaping, deletion) = (&self.shaping, Envelope { op: Some(DELETE), ..Envelope::default() });
+        let (shaping, deletion) = (
+            &self.shaping,
+            Envelope {
+                op: Some(DELETE),
+                ..Envelope::default()
+            },
+        );
         self.key.clear();
         self.value.clear();
         let (row, envelope) = match (value.filter(|value| !value.is_null()), self.events) {
-            (Some(Datum::Avro(schema, _)), Events::Debezium) if shaping.rules == Rules::First && schema.is_union() => {
+            (Some(Datum::Avro(schema, _)), Events::Debezium)
+                if shaping.rules == Rules::First && schema.is_union() =>
+            {
                 return Err(avro::NO_RECORD.to_owned().into());
             }
             (Some(value), Events::Debezium) => {
                 // A repeated name finds nothing, and so costs nothing.
-                let names = ["op", "before", "after", if shaping.reads_source { "source" } else { "op" }];
-                let [op, objects @ ..] = value.pick(names, &mut self.value)?.map(|place| self.value.get(place));
-                let [before, after, source] = objects.map(|object| object.filter(|object| object.starts_with(b"{")));
+                let names = [
+                    "op",
+                    "before",
+                    "after",
+                    if shaping.reads_source { "source" } else { "op" },
+                ];
+                let [op, objects @ ..] = value
+                    .pick(names, &mut self.value)?
+                    .map(|place| self.value.get(place));
+                let [before, after, source] =
+                    objects.map(|object| object.filter(|object| object.starts_with(b"{")));
                 let image = match op.unwrap_or_default() {
                     br#""c""# | br#""r""# | UPDATE if after.is_some() => after,
                     DELETE => before,
@@ -127,13 +155,19 @@ impl Rows {
                     _ => return Err(no_event(value).into()),
                 };
                 match (image, Envelope { before, op, source }) {
-                    (Some(image), envelope) if !shaping.whole_key => return Ok(shaping.write_image(image, envelope, out)?),
+                    (Some(image), envelope) if !shaping.whole_key => {
+                        return Ok(shaping.write_image(image, envelope, out)?);
+                    }
                     keyed => keyed,
                 }
             }
             (Some(value), Events::Upsert) => {
                 value.write(&mut self.value)?;
-                if self.value == b"null" { (None, deletion) } else { (Some(self.value.as_slice()), Envelope::default()) }
+                if self.value == b"null" {
+                    (None, deletion)
+                } else {
+                    (Some(self.value.as_slice()), Envelope::default())
+                }
             }
             (None, _) => (None, deletion),
         };
@@ -151,7 +185,10 @@ impl Rows {
 }
 
 /// All of `first`, and then the other fields of `second`.
-fn joined<'a>(mut first: Members<'a>, second: impl IntoIterator<Item = (Cow<'a, str>, &'a str)>) -> Members<'a> {
+fn joined<'a>(
+    mut first: Members<'a>,
+    second: impl IntoIterator<Item = (Cow<'a, str>, &'a str)>,
+) -> Members<'a> {
     let taken: BTreeSet<_> = first.iter().map(|(name, _)| name.clone()).collect();
     first.extend(second.into_iter().filter(|(name, _)| !taken.contains(name)));
     first
@@ -162,14 +199,21 @@ fn key_members<'a>(key: &'a [u8], key_field: Option<&'a str>) -> Result<Members<
         (b"" | b"null", _) => Ok(Vec::new()),
         ([b'{', ..], _) => Ok(json::members(key)?.collect()),
         (_, Some(name)) => Ok(vec![(name.into(), json::utf8(key)?)]),
-        (_, None) => Err("its key is not an object; name the key's column with `key_field`".to_owned()),
+        (_, None) => {
+            Err("its key is not an object; name the key's column with `key_field`".to_owned())
+        }
     }
 }
 
 #[cold]
 fn no_event(value: Datum<'_>) -> String {
-    let why = match value.pick(["op", "payload"], &mut Vec::new()).map(|places| places.map(|place| !place.is_empty())) {
-        Ok([true, _]) => "its `op` is not `c`, `r`, `u`, `d` or `t`, or its `after` is not an object",
+    let why = match value
+        .pick(["op", "payload"], &mut Vec::new())
+        .map(|places| places.map(|place| !place.is_empty()))
+    {
+        Ok([true, _]) => {
+            "its `op` is not `c`, `r`, `u`, `d` or `t`, or its `after` is not an object"
+        }
         Ok([_, true]) => "it has a `payload`; write `format: connect-json`",
         _ => "it has no `op`; for rows that are unwrapped already, write `changes: upsert`",
     };

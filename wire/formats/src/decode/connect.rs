@@ -1,5 +1,5 @@
-//! Reads the JSON of Kafka Connect's `JsonConverter`: `{"schema": …, "payload": …}`. The schema only
-//! tells which values need another spelling. All others are copied as they are written.
+//! Reads the JSON of Kafka Connect's `JsonConverter`: `{"schema": …, "payload": …}`. The schema
+//! only tells which values need another spelling. All others are copied as they are written.
 
 mod columns;
 
@@ -64,15 +64,28 @@ impl Schemas {
 
     /// A record's payload with its type. `None` if the record is not such an envelope.
     pub fn open<'a>(&'a mut self, record: &'a [u8]) -> Result<Option<Datum<'a>>, String> {
-        let found = self.0.iter().enumerate().find_map(|(index, Schema { text, .. })| Some((index, behind_schema(record, text)?)));
+        let found = self
+            .0
+            .iter()
+            .enumerate()
+            .find_map(|(index, Schema { text, .. })| Some((index, behind_schema(record, text)?)));
         let (index, payload) = match found {
             Some(found) => found,
             None => {
-                let Some((schema, payload)) = split(record) else { return Ok(None) };
-                (self.learn(schema).map_err(|why| format!("its `schema` cannot be read: {why}"))?, payload.as_bytes())
+                let Some((schema, payload)) = split(record) else {
+                    return Ok(None);
+                };
+                (
+                    self.learn(schema)
+                        .map_err(|why| format!("its `schema` cannot be read: {why}"))?,
+                    payload.as_bytes(),
+                )
             }
         };
-        Ok(self.0.get(index).map(|schema| Datum::Connect(schema, payload)))
+        Ok(self
+            .0
+            .get(index)
+            .map(|schema| Datum::Connect(schema, payload)))
     }
 
     fn learn(&mut self, text: &str) -> Result<usize, String> {
@@ -93,10 +106,14 @@ impl Schemas {
     }
 }
 
-/// Finds the payload by one comparison. It is checked later, so a record with a third field is refused
-/// on this way, too.
+/// Finds the payload by one comparison. It is checked later, so a record with a third field is
+/// refused on this way, too.
 fn behind_schema<'a>(record: &'a [u8], schema: &str) -> Option<&'a [u8]> {
-    record.strip_prefix(br#"{"schema":"#)?.strip_prefix(schema.as_bytes())?.strip_prefix(br#","payload":"#)?.strip_suffix(b"}")
+    record
+        .strip_prefix(br#"{"schema":"#)?
+        .strip_prefix(schema.as_bytes())?
+        .strip_prefix(br#","payload":"#)?
+        .strip_suffix(b"}")
 }
 
 /// The schema and the payload, in either order.
@@ -116,47 +133,85 @@ impl Type {
     fn parse(schema: &Json, bytes: Bytes) -> Result<Self, String> {
         let text = |key| schema.get(key).and_then(Json::as_str);
         let inner = |key| Self::parse(schema.get(key).unwrap_or(&Json::Null), bytes);
-        Ok(Self(match (text("type"), text("name").unwrap_or_default()) {
-            (None, _) if schema.is_null() => Kind::Plain,
-            (None, _) => return Err("a schema has no `type`".to_owned()),
-            (Some("int32" | "int64"), name) => Temporal::of_connect(name).map_or(Kind::Plain, Kind::Temporal),
-            (Some("float"), _) => Kind::Float,
-            (Some("double"), _) => Kind::Double,
-            (Some("string"), scalar::JSON) => Kind::Document,
-            (Some("bytes"), scalar::DECIMAL) => {
-                let scale = schema.pointer("/parameters/scale").and_then(|scale| scale.as_str()?.parse().ok());
-                Kind::Decimal(scale.ok_or("a decimal has no `scale`")?)
-            }
-            (Some("bytes"), "") if bytes == Bytes::Hex => Kind::Hex,
-            (Some("struct"), scalar::VARIABLE_DECIMAL) => Kind::VariableDecimal,
-            (Some("struct"), _) => Self::fields(schema, bytes)?,
-            (Some("array"), _) => Some(inner("items")?).filter(|item| !item.is_plain()).map_or(Kind::List, |item| Kind::Array(item.into())),
-            (Some("map"), _) => Kind::Map(inner("keys")?.into(), inner("values")?.into()),
-            _ => Kind::Plain,
-        }))
+        Ok(Self(
+            match (text("type"), text("name").unwrap_or_default()) {
+                (None, _) if schema.is_null() => Kind::Plain,
+                (None, _) => return Err("a schema has no `type`".to_owned()),
+                (Some("int32" | "int64"), name) => {
+                    Temporal::of_connect(name).map_or(Kind::Plain, Kind::Temporal)
+                }
+                (Some("float"), _) => Kind::Float,
+                (Some("double"), _) => Kind::Double,
+                (Some("string"), scalar::JSON) => Kind::Document,
+                (Some("bytes"), scalar::DECIMAL) => {
+                    let scale = schema
+                        .pointer("/parameters/scale")
+                        .and_then(|scale| scale.as_str()?.parse().ok());
+                    Kind::Decimal(scale.ok_or("a decimal has no `scale`")?)
+                }
+                (Some("bytes"), "") if bytes == Bytes::Hex => Kind::Hex,
+                (Some("struct"), scalar::VARIABLE_DECIMAL) => Kind::VariableDecimal,
+                (Some("struct"), _) => Self::fields(schema, bytes)?,
+                (Some("array"), _) => Some(inner("items")?)
+                    .filter(|item| !item.is_plain())
+                    .map_or(Kind::List, |item| Kind::Array(item.into())),
+                (Some("map"), _) => Kind::Map(inner("keys")?.into(), inner("values")?.into()),
+                _ => Kind::Plain,
+            },
+        ))
     }
 
     fn fields(schema: &Json, bytes: Bytes) -> Result<Kind, String> {
         let mut fields = BTreeMap::new();
-        for field in schema.get("fields").and_then(Json::as_array).ok_or("a struct has no `fields`")? {
-            let (name, kind) = (field.get("field").and_then(Json::as_str).ok_or("a field has no name")?, Self::parse(field, bytes)?);
+        for field in schema
+            .get("fields")
+            .and_then(Json::as_array)
+            .ok_or("a struct has no `fields`")?
+        {
+            let (name, kind) = (
+                field
+                    .get("field")
+                    .and_then(Json::as_str)
+                    .ok_or("a field has no name")?,
+                Self::parse(field, bytes)?,
+            );
             fields.extend((!matches!(kind.0, Kind::Plain)).then(|| (name.to_owned(), kind)));
         }
-        Ok(if fields.is_empty() { Kind::Plain } else { Kind::Struct { is_plain: fields.values().all(Self::is_plain), fields } })
+        Ok(if fields.is_empty() {
+            Kind::Plain
+        } else {
+            Kind::Struct {
+                is_plain: fields.values().all(Self::is_plain),
+                fields,
+            }
+        })
     }
 
     fn is_plain(&self) -> bool {
-        matches!(self.0, Kind::Plain | Kind::List | Kind::Struct { is_plain: true, .. })
+        matches!(
+            self.0,
+            Kind::Plain | Kind::List | Kind::Struct { is_plain: true, .. }
+        )
     }
 
     pub(super) fn lists(&self) -> Vec<&str> {
-        let Kind::Struct { fields, .. } = &self.0 else { return Vec::new() };
-        fields.iter().filter(|(_, kind)| matches!(kind.0, Kind::List | Kind::Array(_))).map(|(name, _)| name.as_str()).collect()
+        let Kind::Struct { fields, .. } = &self.0 else {
+            return Vec::new();
+        };
+        fields
+            .iter()
+            .filter(|(_, kind)| matches!(kind.0, Kind::List | Kind::Array(_)))
+            .map(|(name, _)| name.as_str())
+            .collect()
     }
 
     pub(super) fn field(&self, name: &str) -> &Self {
         static PLAIN: Type = Type::PLAIN;
-        if let Kind::Struct { fields, .. } = &self.0 { fields.get(name).unwrap_or(&PLAIN) } else { &PLAIN }
+        if let Kind::Struct { fields, .. } = &self.0 {
+            fields.get(name).unwrap_or(&PLAIN)
+        } else {
+            &PLAIN
+        }
     }
 
     /// Appends bytes that should be JSON.
@@ -169,13 +224,16 @@ impl Type {
         if out.len() > MAX_OUTPUT_BYTES {
             return Err(TOO_LARGE.to_owned());
         }
-        let is_number = || written.starts_with(|first: char| first == '-' || first.is_ascii_digit());
+        let is_number =
+            || written.starts_with(|first: char| first == '-' || first.is_ascii_digit());
         match &self.0 {
             _ if self.is_plain() || written == "null" => out.extend_from_slice(written.as_bytes()),
             Kind::Float if is_number() => scalar::write_float(number::<f32>(written)?, out),
             Kind::Double if is_number() => scalar::write_float(number::<f64>(written)?, out),
             // NaN and the infinities are strings already.
-            Kind::Plain | Kind::List | Kind::Float | Kind::Double => out.extend_from_slice(written.as_bytes()),
+            Kind::Plain | Kind::List | Kind::Float | Kind::Double => {
+                out.extend_from_slice(written.as_bytes())
+            }
             Kind::Hex => Bytes::Hex.write(&bytes(written)?, out),
             Kind::Document => scalar::write_document(&string(written)?, out),
             Kind::Temporal(temporal) => temporal.write(number(written)?, out),
@@ -183,19 +241,31 @@ impl Type {
             Kind::Decimal(_) if is_number() => write_numeric(written, out)?,
             Kind::Decimal(scale) => write_decimal(written, *scale, out)?,
             Kind::VariableDecimal => {
-                let field = |wanted| json::members(written.as_bytes())?.find(|(name, _)| name == wanted).ok_or_else(misfit);
+                let field = |wanted| {
+                    json::members(written.as_bytes())?
+                        .find(|(name, _)| name == wanted)
+                        .ok_or_else(misfit)
+                };
                 write_decimal(field("value")?.1, number(field("scale")?.1)?, out)?;
             }
             Kind::Struct { .. } => write_object(written, out, |name| self.field(name))?,
             Kind::Array(item) => write_list(written, out, |written, out| item.write(written, out))?,
-            Kind::Map(_, values) if written.starts_with('{') => write_object(written, out, |_| values)?,
-            Kind::Map(keys, values) => write_list(written, out, |pair, out| write_pair(pair, [keys, values], out))?,
+            Kind::Map(_, values) if written.starts_with('{') => {
+                write_object(written, out, |_| values)?
+            }
+            Kind::Map(keys, values) => write_list(written, out, |pair, out| {
+                write_pair(pair, [keys, values], out)
+            })?,
         }
         Ok(())
     }
 }
 
-fn write_object<'t>(written: &str, out: &mut Vec<u8>, type_of: impl Fn(&str) -> &'t Type) -> Result<(), String> {
+fn write_object<'t>(
+    written: &str,
+    out: &mut Vec<u8>,
+    type_of: impl Fn(&str) -> &'t Type,
+) -> Result<(), String> {
     out.push(b'{');
     for (name, written) in json::members(written.as_bytes()).map_err(|_| misfit())? {
         json::write_name(&name, out);
@@ -205,9 +275,16 @@ fn write_object<'t>(written: &str, out: &mut Vec<u8>, type_of: impl Fn(&str) -> 
     Ok(())
 }
 
-fn write_list(written: &str, out: &mut Vec<u8>, write: impl Fn(&str, &mut Vec<u8>) -> Result<(), String>) -> Result<(), String> {
+fn write_list(
+    written: &str,
+    out: &mut Vec<u8>,
+    write: impl Fn(&str, &mut Vec<u8>) -> Result<(), String>,
+) -> Result<(), String> {
     out.push(b'[');
-    for (index, item) in json::items(written.as_bytes()).map_err(|_| misfit())?.enumerate() {
+    for (index, item) in json::items(written.as_bytes())
+        .map_err(|_| misfit())?
+        .enumerate()
+    {
         out.extend((index > 0).then_some(b','));
         write(item, out)?;
     }
@@ -217,7 +294,10 @@ fn write_list(written: &str, out: &mut Vec<u8>, write: impl Fn(&str, &mut Vec<u8
 
 /// An entry of a map whose keys are not strings. It gets the names that it has in Avro.
 fn write_pair(pair: &str, types: [&Type; 2], out: &mut Vec<u8>) -> Result<(), String> {
-    let parts: [&str; 2] = json::items(pair.as_bytes())?.collect::<Vec<_>>().try_into().map_err(|_| misfit())?;
+    let parts: [&str; 2] = json::items(pair.as_bytes())?
+        .collect::<Vec<_>>()
+        .try_into()
+        .map_err(|_| misfit())?;
     out.push(b'{');
     for ((name, kind), written) in ["key", "value"].into_iter().zip(types).zip(parts) {
         json::write_name(name, out);
@@ -232,7 +312,9 @@ fn write_decimal(written: &str, scale: i64, out: &mut Vec<u8>) -> Result<(), Str
 }
 
 fn bytes(written: &str) -> Result<Vec<u8>, String> {
-    BASE64.decode(string(written)?.as_bytes()).map_err(|_| misfit())
+    BASE64
+        .decode(string(written)?.as_bytes())
+        .map_err(|_| misfit())
 }
 
 /// Java writes some decimals with an exponent, such as `0E-8`.
@@ -242,11 +324,20 @@ fn write_numeric(written: &str, out: &mut Vec<u8>) -> Result<(), String> {
     let digits = [whole.trim_start_matches('-'), fraction].concat();
     let digits = Some(digits.trim_start_matches('0')).filter(|digits| !digits.is_empty());
     let scale = fraction.len() as i64 - i64::from(number::<i32>(exponent)?);
-    Ok(scalar::write_scaled(written.starts_with('-') && digits.is_some(), digits.unwrap_or("0"), scale, out)?)
+    Ok(scalar::write_scaled(
+        written.starts_with('-') && digits.is_some(),
+        digits.unwrap_or("0"),
+        scale,
+        out,
+    )?)
 }
 
 fn string(written: &str) -> Result<Cow<'_, str>, String> {
-    if let Some(Value::Text(text)) = json::value(written) { Ok(text) } else { Err(misfit()) }
+    if let Some(Value::Text(text)) = json::value(written) {
+        Ok(text)
+    } else {
+        Err(misfit())
+    }
 }
 
 fn number<T: std::str::FromStr>(written: &str) -> Result<T, String> {

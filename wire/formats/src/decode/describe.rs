@@ -24,22 +24,40 @@ pub(super) struct Walk {
 
 impl Walk {
     /// A list or a map.
-    pub(super) fn collection(&mut self, of: fn(Box<Type>) -> Type, item: impl FnOnce(&mut Self) -> Type) -> Type {
+    pub(super) fn collection(
+        &mut self,
+        of: fn(Box<Type>) -> Type,
+        item: impl FnOnce(&mut Self) -> Type,
+    ) -> Type {
         self.nested(None, |walk| of(item(walk).into()))
     }
 
     /// Inside itself, it is JSON. So is one without fields.
-    pub(super) fn record(&mut self, index: Option<usize>, fields: impl FnOnce(&mut Self) -> Vec<Column>) -> Type {
+    pub(super) fn record(
+        &mut self,
+        index: Option<usize>,
+        fields: impl FnOnce(&mut Self) -> Vec<Column>,
+    ) -> Type {
         self.nested(index, |walk| {
             let fields = Vec::from(Schema::from(fields(walk)));
             walk.fields += fields.len();
-            let pairs: Vec<_> = fields.into_iter().filter_map(|field| Some((field.name, field.kind?))).collect();
-            if pairs.is_empty() { Type::Json } else { Type::Struct(pairs) }
+            let pairs: Vec<_> = fields
+                .into_iter()
+                .filter_map(|field| Some((field.name, field.kind?)))
+                .collect();
+            if pairs.is_empty() {
+                Type::Json
+            } else {
+                Type::Struct(pairs)
+            }
         })
     }
 
     fn nested(&mut self, index: Option<usize>, inside: impl FnOnce(&mut Self) -> Type) -> Type {
-        if self.around.len() >= MAX_DEPTH || self.fields > MAX_NESTED_FIELDS || index.is_some() && self.around.contains(&index) {
+        if self.around.len() >= MAX_DEPTH
+            || self.fields > MAX_NESTED_FIELDS
+            || index.is_some() && self.around.contains(&index)
+        {
             return Type::Json;
         }
         self.around.push(index);
@@ -52,8 +70,13 @@ impl Walk {
 pub(super) fn decimal(precision: Option<i64>, scale: i64) -> Type {
     let digits = precision.unwrap_or(WIDE_PRECISION.into());
     // A negative scale counts zeros before the point.
-    match (digits.saturating_sub(scale.min(0)).try_into(), scale.max(0).try_into()) {
-        (Ok(digits @ 1..=MAX_PRECISION), Ok(scale)) if scale <= digits => Type::Decimal(digits, scale),
+    match (
+        digits.saturating_sub(scale.min(0)).try_into(),
+        scale.max(0).try_into(),
+    ) {
+        (Ok(digits @ 1..=MAX_PRECISION), Ok(scale)) if scale <= digits => {
+            Type::Decimal(digits, scale)
+        }
         _ => Type::AnyDecimal,
     }
 }
@@ -73,6 +96,10 @@ pub(super) fn text(name: &str) -> Type {
 
 impl From<Bytes> for Type {
     fn from(spelling: Bytes) -> Self {
-        if spelling == Bytes::Hex { Self::HexBytes } else { Self::Bytes }
+        if spelling == Bytes::Hex {
+            Self::HexBytes
+        } else {
+            Self::Bytes
+        }
     }
 }

@@ -22,7 +22,10 @@ pub enum SchemaId {
 }
 
 /// The id in one of the headers of Apicurio's serializers. The key or the value then has no prefix.
-pub fn in_apicurio_header<'a>(is_key: bool, header: impl Fn(&[u8]) -> Option<&'a [u8]>) -> Option<SchemaId> {
+pub fn in_apicurio_header<'a>(
+    is_key: bool,
+    header: impl Fn(&[u8]) -> Option<&'a [u8]>,
+) -> Option<SchemaId> {
     let [global, content] = match is_key {
         true => ["apicurio.key.globalId", "apicurio.key.contentId"],
         false => ["apicurio.value.globalId", "apicurio.value.contentId"],
@@ -31,15 +34,21 @@ pub fn in_apicurio_header<'a>(is_key: bool, header: impl Fn(&[u8]) -> Option<&'a
         let bytes = header(name.as_bytes()).filter(|bytes| (1..=8).contains(&bytes.len()))?;
         Some(bytes.iter().fold(0, |id, byte| id << 8 | u64::from(*byte)))
     };
-    id(global).map(SchemaId::Global).or_else(|| id(content).map(SchemaId::Content))
+    id(global)
+        .map(SchemaId::Global)
+        .or_else(|| id(content).map(SchemaId::Content))
 }
 
 /// Like [`open`], for Apicurio's prefix: a zero byte, and a global id in eight bytes.
 pub fn open_apicurio(bytes: &[u8]) -> Option<(SchemaId, &[u8])> {
-    bytes.strip_prefix(&[0])?.split_first_chunk().map(|(id, rest)| (SchemaId::Global(u64::from_be_bytes(*id)), rest))
+    bytes
+        .strip_prefix(&[0])?
+        .split_first_chunk()
+        .map(|(id, rest)| (SchemaId::Global(u64::from_be_bytes(*id)), rest))
 }
 
-/// Whether it begins as the serializers of AWS Glue write: a version, a compression, and an id of 16 bytes.
+/// Whether it begins as the serializers of AWS Glue write: a version, a compression, and an id of
+/// 16 bytes.
 pub fn is_of_glue(bytes: &[u8]) -> bool {
     matches!(bytes, [3, 0 | 5, rest @ ..] if rest.len() >= 16)
 }
@@ -58,8 +67,12 @@ pub fn open<'a>(bytes: &'a [u8], header: Option<&[u8]>) -> Option<(SchemaId, &'a
 #[inline]
 pub fn prefix(bytes: &[u8]) -> Option<(SchemaId, &[u8])> {
     match bytes.split_first()? {
-        (0, rest) => rest.split_first_chunk().map(|(id, rest)| (SchemaId::Number(u32::from_be_bytes(*id)), rest)),
-        (1, rest) => rest.split_first_chunk().map(|(id, rest)| (SchemaId::Guid(u128::from_be_bytes(*id)), rest)),
+        (0, rest) => rest
+            .split_first_chunk()
+            .map(|(id, rest)| (SchemaId::Number(u32::from_be_bytes(*id)), rest)),
+        (1, rest) => rest
+            .split_first_chunk()
+            .map(|(id, rest)| (SchemaId::Guid(u128::from_be_bytes(*id)), rest)),
         _ => None,
     }
 }

@@ -56,8 +56,15 @@ impl Meaning {
         let mut digits = itoa::Buffer::new();
         match (self, self.temporal()) {
             (_, Some(temporal)) => temporal.write(value, out),
-            (Self::Decimal(_, scale), _) => scalar::write_scaled(value < 0, digits.format(value.unsigned_abs()), scale.into(), out)?,
-            (Self::Unsigned, _) => out.extend_from_slice(digits.format(value.cast_unsigned()).as_bytes()),
+            (Self::Decimal(_, scale), _) => scalar::write_scaled(
+                value < 0,
+                digits.format(value.unsigned_abs()),
+                scale.into(),
+                out,
+            )?,
+            (Self::Unsigned, _) => {
+                out.extend_from_slice(digits.format(value.cast_unsigned()).as_bytes())
+            }
             _ => out.extend_from_slice(digits.format(value).as_bytes()),
         }
         Ok(())
@@ -66,7 +73,8 @@ impl Meaning {
     /// Appends stored bytes. After an error, they are appended in base64.
     #[inline]
     pub fn write_bytes(self, value: &[u8], out: &mut Vec<u8>) -> Result<(), &'static str> {
-        self.write_meant(value, out).inspect_err(|_| Bytes::Base64.write(value, out))
+        self.write_meant(value, out)
+            .inspect_err(|_| Bytes::Base64.write(value, out))
     }
 
     #[inline]
@@ -78,8 +86,13 @@ impl Meaning {
             Self::Document if super::checked_json(value).is_ok() => json::write_compact(value, out),
             Self::Document => json::write_text(text()?, out),
             Self::Decimal(_, scale) => scalar::write_decimal(value, scale.into(), out)?,
-            Self::Uuid => json::write_text(&crate::spell_uuid(u128::from_be_bytes(value.try_into().map_err(wrong_length)?)), out),
-            Self::Interval => temporal::write_interval(value.as_chunks().0.try_into().map_err(wrong_length)?, out),
+            Self::Uuid => json::write_text(
+                &crate::spell_uuid(u128::from_be_bytes(value.try_into().map_err(wrong_length)?)),
+                out,
+            ),
+            Self::Interval => {
+                temporal::write_interval(value.as_chunks().0.try_into().map_err(wrong_length)?, out)
+            }
             _ => Bytes::Base64.write(value, out),
         }
         Ok(())

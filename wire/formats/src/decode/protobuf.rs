@@ -1,7 +1,9 @@
-//! Reads Protobuf's binary encoding straight into JSON. The crate `protox` makes descriptors of a schema's text.
+//! Reads Protobuf's binary encoding straight into JSON. The crate `protox` makes descriptors of a
+//! schema's text.
 //!
-//! In reading order: `compile` gets the descriptors, and `plan` turns them into tables. `read` walks a record along
-//! those, with the bytes of `wire` and the spellings of `well_known`. `columns` names the types.
+//! In reading order: `compile` gets the descriptors, and `plan` turns them into tables. `read`
+//! walks a record along those, with the bytes of `wire` and the spellings of `well_known`.
+//! `columns` names the types.
 
 mod columns;
 mod compile;
@@ -107,12 +109,22 @@ enum Number {
 }
 
 impl Schema {
-    /// Takes the text of a file, or its descriptor in base64. `references` has the path and the text of each import.
-    pub fn parse(text: &str, references: &[(String, String)], choices: impl Into<Choices>) -> Result<Self, String> {
-        plan::schema(&compile::file(text, references)?, super::describe::id((text, references)), &choices.into())
+    /// Takes the text of a file, or its descriptor in base64. `references` has the path and the
+    /// text of each import.
+    pub fn parse(
+        text: &str,
+        references: &[(String, String)],
+        choices: impl Into<Choices>,
+    ) -> Result<Self, String> {
+        plan::schema(
+            &compile::file(text, references)?,
+            super::describe::id((text, references)),
+            &choices.into(),
+        )
     }
 
-    /// Reads the message indexes behind a schema id. Returns their message, and the bytes behind them.
+    /// Reads the message indexes behind a schema id. Returns their message, and the bytes behind
+    /// them.
     #[inline]
     pub fn open<'b>(&self, bytes: &'b [u8]) -> Result<(Message<'_>, &'b [u8]), String> {
         let mut input = Input(bytes);
@@ -120,10 +132,18 @@ impl Schema {
         let mut find = || match next()? {
             // This is short for the first message.
             0 => self.top.first().copied(),
-            count => (1..count).try_fold(*self.top.get(next()?)?, |outer, _| self.messages.get(outer)?.nested.get(next()?).copied()),
+            count => (1..count).try_fold(*self.top.get(next()?)?, |outer, _| {
+                self.messages.get(outer)?.nested.get(next()?).copied()
+            }),
         };
         let index = find().ok_or("its message indexes name no message of its Protobuf schema")?;
-        Ok((Message { schema: self, index }, input.0))
+        Ok((
+            Message {
+                schema: self,
+                index,
+            },
+            input.0,
+        ))
     }
 }
 
@@ -140,17 +160,29 @@ impl<'a> Message<'a> {
         self.schema.drops_extensions
     }
 
-    /// Whether it is Debezium's envelope from a converter that writes zeros for NULL. Each `source` has nullable fields.
+    /// Whether it is Debezium's envelope from a converter that writes zeros for NULL. Each `source`
+    /// has nullable fields.
     pub fn loses_nulls(self) -> bool {
-        self.inside("source").is_some_and(|source| source.fields().iter().all(|field| field.shape != Shape::Optional))
+        self.inside("source").is_some_and(|source| {
+            source
+                .fields()
+                .iter()
+                .all(|field| field.shape != Shape::Optional)
+        })
     }
 
     fn fields(self) -> &'a [Field] {
-        self.schema.messages.get(self.index).map_or(&[], |plan| &plan.fields)
+        self.schema
+            .messages
+            .get(self.index)
+            .map_or(&[], |plan| &plan.fields)
     }
 
     fn inside(self, name: &str) -> Option<Self> {
-        let Kind::Message(index) = self.fields().iter().find(|field| field.name == name)?.kind else { return None };
+        let Kind::Message(index) = self.fields().iter().find(|field| field.name == name)?.kind
+        else {
+            return None;
+        };
         Some(Self { index, ..self })
     }
 
@@ -159,7 +191,14 @@ impl<'a> Message<'a> {
     }
 
     /// Appends the values of its fields, and reports the name and the place of each.
-    pub(super) fn write_fields(self, bytes: &[u8], out: &mut Vec<u8>, found: impl FnMut(&str, Range<usize>)) -> Result<(), String> {
-        Reader::new(self.schema, out).read(self.index, bytes, |reader, plan, values| reader.fields(plan, values, found))
+    pub(super) fn write_fields(
+        self,
+        bytes: &[u8],
+        out: &mut Vec<u8>,
+        found: impl FnMut(&str, Range<usize>),
+    ) -> Result<(), String> {
+        Reader::new(self.schema, out).read(self.index, bytes, |reader, plan, values| {
+            reader.fields(plan, values, found)
+        })
     }
 }

@@ -32,9 +32,17 @@ pub enum Remark {
 impl Remark {
     /// By a type's name and parameters in Kafka Connect.
     pub(super) fn of_connect(name: &str, parameters: Option<&Json>) -> Option<Self> {
-        let parameter = |key: &str| parameters.and_then(|all| all.get(key)?.as_str()).unwrap_or_default();
+        let parameter = |key: &str| {
+            parameters
+                .and_then(|all| all.get(key)?.as_str())
+                .unwrap_or_default()
+        };
         Some(match (name, parameter("__debezium.source.column.type")) {
-            ("io.debezium.data.Bits", source) if source == "VARBIT" || parameter("length") == ANY_LENGTH => Self::VaryingBits,
+            ("io.debezium.data.Bits", source)
+                if source == "VARBIT" || parameter("length") == ANY_LENGTH =>
+            {
+                Self::VaryingBits
+            }
             ("io.debezium.data.Bits", _) => Self::Bits,
             ("io.debezium.time.MicroDuration" | "io.debezium.time.Interval", _) => Self::Interval,
             ("io.debezium.time.ZonedTime", _) => Self::ZonedTime,

@@ -42,7 +42,11 @@ pub enum Bytes {
 impl Bytes {
     /// Appends a JSON string.
     pub fn write(self, bytes: &[u8], out: &mut Vec<u8>) {
-        let encoding = if self == Self::Hex { &HEXUPPER } else { &BASE64 };
+        let encoding = if self == Self::Hex {
+            &HEXUPPER
+        } else {
+            &BASE64
+        };
         out.push(b'"');
         let start = out.len();
         out.resize(start + encoding.encode_len(bytes.len()), 0);
@@ -51,7 +55,8 @@ impl Bytes {
     }
 }
 
-/// Appends a document as it is written. Any other text, such as Debezium's placeholder, stays a string.
+/// Appends a document as it is written. Any other text, such as Debezium's placeholder, stays a
+/// string.
 pub(super) fn write_document(text: &str, out: &mut Vec<u8>) {
     match super::checked_json(text.as_bytes()) {
         Ok(document) => out.extend_from_slice(document.as_bytes()),
@@ -60,18 +65,42 @@ pub(super) fn write_document(text: &str, out: &mut Vec<u8>) {
 }
 
 /// Appends a string without an exponent. `unscaled` is big-endian two's complement.
-pub(super) fn write_decimal(unscaled: &[u8], scale: i64, out: &mut Vec<u8>) -> Result<(), &'static str> {
+pub(super) fn write_decimal(
+    unscaled: &[u8],
+    scale: i64,
+    out: &mut Vec<u8>,
+) -> Result<(), &'static str> {
     let is_negative = *unscaled.first().ok_or("a decimal has no bytes")? >= 0x80;
     if unscaled.len() > MAX_DECIMAL_BYTES {
         return Err("a decimal has more than 1,024 bytes");
     }
-    let (mut buffer, long) = (itoa::Buffer::new(), (unscaled.len() > 16).then(|| long_digits(unscaled, is_negative)));
-    let short = || unscaled.iter().fold(-i128::from(is_negative), |number, byte| number << 8 | i128::from(*byte)).unsigned_abs();
-    write_scaled(is_negative, long.as_deref().unwrap_or_else(|| buffer.format(short())), scale, out)
+    let (mut buffer, long) = (
+        itoa::Buffer::new(),
+        (unscaled.len() > 16).then(|| long_digits(unscaled, is_negative)),
+    );
+    let short = || {
+        unscaled
+            .iter()
+            .fold(-i128::from(is_negative), |number, byte| {
+                number << 8 | i128::from(*byte)
+            })
+            .unsigned_abs()
+    };
+    write_scaled(
+        is_negative,
+        long.as_deref().unwrap_or_else(|| buffer.format(short())),
+        scale,
+        out,
+    )
 }
 
 /// The same for digits without leading zeros.
-pub(super) fn write_scaled(is_negative: bool, digits: &str, scale: i64, out: &mut Vec<u8>) -> Result<(), &'static str> {
+pub(super) fn write_scaled(
+    is_negative: bool,
+    digits: &str,
+    scale: i64,
+    out: &mut Vec<u8>,
+) -> Result<(), &'static str> {
     if scale.unsigned_abs() > MAX_SCALE {
         return Err("a decimal has a scale beyond 16,383");
     }
@@ -103,9 +132,17 @@ fn long_digits(unscaled: &[u8], is_negative: bool) -> String {
         groups.extend((carry > 0).then_some(carry));
     };
     for chunk in unscaled.chunks(3) {
-        shift_in(8 * chunk.len(), chunk.iter().fold(0, |bits, byte| bits << 8 | u64::from(if is_negative { !byte } else { *byte })));
+        shift_in(
+            8 * chunk.len(),
+            chunk.iter().fold(0, |bits, byte| {
+                bits << 8 | u64::from(if is_negative { !byte } else { *byte })
+            }),
+        );
     }
     shift_in(0, is_negative.into());
     let highest = groups.pop().unwrap_or_default().to_string();
-    groups.iter().rev().fold(highest, |digits, group| digits + &format!("{group:09}"))
+    groups
+        .iter()
+        .rev()
+        .fold(highest, |digits, group| digits + &format!("{group:09}"))
 }

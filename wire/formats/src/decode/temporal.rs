@@ -1,5 +1,5 @@
-//! Spells the dates, times and durations that travel as integers, by ISO 8601. A fraction has as many
-//! digits as its unit.
+//! Spells the dates, times and durations that travel as integers, by ISO 8601. A fraction has as
+//! many digits as its unit.
 
 use chrono::{Datelike as _, NaiveDate};
 
@@ -47,7 +47,9 @@ impl Temporal {
     pub(super) fn of_connect(name: &str) -> Option<Self> {
         Some(match name {
             "org.apache.kafka.connect.data.Date" => Self::Date,
-            "org.apache.kafka.connect.data.Time" | "io.debezium.time.Time" => Self::Time(Unit::Milli),
+            "org.apache.kafka.connect.data.Time" | "io.debezium.time.Time" => {
+                Self::Time(Unit::Milli)
+            }
             "org.apache.kafka.connect.data.Timestamp" => Self::Instant(Unit::Milli),
             "io.debezium.time.Date" => Self::DebeziumDate,
             "io.debezium.time.MicroTime" => Self::Time(Unit::Micro),
@@ -94,7 +96,9 @@ impl Temporal {
         out.push(b'"');
         match self {
             Self::DebeziumDate if is_infinite(INFINITE_DAYS) => out.extend_from_slice(infinity),
-            Self::DebeziumLocal(_) if is_infinite(INFINITE_TIMESTAMPS) => out.extend_from_slice(infinity),
+            Self::DebeziumLocal(_) if is_infinite(INFINITE_TIMESTAMPS) => {
+                out.extend_from_slice(infinity)
+            }
             Self::Date | Self::DebeziumDate => date(count, out),
             Self::Local(unit) | Self::DebeziumLocal(unit) => timestamp(count, unit, out),
             Self::Instant(unit) => {
@@ -134,12 +138,16 @@ pub(super) fn write_far_instant(days: i64, nanos: i64, out: &mut Vec<u8>) {
 /// Appends months, days and milliseconds, as a JSON string.
 pub(super) fn write_interval(parts: [[u8; 4]; 3], out: &mut Vec<u8>) {
     let [months, days, ms] = parts.map(u32::from_le_bytes);
-    out.extend_from_slice(format!("\"P{months}M{days}DT{}.{:03}S\"", ms / 1000, ms % 1000).as_bytes());
+    out.extend_from_slice(
+        format!("\"P{months}M{days}DT{}.{:03}S\"", ms / 1000, ms % 1000).as_bytes(),
+    );
 }
 
 /// A year outside 0 to 9999 has a sign.
 fn date(days: i64, out: &mut Vec<u8>) {
-    let in_cycle = NaiveDate::from_num_days_from_ce_opt(EPOCH_DAY + days.rem_euclid(CYCLE_DAYS) as i32).unwrap_or_default();
+    let in_cycle =
+        NaiveDate::from_num_days_from_ce_opt(EPOCH_DAY + days.rem_euclid(CYCLE_DAYS) as i32)
+            .unwrap_or_default();
     let year = i64::from(in_cycle.year()) + days.div_euclid(CYCLE_DAYS) * 400;
     if !(0..=9999).contains(&year) {
         out.push(if year < 0 { b'-' } else { b'+' });

@@ -1,5 +1,5 @@
-//! Finds the word for null, the decimal mark and the order of dates. One key serves all fields, so one field can
-//! settle what another leaves open, and two that disagree settle nothing.
+//! Finds the word for null, the decimal mark and the order of dates. One key serves all fields, so
+//! one field can settle what another leaves open, and two that disagree settle nothing.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -9,8 +9,12 @@ use super::seen::{is_boolean, time, with_point};
 use crate::time::Order;
 use crate::{Mark, Number};
 
-/// The words that programs write for a missing value. Of two that are equally frequent, the first wins.
-const NULLS: [&str; 15] = ["NA", "NULL", "null", "N/A", "n/a", "#N/A", "NaN", "nan", "None", "?", "-", "--", ".", "..", "***"];
+/// The words that programs write for a missing value. Of two that are equally frequent, the first
+/// wins.
+const NULLS: [&str; 15] = [
+    "NA", "NULL", "null", "N/A", "n/a", "#N/A", "NaN", "nan", "None", "?", "-", "--", ".", "..",
+    "***",
+];
 
 /// How the records are written, as far as they prove it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -72,9 +76,12 @@ impl Clues {
             let is_integer = cell.bytes().all(|byte| byte.is_ascii_digit());
             self.has_point |= cell.contains('.');
             self.comma_lead += if cell.contains(',') { 1 } else { -1 };
-            self.is_plain_number = self.is_plain_number && Number::parse(cell.trim_ascii().as_bytes()).is_some();
-            self.is_comma_number = self.is_comma_number && (is_integer || with_point(cell, Mark::Comma).is_some());
-            self.is_point_number = self.is_point_number && (is_integer || with_point(cell, Mark::Point).is_some());
+            self.is_plain_number =
+                self.is_plain_number && Number::parse(cell.trim_ascii().as_bytes()).is_some();
+            self.is_comma_number =
+                self.is_comma_number && (is_integer || with_point(cell, Mark::Comma).is_some());
+            self.is_point_number =
+                self.is_point_number && (is_integer || with_point(cell, Mark::Point).is_some());
             self.is_boolean = self.is_boolean && is_boolean(cell);
             self.is_code &= cell.len() == 2 && cell.bytes().all(|byte| byte.is_ascii_uppercase());
             self.add_time(cell);
@@ -92,8 +99,10 @@ impl Clues {
     fn add_time(&mut self, text: &str) {
         self.has_values = true;
         self.is_plain_time = self.is_plain_time && time(text, None).is_some();
-        self.is_day_first = self.is_day_first && (self.is_plain_time || time(text, Some(Order::DayFirst)).is_some());
-        self.is_month_first = self.is_month_first && (self.is_plain_time || time(text, Some(Order::MonthFirst)).is_some());
+        self.is_day_first = self.is_day_first
+            && (self.is_plain_time || time(text, Some(Order::DayFirst)).is_some());
+        self.is_month_first = self.is_month_first
+            && (self.is_plain_time || time(text, Some(Order::MonthFirst)).is_some());
     }
 
     /// Whether it has a number such as `19,99`.
@@ -118,42 +127,94 @@ impl Clues {
 
     /// For a field that stays text: the key that would give it a type.
     pub(super) fn doubt(&self, reading: Reading) -> Option<&'static str> {
-        let has_marks = !self.is_plain_number && (self.is_comma_number || self.is_point_number) || self.has_doubtful_points();
+        let has_marks = !self.is_plain_number && (self.is_comma_number || self.is_point_number)
+            || self.has_doubtful_points();
         let has_order = !self.is_plain_time && (self.is_day_first || self.is_month_first);
-        match (has_marks && reading.decimal_mark.is_none(), has_order && reading.date_order.is_none()) {
+        match (
+            has_marks && reading.decimal_mark.is_none(),
+            has_order && reading.date_order.is_none(),
+        ) {
             (false, false) => None,
-            _ if reading.is_strict => Some("this sink does not read their spelling; a `map` step can convert it"),
-            (true, _) if self.has_decimal_commas() => Some("for numbers with a decimal comma, give the sink `decimal_mark: comma`"),
-            (true, _) => Some("a mark may stand before decimals or thousands; for numbers, give the sink `decimal_mark: comma` or `point`"),
-            (false, true) => Some("the day or the month may come first; for dates, give the sink `date_order: dmy` or `mdy`"),
+            _ if reading.is_strict => {
+                Some("this sink does not read their spelling; a `map` step can convert it")
+            }
+            (true, _) if self.has_decimal_commas() => {
+                Some("for numbers with a decimal comma, give the sink `decimal_mark: comma`")
+            }
+            (true, _) => Some(
+                "a mark may stand before decimals or thousands; for numbers, give the sink \
+                 `decimal_mark: comma` or `point`",
+            ),
+            (false, true) => Some(
+                "the day or the month may come first; for dates, give the sink `date_order: dmy` \
+                 or `mdy`",
+            ),
         }
     }
 
     /// Whether a word among its values can only mean null.
     fn is_typed(&self) -> bool {
-        self.has_values && (self.is_comma_number || self.is_point_number || self.is_day_first || self.is_month_first || self.is_boolean)
+        self.has_values
+            && (self.is_comma_number
+                || self.is_point_number
+                || self.is_day_first
+                || self.is_month_first
+                || self.is_boolean)
     }
 }
 
 impl Habits {
     pub(super) fn of(fields: &[&Clues], reading: Reading) -> Self {
         let any = |test: fn(&Clues) -> bool| fields.iter().any(|field| test(field));
-        let decimal_mark = match (any(Clues::has_decimal_commas), any(Clues::has_decimal_points)) {
-            (true, false) if fields.iter().any(|field| field.proves_decimal_commas(reading)) => Some(Mark::Comma),
-            (false, true) if any(|field| field.is_point_number && !field.is_plain_number) => Some(Mark::Point),
+        let decimal_mark = match (
+            any(Clues::has_decimal_commas),
+            any(Clues::has_decimal_points),
+        ) {
+            (true, false)
+                if fields
+                    .iter()
+                    .any(|field| field.proves_decimal_commas(reading)) =>
+            {
+                Some(Mark::Comma)
+            }
+            (false, true) if any(|field| field.is_point_number && !field.is_plain_number) => {
+                Some(Mark::Point)
+            }
             _ => None,
         };
         let day_first = any(|field| field.is_day_first && !field.is_month_first);
         let month_first = any(|field| field.is_month_first && !field.is_day_first);
-        let date_order = (day_first != month_first).then_some(if day_first { Order::DayFirst } else { Order::MonthFirst });
-        Self { null: null_word(fields).or(any(|field| field.has_empty_cell).then_some("")), decimal_mark, date_order }
+        let date_order = (day_first != month_first).then_some(if day_first {
+            Order::DayFirst
+        } else {
+            Order::MonthFirst
+        });
+        Self {
+            null: null_word(fields).or(any(|field| field.has_empty_cell).then_some("")),
+            decimal_mark,
+            date_order,
+        }
     }
 }
 
 /// The word that keeps the most fields from their types.
 fn null_word(fields: &[&Clues]) -> Option<&'static str> {
-    let count = |word: &str| fields.iter().filter(|field| field.is_typed() && field.words.len() == 1 && field.words.contains(word)).count();
-    let may_be_code =
-        |word: &str| word == "NA" && fields.iter().any(|field| field.has_values && field.is_code && field.words.contains(word));
-    NULLS.into_iter().filter(|word| count(word) > 0 && !may_be_code(word)).min_by_key(|word| Reverse(count(word)))
+    let count = |word: &str| {
+        fields
+            .iter()
+            .filter(|field| {
+                field.is_typed() && field.words.len() == 1 && field.words.contains(word)
+            })
+            .count()
+    };
+    let may_be_code = |word: &str| {
+        word == "NA"
+            && fields
+                .iter()
+                .any(|field| field.has_values && field.is_code && field.words.contains(word))
+    };
+    NULLS
+        .into_iter()
+        .filter(|word| count(word) > 0 && !may_be_code(word))
+        .min_by_key(|word| Reverse(count(word)))
 }

@@ -75,7 +75,9 @@ impl Seen {
             Value::Boolean(_) => self.add_class(Class::Boolean),
             Value::Number(text) => self.add_number(text),
             Value::Text(text) if is_number(text) => {
-                self.whole_digits = self.whole_digits.max(text.bytes().filter(u8::is_ascii_digit).count());
+                self.whole_digits = self
+                    .whole_digits
+                    .max(text.bytes().filter(u8::is_ascii_digit).count());
                 self.add_class(Class::Quoted);
             }
             Value::Text(text) => self.add_text(text, reading),
@@ -86,7 +88,11 @@ impl Seen {
     fn add_text(&mut self, text: &str, reading: Reading) {
         let (class, has_zone) = class_of_text(text, reading);
         if class == Class::Time || class == Class::Date && reading.keeps_local_times {
-            *(if has_zone { &mut self.has_zone } else { &mut self.lacks_zone }) = true;
+            *(if has_zone {
+                &mut self.has_zone
+            } else {
+                &mut self.lacks_zone
+            }) = true;
         }
         self.add_class(class);
     }
@@ -98,7 +104,11 @@ impl Seen {
         }
         let number = match reading.decimal_mark {
             Some(mark) => with_point(cell, mark).map(Cow::Owned),
-            None => Some(Cow::Borrowed(if reading.is_strict { cell } else { cell.trim_ascii() })),
+            None => Some(Cow::Borrowed(if reading.is_strict {
+                cell
+            } else {
+                cell.trim_ascii()
+            })),
         };
         match number.filter(|number| Number::parse(number.as_bytes()).is_some()) {
             Some(number) if is_number(&number) => self.add_number(&number),
@@ -106,7 +116,8 @@ impl Seen {
             None if is_boolean(cell) => self.add_class(Class::Boolean),
             None => {
                 if !self.has_other_text && class_of_text(cell, reading).0 == Class::Text {
-                    self.has_other_text = cell.len() > LONGEST_NULL || self.word.get_or_insert_with(|| cell.to_owned()) != cell;
+                    self.has_other_text = cell.len() > LONGEST_NULL
+                        || self.word.get_or_insert_with(|| cell.to_owned()) != cell;
                 }
                 self.add_text(cell, reading);
             }
@@ -114,16 +125,29 @@ impl Seen {
     }
 
     fn add_number(&mut self, text: &str) {
-        let Some(plain) = spelling(text) else { return self.add_class(Class::Text) };
+        let Some(plain) = spelling(text) else {
+            return self.add_class(Class::Text);
+        };
         self.add_class(Class::Number);
         let size = plain.trim_start_matches('-');
         let (whole, fraction) = size.split_once('.').unwrap_or((size, ""));
         // Only a huge or a tiny number keeps an exponent.
-        self.whole_digits = self.whole_digits.max(if size.contains('e') { MAX_PRECISION + 1 } else { whole.len() });
+        self.whole_digits = self.whole_digits.max(if size.contains('e') {
+            MAX_PRECISION + 1
+        } else {
+            whole.len()
+        });
         self.scale = self.scale.max(fraction.len());
         self.beyond_long |= text.parse::<i64>().is_err();
-        self.beyond_double |= text.parse::<f64>().ok().and_then(|float| spelling(&format!("{float:e}"))) != Some(plain);
-        let decimals = text.split_once('.').filter(|_| !text.contains(['e', 'E'])).map_or(0, |(_, fraction)| fraction.len());
+        self.beyond_double |= text
+            .parse::<f64>()
+            .ok()
+            .and_then(|float| spelling(&format!("{float:e}")))
+            != Some(plain);
+        let decimals = text
+            .split_once('.')
+            .filter(|_| !text.contains(['e', 'E']))
+            .map_or(0, |(_, fraction)| fraction.len());
         let (least, most) = self.written_decimals.unwrap_or((decimals, decimals));
         self.written_decimals = Some((least.min(decimals), most.max(decimals)));
         self.is_padded |= decimals >= 2 && text.ends_with('0');
@@ -147,7 +171,10 @@ impl Seen {
     /// The schema's type, unless a value speaks against it.
     fn declared(&self) -> Option<&String> {
         self.declared.as_ref().filter(|kind| {
-            self.class == Class::Nothing || self.class == Class::Quoted && kind.starts_with("decimal") && self.whole_digits <= MAX_PRECISION
+            self.class == Class::Nothing
+                || self.class == Class::Quoted
+                    && kind.starts_with("decimal")
+                    && self.whole_digits <= MAX_PRECISION
         })
     }
 
@@ -159,18 +186,32 @@ impl Seen {
             Class::Boolean => "boolean".into(),
             Class::Number => self.number_kind().unwrap_or_else(|| "string".into()),
             Class::Date => "date".into(),
-            Class::Time if reading.keeps_local_times && self.lacks_zone => if self.has_zone { "string" } else { "local_timestamp" }.into(),
+            Class::Time if reading.keeps_local_times && self.lacks_zone => if self.has_zone {
+                "string"
+            } else {
+                "local_timestamp"
+            }
+            .into(),
             Class::Time => "timestamp".into(),
             Class::TimeOfDay => "time".into(),
             Class::Nested => "json".into(),
-            Class::Nothing | Class::FineTime | Class::Code | Class::Quoted | Class::Text | Class::Mixed => "string".into(),
+            Class::Nothing
+            | Class::FineTime
+            | Class::Code
+            | Class::Quoted
+            | Class::Text
+            | Class::Mixed => "string".into(),
         }
     }
 
     fn number_kind(&self) -> Option<String> {
         let decimal = |scale: usize| {
             let digits = self.whole_digits + scale;
-            let precision = if digits + SPARE_DIGITS <= SHORT_PRECISION { SHORT_PRECISION } else { MAX_PRECISION };
+            let precision = if digits + SPARE_DIGITS <= SHORT_PRECISION {
+                SHORT_PRECISION
+            } else {
+                MAX_PRECISION
+            };
             (digits <= precision).then(|| format!("decimal({precision},{scale})"))
         };
         let double = || (!self.beyond_double).then(|| "double".to_owned());
@@ -183,17 +224,32 @@ impl Seen {
     }
 
     pub(super) fn note(&self, reading: Reading) -> Option<String> {
-        if let Some(word) = self.word.as_ref().filter(|_| self.class == Class::Mixed && !self.has_other_text) {
-            return Some(format!("the only text is {word:?}; if that means no value, set `null: {word:?}` at the source, and guess again"));
+        if let Some(word) = self
+            .word
+            .as_ref()
+            .filter(|_| self.class == Class::Mixed && !self.has_other_text)
+        {
+            return Some(format!(
+                "the only text is {word:?}; if that means no value, set `null: {word:?}` at the \
+                 source, and guess again"
+            ));
         }
         let note = match self.class {
             _ if self.declared().is_some() => None,
-            Class::Quoted => Some("every value is a number in quotes, which long or a decimal would take, too"),
-            Class::Time if reading.keeps_local_times => {
-                (self.lacks_zone && self.has_zone).then_some("only some times have a zone; with timestamp, the others would count as UTC")
+            Class::Quoted => {
+                Some("every value is a number in quotes, which long or a decimal would take, too")
             }
-            Class::Time if self.lacks_zone && self.has_zone => Some("times without a zone count as UTC, unless you set `time_zone`"),
-            Class::Time if self.lacks_zone => Some("the times count as UTC; set `time_zone`, or keep them as written with local_timestamp"),
+            Class::Time if reading.keeps_local_times => (self.lacks_zone && self.has_zone)
+                .then_some(
+                    "only some times have a zone; with timestamp, the others would count as UTC",
+                ),
+            Class::Time if self.lacks_zone && self.has_zone => {
+                Some("times without a zone count as UTC, unless you set `time_zone`")
+            }
+            Class::Time if self.lacks_zone => Some(
+                "the times count as UTC; set `time_zone`, or keep them as written with \
+                 local_timestamp",
+            ),
             Class::Text if self.has_empty_cell && !reading.has_null_word => {
                 Some("an empty cell stays empty text; for null, set `null: \"\"` at the source")
             }
@@ -211,7 +267,8 @@ impl Seen {
 /// As JSON would spell it, or without the zero before its point. `007` and `+49` are codes.
 fn is_number(text: &str) -> bool {
     let is_json = || json::check(text.as_bytes(), json::Depth::Limited).is_ok();
-    Number::parse(text.as_bytes()).is_some() && (text.trim_start_matches('-').starts_with('.') || is_json())
+    Number::parse(text.as_bytes()).is_some()
+        && (text.trim_start_matches('-').starts_with('.') || is_json())
 }
 
 /// The one spelling of a number's value.
@@ -224,18 +281,24 @@ fn spelling(number: &str) -> Option<String> {
 /// The number, if the text is one with this mark. `555 123 456` is more likely a telephone number.
 pub(super) fn with_point(text: &str, mark: Mark) -> Option<String> {
     let has_spaces = text.trim().contains(' ') && !text.contains([',', '.']);
-    mark.with_point(text).filter(|number| !has_spaces && Number::parse(number.as_bytes()).is_some())
+    mark.with_point(text)
+        .filter(|number| !has_spaces && Number::parse(number.as_bytes()).is_some())
 }
 
 pub(super) fn is_boolean(text: &str) -> bool {
-    ["true", "false"].iter().any(|word| text.eq_ignore_ascii_case(word))
+    ["true", "false"]
+        .iter()
+        .any(|word| text.eq_ignore_ascii_case(word))
 }
 
 /// Digits alone are no time here, and neither is `2026.3.1`, which may be a version.
 pub(super) fn time(text: &str, order: Option<Order>) -> Option<Parts> {
     let bytes = text.trim().as_bytes();
-    let is_version =
-        bytes.get(4) == Some(&b'.') && bytes.iter().all(|byte| byte.is_ascii_digit() || *byte == b'.') && Parts::parse(bytes).is_some();
+    let is_version = bytes.get(4) == Some(&b'.')
+        && bytes
+            .iter()
+            .all(|byte| byte.is_ascii_digit() || *byte == b'.')
+        && Parts::parse(bytes).is_some();
     Parts::parse_in(bytes, order).filter(|_| !is_version && Number::parse(bytes).is_none())
 }
 
@@ -243,15 +306,45 @@ pub(super) fn time(text: &str, order: Option<Order>) -> Option<Parts> {
 fn class_of_text(text: &str, reading: Reading) -> (Class, bool) {
     let is_iso = matches!(
         text.as_bytes(),
-        [_, _, _, _, b'-', _, _, b'-', _, _] | [_, _, _, _, b'-', _, _, b'-', _, _, b' ' | b'T', _, _, b':', _, _, b':', ..]
+        [_, _, _, _, b'-', _, _, b'-', _, _]
+            | [
+                _,
+                _,
+                _,
+                _,
+                b'-',
+                _,
+                _,
+                b'-',
+                _,
+                _,
+                b' ' | b'T',
+                _,
+                _,
+                b':',
+                _,
+                _,
+                b':',
+                ..
+            ]
     );
-    let Some(Parts { date, clock, zone }) = time(text, reading.date_order).filter(|_| is_iso || !reading.is_strict) else {
+    let Some(Parts { date, clock, zone }) =
+        time(text, reading.date_order).filter(|_| is_iso || !reading.is_strict)
+    else {
         return (Class::Text, false);
     };
-    let is_fine = clock.is_some_and(|clock| clock.is_cut || clock.nanos % 1000 != 0 || clock.second > 59);
+    let is_fine =
+        clock.is_some_and(|clock| clock.is_cut || clock.nanos % 1000 != 0 || clock.second > 59);
     let class = match (date, clock) {
         // `12:30` may be minutes and seconds, or a score.
-        (None, _) if !reading.keeps_local_times || is_fine || zone.is_some() || text.matches(':').count() < 2 => Class::Text,
+        (None, _)
+            if !reading.keeps_local_times
+                || is_fine
+                || zone.is_some()
+                || text.matches(':').count() < 2 =>
+        {
+            Class::Text
+        }
         (None, _) => Class::TimeOfDay,
         (Some(_), None) => Class::Date,
         (Some(_), Some(_)) if is_fine => Class::FineTime,

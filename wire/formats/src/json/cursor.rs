@@ -25,7 +25,11 @@ impl<'a> Cursor<'a> {
     /// As if it had passed so many bytes.
     #[inline(always)]
     pub fn at(text: &'a str, passed: usize) -> Self {
-        Self { text, at: space(text.as_bytes(), passed), has_entered: false }
+        Self {
+            text,
+            at: space(text.as_bytes(), passed),
+            has_entered: false,
+        }
     }
 
     /// How many bytes it has passed, with the white space behind them.
@@ -66,12 +70,17 @@ impl<'a> Cursor<'a> {
         Some(mark != closing)
     }
 
-    /// Passes a member's name and its colon. A name that is not Unicode keeps its quotes and escapes.
+    /// Passes a member's name and its colon. A name that is not Unicode keeps its quotes and
+    /// escapes.
     #[inline(always)]
     pub fn name(&mut self) -> Option<Cow<'a, str>> {
         let (start, (inside, has_escapes)) = (self.at, self.written_name()?);
         let end = start + inside.len() + 2;
-        if has_escapes { self.text.get(start..end).map(unescaped) } else { self.text.get(start + 1..end - 1).map(Cow::Borrowed) }
+        if has_escapes {
+            self.text.get(start..end).map(unescaped)
+        } else {
+            self.text.get(start + 1..end - 1).map(Cow::Borrowed)
+        }
     }
 
     /// The same, but it gives the bytes between the quotes, and whether they have escapes.
@@ -83,11 +92,16 @@ impl<'a> Cursor<'a> {
         Some((bytes.get(start..end - 1)?, has_escapes))
     }
 
-    /// Passes them if they are spelt as `label`, such as `"id":`. Otherwise it stays, and gives false.
+    /// Passes them if they are spelt as `label`, such as `"id":`. Otherwise it stays, and gives
+    /// false.
     #[inline(always)]
     pub fn pass_label(&mut self, label: &[u8]) -> bool {
         let end = self.at + label.len();
-        let is_there = self.text.as_bytes().get(self.at..end).is_some_and(|found| is_same(found, label));
+        let is_there = self
+            .text
+            .as_bytes()
+            .get(self.at..end)
+            .is_some_and(|found| is_same(found, label));
         if is_there {
             self.go_to(end);
         }
@@ -113,16 +127,29 @@ mod tests {
     use super::*;
 
     fn read(cursor: &mut Cursor<'_>) -> Option<Value> {
-        let Some(bracket @ (b'{' | b'[')) = cursor.peek() else { return Some(cursor.value()?.0.parse().unwrap()) };
+        let Some(bracket @ (b'{' | b'[')) = cursor.peek() else {
+            return Some(cursor.value()?.0.parse().unwrap());
+        };
         let (mut items, mut members) = (Vec::new(), serde_json::Map::new());
         cursor.enter();
         while bracket == b'[' && cursor.has_more(b']')? {
             items.push(read(cursor)?);
         }
         while bracket == b'{' && cursor.has_more(b'}')? {
-            members.insert(if cursor.pass_label(br#""b":"#) { "b".into() } else { cursor.name()?.into_owned() }, read(cursor)?);
+            members.insert(
+                if cursor.pass_label(br#""b":"#) {
+                    "b".into()
+                } else {
+                    cursor.name()?.into_owned()
+                },
+                read(cursor)?,
+            );
         }
-        Some(if bracket == b'[' { items.into() } else { members.into() })
+        Some(if bracket == b'[' {
+            items.into()
+        } else {
+            members.into()
+        })
     }
 
     #[test]
@@ -130,12 +157,26 @@ mod tests {
         let text = r#"_{_"a"_:_[_1_,_[_]_,_{_}_,_true_,_{_"\u00e9\""_:_"],}"_}_]_,_""_:_null_,_"b"_:_{_"c"_:_-1.5e3_,_"d":false}_}_"#;
         for text in ["", " ", "\r\n\t"].map(|space| text.replace('_', space)) {
             for (at, removed) in (0..text.len()).flat_map(|at| [(at, 0), (at, 1)]) {
-                for added in ["", "{", "}", "[", "]", ",", ":", "\"", "\\", "0", "-", ".", "n", " "] {
+                for added in [
+                    "", "{", "}", "[", "]", ",", ":", "\"", "\\", "0", "-", ".", "n", " ",
+                ] {
                     let mut text = text.clone();
                     text.replace_range(at..at + removed, added);
-                    let (mut walker, mut skipper, expected) = (Cursor::new(&text), Cursor::new(&text), text.parse::<Value>().ok());
-                    assert_eq!(skipper.value().is_some() && skipper.passed() == text.len(), expected.is_some(), "{text}");
-                    assert_eq!(read(&mut walker).filter(|_| walker.passed() == text.len()), expected, "{text}");
+                    let (mut walker, mut skipper, expected) = (
+                        Cursor::new(&text),
+                        Cursor::new(&text),
+                        text.parse::<Value>().ok(),
+                    );
+                    assert_eq!(
+                        skipper.value().is_some() && skipper.passed() == text.len(),
+                        expected.is_some(),
+                        "{text}"
+                    );
+                    assert_eq!(
+                        read(&mut walker).filter(|_| walker.passed() == text.len()),
+                        expected,
+                        "{text}"
+                    );
                 }
             }
         }

@@ -32,7 +32,10 @@ impl Layout {
     /// Learns from a valid object and its values, as [`members`](super::members) gives them.
     pub fn learn_members<'a>(&mut self, record: &'a [u8], values: impl Iterator<Item = &'a str>) {
         let start = |value: &str| value.as_ptr().addr() - record.as_ptr().addr();
-        self.learn(record, values.map(|value| (start(value)..start(value) + value.len(), ())));
+        self.learn(
+            record,
+            values.map(|value| (start(value)..start(value) + value.len(), ())),
+        );
     }
 }
 
@@ -50,21 +53,40 @@ impl<T> Layout<T> {
 
     fn push(&mut self, record: &[u8], gap: Range<usize>, mut note: Option<T>) {
         for start in gap.clone().step_by(PIECE_BYTES) {
-            let (rest, length) = (record.get(start..).unwrap_or_default(), PIECE_BYTES.min(gap.end - start));
-            let text = rest.first_chunk().copied().unwrap_or_else(|| std::array::from_fn(|at| rest.get(at).copied().unwrap_or(0)));
+            let (rest, length) = (
+                record.get(start..).unwrap_or_default(),
+                PIECE_BYTES.min(gap.end - start),
+            );
+            let text = rest
+                .first_chunk()
+                .copied()
+                .unwrap_or_else(|| std::array::from_fn(|at| rest.get(at).copied().unwrap_or(0)));
             let mask = u128::MAX >> (8 * (PIECE_BYTES - length));
-            self.0.push(Piece { text, mask, length, value: note.take_if(|_| start + length == gap.end) });
+            self.0.push(Piece {
+                text,
+                mask,
+                length,
+                value: note.take_if(|_| start + length == gap.end),
+            });
         }
     }
 
-    /// The end of the record that begins at `at`, if it has this layout. `value` gets the start of each
-    /// value, and returns its end. So the caller decides how closely it checks the values.
+    /// The end of the record that begins at `at`, if it has this layout. `value` gets the start of
+    /// each value, and returns its end. So the caller decides how closely it checks the values.
     #[inline(always)]
-    pub fn walk(&self, bytes: &[u8], mut at: usize, mut value: impl FnMut(usize, &T) -> Option<usize>) -> Option<usize> {
+    pub fn walk(
+        &self,
+        bytes: &[u8],
+        mut at: usize,
+        mut value: impl FnMut(usize, &T) -> Option<usize>,
+    ) -> Option<usize> {
         for piece in &self.0 {
             let rest = bytes.get(at..)?;
             let is_same = match rest.first_chunk() {
-                Some(found) => (u128::from_le_bytes(*found) ^ u128::from_le_bytes(piece.text)) & piece.mask == 0,
+                Some(found) => {
+                    (u128::from_le_bytes(*found) ^ u128::from_le_bytes(piece.text)) & piece.mask
+                        == 0
+                }
                 None => short::is_same(rest.get(..piece.length)?, piece.text.get(..piece.length)?),
             };
             if !is_same {
@@ -93,14 +115,27 @@ mod tests {
     fn only_the_values_may_differ_for_names_of_any_length() {
         assert!(!fits(&Layout::default(), b""));
         for length in 0..3 * PIECE_BYTES {
-            let (mut layout, record) = (Layout::default(), format!(r#"{{"{0}":1, "b{0}" :1}} "#, "a".repeat(length)));
-            layout.learn_members(record.as_bytes(), members(record.as_bytes()).unwrap().map(|(_, value)| value));
+            let (mut layout, record) = (
+                Layout::default(),
+                format!(r#"{{"{0}":1, "b{0}" :1}} "#, "a".repeat(length)),
+            );
+            layout.learn_members(
+                record.as_bytes(),
+                members(record.as_bytes()).unwrap().map(|(_, value)| value),
+            );
             for digits in [1, 7, 40] {
                 let other = record.replace('1', &"2".repeat(digits)).into_bytes();
-                assert!(fits(&layout, &other) && !fits(&layout, &[&other[..], b" "].concat()), "{record}");
+                assert!(
+                    fits(&layout, &other) && !fits(&layout, &[&other[..], b" "].concat()),
+                    "{record}"
+                );
                 for (before, after) in (0..other.len()).map(|at| other.split_at(at)) {
                     let changed = [before, b"x", after.split_at(1).1].concat();
-                    assert!(!fits(&layout, before) && !fits(&layout, &changed), "{}", changed.escape_ascii());
+                    assert!(
+                        !fits(&layout, before) && !fits(&layout, &changed),
+                        "{}",
+                        changed.escape_ascii()
+                    );
                 }
             }
         }

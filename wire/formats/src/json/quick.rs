@@ -1,10 +1,12 @@
-//! Reads ordinary JSON without allocations. `None` leaves a text to the full parser, which also words the errors.
+//! Reads ordinary JSON without allocations. `None` leaves a text to the full parser, which also
+//! words the errors.
 
 use super::{Depth, Scanner, number, plain_text, space, string, word};
 use crate::short::append;
 
-/// Checks the value that begins at `at`, except for its UTF-8, and gives its end. It also says whether the value is *plain*:
-/// without escapes, exponents, numbers of over 15 characters, or more than 100 levels.
+/// Checks the value that begins at `at`, except for its UTF-8, and gives its end. It also says
+/// whether the value is *plain*: without escapes, exponents, numbers of over 15 characters, or more
+/// than 100 levels.
 #[inline(always)]
 pub fn value(bytes: &[u8], at: usize) -> Option<(usize, bool)> {
     let (end, is_unusual) = match bytes.get(at)? {
@@ -69,13 +71,23 @@ fn item(bytes: &[u8], at: usize, has_name: bool, is_plain: &mut bool) -> Option<
 
 #[cold]
 fn deep_value(bytes: &[u8], at: usize) -> Option<(usize, bool)> {
-    let mut scanner = Scanner { spans: &mut [], depth: 1, allowed: Depth::Any, top: &mut Vec::new(), is_plain: true };
+    let mut scanner = Scanner {
+        spans: &mut [],
+        depth: 1,
+        allowed: Depth::Any,
+        top: &mut Vec::new(),
+        is_plain: true,
+    };
     Some((scanner.value(bytes, at, &[]).ok()?, scanner.is_plain))
 }
 
-/// Checks one object, and gives each name, its value as written, and whether that is plain. It takes no name with escapes.
+/// Checks one object, and gives each name, its value as written, and whether that is plain. It
+/// takes no name with escapes.
 #[inline(always)]
-pub fn members<'a>(object: &'a str, mut take: impl FnMut(&'a [u8], &'a str, bool) -> Option<()>) -> Option<()> {
+pub fn members<'a>(
+    object: &'a str,
+    mut take: impl FnMut(&'a [u8], &'a str, bool) -> Option<()>,
+) -> Option<()> {
     let bytes = object.as_bytes();
     let mut at = behind(bytes, 0, b'{')?;
     loop {
@@ -94,10 +106,15 @@ pub fn members<'a>(object: &'a str, mut take: impl FnMut(&'a [u8], &'a str, bool
 /// Skips white space and one mark.
 #[inline(always)]
 pub(super) fn behind(bytes: &[u8], at: usize, mark: u8) -> Option<usize> {
-    if bytes.get(at) == Some(&mark) { Some(at + 1) } else { Some(space(bytes, at) + 1).filter(|next| bytes.get(next - 1) == Some(&mark)) }
+    if bytes.get(at) == Some(&mark) {
+        Some(at + 1)
+    } else {
+        Some(space(bytes, at) + 1).filter(|next| bytes.get(next - 1) == Some(&mark))
+    }
 }
 
-/// Appends the text of a valid string, which comes without its quotes. `None` for half a surrogate pair.
+/// Appends the text of a valid string, which comes without its quotes. `None` for half a surrogate
+/// pair.
 #[inline]
 pub fn unescape(mut inside: &[u8], out: &mut Vec<u8>) -> Option<()> {
     loop {
@@ -127,11 +144,20 @@ pub fn unescape(mut inside: &[u8], out: &mut Vec<u8>) -> Option<()> {
 
 /// Takes what follows a `\u`.
 fn escaped_letter(text: &[u8]) -> Option<(char, &[u8])> {
-    let unit = |digits: &[u8; 4]| digits.iter().try_fold(0, |unit, digit| Some(unit << 4 | char::from(*digit).to_digit(16)? as u16));
+    let unit = |digits: &[u8; 4]| {
+        digits.iter().try_fold(0, |unit, digit| {
+            Some(unit << 4 | char::from(*digit).to_digit(16)? as u16)
+        })
+    };
     let (first, rest) = text.split_first_chunk()?;
     if let Some(letter) = char::from_u32(unit(first)?.into()) {
         return Some((letter, rest));
     }
     let (second, rest) = rest.strip_prefix(b"\\u")?.split_first_chunk()?;
-    Some((char::decode_utf16([unit(first)?, unit(second)?]).next()?.ok()?, rest))
+    Some((
+        char::decode_utf16([unit(first)?, unit(second)?])
+            .next()?
+            .ok()?,
+        rest,
+    ))
 }

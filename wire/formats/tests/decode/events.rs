@@ -9,7 +9,11 @@ const MISSING: &str = "__debezium_unavailable_value";
 
 /// The row, or else the outcome.
 fn row(events: Events, key: &str, value: Value) -> String {
-    let (mut rows, mut out, value) = (Rows::new(events, key.starts_with('"').then(|| "id".to_owned())), Vec::new(), value.to_string());
+    let (mut rows, mut out, value) = (
+        Rows::new(events, key.starts_with('"').then(|| "id".to_owned())),
+        Vec::new(),
+        value.to_string(),
+    );
     let write_key = |out: &mut Vec<u8>| {
         out.extend_from_slice(key.as_bytes());
         Ok::<(), String>(())
@@ -23,11 +27,23 @@ fn row(events: Events, key: &str, value: Value) -> String {
 #[test]
 fn an_upsert_has_the_fields_of_its_key_and_keeps_a_mark() {
     for (key, value, expected) in [
-        (r#"{"id":1}"#, json!({ "id": null, "v": 2 }), r#"{"id":1,"v":2,"__deleted":false}"#),
+        (
+            r#"{"id":1}"#,
+            json!({ "id": null, "v": 2 }),
+            r#"{"id":1,"v":2,"__deleted":false}"#,
+        ),
         (r#""k""#, json!({}), r#"{"id":"k","__deleted":false}"#),
         (r#""k""#, json!(null), r#"{"id":"k","__deleted":true}"#),
-        ("", json!({ "__deleted": "true", "id": 1 }), r#"{"id":1,"__deleted":true}"#),
-        ("", json!({ "__deleted": "false", "id": 1 }), r#"{"id":1,"__deleted":false}"#),
+        (
+            "",
+            json!({ "__deleted": "true", "id": 1 }),
+            r#"{"id":1,"__deleted":true}"#,
+        ),
+        (
+            "",
+            json!({ "__deleted": "false", "id": 1 }),
+            r#"{"id":1,"__deleted":false}"#,
+        ),
         ("", json!(null), "has no key"),
         ("7", json!({}), "`key_field`"),
         ("", json!([1]), "not a JSON object"),
@@ -40,12 +56,24 @@ fn an_upsert_has_the_fields_of_its_key_and_keeps_a_mark() {
 #[test]
 fn an_envelope_gives_a_row_or_says_which_key_would_read_it() {
     for (value, expected) in [
-        (json!({ "op": "d", "before": null }), r#"{"id":1,"__deleted":true}"#),
+        (
+            json!({ "op": "d", "before": null }),
+            r#"{"id":1,"__deleted":true}"#,
+        ),
         (json!({ "op": "c", "after": {} }), r#"{"__deleted":false}"#),
-        (json!({ "op": "u", "after": { "__deleted": true, "id": 1 } }), r#"{"id":1,"__deleted":true}"#),
-        (json!({ "op": "u", "after": "{}" }), "`after` is not an object"),
+        (
+            json!({ "op": "u", "after": { "__deleted": true, "id": 1 } }),
+            r#"{"id":1,"__deleted":true}"#,
+        ),
+        (
+            json!({ "op": "u", "after": "{}" }),
+            "`after` is not an object",
+        ),
         (json!({ "op": "m" }), "its `op` is not"),
-        (json!({ "schema": {}, "payload": { "op": "c" } }), "`format: connect-json`"),
+        (
+            json!({ "schema": {}, "payload": { "op": "c" } }),
+            "`format: connect-json`",
+        ),
         (json!({ "id": 1 }), "`changes: upsert`"),
     ] {
         let found = row(Events::Debezium, r#"{"id":1}"#, value);
@@ -55,13 +83,38 @@ fn an_envelope_gives_a_row_or_says_which_key_would_read_it() {
 
 #[test]
 fn a_placeholder_of_any_type_never_reaches_a_row() {
-    let (base64, hex) = (data_encoding::BASE64.encode(MISSING.as_bytes()), data_encoding::HEXLOWER.encode(MISSING.as_bytes()));
-    let (map, uuid) = (json!({ MISSING: MISSING }), "b68a35a7-17ad-35b3-af2a-ae46edb4545a");
+    let (base64, hex) = (
+        data_encoding::BASE64.encode(MISSING.as_bytes()),
+        data_encoding::HEXLOWER.encode(MISSING.as_bytes()),
+    );
+    let (map, uuid) = (
+        json!({ MISSING: MISSING }),
+        "b68a35a7-17ad-35b3-af2a-ae46edb4545a",
+    );
     let large = json!("long text ".repeat(3));
-    let forms = json!([MISSING, [MISSING], base64, [base64], hex, [uuid], MISSING.as_bytes(), map, map.to_string()]);
+    let forms = json!([
+        MISSING,
+        [MISSING],
+        base64,
+        [base64],
+        hex,
+        [uuid],
+        MISSING.as_bytes(),
+        map,
+        map.to_string()
+    ]);
     for form in forms.as_array().unwrap() {
-        let event = |op: &str, old: &Value| row(Events::Debezium, "", json!({ "op": op, "before": { "v": old }, "after": { "v": form } }));
-        assert_eq!(event("u", &large), format!(r#"{{"v":{large},"__deleted":false}}"#));
+        let event = |op: &str, old: &Value| {
+            row(
+                Events::Debezium,
+                "",
+                json!({ "op": op, "before": { "v": old }, "after": { "v": form } }),
+            )
+        };
+        assert_eq!(
+            event("u", &large),
+            format!(r#"{{"v":{large},"__deleted":false}}"#)
+        );
         for invented in [&json!(null), &json!(""), &json!([]), form] {
             assert_eq!(event("u", invented), r#"Ok(Incomplete("`v`"))"#, "{form}");
         }
@@ -73,7 +126,14 @@ fn a_placeholder_of_any_type_never_reaches_a_row() {
 
 #[test]
 fn a_version_is_frozen_as_the_timestamp_shifted_by_twenty_bits() {
-    assert_eq!([next_version(None, 3), next_version(Some(3 << 20), 3), next_version(None, -1)], [3 << 20, (3 << 20) + 1, 1]);
+    assert_eq!(
+        [
+            next_version(None, 3),
+            next_version(Some(3 << 20), 3),
+            next_version(None, -1)
+        ],
+        [3 << 20, (3 << 20) + 1, 1]
+    );
 }
 
 proptest! {

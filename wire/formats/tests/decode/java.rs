@@ -15,15 +15,29 @@ const SCHEMAS: usize = 500;
 fn apache_avro_reads_the_same_values_and_damaged_copies_never_give_invalid_json() {
     let seed = std::env::var("WEIR_TEST_SEED").unwrap_or_else(|_| "1".to_owned());
     let mut java = Command::new(root().join("scripts/debezium.sh"));
-    let output = java.args(["run", "RandomAvro", &seed, &SCHEMAS.to_string()]).stderr(Stdio::inherit()).output().unwrap();
+    let output = java
+        .args(["run", "RandomAvro", &seed, &SCHEMAS.to_string()])
+        .stderr(Stdio::inherit())
+        .output()
+        .unwrap();
     let lines = String::from_utf8(output.stdout).unwrap();
     assert_eq!(lines.lines().count(), SCHEMAS);
-    for case in lines.lines().map(|line| serde_json::from_str::<Value>(line).unwrap()) {
+    for case in lines
+        .lines()
+        .map(|line| serde_json::from_str::<Value>(line).unwrap())
+    {
         let schema = avro::Schema::parse(case["schema"].as_str().unwrap(), &[]).unwrap();
         for value in case["values"].as_array().unwrap() {
-            let bytes = BASE64.decode(value["bytes"].as_str().unwrap().as_bytes()).unwrap();
+            let bytes = BASE64
+                .decode(value["bytes"].as_str().unwrap().as_bytes())
+                .unwrap();
             let ours = text(Datum::Avro(&schema, &bytes)).unwrap();
-            assert!(is_same(&ours, &value["read"]), "{}\nours: {ours}\nJava: {}", case["schema"], value["read"]);
+            assert!(
+                is_same(&ours, &value["read"]),
+                "{}\nours: {ours}\nJava: {}",
+                case["schema"],
+                value["read"]
+            );
             damage(&schema, &bytes);
         }
     }
@@ -31,15 +45,28 @@ fn apache_avro_reads_the_same_values_and_damaged_copies_never_give_invalid_json(
 
 fn is_same(ours: &str, theirs: &Value) -> bool {
     match theirs {
-        _ if theirs.get("$float").is_some() => ours.parse::<f32>().is_ok_and(|float| theirs["$float"] == float.to_bits()),
-        _ if theirs.get("$double").is_some() => ours.parse::<f64>().is_ok_and(|float| theirs["$double"] == float.to_bits().cast_signed()),
+        _ if theirs.get("$float").is_some() => ours
+            .parse::<f32>()
+            .is_ok_and(|float| theirs["$float"] == float.to_bits()),
+        _ if theirs.get("$double").is_some() => ours
+            .parse::<f64>()
+            .is_ok_and(|float| theirs["$double"] == float.to_bits().cast_signed()),
         Value::Array(items) => {
             let ours: Vec<_> = json::items(ours.as_bytes()).unwrap().collect();
-            ours.len() == items.len() && ours.iter().zip(items).all(|(ours, theirs)| is_same(ours, theirs))
+            ours.len() == items.len()
+                && ours
+                    .iter()
+                    .zip(items)
+                    .all(|(ours, theirs)| is_same(ours, theirs))
         }
         Value::Object(fields) => {
             let ours: Vec<_> = json::members(ours.as_bytes()).unwrap().collect();
-            ours.len() == fields.len() && ours.iter().all(|(name, ours)| fields.get(&**name).is_some_and(|theirs| is_same(ours, theirs)))
+            ours.len() == fields.len()
+                && ours.iter().all(|(name, ours)| {
+                    fields
+                        .get(&**name)
+                        .is_some_and(|theirs| is_same(ours, theirs))
+                })
         }
         scalar => serde_json::from_str::<Value>(ours).unwrap() == *scalar,
     }

@@ -21,17 +21,26 @@ fn root() -> PathBuf {
 
 fn text(datum: Datum<'_>) -> Result<String, String> {
     let mut out = Vec::new();
-    datum.write(&mut out).map(|()| String::from_utf8(out).unwrap())
+    datum
+        .write(&mut out)
+        .map(|()| String::from_utf8(out).unwrap())
 }
 
 fn from_avro(schema: impl ToString, bytes: &[u8]) -> Result<String, String> {
-    text(Datum::Avro(&avro::Schema::parse(&schema.to_string(), &[])?, bytes))
+    text(Datum::Avro(
+        &avro::Schema::parse(&schema.to_string(), &[])?,
+        bytes,
+    ))
 }
 
 /// The first call parses the schema, and the second finds it again. Both must agree.
 fn from_connect(schema: impl std::fmt::Display, payload: &str) -> Result<String, String> {
-    let (record, mut schemas) = (format!(r#"{{"schema":{schema},"payload":{payload}}}"#), connect::Schemas::default());
-    let [first, second] = [(); 2].map(|()| text(schemas.open(record.as_bytes())?.ok_or("no envelope")?));
+    let (record, mut schemas) = (
+        format!(r#"{{"schema":{schema},"payload":{payload}}}"#),
+        connect::Schemas::default(),
+    );
+    let [first, second] =
+        [(); 2].map(|()| text(schemas.open(record.as_bytes())?.ok_or("no envelope")?));
     assert_eq!(first.as_ref().ok(), second.as_ref().ok());
     first
 }

@@ -34,7 +34,10 @@ impl Codec {
     pub(super) fn compress(self, plain: &[u8], out: &mut Vec<u8>) -> io::Result<()> {
         match self {
             Self::None => out.extend_from_slice(plain),
-            Self::Gzip => drop(flate2::bufread::GzEncoder::new(plain, flate2::Compression::new(3)).read_to_end(out)?),
+            Self::Gzip => drop(
+                flate2::bufread::GzEncoder::new(plain, flate2::Compression::new(3))
+                    .read_to_end(out)?,
+            ),
             Self::Snappy => {
                 out.extend(XERIAL_MAGIC.iter().chain(&XERIAL_VERSIONS));
                 let mut encoder = snap::raw::Encoder::new();
@@ -45,17 +48,25 @@ impl Codec {
                 }
             }
             Self::Lz4 => {
-                let mut encoder = FrameEncoder::with_frame_info(FrameInfo::new().block_size(BlockSize::Max64KB), out);
+                let mut encoder = FrameEncoder::with_frame_info(
+                    FrameInfo::new().block_size(BlockSize::Max64KB),
+                    out,
+                );
                 encoder.write_all(plain)?;
                 encoder.finish()?;
             }
-            Self::Zstd => ruzstd::encoding::compress(plain, out, ruzstd::encoding::CompressionLevel::Fastest),
+            Self::Zstd => {
+                ruzstd::encoding::compress(plain, out, ruzstd::encoding::CompressionLevel::Fastest)
+            }
         }
         Ok(())
     }
 
     pub(super) fn decompress(code: u16, packed: &Bytes) -> io::Result<Bytes> {
-        match Self::ALL.get(usize::from(code)).ok_or_else(|| io::Error::other(format!("compression {code} is unknown")))? {
+        match Self::ALL
+            .get(usize::from(code))
+            .ok_or_else(|| io::Error::other(format!("compression {code} is unknown")))?
+        {
             _ if packed.is_empty() => Ok(Bytes::new()),
             Self::None => Ok(packed.clone()),
             Self::Gzip => read_all(flate2::bufread::MultiGzDecoder::new(&**packed)),
@@ -64,33 +75,55 @@ impl Codec {
             #[cfg(feature = "libzstd")]
             Self::Zstd => read_all(zstd::Decoder::with_buffer(&**packed)?),
             #[cfg(not(feature = "libzstd"))]
-            Self::Zstd => read_all(ruzstd::decoding::StreamingDecoder::new(&**packed).map_err(io::Error::other)?),
+            Self::Zstd => read_all(
+                ruzstd::decoding::StreamingDecoder::new(&**packed).map_err(io::Error::other)?,
+            ),
         }
     }
 }
 
 fn read_all(decoder: impl Read) -> io::Result<Bytes> {
     let mut plain = Vec::new();
-    within_limit(decoder.take(MAX_PLAIN_BYTES as u64 + 1).read_to_end(&mut plain)?)?;
+    within_limit(
+        decoder
+            .take(MAX_PLAIN_BYTES as u64 + 1)
+            .read_to_end(&mut plain)?,
+    )?;
     Ok(plain.into())
 }
 
 fn within_limit(bytes: usize) -> io::Result<()> {
-    if bytes > MAX_PLAIN_BYTES { Err(io::Error::other(format!("it holds more than {} MiB", MAX_PLAIN_BYTES >> 20))) } else { Ok(()) }
+    if bytes > MAX_PLAIN_BYTES {
+        Err(io::Error::other(format!(
+            "it holds more than {} MiB",
+            MAX_PLAIN_BYTES >> 20
+        )))
+    } else {
+        Ok(())
+    }
 }
 
 fn unsnap(packed: &[u8]) -> io::Result<Bytes> {
     let mut plain = Vec::new();
     let mut add = |block: &[u8]| {
-        within_limit(plain.len().saturating_add(snap::raw::decompress_len(block)?))?;
+        within_limit(
+            plain
+                .len()
+                .saturating_add(snap::raw::decompress_len(block)?),
+        )?;
         plain.extend(snap::raw::Decoder::new().decompress_vec(block)?);
         io::Result::Ok(())
     };
-    match packed.strip_prefix(XERIAL_MAGIC).and_then(|rest| rest.get(XERIAL_VERSIONS.len()..)) {
+    match packed
+        .strip_prefix(XERIAL_MAGIC)
+        .and_then(|rest| rest.get(XERIAL_VERSIONS.len()..))
+    {
         None => add(packed)?,
         Some(mut rest) => {
             while !rest.is_empty() {
-                let next = rest.split_first_chunk().and_then(|(length, rest)| rest.split_at_checked(u32::from_be_bytes(*length) as usize));
+                let next = rest.split_first_chunk().and_then(|(length, rest)| {
+                    rest.split_at_checked(u32::from_be_bytes(*length) as usize)
+                });
                 let (block, behind) = next.ok_or(io::ErrorKind::UnexpectedEof)?;
                 add(block)?;
                 rest = behind;

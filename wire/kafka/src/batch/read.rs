@@ -2,7 +2,9 @@
 
 use bytes::{Buf as _, Bytes};
 
-use super::{CHECKSUM_END, CODEC, CONTROL, Codec, HEADER_BYTES, Header, LENGTH_END, LOG_APPEND_TIME, MAGIC};
+use super::{
+    CHECKSUM_END, CODEC, CONTROL, Codec, HEADER_BYTES, Header, LENGTH_END, LOG_APPEND_TIME, MAGIC,
+};
 use crate::{Error, ErrorKind};
 
 /// A batch with a verified checksum.
@@ -47,7 +49,9 @@ pub struct Record<'a> {
 impl Batch {
     /// Takes the next batch off the front. `None` if no complete batch is left.
     pub fn take(bytes: &mut Bytes) -> Result<Option<Self>, Error> {
-        let Some(mut front) = bytes.get(..LENGTH_END) else { return Ok(None) };
+        let Some(mut front) = bytes.get(..LENGTH_END) else {
+            return Ok(None);
+        };
         let (base_offset, length) = (front.get_i64(), front.get_u32() as usize);
         if length > bytes.len() - LENGTH_END {
             return Ok(None);
@@ -56,17 +60,37 @@ impl Batch {
         match body.get(LENGTH_END + 4) {
             Some(&MAGIC) if body.len() >= HEADER_BYTES => {}
             Some(0 | 1) => return super::old::convert(body).map(Some),
-            _ => return Err(Error::malformed(format!("the batch at offset {base_offset} is damaged"))),
+            _ => {
+                return Err(Error::malformed(format!(
+                    "the batch at offset {base_offset} is damaged"
+                )));
+            }
         }
         let mut unchecked = body.split_to(CHECKSUM_END).split_off(LENGTH_END);
-        let (leader_epoch, _magic, checksum) = (unchecked.get_i32(), unchecked.get_u8(), unchecked.get_u32());
+        let (leader_epoch, _magic, checksum) =
+            (unchecked.get_i32(), unchecked.get_u8(), unchecked.get_u32());
         if super::checksum(&body) != checksum {
-            return Err(Error::malformed(format!("the batch at offset {base_offset} has a wrong checksum")));
+            return Err(Error::malformed(format!(
+                "the batch at offset {base_offset} has a wrong checksum"
+            )));
         }
-        let (attributes, last_offset) = (body.get_u16(), base_offset.saturating_add(body.get_i32().into()));
-        let (base_timestamp, max_timestamp, producer_id) = (body.get_i64(), body.get_i64(), body.get_i64());
+        let (attributes, last_offset) = (
+            body.get_u16(),
+            base_offset.saturating_add(body.get_i32().into()),
+        );
+        let (base_timestamp, max_timestamp, producer_id) =
+            (body.get_i64(), body.get_i64(), body.get_i64());
         let (_producer_epoch, _sequence, _count) = (body.get_i16(), body.get_i32(), body.get_i32());
-        Ok(Some(Self { base_offset, last_offset, leader_epoch, producer_id, attributes, base_timestamp, max_timestamp, body }))
+        Ok(Some(Self {
+            base_offset,
+            last_offset,
+            leader_epoch,
+            producer_id,
+            attributes,
+            base_timestamp,
+            max_timestamp,
+            body,
+        }))
     }
 
     /// A batch of plain records, whose offsets and timestamps count from 0.
@@ -90,7 +114,11 @@ impl Batch {
     /// The transaction's outcome, if this batch ends a transaction.
     pub fn marker(&self) -> Option<Marker> {
         // The key is a version and a type, two bytes each.
-        match self.is_control().then(|| self.parse(&mut &*self.body))??.key? {
+        match self
+            .is_control()
+            .then(|| self.parse(&mut &*self.body))??
+            .key?
+        {
             [_, _, 0, 0, ..] => Some(Marker::Abort),
             [_, _, 0, 1, ..] => Some(Marker::Commit),
             _ => None,
@@ -99,7 +127,8 @@ impl Batch {
 
     /// Its records back to back, decompressed, for [`Batch::record`].
     pub fn records(&self) -> Result<Bytes, Error> {
-        Codec::decompress(self.attributes & CODEC, &self.body).map_err(|error| unreadable(self.last_offset, &error))
+        Codec::decompress(self.attributes & CODEC, &self.body)
+            .map_err(|error| unreadable(self.last_offset, &error))
     }
 
     /// Takes the next record off the front of its records.
@@ -120,10 +149,23 @@ impl Batch {
     fn parse<'a>(&self, records: &mut &'a [u8]) -> Option<Record<'a>> {
         let (_attributes, mut rest) = field(records)??.split_first()?;
         let created = self.base_timestamp.wrapping_add(varint(&mut rest)?);
-        let timestamp = if self.attributes & LOG_APPEND_TIME == 0 { created } else { self.max_timestamp };
-        let offset = self.base_offset.checked_add(varint(&mut rest)?).filter(|offset| *offset <= self.last_offset)?;
+        let timestamp = if self.attributes & LOG_APPEND_TIME == 0 {
+            created
+        } else {
+            self.max_timestamp
+        };
+        let offset = self
+            .base_offset
+            .checked_add(varint(&mut rest)?)
+            .filter(|offset| *offset <= self.last_offset)?;
         let (key, value, count) = (field(&mut rest)?, field(&mut rest)?, varint(&mut rest)?);
-        let record = Record { offset, timestamp, key, value, headers: rest };
+        let record = Record {
+            offset,
+            timestamp,
+            key,
+            value,
+            headers: rest,
+        };
         for _ in 0..count {
             let (_name, _value) = (field(&mut rest)??, field(&mut rest)?);
         }

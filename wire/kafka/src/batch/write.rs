@@ -31,7 +31,13 @@ impl Builder {
     pub fn new(limit: usize, expected: usize) -> Self {
         let mut bytes = Vec::with_capacity(HEADER_BYTES + limit.min(expected));
         bytes.resize(HEADER_BYTES, 0);
-        Self { bytes, limit, count: 0, base_timestamp: 0, max_timestamp: -1 }
+        Self {
+            bytes,
+            limit,
+            count: 0,
+            base_timestamp: 0,
+            max_timestamp: -1,
+        }
     }
 
     /// Adds a record, or returns false if it does not fit. The first record always fits.
@@ -46,11 +52,26 @@ impl Builder {
         if self.count == 0 {
             self.base_timestamp = timestamp;
         }
-        let (delay, index) = (timestamp.wrapping_sub(self.base_timestamp), i64::from(self.count));
+        let (delay, index) = (
+            timestamp.wrapping_sub(self.base_timestamp),
+            i64::from(self.count),
+        );
         let (header_count, header_bytes) =
-            headers.clone().fold((0, 0), |(count, bytes), (name, value)| (count + 1, bytes + field_size(Some(name)) + field_size(value)));
-        let size =
-            1 + varint_size(delay) + varint_size(index) + field_size(key) + field_size(value) + varint_size(header_count) + header_bytes;
+            headers
+                .clone()
+                .fold((0, 0), |(count, bytes), (name, value)| {
+                    (
+                        count + 1,
+                        bytes + field_size(Some(name)) + field_size(value),
+                    )
+                });
+        let size = 1
+            + varint_size(delay)
+            + varint_size(index)
+            + field_size(key)
+            + field_size(value)
+            + varint_size(header_count)
+            + header_bytes;
         if self.count > 0 && self.bytes.len() + varint_size(size as i64) + size > self.limit {
             return false;
         }
@@ -77,16 +98,29 @@ impl Builder {
 
     /// The batch on the wire. In a transaction it names the producer, and the sequence number of
     /// its first record.
-    pub fn finish(mut self, codec: Codec, transaction: Option<(Producer, i32)>) -> Result<Bytes, Error> {
+    pub fn finish(
+        mut self,
+        codec: Codec,
+        transaction: Option<(Producer, i32)>,
+    ) -> Result<Bytes, Error> {
         if codec != Codec::None {
             let plain = std::mem::replace(&mut self.bytes, vec![0; HEADER_BYTES]);
-            codec.compress(plain.split_at(HEADER_BYTES).1, &mut self.bytes).map_err(Error::malformed)?;
+            codec
+                .compress(plain.split_at(HEADER_BYTES).1, &mut self.bytes)
+                .map_err(Error::malformed)?;
         }
         let (producer, sequence) = transaction.unwrap_or((Producer { id: -1, epoch: -1 }, -1));
         let length = self.bytes.len() - LENGTH_END;
         let (mut front, checked) = self.bytes.split_at_mut(CHECKSUM_END);
         let mut header = &mut *checked;
-        header.put_u16(codec as u16 | if transaction.is_some() { TRANSACTIONAL } else { 0 });
+        header.put_u16(
+            codec as u16
+                | if transaction.is_some() {
+                    TRANSACTIONAL
+                } else {
+                    0
+                },
+        );
         header.put_i32(self.count - 1);
         header.put_i64(self.base_timestamp);
         header.put_i64(self.max_timestamp);

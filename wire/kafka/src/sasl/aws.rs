@@ -1,4 +1,5 @@
-//! The IAM login of Amazon MSK: a bearer token that is signed with the credentials of the S3 client.
+//! The IAM login of Amazon MSK: a bearer token that is signed with the credentials of the S3
+//! client.
 
 use std::time::{Duration, Instant};
 
@@ -27,16 +28,24 @@ impl Aws {
     }
 
     pub(super) fn signer(&self) -> Result<Signer, Error> {
-        Signer::new(&self.credentials, &self.region).map_err(|bad| Error::refused(format!("under `sasl.aws`: {bad}")))
+        Signer::new(&self.credentials, &self.region)
+            .map_err(|bad| Error::refused(format!("under `sasl.aws`: {bad}")))
     }
 
     /// Each login gets a new token. The kept signer has the keys.
-    pub(super) fn token(&self, kept: &mut Option<Signer>, network: &impl Network, limit: Duration) -> Result<String, Error> {
+    pub(super) fn token(
+        &self,
+        kept: &mut Option<Signer>,
+        network: &impl Network,
+        limit: Duration,
+    ) -> Result<String, Error> {
         let signer = kept.take().map_or_else(|| self.signer(), Ok)?;
-        kept.insert(signer).msk_token(&Logins(network, Instant::now() + limit)).map_err(|error| match error.kind {
-            weir_s3::ErrorKind::Unavailable => Error::unavailable(error),
-            weir_s3::ErrorKind::Refused => Error::refused(error),
-        })
+        kept.insert(signer)
+            .msk_token(&Logins(network, Instant::now() + limit))
+            .map_err(|error| match error.kind {
+                weir_s3::ErrorKind::Unavailable => Error::unavailable(error),
+                weir_s3::ErrorKind::Refused => Error::refused(error),
+            })
     }
 }
 
@@ -44,15 +53,42 @@ impl Aws {
 struct Logins<'a, N>(&'a N, Instant);
 
 impl<N: Network> Transport for Logins<'_, N> {
-    fn exchange(&self, Request { method, server, path, headers, body, .. }: &Request) -> Result<Response, weir_s3::Error> {
-        let address = Address { host: server.name().to_owned(), port: server.port };
-        let stream = self.0.connect_to_issuer(&address, server.https, http::time_left(self.1)).map_err(|error| match error.kind {
-            ErrorKind::Refused => weir_s3::Error::refused(error),
-            _ => weir_s3::Error::unavailable(error),
-        })?;
-        let request = http::Request { method: method.name(), authority: &server.authority(), path, headers, body };
+    fn exchange(
+        &self,
+        Request {
+            method,
+            server,
+            path,
+            headers,
+            body,
+            ..
+        }: &Request,
+    ) -> Result<Response, weir_s3::Error> {
+        let address = Address {
+            host: server.name().to_owned(),
+            port: server.port,
+        };
+        let stream = self
+            .0
+            .connect_to_issuer(&address, server.https, http::time_left(self.1))
+            .map_err(|error| match error.kind {
+                ErrorKind::Refused => weir_s3::Error::refused(error),
+                _ => weir_s3::Error::unavailable(error),
+            })?;
+        let request = http::Request {
+            method: method.name(),
+            authority: &server.authority(),
+            path,
+            headers,
+            body,
+        };
         let answer = http::exchange(stream, &request, self.1);
-        let (status, body) = answer.map_err(|_| weir_s3::Error::unavailable(format!("{address} gives no whole answer")))?;
-        Ok(Response { status, headers: Vec::new(), body })
+        let (status, body) = answer
+            .map_err(|_| weir_s3::Error::unavailable(format!("{address} gives no whole answer")))?;
+        Ok(Response {
+            status,
+            headers: Vec::new(),
+            body,
+        })
     }
 }

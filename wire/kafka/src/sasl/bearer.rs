@@ -39,14 +39,21 @@ impl Login {
     pub(super) fn token(&self, network: &impl Network, limit: Duration) -> Result<String, Error> {
         match &self.token_file {
             Some(path) => read(path),
-            None if let Some(aws) = &self.aws => {
-                aws.token(&mut self.shared.lock().unwrap_or_else(PoisonError::into_inner).signer, network, limit)
-            }
+            None if let Some(aws) = &self.aws => aws.token(
+                &mut self
+                    .shared
+                    .lock()
+                    .unwrap_or_else(PoisonError::into_inner)
+                    .signer,
+                network,
+                limit,
+            ),
             None => self.issued(network, limit),
         }
     }
 
-    /// Renews the token after half of its lifetime. If that fails, the old one serves until it expires.
+    /// Renews the token after half of its lifetime. If that fails, the old one serves until it
+    /// expires.
     fn issued(&self, network: &impl Network, limit: Duration) -> Result<String, Error> {
         // Other connections wait here for the same token.
         let mut shared = self.shared.lock().unwrap_or_else(PoisonError::into_inner);
@@ -54,14 +61,32 @@ impl Login {
         if let Some(token) = shared.token.as_ref().filter(|token| asked < token.renew_at) {
             return Ok(token.text.clone());
         }
-        let [url, id, secret] = [&self.token_url, &self.client_id, &self.client_secret].map(|key| key.as_deref().unwrap_or_default());
+        let [url, id, secret] = [&self.token_url, &self.client_id, &self.client_secret]
+            .map(|key| key.as_deref().unwrap_or_default());
         let fields = weir_oauth::usual_fields(self.scope.as_deref(), self.audience.as_deref());
-        let client = weir_oauth::Client { id: id.to_owned(), secret: secret.to_owned(), fields, first_in: weir_oauth::Place::Header };
-        match (Issuer::at(url)?.token(network, &client, limit), &mut shared.token) {
+        let client = weir_oauth::Client {
+            id: id.to_owned(),
+            secret: secret.to_owned(),
+            fields,
+            first_in: weir_oauth::Place::Header,
+        };
+        match (
+            Issuer::at(url)?.token(network, &client, limit),
+            &mut shared.token,
+        ) {
             (Ok(weir_oauth::Token { text, lifetime }), token) => {
-                let text = checked(&text).ok_or_else(|| Error::refused("the issuer's `access_token` is not a bearer token"))?;
+                let text = checked(&text).ok_or_else(|| {
+                    Error::refused("the issuer's `access_token` is not a bearer token")
+                })?;
                 let lifetime = lifetime.unwrap_or(USUAL_LIFETIME).min(LONGEST_LIFETIME);
-                Ok(token.insert(Token { text, renew_at: asked + lifetime / 2, expires: asked + lifetime }).text.clone())
+                Ok(token
+                    .insert(Token {
+                        text,
+                        renew_at: asked + lifetime / 2,
+                        expires: asked + lifetime,
+                    })
+                    .text
+                    .clone())
             }
             (Err(_), Some(old)) if Instant::now() < old.expires => {
                 old.renew_at = old.expires.min(Instant::now() + RENEWAL_PAUSE);
@@ -72,28 +97,50 @@ impl Login {
     }
 
     /// Shows the token to a broker.
-    pub(super) fn bear(&self, token: &str, mut exchange: impl FnMut(String) -> Result<String, Error>) -> Result<(), Error> {
-        let extensions: String = self.extensions.iter().map(|(name, value)| format!("{name}={value}\x01")).collect();
-        let shown = exchange(format!("n,,\x01auth=Bearer {token}\x01{extensions}\x01")).and_then(|challenge| {
-            if challenge.is_empty() {
-                return Ok(());
-            }
-            // A challenge is a refusal. The broker gives its reason once the client has acknowledged it.
-            exchange("\x01".to_owned()).and(Err(Error::refused("the broker refuses the token")))
-        });
+    pub(super) fn bear(
+        &self,
+        token: &str,
+        mut exchange: impl FnMut(String) -> Result<String, Error>,
+    ) -> Result<(), Error> {
+        let extensions: String = self
+            .extensions
+            .iter()
+            .map(|(name, value)| format!("{name}={value}\x01"))
+            .collect();
+        let shown = exchange(format!("n,,\x01auth=Bearer {token}\x01{extensions}\x01")).and_then(
+            |challenge| {
+                if challenge.is_empty() {
+                    return Ok(());
+                }
+                // A challenge is a refusal. The broker gives its reason once the client has
+                // acknowledged it.
+                exchange("\x01".to_owned()).and(Err(Error::refused("the broker refuses the token")))
+            },
+        );
         shown.map_err(|error| {
             if error.kind != ErrorKind::Refused {
                 return error;
             }
             let mut shared = self.shared.lock().unwrap_or_else(PoisonError::into_inner);
             (shared.token, shared.signer) = (None, None);
-            let words =
-                token.split('.').filter(|part| part.len() > 7).chain([token]).fold(error.message, |words, part| words.replace(part, "..."));
+            let words = token
+                .split('.')
+                .filter(|part| part.len() > 7)
+                .chain([token])
+                .fold(error.message, |words, part| words.replace(part, "..."));
             if self.aws.is_some() {
-                return Error::refused(format!("{words}. Check `sasl.aws`, and that its policy allows `kafka-cluster:Connect`"));
+                return Error::refused(format!(
+                    "{words}. Check `sasl.aws`, and that its policy allows `kafka-cluster:Connect`"
+                ));
             }
-            let keys = if self.token_file.is_some() { "that the token in `token_file` has not expired" } else { "`scope`, `audience`" };
-            Error::refused(format!("{words}. Check {keys}, and `extensions` under `sasl`"))
+            let keys = if self.token_file.is_some() {
+                "that the token in `token_file` has not expired"
+            } else {
+                "`scope`, `audience`"
+            };
+            Error::refused(format!(
+                "{words}. Check {keys}, and `extensions` under `sasl`"
+            ))
         })
     }
 
@@ -105,7 +152,11 @@ impl Login {
             Err(error)
                 if error.kind == ErrorKind::Refused
                     && shared.has_worked
-                    && shared.refused_since.get_or_insert_with(Instant::now).elapsed() < GRACE =>
+                    && shared
+                        .refused_since
+                        .get_or_insert_with(Instant::now)
+                        .elapsed()
+                        < GRACE =>
             {
                 return Err(Error::unavailable(error));
             }
@@ -118,15 +169,32 @@ impl Login {
 fn read(path: &Path) -> Result<String, Error> {
     let mut bytes = Vec::new();
     // The path is not shown, because a user may have written the token in its place.
-    std::fs::File::open(path).and_then(|file| file.take(MAX_TOKEN_BYTES + 1).read_to_end(&mut bytes)).map_err(|error| {
-        Error::refused(format!("cannot read `token_file`: {}. A sink reads only the folders in its `grant.folders`", error.kind()))
-    })?;
-    let token = str::from_utf8(&bytes).ok().filter(|text| text.len() as u64 <= MAX_TOKEN_BYTES).and_then(checked);
-    token.ok_or_else(|| Error::refused("`token_file` must hold one token of at most 64 KiB, without `Bearer`, quotes or JSON"))
+    std::fs::File::open(path)
+        .and_then(|file| file.take(MAX_TOKEN_BYTES + 1).read_to_end(&mut bytes))
+        .map_err(|error| {
+            Error::refused(format!(
+                "cannot read `token_file`: {}. A sink reads only the folders in its \
+                 `grant.folders`",
+                error.kind()
+            ))
+        })?;
+    let token = str::from_utf8(&bytes)
+        .ok()
+        .filter(|text| text.len() as u64 <= MAX_TOKEN_BYTES)
+        .and_then(checked);
+    token.ok_or_else(|| {
+        Error::refused(
+            "`token_file` must hold one token of at most 64 KiB, without `Bearer`, quotes or JSON",
+        )
+    })
 }
 
 /// The token without the white space around it, if it has the syntax of RFC 6750, section 2.1.
 fn checked(text: &str) -> Option<String> {
     let token = text.trim_start_matches('\u{feff}').trim();
-    (!token.is_empty() && token.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._~+/=".contains(&byte))).then(|| token.to_owned())
+    (!token.is_empty()
+        && token
+            .bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || b"-._~+/=".contains(&byte)))
+    .then(|| token.to_owned())
 }

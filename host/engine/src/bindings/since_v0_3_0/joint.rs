@@ -23,8 +23,14 @@ pub(crate) struct Joint(Func);
 
 impl Joint {
     /// Finds the function in an instance that has the export, and checks its type.
-    pub(crate) fn find(store: &mut Store<State>, instance: &Instance) -> wasmtime::Result<Option<Self>> {
-        if instance.get_export_index(&mut *store, None, JOINT).is_none() {
+    pub(crate) fn find(
+        store: &mut Store<State>,
+        instance: &Instance,
+    ) -> wasmtime::Result<Option<Self>> {
+        if instance
+            .get_export_index(&mut *store, None, JOINT)
+            .is_none()
+        {
             return Ok(None);
         }
         let commit_all = function(store, instance, JOINT, "commit-all")?;
@@ -32,10 +38,22 @@ impl Joint {
         Ok(Some(Self(commit_all)))
     }
 
-    pub(crate) async fn commit_all(&self, store: &mut Store<State>, rights: &[CommitCall<'_>]) -> Answer<Vec<Verdict>> {
-        let all: Vec<_> = rights.iter().map(|right| Decided { transaction: lower(right.transaction()), handle: right.handle() }).collect();
+    pub(crate) async fn commit_all(
+        &self,
+        store: &mut Store<State>,
+        rights: &[CommitCall<'_>],
+    ) -> Answer<Vec<Verdict>> {
+        let all: Vec<_> = rights
+            .iter()
+            .map(|right| Decided {
+                transaction: lower(right.transaction()),
+                handle: right.handle(),
+            })
+            .collect();
         let commit_all = self.0.typed::<(&[Decided<'_>],), Verdicts>(&*store)?;
         let (answer,) = commit_all.call_async(store, (&all,)).await?;
-        Ok(answer.map(|verdicts| verdicts.into_iter().map(lift_verdict).collect()).map_err(RawError::from))
+        Ok(answer
+            .map(|verdicts| verdicts.into_iter().map(lift_verdict).collect())
+            .map_err(RawError::from))
     }
 }

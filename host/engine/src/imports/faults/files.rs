@@ -8,7 +8,9 @@ use wasmtime::StoreContextMut;
 use wasmtime::component::{Linker, LinkerInstance, Resource, WasmList};
 use wasmtime_wasi::WasiView as _;
 use wasmtime_wasi::filesystem::{Descriptor, WasiFilesystemView as _};
-use wasmtime_wasi::p2::bindings::filesystem::types::{DescriptorFlags, ErrorCode, HostDescriptor, OpenFlags, PathFlags};
+use wasmtime_wasi::p2::bindings::filesystem::types::{
+    DescriptorFlags, ErrorCode, HostDescriptor, OpenFlags, PathFlags,
+};
 use wasmtime_wasi::p2::{DynOutputStream, FsResult};
 
 use crate::imports::file::{INTERFACE, for_plugin, write};
@@ -64,13 +66,24 @@ fn add_answered(interface: &mut LinkerInstance<'_, State>) -> wasmtime::Result<(
 fn add_unanswered(interface: &mut LinkerInstance<'_, State>) -> wasmtime::Result<()> {
     interface.func_wrap_async(
         "[method]descriptor.open-at",
-        |mut store, (folder, follow, path, how, access): (File, PathFlags, String, OpenFlags, DescriptorFlags)| {
+        |mut store,
+         (folder, follow, path, how, access): (
+            File,
+            PathFlags,
+            String,
+            OpenFlags,
+            DescriptorFlags,
+        )| {
             Box::new(async move {
                 let changes = how.contains(OpenFlags::CREATE) || how.contains(OpenFlags::TRUNCATE);
                 if changes && store.data().faults.write(None)?.is_some() {
                     return Ok((Err(ErrorCode::Io),));
                 }
-                Ok((crate::imports::single_files::open_at(store.data_mut(), (folder, follow, path, how, access)).await?,))
+                Ok((crate::imports::single_files::open_at(
+                    store.data_mut(),
+                    (folder, follow, path, how, access),
+                )
+                .await?,))
             })
         },
     )?;
@@ -85,14 +98,20 @@ fn add_unanswered(interface: &mut LinkerInstance<'_, State>) -> wasmtime::Result
             })
         },
     )?;
-    interface.func_wrap("[method]descriptor.write-via-stream", |mut store, (file, offset): (File, u64)| {
-        let stream = store.data_mut().filesystem().write_via_stream(file, offset);
-        Ok((marked(store.data_mut(), stream)?,))
-    })?;
-    interface.func_wrap("[method]descriptor.append-via-stream", |mut store, (file,): (File,)| {
-        let stream = store.data_mut().filesystem().append_via_stream(file);
-        Ok((marked(store.data_mut(), stream)?,))
-    })
+    interface.func_wrap(
+        "[method]descriptor.write-via-stream",
+        |mut store, (file, offset): (File, u64)| {
+            let stream = store.data_mut().filesystem().write_via_stream(file, offset);
+            Ok((marked(store.data_mut(), stream)?,))
+        },
+    )?;
+    interface.func_wrap(
+        "[method]descriptor.append-via-stream",
+        |mut store, (file,): (File,)| {
+            let stream = store.data_mut().filesystem().append_via_stream(file);
+            Ok((marked(store.data_mut(), stream)?,))
+        },
+    )
 }
 
 /// Gives a file's stream a parent in the table, which tells it from the streams of the log.
@@ -107,7 +126,10 @@ fn marked(
             Some(parent) => parent,
             None => *counters.file_streams.insert(table.push(())?.rep()),
         };
-        table.add_child(Resource::<DynOutputStream>::new_borrow(stream.rep()), Resource::<()>::new_borrow(parent))?;
+        table.add_child(
+            Resource::<DynOutputStream>::new_borrow(stream.rep()),
+            Resource::<()>::new_borrow(parent),
+        )?;
     }
     for_plugin(stream)
 }

@@ -21,21 +21,28 @@ const HTTP_TYPES: &str = "wasi:http/types@0.2.12";
 
 /// A request is one write. Its response may come in a later call.
 pub(super) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> {
-    linker.instance(handler::INTERFACE)?.func_wrap("handle", |mut store, arguments| {
-        store.data_mut().hooks.failure = store.data().faults.send(None, true)?;
-        handler::handle(store.data_mut(), arguments)
-    })?;
+    linker
+        .instance(handler::INTERFACE)?
+        .func_wrap("handle", |mut store, arguments| {
+            store.data_mut().hooks.failure = store.data().faults.send(None, true)?;
+            handler::handle(store.data_mut(), arguments)
+        })?;
     let mut interface = linker.instance(HTTP_TYPES)?;
-    interface.func_wrap("[method]future-incoming-response.get", |mut store, (future,): (Resource<HostFutureIncomingResponse>,)| {
-        let state = store.data_mut();
-        Ok((match types::HostFutureIncomingResponse::get(&mut state.http(), future)? {
-            Some(Ok(Ok(response))) if state.faults.drops_answer() => {
-                types::HostIncomingResponse::drop(&mut state.http(), response)?;
-                Some(Ok(Err(types::ErrorCode::ConnectionTerminated)))
-            }
-            other => other,
-        },))
-    })
+    interface.func_wrap(
+        "[method]future-incoming-response.get",
+        |mut store, (future,): (Resource<HostFutureIncomingResponse>,)| {
+            let state = store.data_mut();
+            Ok((
+                match types::HostFutureIncomingResponse::get(&mut state.http(), future)? {
+                    Some(Ok(Ok(response))) if state.faults.drops_answer() => {
+                        types::HostIncomingResponse::drop(&mut state.http(), response)?;
+                        Some(Ok(Err(types::ErrorCode::ConnectionTerminated)))
+                    }
+                    other => other,
+                },
+            ))
+        },
+    )
 }
 
 /// Only a request that is cut reaches `send`.
@@ -45,19 +52,33 @@ pub(crate) async fn fail_request<F: Future<Output = Result<Response<WasiBody>, E
     send: impl FnOnce(Request<WasiBody>) -> F,
 ) -> Result<Response<WasiBody>, Error> {
     if failure == WriteFailure::Cut {
-        return send(request.map(|body| CutBody::Whole(body).boxed_unsync())).await.map_err(|_| Error::ConnectionTerminated);
+        return send(request.map(|body| CutBody::Whole(body).boxed_unsync()))
+            .await
+            .map_err(|_| Error::ConnectionTerminated);
     }
     // The plugin's writes succeed, so that only the response shows the failure.
     let mut body = request.into_body();
     tokio::spawn(async move { while let Some(Ok(_)) = body.frame().await {} });
-    let WriteFailure::Status(status) = failure else { return Err(Error::ConnectionTerminated) };
-    Response::builder().status(status).body(WasiBody::default()).map_err(|_| Error::HttpProtocolError)
+    let WriteFailure::Status(status) = failure else {
+        return Err(Error::ConnectionTerminated);
+    };
+    Response::builder()
+        .status(status)
+        .body(WasiBody::default())
+        .map_err(|_| Error::HttpProtocolError)
 }
 
 /// Whether a write to a socket begins with the first line of an HTTP request.
 pub(super) fn begins_request(bytes: &[u8]) -> bool {
-    let mut words = bytes.split(|byte| *byte == b'\r').next().unwrap_or_default().split(|byte| *byte == b' ');
-    words.next().is_some_and(|method| method.iter().all(u8::is_ascii_uppercase)) && matches!(words.nth(1), Some(b"HTTP/1.0" | b"HTTP/1.1"))
+    let mut words = bytes
+        .split(|byte| *byte == b'\r')
+        .next()
+        .unwrap_or_default()
+        .split(|byte| *byte == b' ');
+    words
+        .next()
+        .is_some_and(|method| method.iter().all(u8::is_ascii_uppercase))
+        && matches!(words.nth(1), Some(b"HTTP/1.0" | b"HTTP/1.1"))
 }
 
 /// An empty response, as a socket carries it.
@@ -78,12 +99,17 @@ impl Body for CutBody {
     type Data = Bytes;
     type Error = Error;
 
-    fn poll_frame(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Error>>> {
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Error>>> {
         match &mut *self {
             Self::Whole(body) => {
                 let frame = ready!(Pin::new(body).poll_frame(context));
                 *self = Self::Pausing;
-                Poll::Ready(frame.map(|frame| Ok(frame?.map_data(|data| data.slice(..data.len() / 2)))))
+                Poll::Ready(
+                    frame.map(|frame| Ok(frame?.map_data(|data| data.slice(..data.len() / 2)))),
+                )
             }
             Self::Pausing => {
                 *self = Self::Broken;

@@ -9,7 +9,9 @@ use wasmtime::component::{Linker, Resource};
 use wasmtime_wasi::WasiView as _;
 use wasmtime_wasi::p2::bindings::io::streams::{self, HostInputStream};
 use wasmtime_wasi::p2::bindings::sockets::tcp::{HostTcpSocket as _, ShutdownType};
-use wasmtime_wasi::p2::pipe::{ClosedInputStream, ClosedOutputStream, MemoryInputPipe, SinkOutputStream};
+use wasmtime_wasi::p2::pipe::{
+    ClosedInputStream, ClosedOutputStream, MemoryInputPipe, SinkOutputStream,
+};
 use wasmtime_wasi::p2::{DynInputStream, DynOutputStream, StreamError, StreamResult, TcpSocket};
 use wasmtime_wasi::sockets::WasiSocketsView as _;
 
@@ -20,31 +22,49 @@ use crate::store::State;
 const TCP: &str = "wasi:sockets/tcp@0.2.12";
 
 pub(super) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> {
-    linker.instance(TCP)?.func_wrap("[method]tcp-socket.finish-connect", |mut store, (socket,): (Resource<TcpSocket>,)| {
-        let index = socket.rep();
-        let streams = match store.data_mut().sockets().finish_connect(socket) {
-            Ok(streams) => streams,
-            Err(error) => return Ok((Err(error.downcast()?),)),
-        };
-        let mut counters = store.data().faults.counters();
-        counters.sockets.insert(index);
-        counters.waiting.remove(&index);
-        counters.failed.remove(&index);
-        Ok((Ok(streams),))
-    })?;
+    linker.instance(TCP)?.func_wrap(
+        "[method]tcp-socket.finish-connect",
+        |mut store, (socket,): (Resource<TcpSocket>,)| {
+            let index = socket.rep();
+            let streams = match store.data_mut().sockets().finish_connect(socket) {
+                Ok(streams) => streams,
+                Err(error) => return Ok((Err(error.downcast()?),)),
+            };
+            let mut counters = store.data().faults.counters();
+            counters.sockets.insert(index);
+            counters.waiting.remove(&index);
+            counters.failed.remove(&index);
+            Ok((Ok(streams),))
+        },
+    )?;
     let mut interface = linker.instance(STREAMS)?;
-    interface.func_wrap("[method]input-stream.read", |mut store, (stream, length): (Resource<DynInputStream>, u64)| {
-        replace_input(store.data_mut(), &stream)?;
-        let read = HostInputStream::read(store.data_mut().ctx().table, Resource::new_borrow(stream.rep()), length);
-        Ok((unless_dropped(store.data_mut(), &stream, read)?,))
-    })?;
-    interface.func_wrap_async("[method]input-stream.blocking-read", |mut store, (stream, length): (Resource<DynInputStream>, u64)| {
-        Box::new(async move {
+    interface.func_wrap(
+        "[method]input-stream.read",
+        |mut store, (stream, length): (Resource<DynInputStream>, u64)| {
             replace_input(store.data_mut(), &stream)?;
-            let read = HostInputStream::blocking_read(store.data_mut().ctx().table, Resource::new_borrow(stream.rep()), length).await;
+            let read = HostInputStream::read(
+                store.data_mut().ctx().table,
+                Resource::new_borrow(stream.rep()),
+                length,
+            );
             Ok((unless_dropped(store.data_mut(), &stream, read)?,))
-        })
-    })
+        },
+    )?;
+    interface.func_wrap_async(
+        "[method]input-stream.blocking-read",
+        |mut store, (stream, length): (Resource<DynInputStream>, u64)| {
+            Box::new(async move {
+                replace_input(store.data_mut(), &stream)?;
+                let read = HostInputStream::blocking_read(
+                    store.data_mut().ctx().table,
+                    Resource::new_borrow(stream.rep()),
+                    length,
+                )
+                .await;
+                Ok((unless_dropped(store.data_mut(), &stream, read)?,))
+            })
+        },
+    )
 }
 
 fn unless_dropped(
@@ -59,7 +79,9 @@ fn unless_dropped(
         disconnect(state, socket);
         // TLS may hold more of the answer.
         *state.ctx().table.get_mut(stream)? = Box::new(ClosedInputStream);
-        read = Err(StreamError::LastOperationFailed(io::Error::from(io::ErrorKind::ConnectionReset).into()));
+        read = Err(StreamError::LastOperationFailed(
+            io::Error::from(io::ErrorKind::ConnectionReset).into(),
+        ));
     }
     for_plugin(state.ctx().table, read)
 }
@@ -72,7 +94,8 @@ fn answering(state: &mut State, stream: &Resource<DynInputStream>) -> Option<u32
     counters.waiting.take(&socket)
 }
 
-/// Breaks the connection. Unless it is cut, the stream goes on to take bytes, as a socket's buffer does.
+/// Breaks the connection. Unless it is cut, the stream goes on to take bytes, as a socket's buffer
+/// does.
 pub(super) async fn fail_write(
     state: &mut State,
     socket: u32,
@@ -80,24 +103,43 @@ pub(super) async fn fail_write(
     bytes: &[u8],
     failure: WriteFailure,
 ) -> wasmtime::Result<io::Result<()>> {
-    let (output, is_cut) = (state.ctx().table.get_mut(stream)?, failure == WriteFailure::Cut);
+    let (output, is_cut) = (
+        state.ctx().table.get_mut(stream)?,
+        failure == WriteFailure::Cut,
+    );
     if is_cut {
         // The connection ends next, whether this arrives or not.
-        let _ = output.blocking_write_and_flush(bytes.split_at(bytes.len() / 2).0.to_vec().into()).await;
+        let _ = output
+            .blocking_write_and_flush(bytes.split_at(bytes.len() / 2).0.to_vec().into())
+            .await;
     }
-    *output = if is_cut { Box::new(ClosedOutputStream) } else { Box::new(SinkOutputStream) };
+    *output = if is_cut {
+        Box::new(ClosedOutputStream)
+    } else {
+        Box::new(SinkOutputStream)
+    };
     disconnect(state, socket);
     state.faults.counters().failed.insert(socket, failure);
-    Ok(if is_cut { Err(io::ErrorKind::ConnectionReset.into()) } else { Ok(()) })
+    Ok(if is_cut {
+        Err(io::ErrorKind::ConnectionReset.into())
+    } else {
+        Ok(())
+    })
 }
 
 /// After a failed write, the plugin reads only the status, if there is one.
 fn replace_input(state: &mut State, stream: &Resource<DynInputStream>) -> wasmtime::Result<()> {
     let (faults, table) = (state.faults.clone(), state.ctx().table);
     let mut counters = faults.counters();
-    match parent_of(table, stream, counters.failed.keys()).and_then(|socket| counters.failed.remove(&socket)) {
-        Some(WriteFailure::Status(status)) => *table.get_mut(stream)? = Box::new(MemoryInputPipe::new(super::http::response(status))),
-        Some(WriteFailure::Lost | WriteFailure::Cut) => *table.get_mut(stream)? = Box::new(ClosedInputStream),
+    match parent_of(table, stream, counters.failed.keys())
+        .and_then(|socket| counters.failed.remove(&socket))
+    {
+        Some(WriteFailure::Status(status)) => {
+            *table.get_mut(stream)? = Box::new(MemoryInputPipe::new(super::http::response(status)))
+        }
+        Some(WriteFailure::Lost | WriteFailure::Cut) => {
+            *table.get_mut(stream)? = Box::new(ClosedInputStream)
+        }
         None => {}
     }
     Ok(())
@@ -106,5 +148,7 @@ fn replace_input(state: &mut State, stream: &Resource<DynInputStream>) -> wasmti
 /// The server must notice, or it would keep the locks of the session.
 fn disconnect(state: &mut State, socket: u32) {
     // This fails only if the connection is gone already.
-    let _ = state.sockets().shutdown(Resource::new_borrow(socket), ShutdownType::Both);
+    let _ = state
+        .sockets()
+        .shutdown(Resource::new_borrow(socket), ShutdownType::Both);
 }

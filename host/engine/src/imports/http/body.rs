@@ -23,19 +23,31 @@ pub(super) struct SentBody {
     gate: Gate,
     ended: watch::Sender<bool>,
     held: Option<Continue>,
-    /// The rest of `Content-Length`. hyper drops such a body after its last byte, without asking for
-    /// its end.
+    /// The rest of `Content-Length`. hyper drops such a body after its last byte, without asking
+    /// for its end.
     left: Option<u64>,
 }
 
 impl SentBody {
     /// `ended` becomes true when the body has been handed over whole, and is dropped when it never
     /// will be.
-    pub(super) fn new(inner: WasiBody, gate: Gate, ended: watch::Sender<bool>, held: Option<Continue>, length: Option<u64>) -> Self {
+    pub(super) fn new(
+        inner: WasiBody,
+        gate: Gate,
+        ended: watch::Sender<bool>,
+        held: Option<Continue>,
+        length: Option<u64>,
+    ) -> Self {
         if inner.is_end_stream() {
             ended.send_replace(true);
         }
-        Self { inner, gate, ended, held, left: length }
+        Self {
+            inner,
+            gate,
+            ended,
+            held,
+            left: length,
+        }
     }
 }
 
@@ -43,14 +55,19 @@ impl Body for SentBody {
     type Data = Bytes;
     type Error = Error;
 
-    fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Error>>> {
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Error>>> {
         if let Some(held) = &mut self.held {
             ready!(held.as_mut().poll(cx));
             self.held = None;
         }
         let polled = Pin::new(&mut self.inner).poll_frame(cx);
         match polled {
-            Poll::Ready(None) if self.gate.is_closed() => Poll::Ready(Some(Err(Error::ConnectionTerminated))),
+            Poll::Ready(None) if self.gate.is_closed() => {
+                Poll::Ready(Some(Err(Error::ConnectionTerminated)))
+            }
             Poll::Ready(None) => {
                 self.ended.send_replace(true);
                 Poll::Ready(None)
@@ -88,8 +105,19 @@ pub(super) struct ReceivedBody {
 }
 
 impl ReceivedBody {
-    pub(super) fn new(incoming: Incoming, lease: Lease, permit: OwnedSemaphorePermit, between: Duration) -> Self {
-        Self { incoming, lease: Some(lease), _permit: permit, between, stalled: Box::pin(tokio::time::sleep(between)) }
+    pub(super) fn new(
+        incoming: Incoming,
+        lease: Lease,
+        permit: OwnedSemaphorePermit,
+        between: Duration,
+    ) -> Self {
+        Self {
+            incoming,
+            lease: Some(lease),
+            _permit: permit,
+            between,
+            stalled: Box::pin(tokio::time::sleep(between)),
+        }
     }
 }
 
@@ -97,7 +125,10 @@ impl Body for ReceivedBody {
     type Data = Bytes;
     type Error = Error;
 
-    fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Error>>> {
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Error>>> {
         match Pin::new(&mut self.incoming).poll_frame(cx) {
             Poll::Ready(Some(Ok(frame))) => {
                 let next = Instant::now() + self.between;

@@ -29,7 +29,13 @@ pub(super) async fn connect(
         .await
         .map_err(|error| {
             let words = format!("cannot look up {}: {error}", address.host);
-            Failure::new(Error::DnsError { rcode: Some(error.to_string()), info_code: None }, words)
+            Failure::new(
+                Error::DnsError {
+                    rcode: Some(error.to_string()),
+                    info_code: None,
+                },
+                words,
+            )
         })?
         .collect();
     let reached = race::first(race::in_order(addresses, before), TcpStream::connect).await;
@@ -58,11 +64,18 @@ fn not_connected(address: &HostPort, failures: Vec<(SocketAddr, io::Error)>) -> 
     let said = match failures.as_slice() {
         [(_, error)] => error.to_string(),
         [] => "the name has no address".to_owned(),
-        several => several.iter().map(|(address, error)| format!("{}: {error}", address.ip())).collect::<Vec<_>>().join("; "),
+        several => several
+            .iter()
+            .map(|(address, error)| format!("{}: {error}", address.ip()))
+            .collect::<Vec<_>>()
+            .join("; "),
     };
     let words = format!("cannot connect to {address}: {said}");
     let first = failures.into_iter().next().map(|(_, error)| error);
-    Failure::new(connect_error(first.unwrap_or_else(|| io::ErrorKind::AddrNotAvailable.into())), words)
+    Failure::new(
+        connect_error(first.unwrap_or_else(|| io::ErrorKind::AddrNotAvailable.into())),
+        words,
+    )
 }
 
 async fn handshake<T>(io: T) -> Result<SendRequest<SentBody>, Failure>
@@ -83,18 +96,26 @@ fn connect_error(error: io::Error) -> Error {
     match error.kind() {
         io::ErrorKind::ConnectionRefused => Error::ConnectionRefused,
         io::ErrorKind::TimedOut => Error::ConnectionTimeout,
-        io::ErrorKind::HostUnreachable | io::ErrorKind::NetworkUnreachable => Error::DestinationIpUnroutable,
+        io::ErrorKind::HostUnreachable | io::ErrorKind::NetworkUnreachable => {
+            Error::DestinationIpUnroutable
+        }
         // wasmtime would call every other failure a refusal.
         _ => Error::InternalError(Some(error.to_string())),
     }
 }
 
 fn tls_error(error: &io::Error) -> Error {
-    match error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>()) {
-        Some(rustls::Error::InvalidCertificate(_) | rustls::Error::NoCertificatesPresented) => Error::TlsCertificateError,
-        Some(rustls::Error::AlertReceived(alert)) => {
-            Error::TlsAlertReceived { alert_id: Some(u8::from(*alert)), alert_message: Some(format!("{alert:?}")) }
+    match error
+        .get_ref()
+        .and_then(|inner| inner.downcast_ref::<rustls::Error>())
+    {
+        Some(rustls::Error::InvalidCertificate(_) | rustls::Error::NoCertificatesPresented) => {
+            Error::TlsCertificateError
         }
+        Some(rustls::Error::AlertReceived(alert)) => Error::TlsAlertReceived {
+            alert_id: Some(u8::from(*alert)),
+            alert_message: Some(format!("{alert:?}")),
+        },
         _ => Error::TlsProtocolError,
     }
 }

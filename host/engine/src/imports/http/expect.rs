@@ -28,7 +28,10 @@ pub(super) struct Expectations {
 impl Expectations {
     /// The future that this request's body must wait for, if any.
     pub(super) fn of<B>(&self, request: &mut Request<B>) -> Option<Continue> {
-        request.headers().get(EXPECT).filter(|value| value.as_bytes().eq_ignore_ascii_case(b"100-continue"))?;
+        request
+            .headers()
+            .get(EXPECT)
+            .filter(|value| value.as_bytes().eq_ignore_ascii_case(b"100-continue"))?;
         let asked = Arc::new(Notify::new());
         let (tell, was_silent) = (asked.clone(), self.was_silent.clone());
         hyper::ext::on_informational(request, move |response| {
@@ -39,10 +42,16 @@ impl Expectations {
         });
         let was_silent = self.was_silent.clone();
         Some(Box::pin(async move {
-            let limit = if was_silent.load(Ordering::Relaxed) { HTTP_CONTINUE_SHORT_LIMIT } else { HTTP_CONTINUE_LIMIT };
+            let limit = if was_silent.load(Ordering::Relaxed) {
+                HTTP_CONTINUE_SHORT_LIMIT
+            } else {
+                HTTP_CONTINUE_LIMIT
+            };
             // hyper drops the callback with the final answer, and a server that has answered was
             // not silent.
-            if tokio::time::timeout(limit, asked.notified()).await.is_err() && Arc::strong_count(&asked) > 1 {
+            if tokio::time::timeout(limit, asked.notified()).await.is_err()
+                && Arc::strong_count(&asked) > 1
+            {
                 was_silent.store(true, Ordering::Relaxed);
             }
         }))

@@ -1,4 +1,5 @@
-//! Sends a request, and frees its options. wasmtime keeps them, so an instance would end after some thousand requests.
+//! Sends a request, and frees its options. wasmtime keeps them, so an instance would end after some
+//! thousand requests.
 
 use wasmtime::component::{Linker, Resource};
 use wasmtime_wasi_http::p2::bindings::http::outgoing_handler;
@@ -11,10 +12,17 @@ use crate::store::State;
 /// The interface, as wasmtime-wasi-http adds it to a linker.
 pub(crate) const INTERFACE: &str = "wasi:http/outgoing-handler@0.2.12";
 
-pub(crate) type Arguments = (Resource<HostOutgoingRequest>, Option<Resource<RequestOptions>>);
+pub(crate) type Arguments = (
+    Resource<HostOutgoingRequest>,
+    Option<Resource<RequestOptions>>,
+);
 
 pub(super) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> {
-    linker.instance(INTERFACE)?.func_wrap("handle", |mut store, arguments| handle(store.data_mut(), arguments))
+    linker
+        .instance(INTERFACE)?
+        .func_wrap("handle", |mut store, arguments| {
+            handle(store.data_mut(), arguments)
+        })
 }
 
 pub(crate) fn handle(
@@ -22,7 +30,9 @@ pub(crate) fn handle(
     (request, options): Arguments,
 ) -> wasmtime::Result<(Result<Resource<HostFutureIncomingResponse>, ErrorCode>,)> {
     let mut http = state.http();
-    let lent = options.as_ref().map(|options| Resource::new_borrow(options.rep()));
+    let lent = options
+        .as_ref()
+        .map(|options| Resource::new_borrow(options.rep()));
     let sent = outgoing_handler::Host::handle(&mut http, request, lent);
     if let Some(options) = options {
         http.table.delete(options)?;

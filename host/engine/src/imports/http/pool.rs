@@ -33,16 +33,26 @@ struct Idle {
 
 impl Pool {
     pub(super) fn new() -> Arc<Self> {
-        Arc::new(Self { idle: Mutex::default(), reached: Mutex::default() })
+        Arc::new(Self {
+            idle: Mutex::default(),
+            reached: Mutex::default(),
+        })
     }
 
     /// The address that the last new connection went to.
     pub(super) fn reached(&self, endpoint: &Endpoint) -> Option<IpAddr> {
-        self.reached.lock().unwrap_or_else(PoisonError::into_inner).get(endpoint).copied()
+        self.reached
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .get(endpoint)
+            .copied()
     }
 
     pub(super) fn has_reached(&self, endpoint: &Endpoint, address: IpAddr) {
-        self.reached.lock().unwrap_or_else(PoisonError::into_inner).insert(endpoint.clone(), address);
+        self.reached
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .insert(endpoint.clone(), address);
     }
 
     /// A connection that can take a request now, if there is one.
@@ -67,7 +77,12 @@ impl Pool {
         sender: SendRequest<SentBody>,
         request_ended: watch::Receiver<bool>,
     ) -> Lease {
-        Lease { pool: self.clone(), endpoint, sender, request_ended }
+        Lease {
+            pool: self.clone(),
+            endpoint,
+            sender,
+            request_ended,
+        }
     }
 
     fn lock(&self) -> std::sync::MutexGuard<'_, HashMap<Endpoint, Vec<Idle>>> {
@@ -91,7 +106,10 @@ impl Lease {
             let mut idle = self.pool.lock();
             let same = idle.entry(self.endpoint).or_default();
             same.retain(|idle| idle.since.elapsed() <= HTTP_IDLE_LIMIT && !idle.sender.is_closed());
-            same.push(Idle { sender: self.sender, since: Instant::now() });
+            same.push(Idle {
+                sender: self.sender,
+                since: Instant::now(),
+            });
         }
     }
 }

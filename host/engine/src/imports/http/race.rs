@@ -19,10 +19,20 @@ pub(super) fn in_order(mut addresses: Vec<SocketAddr>, before: Option<IpAddr>) -
     // The sort is stable.
     addresses.sort_by_key(|address| Some(address.ip()) != before);
     let first_is_v6 = addresses.first().is_some_and(SocketAddr::is_ipv6);
-    let (same, other): (Vec<_>, Vec<_>) = addresses.into_iter().partition(|address| address.is_ipv6() == first_is_v6);
-    let mut turns: Vec<_> = same.into_iter().enumerate().chain(other.into_iter().enumerate()).collect();
+    let (same, other): (Vec<_>, Vec<_>) = addresses
+        .into_iter()
+        .partition(|address| address.is_ipv6() == first_is_v6);
+    let mut turns: Vec<_> = same
+        .into_iter()
+        .enumerate()
+        .chain(other.into_iter().enumerate())
+        .collect();
     turns.sort_by_key(|(turn, _)| *turn);
-    turns.into_iter().map(|(_, address)| address).take(MAX_HTTP_ADDRESSES).collect()
+    turns
+        .into_iter()
+        .map(|(_, address)| address)
+        .take(MAX_HTTP_ADDRESSES)
+        .collect()
 }
 
 /// Returns the first successful connection, or every address's error. The next address is tried
@@ -60,7 +70,12 @@ where
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::indexing_slicing)]
+#[allow(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::panic,
+    clippy::indexing_slicing
+)]
 mod tests {
     use std::future::pending;
     use std::sync::Mutex;
@@ -81,13 +96,24 @@ mod tests {
     fn families_take_turns_and_what_worked_before_comes_first() {
         let found = addresses(&["[::1]", "[::2]", "[::3]", "127.0.0.1", "127.0.0.2"]);
         let order = in_order(found.clone(), None);
-        assert_eq!(order, addresses(&["[::1]", "127.0.0.1", "[::2]", "127.0.0.2", "[::3]"]));
+        assert_eq!(
+            order,
+            addresses(&["[::1]", "127.0.0.1", "[::2]", "127.0.0.2", "[::3]"])
+        );
         let order = in_order(found.clone(), Some(address("127.0.0.2").ip()));
-        assert_eq!(order, addresses(&["127.0.0.2", "[::1]", "127.0.0.1", "[::2]", "[::3]"]));
+        assert_eq!(
+            order,
+            addresses(&["127.0.0.2", "[::1]", "127.0.0.1", "[::2]", "[::3]"])
+        );
         // The name no longer resolves to this address.
-        assert_eq!(in_order(found, Some(address("127.0.0.9").ip()))[0], address("[::1]"));
+        assert_eq!(
+            in_order(found, Some(address("127.0.0.9").ip()))[0],
+            address("[::1]")
+        );
         assert_eq!(in_order(Vec::new(), None), []);
-        let many = (0..=MAX_HTTP_ADDRESSES as u16).map(|port| ([127, 0, 0, 1], port).into()).collect();
+        let many = (0..=MAX_HTTP_ADDRESSES as u16)
+            .map(|port| ([127, 0, 0, 1], port).into())
+            .collect();
         assert_eq!(in_order(many, None).len(), MAX_HTTP_ADDRESSES);
     }
 
@@ -109,9 +135,17 @@ mod tests {
                 }
             }
         };
-        let addresses = last.iter().map(|last| ([127, 0, 0, *last], 80).into()).collect();
+        let addresses = last
+            .iter()
+            .map(|last| ([127, 0, 0, *last], 80).into())
+            .collect();
         let outcome = first(addresses, connect).await;
-        (outcome.map(|(address, ())| address).map_err(|failures| failures.len()), tried.into_inner().unwrap())
+        (
+            outcome
+                .map(|(address, ())| address)
+                .map_err(|failures| failures.len()),
+            tried.into_inner().unwrap(),
+        )
     }
 
     #[tokio::test]
@@ -134,10 +168,15 @@ mod tests {
         let silent = silent.listen(1).unwrap();
         let full = silent.local_addr().unwrap();
         // One more than the backlog.
-        let queued = [TcpStream::connect(full).await.unwrap(), TcpStream::connect(full).await.unwrap()];
+        let queued = [
+            TcpStream::connect(full).await.unwrap(),
+            TcpStream::connect(full).await.unwrap(),
+        ];
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let answers = listener.local_addr().unwrap();
-        let (reached, stream) = first(vec![full, answers], TcpStream::connect).await.unwrap();
+        let (reached, stream) = first(vec![full, answers], TcpStream::connect)
+            .await
+            .unwrap();
         assert_eq!((reached, stream.peer_addr().unwrap()), (answers, answers));
         drop((silent, queued, listener));
     }

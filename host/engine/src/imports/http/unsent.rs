@@ -17,17 +17,35 @@ const INTERFACE: &str = "wasi:http/types@0.2.12";
 
 pub(super) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> {
     let mut interface = linker.instance(INTERFACE)?;
-    interface.func_wrap("[constructor]outgoing-request", |mut store, (headers,): (Resource<FieldMap>,)| {
-        Ok((types::HostOutgoingRequest::new(&mut with_room(&mut store)?, headers)?,))
-    })?;
-    interface.func_wrap("[constructor]outgoing-response", |mut store, (headers,): (Resource<FieldMap>,)| {
-        Ok((types::HostOutgoingResponse::new(&mut with_room(&mut store)?, headers)?,))
-    })
+    interface.func_wrap(
+        "[constructor]outgoing-request",
+        |mut store, (headers,): (Resource<FieldMap>,)| {
+            Ok((types::HostOutgoingRequest::new(
+                &mut with_room(&mut store)?,
+                headers,
+            )?,))
+        },
+    )?;
+    interface.func_wrap(
+        "[constructor]outgoing-response",
+        |mut store, (headers,): (Resource<FieldMap>,)| {
+            Ok((types::HostOutgoingResponse::new(
+                &mut with_room(&mut store)?,
+                headers,
+            )?,))
+        },
+    )
 }
 
-fn with_room<'a>(store: &'a mut StoreContextMut<'_, State>) -> wasmtime::Result<WasiHttpCtxView<'a>> {
+fn with_room<'a>(
+    store: &'a mut StoreContextMut<'_, State>,
+) -> wasmtime::Result<WasiHttpCtxView<'a>> {
     let http = store.data_mut().http();
-    let unsent = http.table.iter_mut().filter(|object| object.is::<HostOutgoingRequest>() || object.is::<HostOutgoingResponse>()).count();
+    let unsent = http
+        .table
+        .iter_mut()
+        .filter(|object| object.is::<HostOutgoingRequest>() || object.is::<HostOutgoingResponse>())
+        .count();
     if unsent >= MAX_UNSENT_REQUESTS {
         wasmtime::bail!("more than {MAX_UNSENT_REQUESTS} HTTP requests were made and not sent");
     }

@@ -18,7 +18,10 @@ impl Origin {
     pub(super) fn is_echo(&self, warning: &str) -> bool {
         let mut said = self.echoes.0.lock().unwrap_or_else(PoisonError::into_inner);
         let key = format!("{}/{}/{}/{warning}", self.pipeline, self.sink, self.role);
-        if said.get(&key).is_some_and(|(lane, at)| *lane != self.lane && at.elapsed() < KEPT) {
+        if said
+            .get(&key)
+            .is_some_and(|(lane, at)| *lane != self.lane && at.elapsed() < KEPT)
+        {
             return true;
         }
         if said.len() >= MAX_KEPT {
@@ -36,8 +39,21 @@ mod tests {
     #[test]
     fn only_another_lane_of_the_same_sink_is_silent() {
         let first = Origin::default();
-        let (second, other) = (Origin { lane: 1, ..first.clone() }, Origin { lane: 1, sink: "other".into(), ..first.clone() });
-        assert_eq!([&first, &second, &first, &other].map(|origin| origin.is_echo("a")), [false, true, false, false]);
+        let (second, other) = (
+            Origin {
+                lane: 1,
+                ..first.clone()
+            },
+            Origin {
+                lane: 1,
+                sink: "other".into(),
+                ..first.clone()
+            },
+        );
+        assert_eq!(
+            [&first, &second, &first, &other].map(|origin| origin.is_echo("a")),
+            [false, true, false, false]
+        );
         assert!(!second.is_echo("b"));
     }
 }

@@ -29,34 +29,74 @@ impl Pollable for Addresses {
 pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> {
     linker.allow_shadowing(true);
     let mut lookup = linker.instance(LOOKUP)?;
-    lookup.resource("resolve-address-stream", ResourceType::host::<Addresses>(), |mut store, index| {
-        Ok(store.data_mut().ctx().table.delete(Resource::<Addresses>::new_own(index)).map(drop)?)
-    })?;
-    lookup.func_wrap_async("resolve-addresses", |mut store, (_, name): (Resource<Network>, String)| {
-        let sockets = store.data().sockets.clone();
-        Box::new(async move {
-            Ok((match sockets.look_up(&name).await {
-                Ok(found) => Ok(store.data_mut().ctx().table.push(Addresses(found.into_iter()))?),
-                Err(code) => Err(code),
+    lookup.resource(
+        "resolve-address-stream",
+        ResourceType::host::<Addresses>(),
+        |mut store, index| {
+            Ok(store
+                .data_mut()
+                .ctx()
+                .table
+                .delete(Resource::<Addresses>::new_own(index))
+                .map(drop)?)
+        },
+    )?;
+    lookup.func_wrap_async(
+        "resolve-addresses",
+        |mut store, (_, name): (Resource<Network>, String)| {
+            let sockets = store.data().sockets.clone();
+            Box::new(async move {
+                Ok((match sockets.look_up(&name).await {
+                    Ok(found) => Ok(store
+                        .data_mut()
+                        .ctx()
+                        .table
+                        .push(Addresses(found.into_iter()))?),
+                    Err(code) => Err(code),
+                },))
+            })
+        },
+    )?;
+    lookup.func_wrap(
+        "[method]resolve-address-stream.resolve-next-address",
+        |mut store, (found,): (Resource<Addresses>,)| {
+            Ok((Ok::<_, ErrorCode>(
+                store
+                    .data_mut()
+                    .ctx()
+                    .table
+                    .get_mut(&found)?
+                    .0
+                    .next()
+                    .map(IpAddress::from),
+            ),))
+        },
+    )?;
+    lookup.func_wrap(
+        "[method]resolve-address-stream.subscribe",
+        |mut store, (found,): (Resource<Addresses>,)| {
+            Ok((subscribe(store.data_mut().ctx().table, found)?,))
+        },
+    )?;
+    linker.instance(CREATE)?.func_wrap(
+        "create-tcp-socket",
+        |mut store, (family,): (IpAddressFamily,)| {
+            let mut view = store.data_mut().sockets();
+            if view
+                .table
+                .iter_mut()
+                .filter(|object| object.is::<TcpSocket>())
+                .count()
+                >= MAX_SOCKETS
+            {
+                return Ok((Err(ErrorCode::NewSocketLimit),));
+            }
+            Ok((match view.create_tcp_socket(family) {
+                Ok(socket) => Ok(socket),
+                Err(error) => Err(error.downcast()?),
             },))
-        })
-    })?;
-    lookup.func_wrap("[method]resolve-address-stream.resolve-next-address", |mut store, (found,): (Resource<Addresses>,)| {
-        Ok((Ok::<_, ErrorCode>(store.data_mut().ctx().table.get_mut(&found)?.0.next().map(IpAddress::from)),))
-    })?;
-    lookup.func_wrap("[method]resolve-address-stream.subscribe", |mut store, (found,): (Resource<Addresses>,)| {
-        Ok((subscribe(store.data_mut().ctx().table, found)?,))
-    })?;
-    linker.instance(CREATE)?.func_wrap("create-tcp-socket", |mut store, (family,): (IpAddressFamily,)| {
-        let mut view = store.data_mut().sockets();
-        if view.table.iter_mut().filter(|object| object.is::<TcpSocket>()).count() >= MAX_SOCKETS {
-            return Ok((Err(ErrorCode::NewSocketLimit),));
-        }
-        Ok((match view.create_tcp_socket(family) {
-            Ok(socket) => Ok(socket),
-            Err(error) => Err(error.downcast()?),
-        },))
-    })?;
+        },
+    )?;
     linker.allow_shadowing(false);
     Ok(())
 }

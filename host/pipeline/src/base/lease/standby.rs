@@ -64,10 +64,20 @@ pub struct Claim {
     pub wait: Wait,
 }
 
-/// Takes the lease. While it stands by, it calls `show` with each new holder, and at last with `None`.
-/// Retries an unreachable ledger, except with [`Wait::No`].
-pub async fn take(claim: Claim, shutdown: &Shutdown, show: impl Fn(Option<String>)) -> Result<Taken, LedgerError> {
-    let mut standby = Standby { claim: &claim, seen: None, took_over: false, locked_since: None, unreachable: false };
+/// Takes the lease. While it stands by, it calls `show` with each new holder, and at last with
+/// `None`. Retries an unreachable ledger, except with [`Wait::No`].
+pub async fn take(
+    claim: Claim,
+    shutdown: &Shutdown,
+    show: impl Fn(Option<String>),
+) -> Result<Taken, LedgerError> {
+    let mut standby = Standby {
+        claim: &claim,
+        seen: None,
+        took_over: false,
+        locked_since: None,
+        unreachable: false,
+    };
     let pause = LOOK_EVERY.min(period(&claim.holder) / LOOKS_IN_A_PERIOD);
     let mut told: Option<Holder> = None;
     let taken = loop {
@@ -82,7 +92,10 @@ pub async fn take(claim: Claim, shutdown: &Shutdown, show: impl Fn(Option<String
                 if let Some(other) = &told {
                     tracing::info!(?predecessor, "taking over from {other}");
                 }
-                break Taken::Lease { lease: Lease::keep(claim.clone(), sent), predecessor };
+                break Taken::Lease {
+                    lease: Lease::keep(claim.clone(), sent),
+                    predecessor,
+                };
             }
             Look::Held(other) if claim.wait == Wait::No => return Ok(Taken::Held(other)),
             Look::Held(other) if told.as_ref() != Some(&other) => {
@@ -105,7 +118,10 @@ pub async fn take(claim: Claim, shutdown: &Shutdown, show: impl Fn(Option<String
 
 /// The result of one poll.
 enum Look {
-    Taken { sent: Duration, predecessor: Predecessor },
+    Taken {
+        sent: Duration,
+        predecessor: Predecessor,
+    },
     Held(Holder),
     Unreachable,
 }
@@ -129,7 +145,11 @@ impl Standby<'_> {
         let held = match self.ask(None).await? {
             None => return Ok(Look::Unreachable),
             Some(LeaseAnswer::Taken) => {
-                let predecessor = if self.took_over { Predecessor::Silent } else { Predecessor::Gone };
+                let predecessor = if self.took_over {
+                    Predecessor::Silent
+                } else {
+                    Predecessor::Gone
+                };
                 return Ok(Look::Taken { sent, predecessor });
             }
             Some(held @ LeaseAnswer::Held { .. }) => held,
@@ -141,7 +161,10 @@ impl Standby<'_> {
         self.took_over = true;
         match self.ask(Some(&held)).await? {
             None => Ok(Look::Unreachable),
-            Some(LeaseAnswer::Taken) => Ok(Look::Taken { sent, predecessor: Predecessor::Silent }),
+            Some(LeaseAnswer::Taken) => Ok(Look::Taken {
+                sent,
+                predecessor: Predecessor::Silent,
+            }),
             Some(held) => Ok(Self::found(held)),
         }
     }
@@ -160,7 +183,11 @@ impl Standby<'_> {
         let now = clock::now();
         match &self.seen {
             Some((before, since)) if before == held => {
-                let theirs = if let LeaseAnswer::Held { holder, .. } = held { period(holder) } else { Duration::ZERO };
+                let theirs = if let LeaseAnswer::Held { holder, .. } = held {
+                    period(holder)
+                } else {
+                    Duration::ZERO
+                };
                 now.duration_since(*since) >= theirs.max(period(&self.claim.holder))
             }
             _ => {
@@ -171,9 +198,17 @@ impl Standby<'_> {
     }
 
     /// One attempt. Returns `None` if the ledger cannot answer now.
-    async fn ask(&mut self, stale: Option<&LeaseAnswer>) -> Result<Option<LeaseAnswer>, LedgerError> {
+    async fn ask(
+        &mut self,
+        stale: Option<&LeaseAnswer>,
+    ) -> Result<Option<LeaseAnswer>, LedgerError> {
         let asked = clock::now();
-        match self.claim.ledger.take_lease(&self.claim.holder, stale).await {
+        match self
+            .claim
+            .ledger
+            .take_lease(&self.claim.holder, stale)
+            .await
+        {
             Ok(answer) => {
                 self.locked_since = None;
                 if std::mem::take(&mut self.unreachable) {

@@ -35,7 +35,10 @@ impl HeartbeatErrors {
     pub(super) fn failed(&mut self, sent: Instant, now: Instant) -> LogAction {
         match &mut self.lasts {
             None => {
-                self.lasts = Some(Outage { since: sent, told: now });
+                self.lasts = Some(Outage {
+                    since: sent,
+                    told: now,
+                });
                 LogAction::Begins
             }
             Some(lasting) if now.duration_since(lasting.told) >= REMIND_EVERY => {
@@ -48,7 +51,9 @@ impl HeartbeatErrors {
 
     /// Records a successful heartbeat. Returns the duration of the outage that it ends, if any.
     pub(super) fn over(&mut self, now: Instant) -> Option<Duration> {
-        self.lasts.take().map(|lasting| now.duration_since(lasting.since))
+        self.lasts
+            .take()
+            .map(|lasting| now.duration_since(lasting.since))
     }
 }
 
@@ -66,10 +71,17 @@ mod tests {
         assert_eq!(trouble.failed(start, after(1)), LogAction::Begins);
         let words = (2..=100).map(|seconds| trouble.failed(after(seconds - 1), after(seconds)));
         let told: Vec<LogAction> = words.filter(|word| *word != LogAction::Nothing).collect();
-        assert_eq!(told, [31, 61, 91].map(|seconds| LogAction::Lasts(Duration::from_secs(seconds))));
+        assert_eq!(
+            told,
+            [31, 61, 91].map(|seconds| LogAction::Lasts(Duration::from_secs(seconds)))
+        );
         assert_eq!(trouble.over(after(101)), Some(Duration::from_secs(101)));
 
         assert_eq!(trouble.over(after(102)), None, "it was told already");
-        assert_eq!(trouble.failed(after(103), after(104)), LogAction::Begins, "the next one is another");
+        assert_eq!(
+            trouble.failed(after(103), after(104)),
+            LogAction::Begins,
+            "the next one is another"
+        );
     }
 }

@@ -3,7 +3,10 @@
 use weir_protocol::{OncePermit, RightToCommit as _, Transaction, UndecidedPermit, Verdict};
 use weir_records::{Cause, CommitProblem, Committer};
 
-use super::{Aborted, Committers, FIRST_PAUSE, LONGEST_COMMIT_PAUSE, Outcome, SinkCommitters, Tried, Tries, to_retry};
+use super::{
+    Aborted, Committers, FIRST_PAUSE, LONGEST_COMMIT_PAUSE, Outcome, SinkCommitters, Tried, Tries,
+    to_retry,
+};
 use crate::base::clock::{self, Backoff};
 use crate::base::stop::Stop;
 
@@ -31,7 +34,10 @@ impl Committers {
                 Tried::Unknown => {}
                 // No decision names it yet, so shorter epochs can take its place.
                 Tried::Failed(error) if error.known_cause() == Some(Cause::EpochTooLarge) => {
-                    return Err(Stop { cause: Some(Cause::EpochTooLarge), ..Stop::from_plugin(&sink, error) });
+                    return Err(Stop {
+                        cause: Some(Cause::EpochTooLarge),
+                        ..Stop::from_plugin(&sink, error)
+                    });
                 }
                 Tried::Failed(error) => {
                     tracing::warn!(%sink, %label, %error, "commit failed; the epoch is decided when it is visible, so the commit is retried");
@@ -50,11 +56,26 @@ impl Committers {
         committers.put_back(committer, answer.is_ok()).await;
         let (abort, reason) = match answer {
             Ok(Verdict::Committed | Verdict::AlreadyCommitted) => return Ok(OnceOutcome::Visible),
-            Ok(Verdict::Lost) => return Ok(OnceOutcome::Lost { reason: "its target has lost it".to_owned() }),
-            Ok(Verdict::Unknown) => return Err(Stop::internal(format!("no right is left to abort {}", transaction.label))),
+            Ok(Verdict::Lost) => {
+                return Ok(OnceOutcome::Lost {
+                    reason: "its target has lost it".to_owned(),
+                });
+            }
+            Ok(Verdict::Unknown) => {
+                return Err(Stop::internal(format!(
+                    "no right is left to abort {}",
+                    transaction.label
+                )));
+            }
             Err(failure) => match failure.problem {
-                CommitProblem::Unknown => (failure.permit, "its target no longer remembers it".to_owned()),
-                CommitProblem::Failed(error) => (failure.permit, to_retry(&transaction.sink, error)?.to_string()),
+                CommitProblem::Unknown => (
+                    failure.permit,
+                    "its target no longer remembers it".to_owned(),
+                ),
+                CommitProblem::Failed(error) => (
+                    failure.permit,
+                    to_retry(&transaction.sink, error)?.to_string(),
+                ),
             },
         };
         tracing::warn!(sink = %transaction.sink, label = %transaction.label, reason, "an at-most-once commit failed; aborting the transaction");
@@ -71,7 +92,9 @@ impl Committers {
             self.may_call().await?;
             match committers.take().await? {
                 Ok(committer) => return Ok(committer),
-                Err(error) => tracing::warn!(sink = %committers.sink.id(), %error, "cannot open a committer; retrying"),
+                Err(error) => {
+                    tracing::warn!(sink = %committers.sink.id(), %error, "cannot open a committer; retrying")
+                }
             }
             clock::sleep(backoff.pause()).await;
         }

@@ -7,12 +7,17 @@ use super::{Committers, FIRST_PAUSE, LONGEST_COMMIT_PAUSE, retry_after, to_retry
 use crate::base::clock::{self, Backoff};
 use crate::base::stop::Stop;
 
-/// After so many failures, each transaction commits alone, so that one of them cannot block the others.
+/// After so many failures, each transaction commits alone, so that one of them cannot block the
+/// others.
 const JOINT_TRIES: u32 = 3;
 
 impl Committers {
     /// A verdict for each permit, or `None` if the call keeps failing.
-    pub(crate) async fn commit_all(&self, sink: &SinkId, permits: &[CommitPermit]) -> Result<Option<Vec<Verdict>>, Stop> {
+    pub(crate) async fn commit_all(
+        &self,
+        sink: &SinkId,
+        permits: &[CommitPermit],
+    ) -> Result<Option<Vec<Verdict>>, Stop> {
         let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_COMMIT_PAUSE);
         for _ in 0..JOINT_TRIES {
             let error = match self.try_all(sink, permits).await? {
@@ -25,7 +30,11 @@ impl Committers {
         Ok(None)
     }
 
-    async fn try_all(&self, sink: &SinkId, permits: &[CommitPermit]) -> Result<Result<Vec<Verdict>, PluginError>, Stop> {
+    async fn try_all(
+        &self,
+        sink: &SinkId,
+        permits: &[CommitPermit],
+    ) -> Result<Result<Vec<Verdict>, PluginError>, Stop> {
         let pool = self.sink(sink)?;
         self.may_call().await?;
         let mut committer = match pool.take().await? {

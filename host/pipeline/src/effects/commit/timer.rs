@@ -28,14 +28,31 @@ pub(crate) struct Timers {
 impl Timers {
     pub(crate) fn start(committers: &Committers, progress: &Publisher) -> Self {
         let ending = Arc::new(Observed::new(false));
-        let ids: BTreeSet<SinkId> =
-            committers.sinks.iter().filter(|(_, pool)| pool.sink.exports_timer()).map(|(id, _)| id.clone()).collect();
+        let ids: BTreeSet<SinkId> = committers
+            .sinks
+            .iter()
+            .filter(|(_, pool)| pool.sink.exports_timer())
+            .map(|(id, _)| id.clone())
+            .collect();
         progress.update(|progress| progress.failing_timers.retain(|id, _| ids.contains(id)));
         let unfinished = Arc::new(Observed::new(ids));
         let sinks = committers.sinks.iter().filter(|(_, sink)| sink.has_timer);
-        let tasks =
-            sinks.map(|(id, _)| run(committers.clone(), id.clone(), progress.clone(), ending.clone(), unfinished.clone())).collect();
-        Self { tasks, unfinished, ending }
+        let tasks = sinks
+            .map(|(id, _)| {
+                run(
+                    committers.clone(),
+                    id.clone(),
+                    progress.clone(),
+                    ending.clone(),
+                    unfinished.clone(),
+                )
+            })
+            .collect();
+        Self {
+            tasks,
+            unfinished,
+            ending,
+        }
     }
 
     /// Whether every sink has answered that it needs no further call.
@@ -48,7 +65,11 @@ impl Timers {
         self.ending.change(|ending| *ending = true);
         let mut result = Ok(());
         while let Some(ended) = self.tasks.join_next().await {
-            result = result.and(ended.map_err(|error| Stop::internal(format!("a timer failed: {error}"))).flatten());
+            result = result.and(
+                ended
+                    .map_err(|error| Stop::internal(format!("a timer failed: {error}")))
+                    .flatten(),
+            );
         }
         result
     }
@@ -100,12 +121,20 @@ async fn run(
     }
 }
 
-async fn tick(committers: &Committers, sink: &SinkId, instance: &mut Option<Committer>, last: bool) -> Result<Option<Duration>, Stop> {
+async fn tick(
+    committers: &Committers,
+    sink: &SinkId,
+    instance: &mut Option<Committer>,
+    last: bool,
+) -> Result<Option<Duration>, Stop> {
     let instances = committers.sink(sink)?;
     committers.may_call().await?;
     let mut committer = match instance.take() {
         Some(committer) => committer,
-        None => instances.take().await?.map_err(|error| Stop::from_plugin(sink, error))?,
+        None => instances
+            .take()
+            .await?
+            .map_err(|error| Stop::from_plugin(sink, error))?,
     };
     let answer = committers.effects.tick(&mut committer, last).await;
     match answer {

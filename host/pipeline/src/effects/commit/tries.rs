@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use weir_protocol::decide::{AfterCommit, UNKNOWN_ANSWERS_ALLOWED, UNKNOWN_ANSWERS_ONCE_FOUND_LOST, after_commit};
+use weir_protocol::decide::{
+    AfterCommit, UNKNOWN_ANSWERS_ALLOWED, UNKNOWN_ANSWERS_ONCE_FOUND_LOST, after_commit,
+};
 use weir_protocol::{Retry, RightToCommit, Transaction, Verdict};
 use weir_records::sink::PARTS_FORMAT;
 use weir_records::{Cause, CommitProblem, PluginError};
@@ -32,13 +34,28 @@ pub(crate) enum Tried {
 }
 
 impl<'a, P: RightToCommit<AfterFailure = P>> Tries<'a, P> {
-    pub(crate) fn new(committers: &'a Committers, permit: P, found_lost: bool) -> Result<Self, Stop> {
+    pub(crate) fn new(
+        committers: &'a Committers,
+        permit: P,
+        found_lost: bool,
+    ) -> Result<Self, Stop> {
         if let Some(refused) = &committers.sink(&permit.transaction().sink)?.refused {
             return Err(refused.clone());
         }
-        let unknown_answers = if found_lost { UNKNOWN_ANSWERS_ALLOWED - UNKNOWN_ANSWERS_ONCE_FOUND_LOST } else { 0 };
+        let unknown_answers = if found_lost {
+            UNKNOWN_ANSWERS_ALLOWED - UNKNOWN_ANSWERS_ONCE_FOUND_LOST
+        } else {
+            0
+        };
         let backoff = Backoff::new(FIRST_PAUSE, LONGEST_COMMIT_PAUSE);
-        Ok(Self { committers, permit: Some(permit), found_lost, unknown_answers, backoff, pause: None })
+        Ok(Self {
+            committers,
+            permit: Some(permit),
+            found_lost,
+            unknown_answers,
+            backoff,
+            pause: None,
+        })
     }
 
     /// Lets the next try come at once.
@@ -46,10 +63,13 @@ impl<'a, P: RightToCommit<AfterFailure = P>> Tries<'a, P> {
         self.pause = None;
     }
 
-    /// Pauses, and tries again. If an operator has resolved the transaction as lost, a permanent error counts as
-    /// `unknown`. For a spool every error does, because a part that is too large may get no answer at all.
+    /// Pauses, and tries again. If an operator has resolved the transaction as lost, a permanent
+    /// error counts as `unknown`. For a spool every error does, because a part that is too large
+    /// may get no answer at all.
     pub(crate) async fn next(&mut self) -> Result<Tried, Stop> {
-        let permit = self.permit.take().ok_or_else(|| Stop::internal("a right to commit was used up without an outcome".to_owned()))?;
+        let permit = self.permit.take().ok_or_else(|| {
+            Stop::internal("a right to commit was used up without an outcome".to_owned())
+        })?;
         let transaction = permit.transaction().clone();
         let is_spooled = permit.format() == PARTS_FORMAT;
         if let Some(pause) = self.pause {
@@ -101,15 +121,23 @@ impl<'a, P: RightToCommit<AfterFailure = P>> Tries<'a, P> {
                 return Ok(Err(error));
             }
         };
-        let answer = self.committers.effects.commit(&mut committer, permit).await?.or_else(|failure| {
-            self.permit = Some(failure.permit);
-            match failure.problem {
-                CommitProblem::Unknown => Ok(Verdict::Unknown),
-                CommitProblem::Failed(error) => Err(error),
-            }
-        });
+        let answer = self
+            .committers
+            .effects
+            .commit(&mut committer, permit)
+            .await?
+            .or_else(|failure| {
+                self.permit = Some(failure.permit);
+                match failure.problem {
+                    CommitProblem::Unknown => Ok(Verdict::Unknown),
+                    CommitProblem::Failed(error) => Err(error),
+                }
+            });
         // Only this instance knows that its next request is a repeat.
-        let is_kept = answer.as_ref().err().is_none_or(|error| error.known_cause() == Some(Cause::AnswerLost));
+        let is_kept = answer
+            .as_ref()
+            .err()
+            .is_none_or(|error| error.known_cause() == Some(Cause::AnswerLost));
         pool.put_back(committer, is_kept).await;
         Ok(answer)
     }

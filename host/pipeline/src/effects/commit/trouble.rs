@@ -14,8 +14,19 @@ pub(crate) struct CommitErrors {
 }
 
 impl CommitErrors {
-    pub(crate) fn failed(&self, Transaction { sink, label, .. }: &Transaction, code: Code, error: &str) {
-        self.lock().insert((sink.clone(), label.clone()), (code, format!("sink {sink} does not commit decided transactions: {error}")));
+    pub(crate) fn failed(
+        &self,
+        Transaction { sink, label, .. }: &Transaction,
+        code: Code,
+        error: &str,
+    ) {
+        self.lock().insert(
+            (sink.clone(), label.clone()),
+            (
+                code,
+                format!("sink {sink} does not commit decided transactions: {error}"),
+            ),
+        );
     }
 
     pub(crate) fn answered(&self, Transaction { sink, label, .. }: &Transaction) {

@@ -19,7 +19,15 @@ const RECORDS_PER_READ: u64 = 250;
 /// A record as the ledger keeps it.
 pub fn encode(value: Option<&[u8]>, metadata: Option<Metadata<'_>>) -> Vec<u8> {
     // Bytes and numbers cannot fail to serialize.
-    postcard::to_extend(&Entry { value, metadata, rejected: None }, Vec::new()).unwrap_or_default()
+    postcard::to_extend(
+        &Entry {
+            value,
+            metadata,
+            rejected: None,
+        },
+        Vec::new(),
+    )
+    .unwrap_or_default()
 }
 
 /// It ends where its queue ended at first.
@@ -40,11 +48,17 @@ impl std::fmt::Debug for QueueSource {
 impl QueueSource {
     /// The format of its records.
     pub fn input(&self) -> Input {
-        serde_json::from_str(&self.queue.format).unwrap_or(Input { format: Format::Opaque, columns: Vec::new() })
+        serde_json::from_str(&self.queue.format).unwrap_or(Input {
+            format: Format::Opaque,
+            columns: Vec::new(),
+        })
     }
 
     fn damaged(&self) -> SourceError {
-        SourceError::stop(codes::RANGE_GONE, format!("the ledger no longer has the records of {}", self.queue.id))
+        SourceError::stop(
+            codes::RANGE_GONE,
+            format!("the ledger no longer has the records of {}", self.queue.id),
+        )
     }
 }
 
@@ -63,13 +77,29 @@ impl Source for QueueSource {
     }
 
     async fn discover(&mut self, _: &Positions) -> Result<Vec<SplitId>, SourceError> {
-        Ok(vec![format!("replay:{}", self.queue.id).try_into().map_err(|_| self.damaged())?])
+        Ok(vec![
+            format!("replay:{}", self.queue.id)
+                .try_into()
+                .map_err(|_| self.damaged())?,
+        ])
     }
 
-    async fn open(&self, split: &SplitId, from: Option<&Position>) -> Result<Box<dyn SplitReader>, SourceError> {
-        let decided = from.map_or(Ok(0), |from| from.0[..].try_into().map(u64::from_le_bytes)).map_err(|_| self.damaged())?;
+    async fn open(
+        &self,
+        split: &SplitId,
+        from: Option<&Position>,
+    ) -> Result<Box<dyn SplitReader>, SourceError> {
+        let decided = from
+            .map_or(Ok(0), |from| from.0[..].try_into().map(u64::from_le_bytes))
+            .map_err(|_| self.damaged())?;
         let next = decided.max(self.queue.waiting.start);
-        Ok(Box::new(Reader { source: self.clone(), split: split.clone(), next, skipped: next - decided, fetched: VecDeque::new() }))
+        Ok(Box::new(Reader {
+            source: self.clone(),
+            split: split.clone(),
+            next,
+            skipped: next - decided,
+            fetched: VecDeque::new(),
+        }))
     }
 
     async fn changed(&self) -> Result<(), SourceError> {
@@ -97,12 +127,28 @@ impl SplitReader for Reader {
         if self.fetched.is_empty() && self.next < queue.waiting.end {
             let count = RECORDS_PER_READ.min(queue.waiting.end - self.next);
             let read = store.read(&queue.id, self.next..self.next + count).await;
-            let bodies = read.map_err(|error| SourceError { code: LEDGER_UNAVAILABLE, message: error.to_string(), retry: true })?;
-            self.fetched = Some(bodies).filter(|bodies| bodies.len() as u64 == count).ok_or_else(|| self.source.damaged())?.into();
+            let bodies = read.map_err(|error| SourceError {
+                code: LEDGER_UNAVAILABLE,
+                message: error.to_string(),
+                retry: true,
+            })?;
+            self.fetched = Some(bodies)
+                .filter(|bodies| bodies.len() as u64 == count)
+                .ok_or_else(|| self.source.damaged())?
+                .into();
         }
-        let entries: Result<Vec<Entry<'_>>, _> = self.fetched.iter().map(|body| postcard::from_bytes(body)).collect();
+        let entries: Result<Vec<Entry<'_>>, _> = self
+            .fetched
+            .iter()
+            .map(|body| postcard::from_bytes(body))
+            .collect();
         let entries = entries.map_err(|_| self.source.damaged())?;
-        let (read, count) = output::cut(entries.into_iter(), (&self.split, self.next), limits, || self.source.identity());
+        let (read, count) = output::cut(
+            entries.into_iter(),
+            (&self.split, self.next),
+            limits,
+            || self.source.identity(),
+        );
         self.fetched.drain(..count);
         self.next += count as u64;
         self.skipped = 0;

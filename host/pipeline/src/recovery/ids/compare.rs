@@ -28,7 +28,12 @@ pub(super) enum Found {
 }
 
 /// The result for each note, in their order.
-pub(super) async fn all(context: &Context, split: &SplitId, from: Option<&Position>, notes: &[&IdNote]) -> Result<Vec<Found>, Stop> {
+pub(super) async fn all(
+    context: &Context,
+    split: &SplitId,
+    from: Option<&Position>,
+    notes: &[&IdNote],
+) -> Result<Vec<Found>, Stop> {
     let sent = Vec::from_iter(notes.iter().filter_map(|note| Some(note.sent()?.1)));
     match compare(context, split, from, &sent).await {
         Err(error) if error.retry => Err(Stop::from_source(split, error)),
@@ -36,16 +41,39 @@ pub(super) async fn all(context: &Context, split: &SplitId, from: Option<&Positi
     }
 }
 
-async fn compare(context: &Context, split: &SplitId, from: Option<&Position>, sent: &[&Sent]) -> Result<Vec<Found>, SourceError> {
+async fn compare(
+    context: &Context,
+    split: &SplitId,
+    from: Option<&Position>,
+    sent: &[&Sent],
+) -> Result<Vec<Found>, SourceError> {
     let mut reader = context.replay.source.read().await.open(split, from).await?;
     let next = reader.next_record();
-    let undecided = || sent.iter().map(|sent| &sent.numbers).filter(|numbers| numbers.start >= next);
-    let mut sums = BTreeMap::from_iter(undecided().flat_map(|numbers| [numbers.start, numbers.end]).map(|number| (number, None)));
-    add_up(&mut *reader, &BatchLimits { ends: true, ..context.replay.limits }, &mut sums).await?;
+    let undecided = || {
+        sent.iter()
+            .map(|sent| &sent.numbers)
+            .filter(|numbers| numbers.start >= next)
+    };
+    let mut sums = BTreeMap::from_iter(
+        undecided()
+            .flat_map(|numbers| [numbers.start, numbers.end])
+            .map(|number| (number, None)),
+    );
+    add_up(
+        &mut *reader,
+        &BatchLimits {
+            ends: true,
+            ..context.replay.limits
+        },
+        &mut sums,
+    )
+    .await?;
     // A newer note that begins at the position covers the rest of an older one.
     let covered = undecided().map(|numbers| numbers.end).max().unwrap_or(next);
     let sum_before = |number: u64| sums.get(&number).copied().flatten();
-    let judge = |Sent { numbers, sum }: &&Sent| match sum_before(numbers.end).zip(sum_before(numbers.start)) {
+    let judge = |Sent { numbers, sum }: &&Sent| match sum_before(numbers.end)
+        .zip(sum_before(numbers.start))
+    {
         _ if numbers.start < next && numbers.end <= covered => Found::Decided,
         _ if numbers.start < next => Found::PartlyDecided,
         Some((to, from)) if to.wrapping_sub(from) == *sum => Found::Same,
@@ -54,12 +82,18 @@ async fn compare(context: &Context, split: &SplitId, from: Option<&Position>, se
     Ok(sent.iter().map(judge).collect())
 }
 
-/// Gives each record number the sum of the hashes before it. A number behind the split's end gets none.
-async fn add_up(reader: &mut dyn SplitReader, limits: &BatchLimits, sums: &mut BTreeMap<u64, Option<u64>>) -> Result<(), SourceError> {
+/// Gives each record number the sum of the hashes before it. A number behind the split's end gets
+/// none.
+async fn add_up(
+    reader: &mut dyn SplitReader,
+    limits: &BatchLimits,
+    sums: &mut BTreeMap<u64, Option<u64>>,
+) -> Result<(), SourceError> {
     let mut wanted = sums.iter_mut().peekable();
     let (mut sum, mut pauses) = (0_u64, 0);
     loop {
-        while let Some((_, found)) = wanted.next_if(|(number, _)| **number <= reader.next_record()) {
+        while let Some((_, found)) = wanted.next_if(|(number, _)| **number <= reader.next_record())
+        {
             *found = Some(sum);
         }
         if wanted.peek().is_none() {
@@ -68,7 +102,9 @@ async fn add_up(reader: &mut dyn SplitReader, limits: &BatchLimits, sums: &mut B
         match reader.read(limits).await? {
             Read::Batch(batch) => {
                 for index in 0..batch.count {
-                    while let Some((_, found)) = wanted.next_if(|(number, _)| **number <= batch.number(index)) {
+                    while let Some((_, found)) =
+                        wanted.next_if(|(number, _)| **number <= batch.number(index))
+                    {
                         *found = Some(sum);
                     }
                     sum = sum.wrapping_add(hash(&batch, index));

@@ -11,7 +11,9 @@ use crate::effects::context::Context;
 /// Whether idempotent sinks see the pipeline's name. `facts` is `None` for a new pipeline.
 pub(crate) fn has_own_ids(settings: &Settings, facts: Option<&PipelineFacts>) -> bool {
     match settings.record_ids {
-        RecordIds::Auto => facts.map_or(!settings.steps.before.is_empty(), |facts| facts.manifest.past.own_ids),
+        RecordIds::Auto => facts.map_or(!settings.steps.before.is_empty(), |facts| {
+            facts.manifest.past.own_ids
+        }),
         RecordIds::Source => false,
         RecordIds::Pipeline => true,
     }
@@ -19,30 +21,65 @@ pub(crate) fn has_own_ids(settings: &Settings, facts: Option<&PipelineFacts>) ->
 
 /// Runs before a generation writes. `listed` are the splits that it will read.
 pub(crate) async fn refuse(context: &Context, listed: &[SplitId]) -> Result<(), Stop> {
-    let Context { pipeline, settings, manifest, ledger, .. } = context;
-    if context.effects.ids.keeper().is_none() || manifest.past.own_ids || settings.record_ids != RecordIds::Auto {
+    let Context {
+        pipeline,
+        settings,
+        manifest,
+        ledger,
+        ..
+    } = context;
+    if context.effects.ids.keeper().is_none()
+        || manifest.past.own_ids
+        || settings.record_ids != RecordIds::Auto
+    {
         return Ok(());
     }
     for rival in context.endpoints.rivals() {
-        let Some(facts) = ledger.peek(rival).await.map_err(Stop::from_ledger)?.filter(|facts| !facts.manifest.past.own_ids) else {
+        let Some(facts) = ledger
+            .peek(rival)
+            .await
+            .map_err(Stop::from_ledger)?
+            .filter(|facts| !facts.manifest.past.own_ids)
+        else {
             continue;
         };
         let state = PipelineState::from_facts(&facts)?;
-        let shares_splits = facts.manifest.source == manifest.source || listed.iter().any(|split| state.positions().contains_key(split));
+        let shares_splits = facts.manifest.source == manifest.source
+            || listed
+                .iter()
+                .any(|split| state.positions().contains_key(split));
         if let Some(target) = shared_target(context, &facts.manifest).filter(|_| shares_splits) {
             let message = format!(
-                "pipelines {pipeline} and {rival} read the same input through different steps, and write to {target}. Their records get the \
-                 same ids, so they would overwrite each other there. {}",
+                "pipelines {pipeline} and {rival} read the same input through different steps, \
+                 and write to {target}. Their records get the same ids, so they would overwrite \
+                 each other there. {}",
                 codes::RECORD_IDS_SHARED.remedy
             );
-            return Err(Stop::new(codes::RECORD_IDS_SHARED, Then::EndPipeline, message));
+            return Err(Stop::new(
+                codes::RECORD_IDS_SHARED,
+                Then::EndPipeline,
+                message,
+            ));
         }
     }
     Ok(())
 }
 
 fn shared_target<'a>(context: &'a Context, other: &Manifest) -> Option<&'a str> {
-    let of_records = context.manifest.sinks.iter().filter(|own| !own.dead_letters);
-    let mut idempotent = of_records.filter(|own| context.sinks.get(&own.sink).is_some_and(|sink| sink.is_idempotent()));
-    Some(idempotent.find(|own| other.sinks.iter().any(|theirs| theirs.writes_where(own)))?.shown())
+    let of_records = context
+        .manifest
+        .sinks
+        .iter()
+        .filter(|own| !own.dead_letters);
+    let mut idempotent = of_records.filter(|own| {
+        context
+            .sinks
+            .get(&own.sink)
+            .is_some_and(|sink| sink.is_idempotent())
+    });
+    Some(
+        idempotent
+            .find(|own| other.sinks.iter().any(|theirs| theirs.writes_where(own)))?
+            .shown(),
+    )
 }

@@ -27,33 +27,89 @@ const CONFIRMATION_WAIT: Duration = Duration::from_secs(1);
 impl Driver<'_> {
     /// Decides and commits the epoch, in the order that the delivery says, or finds that there is
     /// nothing to decide.
-    pub(super) async fn decide(&mut self, Preparing { epoch, touched, mut parts }: Preparing) -> Result<(), Stop> {
+    pub(super) async fn decide(
+        &mut self,
+        Preparing {
+            epoch,
+            touched,
+            mut parts,
+        }: Preparing,
+    ) -> Result<(), Stop> {
         let (context, state) = (self.context.clone(), self.decisions.state());
-        let Context { pipeline, manifest, settings, .. } = &*context;
+        let Context {
+            pipeline,
+            manifest,
+            settings,
+            ..
+        } = &*context;
         context.effects.connections.release_epoch();
         context.parked.forget_used();
         for (split, position) in self.lanes.take_beginnings(state.positions()) {
-            parts.entry(manifest.first_reading_lane()).or_default().positions.entry(split).or_insert(position);
+            parts
+                .entry(manifest.first_reading_lane())
+                .or_default()
+                .positions
+                .entry(split)
+                .or_insert(position);
         }
         let forgettable = match state.is_snapshot_due() {
-            true => context.replay.source.read().await.forgettable(state.positions()),
+            true => context
+                .replay
+                .source
+                .read()
+                .await
+                .forgettable(state.positions()),
             false => BTreeSet::new(),
         };
-        let draft = EpochDraft { pipeline, generation: context.effects.generation, manifest, state, lanes: parts };
-        let Some(mut sealed) = draft.seal_with(&forgettable, self.window.as_mut().and_then(Window::report))? else {
+        let draft = EpochDraft {
+            pipeline,
+            generation: context.effects.generation,
+            manifest,
+            state,
+            lanes: parts,
+        };
+        let Some(mut sealed) =
+            draft.seal_with(&forgettable, self.window.as_mut().and_then(Window::report))?
+        else {
             // The next one has begun under the number after it.
-            return if touched { Err(Stop::internal(format!("nothing has moved in epoch {epoch}"))) } else { Ok(()) };
+            return if touched {
+                Err(Stop::internal(format!(
+                    "nothing has moved in epoch {epoch}"
+                )))
+            } else {
+                Ok(())
+            };
         };
         if context.finishes_splits {
-            let finished = context.replay.source.read().await.finished(&sealed.positions);
-            sealed.finished = finished.into_iter().filter(|split| state.positions().get(split) != sealed.positions.get(split)).collect();
+            let finished = context
+                .replay
+                .source
+                .read()
+                .await
+                .finished(&sealed.positions);
+            sealed.finished = finished
+                .into_iter()
+                .filter(|split| state.positions().get(split) != sealed.positions.get(split))
+                .collect();
         }
         let counted = LetterCount::of(&sealed);
-        let shown = || dead_letters::shown(sealed.prepared().flat_map(|handle| &handle.dead_letters).cloned());
+        let shown = || {
+            dead_letters::shown(
+                sealed
+                    .prepared()
+                    .flat_map(|handle| &handle.dead_letters)
+                    .cloned(),
+            )
+        };
         if let Some(limits) = &settings.dead_letters {
-            limits.allows(counted, clock::now()).map_err(|many| Stop::too_many_letters(&many.told(limits), &shown()))?;
+            limits
+                .allows(counted, clock::now())
+                .map_err(|many| Stop::too_many_letters(&many.told(limits), &shown()))?;
         }
-        let told = context.progress.letters(counted.letters).map(|count| (count, shown()));
+        let told = context
+            .progress
+            .letters(counted.letters)
+            .map(|count| (count, shown()));
         if let Some(decided) = self.deliveries.deliver(sealed, &mut self.decisions).await? {
             if let Some(window) = &self.window {
                 window.decided(decided.get(), self.decisions.state());
@@ -64,7 +120,9 @@ impl Driver<'_> {
         if let Some((count, first)) = told {
             tracing::warn!(%pipeline, %epoch, "{count} records became dead letters, such as{first}");
         }
-        context.progress.update(|progress| progress.refused_share.add(counted));
+        context
+            .progress
+            .update(|progress| progress.refused_share.add(counted));
         if let Some(limits) = &settings.dead_letters {
             limits.decided(counted, clock::now());
         }
@@ -74,12 +132,25 @@ impl Driver<'_> {
     /// Decides where splits begin before they are read. Record ids must be stable from the first
     /// `begin`, because a sink may write them before the first epoch is decided.
     pub(super) async fn decide_beginnings(&mut self) -> Result<(), Stop> {
-        let positions = self.lanes.take_beginnings(self.decisions.state().positions());
+        let positions = self
+            .lanes
+            .take_beginnings(self.decisions.state().positions());
         if positions.is_empty() {
             return Ok(());
         }
-        let parts = BTreeMap::from([(self.context.manifest.first_reading_lane(), LaneEpoch { positions, ..LaneEpoch::default() })]);
-        self.decide(Preparing { epoch: self.next_epoch(), touched: true, parts }).await
+        let parts = BTreeMap::from([(
+            self.context.manifest.first_reading_lane(),
+            LaneEpoch {
+                positions,
+                ..LaneEpoch::default()
+            },
+        )]);
+        self.decide(Preparing {
+            epoch: self.next_epoch(),
+            touched: true,
+            parts,
+        })
+        .await
     }
 }
 
@@ -98,7 +169,14 @@ pub(super) struct Decisions {
 
 impl Decisions {
     pub(super) fn new(context: Arc<Context>, state: PipelineState) -> Self {
-        Self { context, state, unwritten: Vec::new(), unwritten_since: clock::now(), settled: Vec::new(), filled: BTreeSet::new() }
+        Self {
+            context,
+            state,
+            unwritten: Vec::new(),
+            unwritten_since: clock::now(),
+            settled: Vec::new(),
+            filled: BTreeSet::new(),
+        }
     }
 
     pub(super) fn state(&self) -> &PipelineState {
@@ -107,14 +185,30 @@ impl Decisions {
 
     /// Sends the decision until its outcome is known. Nothing that it names is aborted meanwhile.
     /// `visible` confirms its transactions that were committed first.
-    pub(super) async fn write(&mut self, decision: &Decision, visible: &[Confirmation]) -> Result<Durable<Decision>, Stop> {
-        let Context { pipeline, ledger, effects, shutdown, progress, .. } = &*self.context;
+    pub(super) async fn write(
+        &mut self,
+        decision: &Decision,
+        visible: &[Confirmation],
+    ) -> Result<Durable<Decision>, Stop> {
+        let Context {
+            pipeline,
+            ledger,
+            effects,
+            shutdown,
+            progress,
+            ..
+        } = &*self.context;
         effects.monitor.observe(&Event::DecisionSent(decision))?;
         self.unwritten.extend_from_slice(visible);
         let what = format!("epoch {} of pipeline {pipeline} is decided", decision.epoch);
-        let answer =
-            ask::until_answered_or(&effects.lease, &what, out_of_time(shutdown), || ledger.decide(decision, &self.unwritten)).await?;
-        let decided = match answer.ok_or_else(|| Stop::outcome_unknown(decision.epoch))?.map_err(Stop::from_ledger)? {
+        let answer = ask::until_answered_or(&effects.lease, &what, out_of_time(shutdown), || {
+            ledger.decide(decision, &self.unwritten)
+        })
+        .await?;
+        let decided = match answer
+            .ok_or_else(|| Stop::outcome_unknown(decision.epoch))?
+            .map_err(Stop::from_ledger)?
+        {
             Decided::Made(decided) => decided,
             Decided::Refused { generation, .. } => {
                 effects.monitor.observe(&Event::DecisionRefused(decision))?;
@@ -123,12 +217,20 @@ impl Decisions {
         };
         effects.monitor.observe(&Event::DecisionMade(decision))?;
         effects.ids.decided(decision);
-        let refusals = decision.prepared().flat_map(|handle| &handle.dead_letters).flat_map(|letter| &letter.refusals);
+        let refusals = decision
+            .prepared()
+            .flat_map(|handle| &handle.dead_letters)
+            .flat_map(|letter| &letter.refusals);
         progress.update(|progress| refusals.for_each(|refusal| progress.refused(refusal)));
-        let written = decision.prepared().filter(|handle| handle.records() > 0 && (!is_spooled(handle) || !visible.is_empty()));
-        self.filled.extend(written.map(|handle| handle.transaction.sink.clone()));
+        let written = decision
+            .prepared()
+            .filter(|handle| handle.records() > 0 && (!is_spooled(handle) || !visible.is_empty()));
+        self.filled
+            .extend(written.map(|handle| handle.transaction.sink.clone()));
         self.state.apply_decision(&decided)?;
-        visible.iter().try_for_each(|confirmation| self.state.apply_confirmation(confirmation))?;
+        visible
+            .iter()
+            .try_for_each(|confirmation| self.state.apply_confirmation(confirmation))?;
         self.note_written();
         Ok(decided)
     }
@@ -140,7 +242,11 @@ impl Decisions {
 
     /// The ledger has every confirmation now.
     fn note_written(&mut self) {
-        self.settled.extend(self.unwritten.drain(..).map(|confirmation| confirmation.label));
+        self.settled.extend(
+            self.unwritten
+                .drain(..)
+                .map(|confirmation| confirmation.label),
+        );
     }
 
     /// Removes the spools that the ledger no longer needs.
@@ -153,8 +259,12 @@ impl Decisions {
 
     /// Takes the confirmation of a decided handle.
     pub(super) fn confirm(&mut self, confirmation: Confirmation) -> Result<(), Stop> {
-        let sent = self.state.unconfirmed().find(|handle| is_spooled(handle) && handle.transaction.label == confirmation.label);
-        self.filled.extend(sent.map(|handle| handle.transaction.sink.clone()));
+        let sent = self
+            .state
+            .unconfirmed()
+            .find(|handle| is_spooled(handle) && handle.transaction.label == confirmation.label);
+        self.filled
+            .extend(sent.map(|handle| handle.transaction.sink.clone()));
         self.state.apply_confirmation(&confirmation)?;
         self.queue(confirmation);
         Ok(())
@@ -178,8 +288,16 @@ impl Decisions {
         if self.unwritten.is_empty() {
             return Ok(());
         }
-        let Context { pipeline, ledger, effects, .. } = &*self.context;
-        match ledger.confirm(pipeline, effects.generation, &self.unwritten).await {
+        let Context {
+            pipeline,
+            ledger,
+            effects,
+            ..
+        } = &*self.context;
+        match ledger
+            .confirm(pipeline, effects.generation, &self.unwritten)
+            .await
+        {
             Ok(()) => self.note_written(),
             // They are only a note that spares the next start some work; a decision or a later try
             // carries them.

@@ -12,8 +12,9 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use weir_protocol::invariants::Event;
 use weir_protocol::{
-    CommittedFirst, Confirmation, Decision, Durable, Epoch, Label, Manifest, PipelineFacts, PipelineId, PipelineState, PreparedHandle,
-    Replacement, RightToCommit as _, Rights, Transaction, UndecidedPermit, Verdict, Withheld,
+    CommittedFirst, Confirmation, Decision, Durable, Epoch, Label, Manifest, PipelineFacts,
+    PipelineId, PipelineState, PreparedHandle, Replacement, RightToCommit as _, Rights,
+    Transaction, UndecidedPermit, Verdict, Withheld,
 };
 use weir_records::source;
 
@@ -48,7 +49,14 @@ pub(super) struct Deliveries {
 
 impl Deliveries {
     pub(super) fn new(context: Arc<Context>, rights: Rights) -> Self {
-        Self { context, rights, tasks: JoinSet::new(), undecided: None, repairs: RepairCounts::default(), once: BTreeMap::new() }
+        Self {
+            context,
+            rights,
+            tasks: JoinSet::new(),
+            undecided: None,
+            repairs: RepairCounts::default(),
+            once: BTreeMap::new(),
+        }
     }
 
     /// Is an epoch being committed? The next one is not decided meanwhile.
@@ -58,7 +66,10 @@ impl Deliveries {
 
     /// How many of its transactions are not known to be visible.
     pub(super) fn outstanding(&self) -> usize {
-        self.undecided.as_ref().map_or(0, CommittedFirst::outstanding) + self.once.len()
+        self.undecided
+            .as_ref()
+            .map_or(0, CommittedFirst::outstanding)
+            + self.once.len()
     }
 
     /// The epoch that is about to be decided.
@@ -68,12 +79,18 @@ impl Deliveries {
 
     /// Decides and commits a sealed epoch, in the order that the delivery says. Under exactly-once
     /// it only decides, and returns the decision for the caller to commit.
-    pub(super) async fn deliver(&mut self, sealed: Decision, decisions: &mut Decisions) -> Result<Option<Durable<Decision>>, Stop> {
+    pub(super) async fn deliver(
+        &mut self,
+        sealed: Decision,
+        decisions: &mut Decisions,
+    ) -> Result<Option<Durable<Decision>>, Stop> {
         match &self.rights {
             Rights::ExactlyOnce => return decisions.write(&sealed, &[]).await.map(Some),
             Rights::AtLeastOnce(right) => {
                 let (permits, undecided) = right.commit_first(sealed)?;
-                permits.into_iter().for_each(|permit| self.commit_undecided(permit));
+                permits
+                    .into_iter()
+                    .for_each(|permit| self.commit_undecided(permit));
                 self.undecided = Some(undecided);
                 self.decide_if_visible(decisions).await?;
             }
@@ -87,11 +104,17 @@ impl Deliveries {
 
     fn commit_undecided(&mut self, permit: UndecidedPermit) {
         let context = self.context.clone();
-        self.tasks.spawn(async move { Ok(Delivered::Answered(context.committers.commit_undecided(permit).await?)) });
+        self.tasks.spawn(async move {
+            Ok(Delivered::Answered(
+                context.committers.commit_undecided(permit).await?,
+            ))
+        });
     }
 
     fn committed_first(&mut self) -> Result<&mut CommittedFirst, Stop> {
-        self.undecided.as_mut().ok_or_else(|| Stop::internal("a commit has ended, and no epoch waits for it".to_owned()))
+        self.undecided.as_mut().ok_or_else(|| {
+            Stop::internal("a commit has ended, and no epoch waits for it".to_owned())
+        })
     }
 
     /// Aborts an undecided transaction that its target lost or forgot, and prepares its records
@@ -110,9 +133,10 @@ impl Deliveries {
             match repair::prepare(&context, &lost, Cause::Lost, &[lost.records()]).await {
                 Ok(replacement) => Ok(Delivered::Replaced(Box::new(replacement))),
                 // No decision binds the next generation to these records.
-                Err(stop) if stop.is_change_of_records() => {
-                    Err(Stop { message: format!("{}; its repair failed with {}", restart.message, stop.code), ..restart })
-                }
+                Err(stop) if stop.is_change_of_records() => Err(Stop {
+                    message: format!("{}; its repair failed with {}", restart.message, stop.code),
+                    ..restart
+                }),
                 Err(stop) => Err(stop),
             }
         });
@@ -122,9 +146,15 @@ impl Deliveries {
     async fn decide_if_visible(&mut self, decisions: &mut Decisions) -> Result<(), Stop> {
         match self.undecided.take().map(CommittedFirst::into_decision) {
             Some(Ok((decision, confirmations))) => {
-                let Context { pipeline, progress, .. } = &*self.context;
+                let Context {
+                    pipeline, progress, ..
+                } = &*self.context;
                 self.repairs.keep_from(None);
-                progress.update(|progress| decision.prepared().for_each(|handle| progress.committed(handle)));
+                progress.update(|progress| {
+                    decision
+                        .prepared()
+                        .for_each(|handle| progress.committed(handle))
+                });
                 decisions.write(&decision, &confirmations).await?;
                 tracing::debug!(%pipeline, epoch = %decision.epoch, handles = confirmations.len(), "committed and decided");
             }
@@ -135,14 +165,29 @@ impl Deliveries {
     }
 
     /// At most once: decides the positions, and commits everything then, once.
-    async fn commit_once(&mut self, decision: Decision, withheld: Withheld, decisions: &mut Decisions) -> Result<(), Stop> {
+    async fn commit_once(
+        &mut self,
+        decision: Decision,
+        withheld: Withheld,
+        decisions: &mut Decisions,
+    ) -> Result<(), Stop> {
         for permit in withheld.permits(&decisions.write(&decision, &[]).await?)? {
             let (context, label) = (self.context.clone(), permit.transaction().label.clone());
-            self.tasks.spawn(async move { Ok(Delivered::Once(label, context.committers.commit_once(permit).await?)) });
+            self.tasks.spawn(async move {
+                Ok(Delivered::Once(
+                    label,
+                    context.committers.commit_once(permit).await?,
+                ))
+            });
         }
         let (pipeline, transactions) = (&self.context.pipeline, decision.once.len());
         tracing::debug!(%pipeline, epoch = %decision.epoch, transactions, "decided, to be committed once");
-        self.once.extend(decision.once.into_iter().map(|once| (once.transaction.label.clone(), once)));
+        self.once.extend(
+            decision
+                .once
+                .into_iter()
+                .map(|once| (once.transaction.label.clone(), once)),
+        );
         Ok(())
     }
 
@@ -151,30 +196,53 @@ impl Deliveries {
         next_ended(&mut self.tasks).await?
     }
 
-    pub(super) async fn take(&mut self, delivered: Delivered, decisions: &mut Decisions) -> Result<(), Stop> {
+    pub(super) async fn take(
+        &mut self,
+        delivered: Delivered,
+        decisions: &mut Decisions,
+    ) -> Result<(), Stop> {
         match delivered {
             Delivered::Answered(Outcome::Visible(confirmation)) => {
-                self.context.effects.monitor.observe(&Event::Confirmed(&confirmation.label))?;
+                self.context
+                    .effects
+                    .monitor
+                    .observe(&Event::Confirmed(&confirmation.label))?;
                 self.committed_first()?.confirm(confirmation)?;
                 self.decide_if_visible(decisions).await?;
             }
-            Delivered::Answered(Outcome::Lost(transaction)) => self.repair_undecided(&transaction, "has lost")?,
-            Delivered::Answered(Outcome::Unknown(transaction)) => self.repair_undecided(&transaction, "no longer remembers")?,
+            Delivered::Answered(Outcome::Lost(transaction)) => {
+                self.repair_undecided(&transaction, "has lost")?
+            }
+            Delivered::Answered(Outcome::Unknown(transaction)) => {
+                self.repair_undecided(&transaction, "no longer remembers")?
+            }
             Delivered::Replaced(replacement) => {
                 let permit = self.committed_first()?.replace(*replacement)?;
                 self.commit_undecided(permit);
             }
             Delivered::Once(label, OnceOutcome::Visible) => {
-                self.context.effects.monitor.observe(&Event::Confirmed(&label))?;
+                self.context
+                    .effects
+                    .monitor
+                    .observe(&Event::Confirmed(&label))?;
                 if let Some(once) = self.once.remove(&label) {
-                    self.context.progress.update(|progress| progress.committed(&once));
+                    self.context
+                        .progress
+                        .update(|progress| progress.committed(&once));
                     // Saves the next start from asking the target, which may have forgotten the
                     // transaction. A consumer may also have removed its records.
-                    decisions.queue(Confirmation { epoch: once.transaction.epoch, label, verdict: Verdict::Committed });
+                    decisions.queue(Confirmation {
+                        epoch: once.transaction.epoch,
+                        label,
+                        verdict: Verdict::Committed,
+                    });
                 }
             }
             Delivered::Once(label, OnceOutcome::Lost { reason }) => {
-                self.context.effects.monitor.observe(&Event::Aborted(&label))?;
+                self.context
+                    .effects
+                    .monitor
+                    .observe(&Event::Aborted(&label))?;
                 if let Some(lost) = self.once.remove(&label) {
                     self.tell_lost(&lost, &reason);
                 }
@@ -185,16 +253,24 @@ impl Deliveries {
 
     /// Reports decided records that a sink lost under at-most-once.
     pub(super) fn tell_lost(&self, lost: &PreparedHandle, reason: &str) {
-        let (Transaction { sink, epoch, label, .. }, slices, records) = (&lost.transaction, &lost.slices, lost.records());
+        let (
+            Transaction {
+                sink, epoch, label, ..
+            },
+            slices,
+            records,
+        ) = (&lost.transaction, &lost.slices, lost.records());
         if !self.context.progress.lost(label, records) {
             return;
         }
         // Do not wait for the lock, which an unresponsive source may hold while it lists splits.
         let ranges = match self.context.replay.source.try_read() {
             Ok(source) => source::describe_slices(source.as_ref(), slices),
-            Err(_) => {
-                slices.iter().map(|slice| format!("split {} from record {} on", slice.split, slice.first)).collect::<Vec<_>>().join(", ")
-            }
+            Err(_) => slices
+                .iter()
+                .map(|slice| format!("split {} from record {} on", slice.split, slice.first))
+                .collect::<Vec<_>>()
+                .join(", "),
         };
         tracing::warn!(pipeline = %self.context.pipeline, %sink, %epoch, %label, records, reason, "lost, as at-most-once allows: {ranges}");
     }
@@ -203,7 +279,11 @@ impl Deliveries {
     /// transaction's failure does not lose their records. Returns true if one was cut off; the next
     /// generation sweeps it.
     pub(super) async fn close(&mut self, decisions: &mut Decisions) -> bool {
-        let wait = if matches!(self.rights, Rights::AtMostOnce(_)) { CLOSE_WAIT } else { Duration::ZERO };
+        let wait = if matches!(self.rights, Rights::AtMostOnce(_)) {
+            CLOSE_WAIT
+        } else {
+            Duration::ZERO
+        };
         let all = async {
             while !self.tasks.is_empty() {
                 let taken = match self.next().await {
@@ -228,7 +308,12 @@ pub(super) fn tell_change(pipeline: &PipelineId, facts: &PipelineFacts, manifest
         return;
     }
     let labels: Vec<String> = PipelineState::from_facts(facts)
-        .map(|state| state.unconfirmed().map(|handle| handle.transaction.label.to_string()).collect())
+        .map(|state| {
+            state
+                .unconfirmed()
+                .map(|handle| handle.transaction.label.to_string())
+                .collect()
+        })
         .unwrap_or_default();
     if labels.is_empty() {
         tracing::info!(%pipeline, %from, %to, "the delivery changes; undecided transactions are swept first");

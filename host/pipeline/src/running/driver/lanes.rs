@@ -75,28 +75,73 @@ impl Lanes {
     pub(super) fn new(context: Arc<Context>, decided: Option<PipelineState>) -> Self {
         let (sender, reports) = mpsc::channel(QUEUED_MESSAGES);
         let counts = Arc::new(EpochCounters::new(&context));
-        let (lane, replay) = (context.manifest.first_reading_lane(), context.replay.clone());
-        let setup = LaneSetup { context: context.clone(), lane, replay, counts: counts.clone(), fills_epoch: true, reports: sender };
-        let opening = decided.map(|decided| open::open(setup, decided)).into_iter().collect();
+        let (lane, replay) = (
+            context.manifest.first_reading_lane(),
+            context.replay.clone(),
+        );
+        let setup = LaneSetup {
+            context: context.clone(),
+            lane,
+            replay,
+            counts: counts.clone(),
+            fills_epoch: true,
+            reports: sender,
+        };
+        let opening = decided
+            .map(|decided| open::open(setup, decided))
+            .into_iter()
+            .collect();
         let (tasks, readers, preparing, assigned, beginnings, corrections) = Default::default();
-        Self { context, opening, tasks, readers, reports, counts, have_filled: false, preparing, assigned, beginnings, corrections }
+        Self {
+            context,
+            opening,
+            tasks,
+            readers,
+            reports,
+            counts,
+            have_filled: false,
+            preparing,
+            assigned,
+            beginnings,
+            corrections,
+        }
     }
 
     /// The next event. Pending for ever if the lanes do not open. Cancel-safe.
     pub(super) async fn next(&mut self) -> Result<Event, Stop> {
         if !self.are_open() {
-            let Some(opened) = self.opening.join_next().await else { return std::future::pending().await };
-            return Ok(match opened.map_err(|error| Stop::internal(format!("opening failed: {error}"))).flatten() {
-                Ok(Opened { tasks, commands, window, splits, beginnings, corrections }) => {
-                    self.readers = commands
-                        .into_iter()
-                        .map(|(lane, commands)| Reader { lane, commands, drained: false, has_caught_up: false })
-                        .collect();
-                    (self.tasks, self.beginnings, self.corrections) = (tasks, beginnings, corrections);
-                    Event::Opened(window, splits)
-                }
-                Err(stop) => Event::NotOpened(stop),
-            });
+            let Some(opened) = self.opening.join_next().await else {
+                return std::future::pending().await;
+            };
+            return Ok(
+                match opened
+                    .map_err(|error| Stop::internal(format!("opening failed: {error}")))
+                    .flatten()
+                {
+                    Ok(Opened {
+                        tasks,
+                        commands,
+                        window,
+                        splits,
+                        beginnings,
+                        corrections,
+                    }) => {
+                        self.readers = commands
+                            .into_iter()
+                            .map(|(lane, commands)| Reader {
+                                lane,
+                                commands,
+                                drained: false,
+                                has_caught_up: false,
+                            })
+                            .collect();
+                        (self.tasks, self.beginnings, self.corrections) =
+                            (tasks, beginnings, corrections);
+                        Event::Opened(window, splits)
+                    }
+                    Err(stop) => Event::NotOpened(stop),
+                },
+            );
         }
         // No epoch begins behind an untouched one, so a touch can only be its own.
         let report = match self.preparing.back_mut().filter(|newest| !newest.touched) {
@@ -112,13 +157,20 @@ impl Lanes {
         };
         match report.ok_or_else(|| Stop::internal("every lane has ended".to_owned()))? {
             Report::AtBarrier(lane, epoch, part) => {
-                if let Some(preparing) = self.preparing.iter_mut().find(|preparing| preparing.epoch == epoch) {
+                if let Some(preparing) = self
+                    .preparing
+                    .iter_mut()
+                    .find(|preparing| preparing.epoch == epoch)
+                {
                     preparing.parts.insert(lane, part);
                 }
                 Ok(Event::Prepared)
             }
             Report::Drained(lane) => {
-                self.readers.iter_mut().filter(|reader| reader.lane == lane).for_each(|reader| reader.drained = true);
+                self.readers
+                    .iter_mut()
+                    .filter(|reader| reader.lane == lane)
+                    .for_each(|reader| reader.drained = true);
                 Ok(Event::Drained)
             }
             Report::Failed(stop) => Err(stop),
@@ -134,7 +186,8 @@ impl Lanes {
         self.readers.iter().all(|reader| reader.drained)
     }
 
-    /// Whether every lane has been drained at one of these calls. Busy lanes are rarely drained at the same time.
+    /// Whether every lane has been drained at one of these calls. Busy lanes are rarely drained at
+    /// the same time.
     pub(super) fn have_caught_up(&mut self) -> bool {
         for reader in &mut self.readers {
             reader.has_caught_up |= reader.drained;
@@ -145,7 +198,9 @@ impl Lanes {
     /// Lets parked splits try again. A lane that keeps their order still has its own.
     pub(super) async fn resume(&mut self, parked: Vec<parked::Split>) {
         for reader in &mut self.readers {
-            let own = parked.iter().filter(|split| split.lane == reader.lane && !self.context.keeps_order());
+            let own = parked
+                .iter()
+                .filter(|split| split.lane == reader.lane && !self.context.keeps_order());
             let splits = own.map(|split| split.id.clone()).collect();
             reader.drained = false;
             reader.has_caught_up = false;
@@ -161,7 +216,9 @@ impl Lanes {
     /// Whether the lanes are taking commands. A lane that waits for the ledger is not, and the
     /// driver must not block on it, because it has to handle signals.
     pub(super) fn listen(&self) -> bool {
-        self.readers.iter().all(|reader| reader.commands.capacity() > QUEUED_MESSAGES / 2)
+        self.readers
+            .iter()
+            .all(|reader| reader.commands.capacity() > QUEUED_MESSAGES / 2)
     }
 
     pub(super) fn counts(&self) -> &Arc<EpochCounters> {
@@ -184,11 +241,17 @@ impl Lanes {
 
     /// Has every lane prepared its part of the oldest epoch?
     pub(super) fn has_prepared(&self) -> bool {
-        self.preparing.front().is_some_and(|oldest| oldest.parts.len() == self.context.manifest.lanes as usize)
+        self.preparing
+            .front()
+            .is_some_and(|oldest| oldest.parts.len() == self.context.manifest.lanes as usize)
     }
 
     pub(super) fn take_prepared(&mut self) -> Option<Preparing> {
-        if self.has_prepared() { self.preparing.pop_front() } else { None }
+        if self.has_prepared() {
+            self.preparing.pop_front()
+        } else {
+            None
+        }
     }
 
     pub(super) fn set_beginnings(&mut self, beginnings: Positions) {
@@ -197,7 +260,8 @@ impl Lanes {
 
     /// The beginnings and corrections that the next decision must list.
     pub(super) fn take_beginnings(&mut self, decided: &Positions) -> Positions {
-        self.beginnings.retain(|split, _| !decided.contains_key(split));
+        self.beginnings
+            .retain(|split, _| !decided.contains_key(split));
         self.beginnings.append(&mut self.corrections);
         std::mem::take(&mut self.beginnings)
     }
@@ -205,7 +269,11 @@ impl Lanes {
     /// Gives each split to a lane, and tells the lane about it, also if it has it already.
     pub(super) async fn assign(&mut self, splits: Vec<SplitId>) {
         let mut told: BTreeMap<usize, Vec<SplitId>> = BTreeMap::new();
-        let lanes = if self.context.order == SplitOrder::Total { 1 } else { self.readers.len().max(1) };
+        let lanes = if self.context.order == SplitOrder::Total {
+            1
+        } else {
+            self.readers.len().max(1)
+        };
         for split in splits {
             let next = self.assigned.len() % lanes;
             let index = *self.assigned.entry(split.clone()).or_insert(next);
@@ -227,7 +295,11 @@ impl Lanes {
 
     pub(super) async fn barrier(&mut self, epoch: Epoch) {
         tracing::debug!(pipeline = %self.context.pipeline, %epoch, "barrier");
-        self.preparing.push_back(Preparing { epoch, touched: self.counts.touched(epoch), parts: BTreeMap::new() });
+        self.preparing.push_back(Preparing {
+            epoch,
+            touched: self.counts.touched(epoch),
+            parts: BTreeMap::new(),
+        });
         self.tell(Command::Barrier).await;
     }
 
@@ -242,7 +314,11 @@ impl Lanes {
         self.opening.shutdown().await;
         self.reports.close();
         self.readers.clear();
-        let cut_off = tokio::time::timeout(CLOSE_WAIT, async { while self.tasks.join_next().await.is_some() {} }).await.is_err();
+        let cut_off = tokio::time::timeout(CLOSE_WAIT, async {
+            while self.tasks.join_next().await.is_some() {}
+        })
+        .await
+        .is_err();
         self.tasks.shutdown().await;
         cut_off
     }

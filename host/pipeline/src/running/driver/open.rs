@@ -26,31 +26,75 @@ pub(super) struct Opened {
 /// first lane that reads the source.
 pub(super) async fn open(setup: LaneSetup, decided: PipelineState) -> Result<Opened, Stop> {
     let (context, mut tasks) = (&setup.context, JoinSet::new());
-    let (mut workers, commands): (Vec<_>, Vec<_>) =
-        (setup.lane.0..context.manifest.lanes).map(|lane| Worker::new(LaneSetup { lane: Lane(lane), ..setup.clone() })).unzip();
+    let (mut workers, commands): (Vec<_>, Vec<_>) = (setup.lane.0..context.manifest.lanes)
+        .map(|lane| {
+            Worker::new(LaneSetup {
+                lane: Lane(lane),
+                ..setup.clone()
+            })
+        })
+        .unzip();
     let window = Window::open(&setup, &decided, &mut workers, &mut tasks).await?;
-    let (splits, beginnings) =
-        if context.settings.reads_source() { discover(context, decided.positions()).await? } else { Default::default() };
+    let (splits, beginnings) = if context.settings.reads_source() {
+        discover(context, decided.positions()).await?
+    } else {
+        Default::default()
+    };
     let source = context.replay.source.read().await;
     let corrections = source.corrections(decided.positions());
     let finished = source.finished(&corrections);
     drop(source);
-    let unfinished = corrections.clone().into_iter().filter(|(split, _)| !finished.contains(split)).collect();
-    let positions = Positions::from_iter([decided.positions(), &beginnings, &corrections].into_iter().flat_map(Positions::clone));
+    let unfinished = corrections
+        .clone()
+        .into_iter()
+        .filter(|(split, _)| !finished.contains(split))
+        .collect();
+    let positions = Positions::from_iter(
+        [decided.positions(), &beginnings, &corrections]
+            .into_iter()
+            .flat_map(Positions::clone),
+    );
     ids::rivals::refuse(context, &splits).await?;
-    ids::open(context, decided.head().epoch, &splits, &positions, &unfinished).await?;
+    ids::open(
+        context,
+        decided.head().epoch,
+        &splits,
+        &positions,
+        &unfinished,
+    )
+    .await?;
     for worker in &mut workers {
         worker.open_writers().await?;
     }
     for worker in workers {
         tasks.spawn(worker.run(positions.clone()));
     }
-    Ok(Opened { tasks, commands: (setup.lane.0..).map(Lane).zip(commands).collect(), window, splits, beginnings, corrections })
+    Ok(Opened {
+        tasks,
+        commands: (setup.lane.0..).map(Lane).zip(commands).collect(),
+        window,
+        splits,
+        beginnings,
+        corrections,
+    })
 }
 
 /// The splits that may have records, and the beginnings that no decision lists yet.
-pub(super) async fn discover(context: &Context, decided: &Positions) -> Result<(Vec<SplitId>, Positions), Stop> {
+pub(super) async fn discover(
+    context: &Context,
+    decided: &Positions,
+) -> Result<(Vec<SplitId>, Positions), Stop> {
     let mut source = context.replay.source.write().await;
-    let splits = source.discover(decided).await.map_err(Stop::from_discovery)?;
-    Ok((splits, source.beginnings().into_iter().filter(|(split, _)| !decided.contains_key(split)).collect()))
+    let splits = source
+        .discover(decided)
+        .await
+        .map_err(Stop::from_discovery)?;
+    Ok((
+        splits,
+        source
+            .beginnings()
+            .into_iter()
+            .filter(|(split, _)| !decided.contains_key(split))
+            .collect(),
+    ))
 }

@@ -36,23 +36,46 @@ pub(super) struct Closing {
 impl Phase {
     /// The epoch that the lanes fill, and since when.
     pub(super) fn filling(&self) -> Option<(Epoch, Instant)> {
-        if let Phase::Filling { epoch, since } = self { Some((*epoch, *since)) } else { None }
+        if let Phase::Filling { epoch, since } = self {
+            Some((*epoch, *since))
+        } else {
+            None
+        }
     }
 
     pub(super) fn closing(&self) -> Option<&Closing> {
-        if let Phase::Closing(closing) = self { Some(closing) } else { None }
+        if let Phase::Closing(closing) = self {
+            Some(closing)
+        } else {
+            None
+        }
     }
 
     /// Whether an epoch has begun and has had no barrier.
     pub(super) fn has_open_epoch(&self) -> bool {
-        matches!(self, Phase::Filling { .. } | Phase::Closing(Closing { leaves_an_epoch: true, .. }))
+        matches!(
+            self,
+            Phase::Filling { .. }
+                | Phase::Closing(Closing {
+                    leaves_an_epoch: true,
+                    ..
+                })
+        )
     }
 
     /// Stops beginning epochs. The first reason and the earliest deadline are kept.
     pub(super) fn close(&mut self, ending: Ending, deadline: Option<Instant>) {
         match self {
-            Phase::Closing(closing) => closing.deadline = closing.deadline.into_iter().chain(deadline).min(),
-            _ => *self = Phase::Closing(Closing { outcome: Ok(ending), deadline, leaves_an_epoch: self.has_open_epoch() }),
+            Phase::Closing(closing) => {
+                closing.deadline = closing.deadline.into_iter().chain(deadline).min()
+            }
+            _ => {
+                *self = Phase::Closing(Closing {
+                    outcome: Ok(ending),
+                    deadline,
+                    leaves_an_epoch: self.has_open_epoch(),
+                })
+            }
         }
     }
 
@@ -61,8 +84,11 @@ impl Phase {
         self.close(Ending::ShutDown, Some(clock::now() + COMMIT_GRACE));
         if let Phase::Closing(closing) = self {
             closing.outcome = Err(match &closing.outcome {
-                // The source may have met the same edit first, but knows nothing of the lost transaction.
-                Err(first) if [codes::RANGE_CHANGED, codes::RANGE_GONE].contains(&stop.code) => stop.more_severe(Some(first.clone())),
+                // The source may have met the same edit first, but knows nothing of the lost
+                // transaction.
+                Err(first) if [codes::RANGE_CHANGED, codes::RANGE_GONE].contains(&stop.code) => {
+                    stop.more_severe(Some(first.clone()))
+                }
                 Err(first) => first.clone().more_severe(Some(stop)),
                 Ok(_) => stop,
             });
@@ -75,6 +101,7 @@ impl Phase {
 
     /// Whether the grace period is over.
     pub(super) fn is_overdue(&self) -> bool {
-        self.deadline().is_some_and(|deadline| clock::now() >= deadline)
+        self.deadline()
+            .is_some_and(|deadline| clock::now() >= deadline)
     }
 }

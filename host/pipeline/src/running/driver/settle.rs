@@ -8,8 +8,8 @@ use tokio::time::Instant;
 use weir_protocol::decide::{AfterCommit, after_commit};
 use weir_protocol::invariants::Event;
 use weir_protocol::{
-    AbortPermit, CommitPermit, Confirmation, Durable, Epoch, Label, PipelineState, PreparedHandle, Replacement, SinkId, Transaction,
-    Verdict,
+    AbortPermit, CommitPermit, Confirmation, Durable, Epoch, Label, PipelineState, PreparedHandle,
+    Replacement, SinkId, Transaction, Verdict,
 };
 
 use crate::base::clock::Age;
@@ -67,11 +67,25 @@ pub(super) enum Step {
 impl Commits {
     pub(super) fn new(context: Arc<Context>, purpose: Purpose, inherited: Inherited) -> Self {
         let (permits, tasks, lost, repairs) = Default::default();
-        Self { context, purpose, permits, tasks, lost, may_repair: false, inherited, repairs }
+        Self {
+            context,
+            purpose,
+            permits,
+            tasks,
+            lost,
+            may_repair: false,
+            inherited,
+            repairs,
+        }
     }
 
     pub(super) fn add(&mut self, permits: impl IntoIterator<Item = CommitPermit>) {
-        permits.into_iter().for_each(|permit| self.permits.entry(permit.transaction().epoch).or_default().push(permit));
+        permits.into_iter().for_each(|permit| {
+            self.permits
+                .entry(permit.transaction().epoch)
+                .or_default()
+                .push(permit)
+        });
     }
 
     pub(super) fn are_running(&self) -> bool {
@@ -89,15 +103,33 @@ impl Commits {
         if self.permits.is_empty() {
             return Ok(());
         }
-        let labels: BTreeSet<&Label> = state.due().into_iter().map(|handle| &handle.transaction.label).collect();
+        let labels: BTreeSet<&Label> = state
+            .due()
+            .into_iter()
+            .map(|handle| &handle.transaction.label)
+            .collect();
         let is_due = |permit: &mut CommitPermit| labels.contains(&permit.transaction().label);
-        let due: Vec<_> = self.permits.values_mut().flat_map(|permits| permits.extract_if(.., is_due)).collect();
+        let due: Vec<_> = self
+            .permits
+            .values_mut()
+            .flat_map(|permits| permits.extract_if(.., is_due))
+            .collect();
         self.permits.retain(|_, waiting| !waiting.is_empty());
         let mut joint: BTreeMap<SinkId, Vec<CommitPermit>> = BTreeMap::new();
         for permit in due {
             let Transaction { sink, label, .. } = permit.transaction();
-            let is_withdrawn = self.inherited.noted.get(label).is_some_and(|noted| noted.is_withdrawn);
-            if self.context.committers.profile(sink).is_some_and(|profile| profile.joint_commit) && !is_withdrawn {
+            let is_withdrawn = self
+                .inherited
+                .noted
+                .get(label)
+                .is_some_and(|noted| noted.is_withdrawn);
+            if self
+                .context
+                .committers
+                .profile(sink)
+                .is_some_and(|profile| profile.joint_commit)
+                && !is_withdrawn
+            {
                 joint.entry(sink.clone()).or_default().push(permit);
             } else {
                 self.start_alone(permit, state, ages)?;
@@ -106,19 +138,32 @@ impl Commits {
         for (sink, permits) in joint {
             let context = self.context.clone();
             self.tasks.spawn(async move {
-                let verdicts = if permits.len() > 1 { context.committers.commit_all(&sink, &permits).await? } else { None };
+                let verdicts = if permits.len() > 1 {
+                    context.committers.commit_all(&sink, &permits).await?
+                } else {
+                    None
+                };
                 Ok(Step::Joint(permits, verdicts))
             });
         }
         Ok(())
     }
 
-    fn start_alone(&mut self, permit: CommitPermit, state: &PipelineState, ages: &Ages) -> Result<(), Stop> {
+    fn start_alone(
+        &mut self,
+        permit: CommitPermit,
+        state: &PipelineState,
+        ages: &Ages,
+    ) -> Result<(), Stop> {
         let handle = owed(state, permit.transaction())?;
         let settling = Settling {
             context: self.context.clone(),
             handle: handle.clone(),
-            noted: self.inherited.noted.remove(&handle.transaction.label).unwrap_or_default(),
+            noted: self
+                .inherited
+                .noted
+                .remove(&handle.transaction.label)
+                .unwrap_or_default(),
             found_lost: resolved_as_lost(state, &handle.transaction.label).is_some(),
             age: Age::of(ages.of(handle)),
             quiet_at: (self.purpose == Purpose::Run).then_some(self.inherited.quiet_at),
@@ -136,7 +181,10 @@ impl Commits {
     pub(super) fn allow_repairs(&mut self, state: &PipelineState) {
         self.may_repair = self.purpose == Purpose::Run;
         let waiting = std::mem::take(&mut self.lost);
-        state.unconfirmed().filter(|handle| waiting.contains(&handle.transaction.label)).for_each(|lost| self.repair(lost.clone(), state));
+        state
+            .unconfirmed()
+            .filter(|handle| waiting.contains(&handle.transaction.label))
+            .for_each(|lost| self.repair(lost.clone(), state));
     }
 
     /// The end of the next commit or repair. Cancel-safe.
@@ -146,23 +194,45 @@ impl Commits {
 
     /// Takes the next step for one handle. Returns why that handle cannot go on, if so. An error
     /// means that no handle may.
-    pub(super) fn take(&mut self, step: Result<Step, Stop>, decisions: &mut Decisions, ages: &mut Ages) -> Result<Option<Stop>, Stop> {
+    pub(super) fn take(
+        &mut self,
+        step: Result<Step, Stop>,
+        decisions: &mut Decisions,
+        ages: &mut Ages,
+    ) -> Result<Option<Stop>, Stop> {
         match step {
-            Ok(Step::Answered(Outcome::Visible(confirmation))) => self.visible(confirmation, decisions)?,
-            Ok(Step::Answered(Outcome::Lost(transaction))) => return Ok(self.lost(&transaction, decisions.state(), ages).err()),
+            Ok(Step::Answered(Outcome::Visible(confirmation))) => {
+                self.visible(confirmation, decisions)?
+            }
+            Ok(Step::Answered(Outcome::Lost(transaction))) => {
+                return Ok(self.lost(&transaction, decisions.state(), ages).err());
+            }
             // The target has forgotten it. An operator may have resolved it already.
-            Ok(Step::Answered(Outcome::Unknown(transaction))) => match resolved_as_lost(decisions.state(), &transaction.label) {
-                Some(lost) => self.repair(lost.clone(), decisions.state()),
-                None => return Ok(Some(Stop::unknown(&transaction))),
-            },
-            Ok(Step::Joint(permits, verdicts)) => return self.after_joint(permits, verdicts, decisions, ages),
-            Ok(Step::Aborted(transaction)) => self.repair(owed(decisions.state(), &transaction)?.clone(), decisions.state()),
+            Ok(Step::Answered(Outcome::Unknown(transaction))) => {
+                match resolved_as_lost(decisions.state(), &transaction.label) {
+                    Some(lost) => self.repair(lost.clone(), decisions.state()),
+                    None => return Ok(Some(Stop::unknown(&transaction))),
+                }
+            }
+            Ok(Step::Joint(permits, verdicts)) => {
+                return self.after_joint(permits, verdicts, decisions, ages);
+            }
+            Ok(Step::Aborted(transaction)) => self.repair(
+                owed(decisions.state(), &transaction)?.clone(),
+                decisions.state(),
+            ),
             Ok(Step::Replaced(replacement)) => {
-                replacement.get().handles().for_each(|handle| ages.replaced(&handle.transaction.label));
+                replacement
+                    .get()
+                    .handles()
+                    .for_each(|handle| ages.replaced(&handle.transaction.label));
                 self.replaced(*replacement, decisions)?;
             }
             Ok(Step::Released(Transaction { sink, label, .. }, found)) => {
-                self.context.effects.monitor.observe(&Event::Aborted(&label))?;
+                self.context
+                    .effects
+                    .monitor
+                    .observe(&Event::Aborted(&label))?;
                 if found == Aborted::WasCommitted {
                     tracing::error!(
                         pipeline = %self.context.pipeline, %sink, %label,
@@ -187,11 +257,22 @@ impl Commits {
         let mut failure = None;
         for permit in permits {
             let transaction = permit.transaction();
-            match verdicts.next().map(|verdict| after_commit(transaction, verdict, 0)) {
-                Some(AfterCommit::Confirm(confirmation)) => self.visible(confirmation, decisions)?,
-                Some(AfterCommit::Repair) => failure = failure.or(self.lost(transaction, decisions.state(), ages).err()),
+            match verdicts
+                .next()
+                .map(|verdict| after_commit(transaction, verdict, 0))
+            {
+                Some(AfterCommit::Confirm(confirmation)) => {
+                    self.visible(confirmation, decisions)?
+                }
+                Some(AfterCommit::Repair) => {
+                    failure = failure.or(self.lost(transaction, decisions.state(), ages).err())
+                }
                 Some(AfterCommit::AskAgain | AfterCommit::AskOperator) => {
-                    self.inherited.noted.entry(transaction.label.clone()).or_default().was_unknown = true;
+                    self.inherited
+                        .noted
+                        .entry(transaction.label.clone())
+                        .or_default()
+                        .was_unknown = true;
                     self.start_alone(permit, decisions.state(), ages)?;
                 }
                 None => self.start_alone(permit, decisions.state(), ages)?,
@@ -200,27 +281,51 @@ impl Commits {
         Ok(failure)
     }
 
-    fn visible(&mut self, confirmation: Confirmation, decisions: &mut Decisions) -> Result<(), Stop> {
-        let Context { pipeline, effects, progress, .. } = &*self.context;
-        effects.monitor.observe(&Event::Confirmed(&confirmation.label))?;
+    fn visible(
+        &mut self,
+        confirmation: Confirmation,
+        decisions: &mut Decisions,
+    ) -> Result<(), Stop> {
+        let Context {
+            pipeline,
+            effects,
+            progress,
+            ..
+        } = &*self.context;
+        effects
+            .monitor
+            .observe(&Event::Confirmed(&confirmation.label))?;
         tracing::debug!(%pipeline, epoch = %confirmation.epoch, label = %confirmation.label, "visible");
-        if let Some(handle) = decisions.state().unconfirmed().find(|handle| handle.transaction.label == confirmation.label) {
+        if let Some(handle) = decisions
+            .state()
+            .unconfirmed()
+            .find(|handle| handle.transaction.label == confirmation.label)
+        {
             progress.update(|progress| progress.committed(handle));
             self.repairs.reset(&handle.transaction);
         }
         decisions.confirm(confirmation)?;
-        self.repairs.keep_from(decisions.state().oldest_unconfirmed());
+        self.repairs
+            .keep_from(decisions.state().oldest_unconfirmed());
         Ok(())
     }
 
     /// A target has lost a decided transaction.
-    fn lost(&mut self, transaction: &Transaction, state: &PipelineState, ages: &Ages) -> Result<(), Stop> {
+    fn lost(
+        &mut self,
+        transaction: &Transaction,
+        state: &PipelineState,
+        ages: &Ages,
+    ) -> Result<(), Stop> {
         let (pipeline, Transaction { sink, label, .. }) = (&self.context.pipeline, transaction);
         let handle = owed(state, transaction)?;
         if !self.repairs.admit(transaction) {
             return Err(Stop::lost_again(handle, MAX_REPAIRS));
         }
-        match (ages.of(handle), self.context.manifest.sink(sink).and_then(budget::lifetime)) {
+        match (
+            ages.of(handle),
+            self.context.manifest.sink(sink).and_then(budget::lifetime),
+        ) {
             // The adapter has named the spool.
             _ if is_spooled(handle) => {}
             (Some(age), Some(lifetime)) if age < lifetime => tracing::warn!(
@@ -239,20 +344,38 @@ impl Commits {
         if !self.lost.insert(lost.transaction.label.clone()) || !self.may_repair {
             return;
         }
-        let (context, unheard_of) = (self.context.clone(), self.inherited.unheard_of.remove(&lost.transaction.label).unwrap_or_default());
-        let cause = resolved_as_lost(state, &lost.transaction.label).map_or(Cause::Lost, |_| Cause::Resolved);
+        let (context, unheard_of) = (
+            self.context.clone(),
+            self.inherited
+                .unheard_of
+                .remove(&lost.transaction.label)
+                .unwrap_or_default(),
+        );
+        let cause = resolved_as_lost(state, &lost.transaction.label)
+            .map_or(Cause::Lost, |_| Cause::Resolved);
         self.tasks.spawn(async move {
             for permit in unheard_of {
                 context.abort(&permit).await?;
             }
-            Ok(Step::Replaced(Box::new(repair::replace(&context, &lost, cause).await?)))
+            Ok(Step::Replaced(Box::new(
+                repair::replace(&context, &lost, cause).await?,
+            )))
         });
     }
 
-    fn replaced(&mut self, replacement: Durable<Replacement>, decisions: &mut Decisions) -> Result<(), Stop> {
+    fn replaced(
+        &mut self,
+        replacement: Durable<Replacement>,
+        decisions: &mut Decisions,
+    ) -> Result<(), Stop> {
         if resolved_as_lost(decisions.state(), &replacement.get().lost).is_some() {
             let (context, lost) = (self.context.clone(), replacement.abort_lost());
-            self.tasks.spawn(async move { Ok(Step::Released(lost.transaction().clone(), context.committers.abort(&lost).await?)) });
+            self.tasks.spawn(async move {
+                Ok(Step::Released(
+                    lost.transaction().clone(),
+                    context.committers.abort(&lost).await?,
+                ))
+            });
         }
         decisions.replaced(&replacement)?;
         self.lost.remove(&replacement.get().lost);
@@ -268,10 +391,18 @@ impl Commits {
     }
 }
 
-fn owed<'a>(state: &'a PipelineState, Transaction { label, .. }: &Transaction) -> Result<&'a PreparedHandle, Stop> {
-    state.unconfirmed().find(|handle| handle.transaction.label == *label).ok_or_else(|| Stop::internal(format!("{label} is not owed")))
+fn owed<'a>(
+    state: &'a PipelineState,
+    Transaction { label, .. }: &Transaction,
+) -> Result<&'a PreparedHandle, Stop> {
+    state
+        .unconfirmed()
+        .find(|handle| handle.transaction.label == *label)
+        .ok_or_else(|| Stop::internal(format!("{label} is not owed")))
 }
 
 fn resolved_as_lost<'a>(state: &'a PipelineState, label: &Label) -> Option<&'a PreparedHandle> {
-    state.known_lost().find(|handle| handle.transaction.label == *label)
+    state
+        .known_lost()
+        .find(|handle| handle.transaction.label == *label)
 }

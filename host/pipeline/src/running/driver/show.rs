@@ -22,18 +22,34 @@ const ASK_UNREAD_EVERY: Duration = Duration::from_secs(1);
 
 impl Driver<'_> {
     pub(super) fn publish(&mut self) {
-        let (Context { manifest, committers, replay, settings, progress, .. }, state) = (&*self.context, self.decisions.state());
+        let (
+            Context {
+                manifest,
+                committers,
+                replay,
+                settings,
+                progress,
+                ..
+            },
+            state,
+        ) = (&*self.context, self.decisions.state());
         // Skips a source that is busy with its first scan.
         let source = replay.source.try_read().ok();
         let is_closing = self.phase.closing().is_some();
-        let (lag, unread_bytes) =
-            source.as_ref().map(|source| self.figures.backlog(source.as_ref(), state, is_closing)).unwrap_or_default();
+        let (lag, unread_bytes) = source
+            .as_ref()
+            .map(|source| self.figures.backlog(source.as_ref(), state, is_closing))
+            .unwrap_or_default();
         if let Some(source) = source.filter(|_| self.lanes.are_open()) {
             progress.set_blocked(source.as_ref());
         }
         let (records, bytes, letters) = self.figures.take_read(self.lanes.counts());
         let prepared = self.ages.look(state, manifest);
-        let open_since = self.ages.oldest_open().filter(|(epoch, _)| self.lanes.counts().touched(*epoch)).map(|(_, since)| since);
+        let open_since = self
+            .ages
+            .oldest_open()
+            .filter(|(epoch, _)| self.lanes.counts().touched(*epoch))
+            .map(|(_, since)| since);
         let waiting = state.unconfirmed().map(|handle| Waiting {
             transaction: handle.transaction.clone(),
             records: handle.records(),
@@ -41,7 +57,11 @@ impl Driver<'_> {
         });
         progress.update(|progress| {
             progress.state = self.shown_state();
-            if let Some((code, note)) = committers.trouble.first().filter(|_| self.purpose == Purpose::Run) {
+            if let Some((code, note)) = committers
+                .trouble
+                .first()
+                .filter(|_| self.purpose == Purpose::Run)
+            {
                 progress.note_error(code, note);
             }
             progress.set_refusals(committers.trouble.refusals());
@@ -51,15 +71,26 @@ impl Driver<'_> {
             progress.lag = lag.or(progress.lag);
             progress.unread_bytes = unread_bytes.or(progress.unread_bytes);
             progress.decided = state.head().epoch.0;
-            progress.epoch = self.phase.filling().map_or_else(|| self.next_epoch(), |(epoch, _)| epoch).0;
-            progress.unconfirmed = u32::try_from(state.unconfirmed().count() + self.deliveries.outstanding()).unwrap_or(u32::MAX);
+            progress.epoch = self
+                .phase
+                .filling()
+                .map_or_else(|| self.next_epoch(), |(epoch, _)| epoch)
+                .0;
+            progress.unconfirmed =
+                u32::try_from(state.unconfirmed().count() + self.deliveries.outstanding())
+                    .unwrap_or(u32::MAX);
             progress.sweeps = u32::try_from(self.sweeper.debts()).unwrap_or(u32::MAX);
             progress.prepared = prepared;
             progress.open_since = open_since;
             progress.waiting = waiting.collect();
         });
         progress.warn(settings.steps.take_warnings(RECORDS_BEFORE_WARNING));
-        progress.warn(self.ages.expired_keys(state, manifest).into_iter().filter(|text| progress.is_news(text)));
+        progress.warn(
+            self.ages
+                .expired_keys(state, manifest)
+                .into_iter()
+                .filter(|text| progress.is_news(text)),
+        );
         self.answer_checkpoints();
     }
 
@@ -67,17 +98,34 @@ impl Driver<'_> {
     fn shown_state(&self) -> Shown {
         match &self.phase {
             Phase::Recovering => Shown::Recovering,
-            Phase::Waiting | Phase::Filling { .. } if self.context.committers.trouble.first().is_some() => Shown::Stalled,
-            Phase::Waiting if !self.lanes.has_prepared() && (self.lanes.preparing() > 0 || self.may_fill()) => Shown::Running,
+            Phase::Waiting | Phase::Filling { .. }
+                if self.context.committers.trouble.first().is_some() =>
+            {
+                Shown::Stalled
+            }
+            Phase::Waiting
+                if !self.lanes.has_prepared()
+                    && (self.lanes.preparing() > 0 || self.may_fill()) =>
+            {
+                Shown::Running
+            }
             Phase::Waiting => Shown::Stalled,
             Phase::Filling { .. } if self.bounded || !self.lanes.are_drained() => Shown::Running,
             Phase::Filling { .. } => Shown::Idle,
-            Phase::Closing(_) if self.bounded && !self.context.shutdown.asked() && self.context.committers.trouble.first().is_some() => {
+            Phase::Closing(_)
+                if self.bounded
+                    && !self.context.shutdown.asked()
+                    && self.context.committers.trouble.first().is_some() =>
+            {
                 Shown::Stalled
             }
             Phase::Closing(closing) => {
                 let is_regular = self.purpose == Purpose::Run && closing.outcome.is_ok();
-                if is_regular || self.context.shutdown.asked() { Shown::Stopping } else { Shown::Recovering }
+                if is_regular || self.context.shutdown.asked() {
+                    Shown::Stopping
+                } else {
+                    Shown::Recovering
+                }
             }
         }
     }
@@ -86,11 +134,16 @@ impl Driver<'_> {
     /// such records is known at its barrier, unless it may turn out empty.
     fn answer_checkpoints(&mut self) {
         let before = |epoch: Epoch| Epoch(epoch.0.saturating_sub(1));
-        let newest = (self.phase.filling().is_none() && self.lanes.are_numbered()).then(|| before(self.next_epoch()));
+        let newest = (self.phase.filling().is_none() && self.lanes.are_numbered())
+            .then(|| before(self.next_epoch()));
         let state = self.decisions.state();
-        let visible = state.oldest_unconfirmed().map_or(state.head().epoch, before);
-        let known = self.decisions.confirmations_due().is_none() && self.deliveries.outstanding() == 0;
-        self.requests.answer(newest, if known { visible } else { Epoch::GENESIS });
+        let visible = state
+            .oldest_unconfirmed()
+            .map_or(state.head().epoch, before);
+        let known =
+            self.decisions.confirmations_due().is_none() && self.deliveries.outstanding() == 0;
+        self.requests
+            .answer(newest, if known { visible } else { Epoch::GENESIS });
     }
 }
 
@@ -107,23 +160,40 @@ pub(super) struct SourceFigures {
 
 impl SourceFigures {
     pub(super) fn new(intake: Option<Arc<Intake>>, decided: Epoch) -> Self {
-        Self { intake, published: (0, 0, 0), source_knows: decided, unread_due: clock::now() }
+        Self {
+            intake,
+            published: (0, 0, 0),
+            source_knows: decided,
+            unread_due: clock::now(),
+        }
     }
 
     /// The records, bytes and dead letters since the last call.
     fn take_read(&mut self, counts: &EpochCounters) -> (u64, u64, u64) {
         let (records, bytes, letters) = counts.totals();
-        let (records, bytes) = self.intake.as_ref().map_or((records, bytes), |intake| intake.totals());
+        let (records, bytes) = self
+            .intake
+            .as_ref()
+            .map_or((records, bytes), |intake| intake.totals());
         let before = std::mem::replace(&mut self.published, (records, bytes, letters));
         (records - before.0, bytes - before.1, letters - before.2)
     }
 
     /// Passes the decided positions to the source. Returns its lag, and its unread bytes if due.
-    fn backlog(&mut self, source: &dyn Source, state: &PipelineState, is_closing: bool) -> (Option<u64>, Option<u64>) {
+    fn backlog(
+        &mut self,
+        source: &dyn Source,
+        state: &PipelineState,
+        is_closing: bool,
+    ) -> (Option<u64>, Option<u64>) {
         if std::mem::replace(&mut self.source_knows, state.head().epoch) != state.head().epoch {
             source.decided(state.positions());
         }
-        let unread = if clock::now() >= self.unread_due || is_closing { source.unread_bytes() } else { None };
+        let unread = if clock::now() >= self.unread_due || is_closing {
+            source.unread_bytes()
+        } else {
+            None
+        };
         if unread.is_some() {
             self.unread_due = clock::now() + ASK_UNREAD_EVERY;
         }

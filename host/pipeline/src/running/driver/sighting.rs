@@ -29,7 +29,12 @@ pub(super) struct SightingSaver {
 impl SightingSaver {
     pub(super) fn new(context: Arc<Context>, written: Option<Vec<u8>>) -> Self {
         let now = clock::now();
-        Self { context, written, write_due: now, scan_due: now + EVERY }
+        Self {
+            context,
+            written,
+            write_due: now,
+            scan_due: now + EVERY,
+        }
     }
 
     /// When to call [`Self::scan`], if the lanes still wait.
@@ -46,9 +51,12 @@ impl SightingSaver {
             return;
         }
         self.write_due = now + EVERY;
-        let Some(seen) = self.context.replay.source.read().await.sighting() else { return };
+        let Some(seen) = self.context.replay.source.read().await.sighting() else {
+            return;
+        };
         if self.written.as_ref() != Some(&seen) {
-            self.write_due += EVERY * u32::try_from(seen.len() / BYTES_AT_A_TIME).unwrap_or(u32::MAX);
+            self.write_due +=
+                EVERY * u32::try_from(seen.len() / BYTES_AT_A_TIME).unwrap_or(u32::MAX);
             self.save(seen, false).await;
         }
     }
@@ -56,38 +64,73 @@ impl SightingSaver {
     /// Scans while the lanes wait for a sink, because files can be rotated and removed meanwhile.
     /// The first scan after reading resumes reports new and missing splits again.
     pub(super) async fn scan(&mut self, decided: &Positions) {
-        if let Err(error) = self.context.replay.source.write().await.discover(decided).await {
+        if let Err(error) = self
+            .context
+            .replay
+            .source
+            .write()
+            .await
+            .discover(decided)
+            .await
+        {
             tracing::debug!(pipeline = %self.context.pipeline, %error, "scanning the source failed while the lanes wait");
         }
         self.scanned().await;
     }
 
-    /// Saves the sighting durably, before an idempotent sink gets a record. A corrected file keeps its id by that.
+    /// Saves the sighting durably, before an idempotent sink gets a record. A corrected file keeps
+    /// its id by that.
     pub(super) async fn save_first(&mut self) -> Result<(), Stop> {
-        let Context { pipeline, ledger, effects, replay, .. } = &*self.context;
+        let Context {
+            pipeline,
+            ledger,
+            effects,
+            replay,
+            ..
+        } = &*self.context;
         let source = replay.source.read().await;
-        let Some(seen) = (effects.ids.keeper().is_some() && source.is_correctable()).then(|| source.sighting()).flatten() else {
+        let Some(seen) = (effects.ids.keeper().is_some() && source.is_correctable())
+            .then(|| source.sighting())
+            .flatten()
+        else {
             return Ok(());
         };
-        ledger.save_sighting(pipeline, effects.generation, &seen, true).await.map_err(Stop::from_ledger)
+        ledger
+            .save_sighting(pipeline, effects.generation, &seen, true)
+            .await
+            .map_err(Stop::from_ledger)
     }
 
     /// Saves the sighting durably. Called whenever a generation ends.
     pub(super) async fn save_last(&mut self) {
         let seen = self.context.replay.source.read().await.sighting();
         if let Some(seen) = seen
-            && tokio::time::timeout(NOTE_WAIT, self.save(seen, true)).await.is_err()
+            && tokio::time::timeout(NOTE_WAIT, self.save(seen, true))
+                .await
+                .is_err()
         {
             tracing::warn!(pipeline = %self.context.pipeline, "saving the source's last scan to the ledger timed out");
         }
     }
 
     async fn save(&mut self, seen: Vec<u8>, durable: bool) {
-        match self.context.ledger.save_sighting(&self.context.pipeline, self.context.effects.generation, &seen, durable).await {
+        match self
+            .context
+            .ledger
+            .save_sighting(
+                &self.context.pipeline,
+                self.context.effects.generation,
+                &seen,
+                durable,
+            )
+            .await
+        {
             Ok(()) => self.written = Some(seen),
             // The sighting only supplements the positions. A host that has taken over saves its
             // own.
-            Err(error) => tracing::warn!(pipeline = %self.context.pipeline, %error, "cannot save the source's last scan"),
+            Err(error) => {
+                tracing::warn!(pipeline = %self.context.pipeline, %error, "cannot save the source's last scan")
+            }
         }
     }
 }

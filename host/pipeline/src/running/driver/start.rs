@@ -7,10 +7,15 @@ use std::time::Duration;
 use tokio::sync::RwLock;
 use weir_ledger::LedgerError;
 use weir_protocol::decide::Owed;
-use weir_protocol::{Answer, Durable, Generation, Label, Labels, Manifest, PipelineFacts, PipelineState, Resolution, SinkId};
+use weir_protocol::{
+    Answer, Durable, Generation, Label, Labels, Manifest, PipelineFacts, PipelineState, Resolution,
+    SinkId,
+};
 use weir_records::Profile;
 use weir_records::schema::Wanted;
-use weir_records::source::{BatchLimits, MAX_BATCH_BYTES, MAX_BATCH_RECORDS, MAX_LARGE_BATCH_BYTES, MAX_RECORD_BYTES};
+use weir_records::source::{
+    BatchLimits, MAX_BATCH_BYTES, MAX_BATCH_RECORDS, MAX_LARGE_BATCH_BYTES, MAX_RECORD_BYTES,
+};
 use weir_steps::Stepped;
 
 use crate::base::checkpoint::CheckpointRequests;
@@ -39,35 +44,76 @@ use crate::writing::deferred::{self, Notes, Surroundings};
 
 use super::delivery::{self, Deliveries};
 use super::settle::Inherited;
-use super::{COMMIT_GRACE, Commits, Decisions, Driver, Ending, GenerationSetup, Lanes, Phase, Purpose, SightingSaver, SourceFigures};
+use super::{
+    COMMIT_GRACE, Commits, Decisions, Driver, Ending, GenerationSetup, Lanes, Phase, Purpose,
+    SightingSaver, SourceFigures,
+};
 
 impl<'a> Driver<'a> {
     /// Returns a driver that can commit. The source and the writers open in the background.
-    pub(super) async fn start(mut setup: GenerationSetup<'a>, requests: &'a mut CheckpointRequests) -> Result<Self, Stop> {
+    pub(super) async fn start(
+        mut setup: GenerationSetup<'a>,
+        requests: &'a mut CheckpointRequests,
+    ) -> Result<Self, Stop> {
         setup.lease.ready().await.map_err(Stop::from_lease)?;
-        let known = setup.ledger.peek(setup.pipeline).await.map_err(Stop::from_ledger)?;
+        let known = setup
+            .ledger
+            .peek(setup.pipeline)
+            .await
+            .map_err(Stop::from_ledger)?;
         let notes = Arc::new(Notes::new(setup.ledger.clone(), setup.pipeline.clone()));
-        let Surroundings { spools, decided: ages, .. } = adapt_sinks(&mut setup, notes.clone())?;
+        let Surroundings {
+            spools,
+            decided: ages,
+            ..
+        } = adapt_sinks(&mut setup, notes.clone())?;
         let mut opened = Committers::open(&setup.sinks, known.as_ref()).await?;
-        let manifest = reconfigured::manifest(setup.settings, setup.source.identity(), std::mem::take(&mut opened.manifests));
+        let manifest = reconfigured::manifest(
+            setup.settings,
+            setup.source.identity(),
+            std::mem::take(&mut opened.manifests),
+        );
         try_new_addresses(&setup, known.as_ref(), &manifest).await?;
         let facts = raise(&setup, known, manifest).await?;
-        setup.progress.update(|progress| progress.set_manifest(&facts.get().manifest));
+        setup
+            .progress
+            .update(|progress| progress.set_manifest(&facts.get().manifest));
         let times = setup.ledger.times(setup.pipeline).await.unwrap_or_else(|error| {
             tracing::warn!(pipeline = %setup.pipeline, %error, "ages of earlier decisions are not known");
             weir_ledger::Times::default()
         });
-        ages.get_or_init(|| times.decided.iter().map(|(epoch, written)| (*epoch, Age::of(Some(written.age)))).collect());
+        ages.get_or_init(|| {
+            times
+                .decided
+                .iter()
+                .map(|(epoch, written)| (*epoch, Age::of(Some(written.age))))
+                .collect()
+        });
         let (state, permits) = facts.recover()?;
         let noted = noted(&setup, &state).await.map_err(Stop::from_ledger)?;
-        let inherited = Inherited { unheard_of: facts.unheard_of_repairs()?, noted, quiet_at: setup.gone.all_quiet_at(facts.get()) };
-        let sighting = setup.ledger.sighting(setup.pipeline).await.map_err(Stop::from_ledger)?.filter(|stored| !stored.is_empty());
+        let inherited = Inherited {
+            unheard_of: facts.unheard_of_repairs()?,
+            noted,
+            quiet_at: setup.gone.all_quiet_at(facts.get()),
+        };
+        let sighting = setup
+            .ledger
+            .sighting(setup.pipeline)
+            .await
+            .map_err(Stop::from_ledger)?
+            .filter(|stored| !stored.is_empty());
         // A window hands on no types that were asked for only to check them.
-        let wanted = Some(wanted_schemas(&opened)).filter(|wanted| *wanted != Wanted::Values || setup.settings.passes_records_on());
+        let wanted = Some(wanted_schemas(&opened))
+            .filter(|wanted| *wanted != Wanted::Values || setup.settings.passes_records_on());
         setup.source.describe_records(wanted.unwrap_or_default());
         let intake;
         let takes_headers = takes_headers(&setup, &opened);
-        (setup.source, intake) = Stepped::around(setup.source, &setup.settings.steps, &setup.inputs, state.positions());
+        (setup.source, intake) = Stepped::around(
+            setup.source,
+            &setup.settings.steps,
+            &setup.inputs,
+            state.positions(),
+        );
         if takes_headers {
             setup.source.allow_other_headers();
         }
@@ -77,7 +123,10 @@ impl<'a> Driver<'a> {
         tracing::info!(pipeline = %setup.pipeline, %generation, %decided, unconfirmed = state.unconfirmed().count(), "generation raised");
         warn_of_short_lifetimes(&setup, &facts.get().manifest, &opened.profiles);
         if facts.get().manifest.sinks.iter().any(deferred::is_deferred) {
-            notes.load(generation, decided).await.map_err(Stop::from_ledger)?;
+            notes
+                .load(generation, decided)
+                .await
+                .map_err(Stop::from_ledger)?;
         }
         if let Some(spools) = &spools {
             spools.clean(&state, generation).await;
@@ -86,16 +135,26 @@ impl<'a> Driver<'a> {
         let (purpose, gone, mut phase) = (setup.purpose, setup.gone.clone(), Phase::Recovering);
         if purpose == Purpose::SettleOnly || opened.failed.is_some() {
             // The grace period counts from an earlier stop request, if there was one.
-            phase.close(Ending::ShutDown, Some(setup.shutdown.asked_since().unwrap_or_else(clock::now) + COMMIT_GRACE));
+            phase.close(
+                Ending::ShutDown,
+                Some(setup.shutdown.asked_since().unwrap_or_else(clock::now) + COMMIT_GRACE),
+            );
         }
-        opened.failed.take().into_iter().for_each(|stop| phase.fail(stop));
+        opened
+            .failed
+            .take()
+            .into_iter()
+            .for_each(|stop| phase.fail(stop));
         let bounded = setup.source.bounded() || !setup.settings.reads_source();
         let context = Arc::new(context(setup, facts.get(), opened, spools));
         let mut commits = Commits::new(context.clone(), purpose, inherited);
         commits.add(permits.into_values().flatten());
         Ok(Self {
             unfilled: Unfilled::find(&context, facts.get()).await?,
-            lanes: Lanes::new(context.clone(), phase.closing().is_none().then(|| state.clone())),
+            lanes: Lanes::new(
+                context.clone(),
+                phase.closing().is_none().then(|| state.clone()),
+            ),
             window: None,
             decisions: Decisions::new(context.clone(), state),
             deliveries: Deliveries::new(context.clone(), facts.rights()),
@@ -118,29 +177,64 @@ impl<'a> Driver<'a> {
 async fn recall_finished(setup: &mut GenerationSetup<'_>) -> Result<(), Stop> {
     let mut after = None;
     while setup.source.finishes_splits() {
-        let mut page = setup.ledger.finished(setup.pipeline, after.as_ref()).await.map_err(Stop::from_ledger)?;
-        setup.source.recall_finished(&page).map_err(Stop::from_discovery)?;
-        let Some((last, _)) = page.pop_last() else { break };
+        let mut page = setup
+            .ledger
+            .finished(setup.pipeline, after.as_ref())
+            .await
+            .map_err(Stop::from_ledger)?;
+        setup
+            .source
+            .recall_finished(&page)
+            .map_err(Stop::from_discovery)?;
+        let Some((last, _)) = page.pop_last() else {
+            break;
+        };
         after = Some(last);
     }
     Ok(())
 }
 
 /// What the ledger notes about the transactions that could be rewritten.
-async fn noted(setup: &GenerationSetup<'_>, state: &PipelineState) -> Result<BTreeMap<Label, Noted>, LedgerError> {
-    let labels: Vec<&Label> = state.unconfirmed().filter(|handle| !is_spooled(handle)).map(|handle| &handle.transaction.label).collect();
-    let notes = if labels.is_empty() { Vec::new() } else { setup.ledger.notes(setup.pipeline).await? };
-    labels.into_iter().map(|label| Ok((label.clone(), Noted::read(setup.pipeline, &notes, label)?))).collect()
+async fn noted(
+    setup: &GenerationSetup<'_>,
+    state: &PipelineState,
+) -> Result<BTreeMap<Label, Noted>, LedgerError> {
+    let labels: Vec<&Label> = state
+        .unconfirmed()
+        .filter(|handle| !is_spooled(handle))
+        .map(|handle| &handle.transaction.label)
+        .collect();
+    let notes = if labels.is_empty() {
+        Vec::new()
+    } else {
+        setup.ledger.notes(setup.pipeline).await?
+    };
+    labels
+        .into_iter()
+        .map(|label| Ok((label.clone(), Noted::read(setup.pipeline, &notes, label)?)))
+        .collect()
 }
 
-/// A generation owes its targets a sweep, so a wrong address must show before it. Older debts come first.
-async fn try_new_addresses(setup: &GenerationSetup<'_>, known: Option<&PipelineFacts>, manifest: &Manifest) -> Result<(), Stop> {
-    let owes = |facts| !crate::status::owed::Owed::of(facts, &weir_ledger::Times::default()).is_ok_and(|owed| owed.is_nothing());
+/// A generation owes its targets a sweep, so a wrong address must show before it. Older debts come
+/// first.
+async fn try_new_addresses(
+    setup: &GenerationSetup<'_>,
+    known: Option<&PipelineFacts>,
+    manifest: &Manifest,
+) -> Result<(), Stop> {
+    let owes = |facts| {
+        !crate::status::owed::Owed::of(facts, &weir_ledger::Times::default())
+            .is_ok_and(|owed| owed.is_nothing())
+    };
     for (id, sink) in setup.sinks.iter().filter(|_| setup.purpose == Purpose::Run) {
-        let [before, now] = [known.map(|facts| &facts.manifest), Some(manifest)].map(|manifest| Some(&manifest?.sink(id)?.target));
-        let is_new = before != now || known.is_some_and(|facts| facts.head.epoch == weir_protocol::Epoch::GENESIS);
+        let [before, now] = [known.map(|facts| &facts.manifest), Some(manifest)]
+            .map(|manifest| Some(&manifest?.sink(id)?.target));
+        let is_new = before != now
+            || known.is_some_and(|facts| facts.head.epoch == weir_protocol::Epoch::GENESIS);
         if is_new && !known.is_some_and(owes) {
-            sink.try_address(now.map_or("", String::as_str)).await.map_err(|error| Stop::from_plugin(id, error))?;
+            sink.try_address(now.map_or("", String::as_str))
+                .await
+                .map_err(|error| Stop::from_plugin(id, error))?;
         }
     }
     Ok(())
@@ -149,11 +243,22 @@ async fn try_new_addresses(setup: &GenerationSetup<'_>, known: Option<&PipelineF
 /// Puts adapters in the place of the deferred sinks.
 fn adapt_sinks(setup: &mut GenerationSetup<'_>, notes: Arc<Notes>) -> Result<Surroundings, Stop> {
     let (ledger, progress) = (setup.ledger.id(), setup.progress.clone());
-    let spools = setup.endpoints.spool_folder(ledger).map(|folder| Arc::new(Spools::new(folder, progress.clone())));
+    let spools = setup
+        .endpoints
+        .spool_folder(ledger)
+        .map(|folder| Arc::new(Spools::new(folder, progress.clone())));
     let keeps_order = setup.settings.keeps_order(setup.source.order());
     let has_steps = !setup.settings.steps.is_empty();
-    let around =
-        Surroundings { ledger, lease: setup.lease.clone(), progress, spools, notes, decided: Arc::default(), keeps_order, has_steps };
+    let around = Surroundings {
+        ledger,
+        lease: setup.lease.clone(),
+        progress,
+        spools,
+        notes,
+        decided: Arc::default(),
+        keeps_order,
+        has_steps,
+    };
     deferred::adapt(&mut setup.sinks, &around)?;
     Ok(around)
 }
@@ -161,54 +266,125 @@ fn adapt_sinks(setup: &mut GenerationSetup<'_>, notes: Arc<Notes>) -> Result<Sur
 /// The limits of an epoch, with those that deferred sinks add. A window's input says nothing about
 /// the size of its output, and dead letters have limits of their own.
 fn checkpoint(setup: &GenerationSetup<'_>) -> CheckpointConfig {
-    let sinks = setup.sinks.values().filter(|sink| setup.settings.passes_records_on() && !sink.takes_dead_letters());
-    sinks.filter_map(|sink| sink.part_limits()).fold(setup.settings.checkpoint, |checkpoint, limits| limits.shorten(checkpoint))
+    let sinks = setup
+        .sinks
+        .values()
+        .filter(|sink| setup.settings.passes_records_on() && !sink.takes_dead_letters());
+    sinks
+        .filter_map(|sink| sink.part_limits())
+        .fold(setup.settings.checkpoint, |checkpoint, limits| {
+            limits.shorten(checkpoint)
+        })
 }
 
 /// A step knows only the first header, and would swap the columns of another.
 fn takes_headers(setup: &GenerationSetup<'_>, opened: &Opened) -> bool {
-    let mut sinks = setup.sinks.iter().filter(|(_, sink)| !sink.takes_dead_letters());
-    setup.settings.steps.is_empty() && sinks.all(|(id, _)| opened.profiles.get(id).is_some_and(|profile| profile.table.headers))
+    let mut sinks = setup
+        .sinks
+        .iter()
+        .filter(|(_, sink)| !sink.takes_dead_letters());
+    setup.settings.steps.is_empty()
+        && sinks.all(|(id, _)| {
+            opened
+                .profiles
+                .get(id)
+                .is_some_and(|profile| profile.table.headers)
+        })
 }
 
 /// The records of a queue never change, so none is noted.
 fn ids(setup: &GenerationSetup<'_>, facts: &PipelineFacts) -> Ids {
     let idempotent = || setup.sinks.values().filter(|sink| sink.is_idempotent());
     let may_change = setup.endpoints.replayed_pipeline().is_none();
-    let of_records = idempotent().find(|sink| may_change && !sink.takes_dead_letters()).map(|sink| sink.id().clone());
+    let of_records = idempotent()
+        .find(|sink| may_change && !sink.takes_dead_letters())
+        .map(|sink| sink.id().clone());
     let prefix = facts.manifest.past.own_ids.then(|| setup.pipeline.clone());
-    Ids::new(idempotent().map(|sink| sink.id().clone()).collect(), prefix, of_records)
+    Ids::new(
+        idempotent().map(|sink| sink.id().clone()).collect(),
+        prefix,
+        of_records,
+    )
 }
 
 fn wanted_schemas(opened: &Opened) -> Wanted {
-    let of_records = opened.profiles.iter().filter(|(id, _)| id.as_str() != DEAD_LETTER_SINK);
-    of_records.map(|(_, profile)| profile.schemas).max().unwrap_or_default()
+    let of_records = opened
+        .profiles
+        .iter()
+        .filter(|(id, _)| id.as_str() != DEAD_LETTER_SINK);
+    of_records
+        .map(|(_, profile)| profile.schemas)
+        .max()
+        .unwrap_or_default()
 }
 
-fn context(setup: GenerationSetup<'_>, facts: &PipelineFacts, opened: Opened, spools: Option<Arc<Spools>>) -> Context {
-    let settings = Settings { checkpoint: checkpoint(&setup), ..setup.settings.clone() };
+fn context(
+    setup: GenerationSetup<'_>,
+    facts: &PipelineFacts,
+    opened: Opened,
+    spools: Option<Arc<Spools>>,
+) -> Context {
+    let settings = Settings {
+        checkpoint: checkpoint(&setup),
+        ..setup.settings.clone()
+    };
     let limits = batch_limits(&setup, settings.checkpoint, &opened.profiles);
     let labels = Labels::new(setup.ledger.id(), setup.pipeline.clone());
     let ids = Arc::new(ids(&setup, facts));
-    let of_records = setup.sinks.iter().filter(|(_, sink)| !sink.takes_dead_letters());
+    let of_records = setup
+        .sinks
+        .iter()
+        .filter(|(_, sink)| !sink.takes_dead_letters());
     let schemas = Arc::new(Schemas {
-        declared: of_records.filter_map(|(id, _)| Some((id.clone(), Declared::new(&settings.steps, &setup.inputs, id)?))).collect(),
-        fixed: setup.sinks.iter().filter_map(|(id, sink)| Some((id.clone(), sink.fixed_schema()?))).collect(),
+        declared: of_records
+            .filter_map(|(id, _)| {
+                Some((
+                    id.clone(),
+                    Declared::new(&settings.steps, &setup.inputs, id)?,
+                ))
+            })
+            .collect(),
+        fixed: setup
+            .sinks
+            .iter()
+            .filter_map(|(id, sink)| Some((id.clone(), sink.fixed_schema()?)))
+            .collect(),
         awaited: setup.awaited,
         generation: facts.generation,
         are_wanted: wanted_schemas(&opened) >= Wanted::Columns,
     });
-    let servers = setup.sinks.iter().filter_map(|(id, sink)| Some((id.clone(), sink.server()?)));
+    let servers = setup
+        .sinks
+        .iter()
+        .filter_map(|(id, sink)| Some((id.clone(), sink.server()?)));
     let connections = Arc::new(Share::new(servers.collect(), facts.manifest.lanes));
-    let effects =
-        Effects { schemas, ids, connections, lease: setup.lease, monitor: SharedMonitor::new(facts), generation: facts.generation };
-    let GenerationSetup { endpoints, inputs, sinks, ledger, shutdown, progress, .. } = setup;
+    let effects = Effects {
+        schemas,
+        ids,
+        connections,
+        lease: setup.lease,
+        monitor: SharedMonitor::new(facts),
+        generation: facts.generation,
+    };
+    let GenerationSetup {
+        endpoints,
+        inputs,
+        sinks,
+        ledger,
+        shutdown,
+        progress,
+        ..
+    } = setup;
     Context {
         pipeline: setup.pipeline.clone(),
         manifest: facts.manifest.clone(),
         order: setup.source.order(),
         finishes_splits: setup.source.finishes_splits(),
-        replay: Replay { source: Arc::new(RwLock::new(setup.source)), limits, effects: effects.clone() },
+        replay: Replay {
+            source: Arc::new(RwLock::new(setup.source)),
+            limits,
+            effects: effects.clone(),
+        },
         committers: Committers::acting(opened, effects.clone()),
         attempts: Attempts::default(),
         parked: Arc::default(),
@@ -226,10 +402,17 @@ fn context(setup: GenerationSetup<'_>, facts: &PipelineFacts, opened: Opened, sp
     }
 }
 
-/// `weir check` refuses these. A run only warns, because owed transactions are more likely to expire
-/// if the host does not start.
-fn warn_of_short_lifetimes(setup: &GenerationSetup<'_>, manifest: &Manifest, profiles: &BTreeMap<SinkId, Profile>) {
-    for (id, lifetime) in profiles.iter().filter_map(|(id, profile)| Some((id, profile.prepared_lifetime?))) {
+/// `weir check` refuses these. A run only warns, because owed transactions are more likely to
+/// expire if the host does not start.
+fn warn_of_short_lifetimes(
+    setup: &GenerationSetup<'_>,
+    manifest: &Manifest,
+    profiles: &BTreeMap<SinkId, Profile>,
+) {
+    for (id, lifetime) in profiles
+        .iter()
+        .filter_map(|(id, profile)| Some((id, profile.prepared_lifetime?)))
+    {
         let call = Duration::from_millis(manifest.sink(id).map_or(0, |sink| sink.call_ms));
         if let Some(message) = budget::too_short(setup.settings, id, lifetime, call) {
             tracing::warn!(pipeline = %setup.pipeline, code = codes::CONFIG_EXPIRY_BUDGET.text, "{message}");
@@ -238,18 +421,43 @@ fn warn_of_short_lifetimes(setup: &GenerationSetup<'_>, manifest: &Manifest, pro
 }
 
 /// The largest batches that every sink of records takes.
-fn batch_limits(setup: &GenerationSetup<'_>, checkpoint: CheckpointConfig, profiles: &BTreeMap<SinkId, Profile>) -> BatchLimits {
+fn batch_limits(
+    setup: &GenerationSetup<'_>,
+    checkpoint: CheckpointConfig,
+    profiles: &BTreeMap<SinkId, Profile>,
+) -> BatchLimits {
     // An epoch ends at a batch boundary, so a batch is no larger than an epoch may become.
-    let records = setup.shortening.records(checkpoint.records).map_or(MAX_BATCH_RECORDS, |most| most.min(MAX_BATCH_RECORDS.into()) as u32);
+    let records = setup
+        .shortening
+        .records(checkpoint.records)
+        .map_or(MAX_BATCH_RECORDS, |most| {
+            most.min(MAX_BATCH_RECORDS.into()) as u32
+        });
     let ends = setup.settings.needs_record_ends();
-    let mut limits = BatchLimits { bytes: MAX_LARGE_BATCH_BYTES, record_bytes: MAX_RECORD_BYTES, records, ends };
-    for profile in setup.sinks.iter().filter(|(_, sink)| !sink.takes_dead_letters()).map(|(id, _)| profiles.get(id)) {
+    let mut limits = BatchLimits {
+        bytes: MAX_LARGE_BATCH_BYTES,
+        record_bytes: MAX_RECORD_BYTES,
+        records,
+        ends,
+    };
+    for profile in setup
+        .sinks
+        .iter()
+        .filter(|(_, sink)| !sink.takes_dead_letters())
+        .map(|(id, _)| profiles.get(id))
+    {
         let bytes = profile.map_or(MAX_BATCH_BYTES, Profile::batch_bytes);
         limits.bytes = limits.bytes.min(bytes);
         let Some(profile) = profile else { continue };
         limits.ends |= profile.ends;
-        limits.record_bytes = limits.record_bytes.min(if profile.long_records { MAX_RECORD_BYTES } else { bytes });
-        limits.records = limits.records.min(profile.max_batch_records.unwrap_or(MAX_BATCH_RECORDS));
+        limits.record_bytes = limits.record_bytes.min(if profile.long_records {
+            MAX_RECORD_BYTES
+        } else {
+            bytes
+        });
+        limits.records = limits
+            .records
+            .min(profile.max_batch_records.unwrap_or(MAX_BATCH_RECORDS));
     }
     limits
 }
@@ -262,8 +470,15 @@ async fn abandon(setup: &GenerationSetup<'_>, changes: &Changes) -> Result<(), S
     for obligation in &changes.given_up {
         if let Owed::Commit { label, .. } = &obligation.owed {
             setup.lease.ready().await.map_err(Stop::from_lease)?;
-            let resolution = Resolution { label: label.clone(), answer: Answer::Committed };
-            setup.ledger.resolve(setup.pipeline, &resolution).await.map_err(Stop::from_ledger)?;
+            let resolution = Resolution {
+                label: label.clone(),
+                answer: Answer::Committed,
+            };
+            setup
+                .ledger
+                .resolve(setup.pipeline, &resolution)
+                .await
+                .map_err(Stop::from_ledger)?;
         }
     }
     Ok(())
@@ -280,11 +495,21 @@ async fn tell(setup: &GenerationSetup<'_>, changes: &Changes) {
     }
 }
 
-async fn remove_passwords(setup: &GenerationSetup<'_>, facts: &mut PipelineFacts, manifest: &Manifest) -> Result<(), Stop> {
+async fn remove_passwords(
+    setup: &GenerationSetup<'_>,
+    facts: &mut PipelineFacts,
+    manifest: &Manifest,
+) -> Result<(), Stop> {
     let names = target_names::clean_facts(facts, &manifest.sinks);
-    let Some(name) = names.values().next() else { return Ok(()) };
+    let Some(name) = names.values().next() else {
+        return Ok(());
+    };
     setup.lease.ready().await.map_err(Stop::from_lease)?;
-    setup.ledger.replace_names(setup.pipeline, facts.generation, &names).await.map_err(Stop::from_ledger)?;
+    setup
+        .ledger
+        .replace_names(setup.pipeline, facts.generation, &names)
+        .await
+        .map_err(Stop::from_ledger)?;
     tracing::warn!(
         pipeline = %setup.pipeline,
         "removed a password from the ledger, where it stood in the target's name {name}. Earlier backups still hold it, so change it"
@@ -308,8 +533,14 @@ async fn raise(
     tell(setup, &changes).await;
     abandon(setup, &changes).await?;
     if let Some(facts) = &known {
-        let unnoticed = setup.unused_for.map(|unused| restored::unnoticed(facts.head.epoch, &facts.manifest, &manifest.sinks, unused));
-        for text in unnoticed.into_iter().flatten().filter(|text| setup.progress.is_news(text)) {
+        let unnoticed = setup.unused_for.map(|unused| {
+            restored::unnoticed(facts.head.epoch, &facts.manifest, &manifest.sinks, unused)
+        });
+        for text in unnoticed
+            .into_iter()
+            .flatten()
+            .filter(|text| setup.progress.is_news(text))
+        {
             tracing::warn!(pipeline = %setup.pipeline, "{text}");
         }
         delivery::tell_change(setup.pipeline, facts, &manifest);
@@ -317,9 +548,13 @@ async fn raise(
     }
     let seen = known.map_or(Generation(0), |facts| facts.generation);
     setup.lease.ready().await.map_err(Stop::from_lease)?;
-    setup.ledger.raise_generation(setup.pipeline, seen, &manifest).await.map_err(|error| match error {
-        // The lease detects whether another host runs the pipeline.
-        LedgerError::Fenced { found, .. } => Stop::raised_unheard(found),
-        error => Stop::from_ledger(error),
-    })
+    setup
+        .ledger
+        .raise_generation(setup.pipeline, seen, &manifest)
+        .await
+        .map_err(|error| match error {
+            // The lease detects whether another host runs the pipeline.
+            LedgerError::Fenced { found, .. } => Stop::raised_unheard(found),
+            error => Stop::from_ledger(error),
+        })
 }

@@ -23,7 +23,8 @@ const RECORDS_PER_EPOCH: u64 = 1_000;
 pub(super) struct Watcher {
     store: Option<Arc<dyn Queues>>,
     listed: watch::Receiver<Vec<Queue>>,
-    /// Each queue as it was at its last start. One that has failed waits for another call, or for a reload.
+    /// Each queue as it was at its last start. One that has failed waits for another call, or for a
+    /// reload.
     pub(super) started: BTreeMap<PipelineId, Queue>,
     _task: JoinSet<()>,
 }
@@ -41,14 +42,35 @@ impl Watcher {
                 }
             });
         }
-        Self { store, listed, started: BTreeMap::new(), _task: task }
+        Self {
+            store,
+            listed,
+            started: BTreeMap::new(),
+            _task: task,
+        }
     }
 
     /// Those that wait, and that were not started since their last call. Cancel-safe.
     pub(super) async fn due(&mut self) -> Vec<QueueSource> {
-        let (Ok(()), Some(store)) = (self.listed.changed().await, &self.store) else { return std::future::pending().await };
-        let is_due = |queue: &&Queue| !queue.waiting.is_empty() && self.started.get(&queue.id).is_none_or(|last| last.calls != queue.calls);
-        self.listed.borrow().iter().filter(is_due).map(|queue| QueueSource { queue: queue.clone(), store: store.clone() }).collect()
+        let (Ok(()), Some(store)) = (self.listed.changed().await, &self.store) else {
+            return std::future::pending().await;
+        };
+        let is_due = |queue: &&Queue| {
+            !queue.waiting.is_empty()
+                && self
+                    .started
+                    .get(&queue.id)
+                    .is_none_or(|last| last.calls != queue.calls)
+        };
+        self.listed
+            .borrow()
+            .iter()
+            .filter(is_due)
+            .map(|queue| QueueSource {
+                queue: queue.clone(),
+                store: store.clone(),
+            })
+            .collect()
     }
 }
 
@@ -62,16 +84,35 @@ async fn look(store: &dyn Queues, sender: &watch::Sender<Vec<Queue>>) {
 /// The pipeline that delivers a queue. `None` if `of` no longer has the queue's sink.
 pub(super) fn pipeline(of: &Pipeline, source: QueueSource) -> Option<Pipeline> {
     let all = of.settings.clone();
-    let unlimited =
-        |limits| Limits { stop_after: u64::MAX, stop_at_share: None, narrow_at_most: u64::MAX, recent: Recent::default(), ..limits };
+    let unlimited = |limits| Limits {
+        stop_after: u64::MAX,
+        stop_at_share: None,
+        narrow_at_most: u64::MAX,
+        recent: Recent::default(),
+        ..limits
+    };
     let settings = Settings {
         lanes: 1,
-        steps: Steps { types: all.steps.declared_for(&source.queue.sink), ..Steps::default() },
-        checkpoint: CheckpointConfig { records: Some(all.checkpoint.records.unwrap_or(u64::MAX).min(RECORDS_PER_EPOCH)), ..all.checkpoint },
+        steps: Steps {
+            types: all.steps.declared_for(&source.queue.sink),
+            ..Steps::default()
+        },
+        checkpoint: CheckpointConfig {
+            records: Some(
+                all.checkpoint
+                    .records
+                    .unwrap_or(u64::MAX)
+                    .min(RECORDS_PER_EPOCH),
+            ),
+            ..all.checkpoint
+        },
         dead_letters: all.dead_letters.map(unlimited),
         // Each queue has a split of its own.
         record_ids: RecordIds::Source,
         ..all
     };
-    Some(Pipeline { settings, endpoints: of.endpoints.for_queue(source)? })
+    Some(Pipeline {
+        settings,
+        endpoints: of.endpoints.for_queue(source)?,
+    })
 }

@@ -52,13 +52,29 @@ impl<'a> Running<'a> {
         unused_for: Option<Duration>,
         stopped: Vec<(PipelineId, Stop)>,
     ) -> Self {
-        let states = stopped.into_iter().map(|(id, stop)| (id, State::Ended(Err(stop)))).collect();
-        Self { host, lease, first_gone, gone: BTreeMap::new(), unused_for, configured: Pipelines::new(), states, tasks: JoinSet::new() }
+        let states = stopped
+            .into_iter()
+            .map(|(id, stop)| (id, State::Ended(Err(stop))))
+            .collect();
+        Self {
+            host,
+            lease,
+            first_gone,
+            gone: BTreeMap::new(),
+            unused_for,
+            configured: Pipelines::new(),
+            states,
+            tasks: JoinSet::new(),
+        }
     }
 
     /// Returns when every pipeline has ended. If one loses the right to decide, all have lost it,
     /// so the host ends at once.
-    pub(super) async fn run(mut self, shutdown: &Shutdown, has_stood_by: bool) -> Result<Outcome, Stop> {
+    pub(super) async fn run(
+        mut self,
+        shutdown: &Shutdown,
+        has_stood_by: bool,
+    ) -> Result<Outcome, Stop> {
         if let Err(stop) = self.supervise(shutdown, has_stood_by).await {
             self.tasks.shutdown().await;
             return Err(stop);
@@ -73,16 +89,27 @@ impl<'a> Running<'a> {
         }
         Ok(match (stopped.is_empty(), outstanding.is_empty()) {
             (false, _) => Outcome::Stopped { pipelines: stopped },
-            (true, false) => Outcome::Outstanding { pipelines: outstanding },
+            (true, false) => Outcome::Outstanding {
+                pipelines: outstanding,
+            },
             (true, true) => Outcome::Done,
         })
     }
 
     async fn supervise(&mut self, shutdown: &Shutdown, has_stood_by: bool) -> Result<(), Stop> {
-        let (mut pipelines, mut queues) = (self.host.pipelines.clone(), Watcher::start(self.host.ledger.clone().queues()).await);
+        let (mut pipelines, mut queues) = (
+            self.host.pipelines.clone(),
+            Watcher::start(self.host.ledger.clone().queues()).await,
+        );
         self.configure(pipelines.borrow_and_update().clone());
         // A reload during standby may have removed pipelines.
-        for id in self.host.checkpoints.pipelines().iter().filter(|id| !self.configured.contains_key(*id)) {
+        for id in self
+            .host
+            .checkpoints
+            .pipelines()
+            .iter()
+            .filter(|id| !self.configured.contains_key(*id))
+        {
             self.host.checkpoints.remove(id);
         }
         let (mut finishing, mut ending_now, mut has_reloaded) = (false, false, false);
@@ -127,11 +154,24 @@ impl<'a> Running<'a> {
         }
     }
 
-    /// Whether a pipeline lacks state that another host may have. This one would keep that host from
-    /// running it.
-    fn must_give_way(&self, id: &PipelineId, result: &Result<Ending, Stop>, has_stood_by: bool) -> bool {
-        let may_be_elsewhere = has_stood_by || self.configured.get(id).is_some_and(|pipeline| pipeline.endpoints.state_may_be_elsewhere());
-        may_be_elsewhere && !self.tasks.is_empty() && result.as_ref().is_err_and(|stop| stop.code == codes::STATE_GONE)
+    /// Whether a pipeline lacks state that another host may have. This one would keep that host
+    /// from running it.
+    fn must_give_way(
+        &self,
+        id: &PipelineId,
+        result: &Result<Ending, Stop>,
+        has_stood_by: bool,
+    ) -> bool {
+        let may_be_elsewhere = has_stood_by
+            || self
+                .configured
+                .get(id)
+                .is_some_and(|pipeline| pipeline.endpoints.state_may_be_elsewhere());
+        may_be_elsewhere
+            && !self.tasks.is_empty()
+            && result
+                .as_ref()
+                .is_err_and(|stop| stop.code == codes::STATE_GONE)
     }
 
     fn stoppers(&self) -> impl Iterator<Item = &Stopper> {
@@ -147,7 +187,10 @@ impl<'a> Running<'a> {
         pipelines.retain(|id, _| self.host.runs(id));
         let mut removed = Vec::new();
         for (id, old) in std::mem::replace(&mut self.configured, pipelines.clone()) {
-            if pipelines.get(&id).is_some_and(|new| Arc::ptr_eq(&old.endpoints, &new.endpoints)) {
+            if pipelines
+                .get(&id)
+                .is_some_and(|new| Arc::ptr_eq(&old.endpoints, &new.endpoints))
+            {
                 continue;
             }
             match self.states.remove(&id) {
@@ -167,7 +210,10 @@ impl<'a> Running<'a> {
             }
         }
         for (id, pipeline) in pipelines {
-            if matches!(self.states.get(&id), None | Some(State::Ended(Err(_) | Ok(Ending::Outstanding)))) {
+            if matches!(
+                self.states.get(&id),
+                None | Some(State::Ended(Err(_) | Ok(Ending::Outstanding)))
+            ) {
                 self.start(id, pipeline);
             }
         }
@@ -189,7 +235,9 @@ impl<'a> Running<'a> {
         let of = self.host.pipelines.borrow().get(&queue.pipeline).cloned();
         let may_start = (self.host.runs(&queue.pipeline) || self.host.runs(&queue.id))
             && matches!(self.states.get(&queue.id), None | Some(State::Ended(_)));
-        let Some(of) = of.filter(|_| may_start) else { return };
+        let Some(of) = of.filter(|_| may_start) else {
+            return;
+        };
         queues.started.insert(queue.id.clone(), queue.clone());
         let Some(pipeline) = super::queues::pipeline(&of, source) else {
             tracing::warn!(pipeline = %queue.pipeline, "replayed records wait for sink {}; put it back into the configuration", queue.sink);
@@ -201,11 +249,14 @@ impl<'a> Running<'a> {
             let (id, gone, mut result) = supervisor.run().await;
             checkpoints.remove(&id);
             if matches!(result, Ok(Ending::EndOfInput)) {
-                let removed = crate::base::ask::until_answered(&lease, "the replay is noted as done", || {
-                    store.remove_delivered(&id, queue.waiting.end)
-                })
-                .await;
-                result = removed.and_then(|removed| removed.map_err(Stop::from_ledger)).and(result);
+                let removed =
+                    crate::base::ask::until_answered(&lease, "the replay is noted as done", || {
+                        store.remove_delivered(&id, queue.waiting.end)
+                    })
+                    .await;
+                result = removed
+                    .and_then(|removed| removed.map_err(Stop::from_ledger))
+                    .and(result);
             }
             (id, gone, result)
         });
@@ -227,7 +278,9 @@ impl<'a> Running<'a> {
             shortening: Default::default(),
             publisher,
             requests: self.host.checkpoints.receiver(&id),
-            unused_for: self.unused_for.filter(|_| gone.is_none() && !self.host.ledger.is_vouched_for(&id)),
+            unused_for: self
+                .unused_for
+                .filter(|_| gone.is_none() && !self.host.ledger.is_vouched_for(&id)),
             gone: gone.unwrap_or_else(|| self.first_gone.clone()),
             id,
             pipeline,
@@ -238,7 +291,12 @@ impl<'a> Running<'a> {
         }
     }
 
-    async fn ended(&mut self, id: PipelineId, result: Result<Ending, Stop>, finishing: bool) -> Result<(), Stop> {
+    async fn ended(
+        &mut self,
+        id: PipelineId,
+        result: Result<Ending, Stop>,
+        finishing: bool,
+    ) -> Result<(), Stop> {
         let drained = matches!(self.states.remove(&id), Some(State::Draining(_))) && !finishing;
         match (result, self.configured.get(&id)) {
             (Err(stop), _) if stop.then == Then::EndHost => return Err(stop),
@@ -262,7 +320,9 @@ impl<'a> Running<'a> {
     /// Hides a removed pipeline. If it still owes commits, it shows as stopped.
     async fn forget(&mut self, removed: &PipelineId) {
         self.host.checkpoints.remove(removed);
-        self.host.progress.send_modify(|progress| drop(progress.pipelines.remove(removed)));
+        self.host
+            .progress
+            .send_modify(|progress| drop(progress.pipelines.remove(removed)));
         for (id, stop) in self.host.tell_missing(|id| id == removed).await {
             self.states.insert(id, State::Ended(Err(stop)));
         }

@@ -15,15 +15,28 @@ impl Host {
     /// Runs beside the wait for the lease. It does nothing unless another host holds the lease.
     pub(super) async fn watch_state(&self, has_stood_by: &mut bool) -> Infallible {
         let mut progress = self.progress.subscribe();
-        *has_stood_by = progress.wait_for(|progress| progress.standing_by.is_some()).await.is_ok();
+        *has_stood_by = progress
+            .wait_for(|progress| progress.standing_by.is_some())
+            .await
+            .is_ok();
         let mut lacking = BTreeSet::new();
         loop {
             let pipelines = self.pipelines.borrow().clone();
             for (id, pipeline) in &pipelines {
-                let Some(step) = pipeline.settings.steps.window.as_ref().filter(|_| self.runs(id)) else { continue };
+                let Some(step) = pipeline
+                    .settings
+                    .steps
+                    .window
+                    .as_ref()
+                    .filter(|_| self.runs(id))
+                else {
+                    continue;
+                };
                 let store = pipeline.endpoints.state_store(self.ledger.id());
                 match check_store(store.as_ref(), step, || self.ledger.peek(id)).await {
-                    Ok(()) if lacking.remove(id) => tracing::info!(pipeline = %id, "this host has the window's state now"),
+                    Ok(()) if lacking.remove(id) => {
+                        tracing::info!(pipeline = %id, "this host has the window's state now")
+                    }
                     // The wait for the lease reports the ledger's errors.
                     Err(stop) if stop.code == codes::STATE_FOLDER && lacking.insert(id.clone()) => {
                         tracing::warn!(pipeline = %id, code = stop.code.text, "this host could not take over: {}", stop.message);

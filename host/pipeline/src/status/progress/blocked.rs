@@ -33,17 +33,35 @@ impl Publisher {
         if found.is_empty() && before.is_empty() {
             return;
         }
-        let mut freed: BTreeMap<_, _> = before.into_iter().map(|blocked| ((blocked.split, blocked.cause), blocked.since)).collect();
+        let mut freed: BTreeMap<_, _> = before
+            .into_iter()
+            .map(|blocked| ((blocked.split, blocked.cause), blocked.since))
+            .collect();
         let (mut blocked, mut new) = (Vec::new(), Vec::new());
-        for BlockedSplit { split, cause, message } in found {
+        for BlockedSplit {
+            split,
+            cause,
+            message,
+        } in found
+        {
             let split = source.describe(&split, None);
             let since = freed.remove(&(split.clone(), cause));
             new.extend(since.is_none().then(|| message.clone()));
-            blocked.push(Blocked { split, cause, message, since: since.unwrap_or_else(clock::now) });
+            blocked.push(Blocked {
+                split,
+                cause,
+                message,
+                since: since.unwrap_or_else(clock::now),
+            });
         }
         self.warn(first_few(new));
         freed.retain(|(split, _), _| blocked.iter().all(|still| still.split != *split));
-        for line in first_few(freed.into_keys().map(|(split, _)| format!("{split} is no longer blocked")).collect()) {
+        for line in first_few(
+            freed
+                .into_keys()
+                .map(|(split, _)| format!("{split} is no longer blocked"))
+                .collect(),
+        ) {
             tracing::info!(pipeline = %self.pipeline(), "{line}");
         }
         self.update(|progress| progress.blocked = blocked);
@@ -51,17 +69,29 @@ impl Publisher {
 
     /// Says that a bounded run has not reached all records.
     pub(crate) fn warn_of_unread(&self) {
-        let lines =
-            self.blocked().into_iter().map(|blocked| format!("the run ends, and leaves records for a later one: {}", blocked.message));
+        let lines = self.blocked().into_iter().map(|blocked| {
+            format!(
+                "the run ends, and leaves records for a later one: {}",
+                blocked.message
+            )
+        });
         self.warn(first_few(lines.collect()));
     }
 
     fn blocked(&self) -> Vec<Blocked> {
-        self.all.borrow().pipelines.get(&self.id).map(|progress| progress.blocked.clone()).unwrap_or_default()
+        self.all
+            .borrow()
+            .pipelines
+            .get(&self.id)
+            .map(|progress| progress.blocked.clone())
+            .unwrap_or_default()
     }
 }
 
 fn first_few(lines: Vec<String>) -> impl Iterator<Item = String> {
     let more = lines.len().saturating_sub(SPLITS_LOGGED);
-    lines.into_iter().take(SPLITS_LOGGED).chain((more > 0).then(|| format!("the same holds for {more} more splits")))
+    lines
+        .into_iter()
+        .take(SPLITS_LOGGED)
+        .chain((more > 0).then(|| format!("the same holds for {more} more splits")))
 }

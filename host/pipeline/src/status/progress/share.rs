@@ -14,8 +14,13 @@ impl RefusedShare {
     pub(crate) fn add(&mut self, epoch: LetterCount) {
         let LetterCount { records, letters } = self.0;
         let kept = records.min(RECORDS_FOR_A_SHARE.saturating_sub(epoch.records));
-        let older = (letters.saturating_mul(kept) + records / 2).checked_div(records).unwrap_or(0);
-        self.0 = LetterCount { records: kept + epoch.records, letters: older + epoch.letters };
+        let older = (letters.saturating_mul(kept) + records / 2)
+            .checked_div(records)
+            .unwrap_or(0);
+        self.0 = LetterCount {
+            records: kept + epoch.records,
+            letters: older + epoch.letters,
+        };
     }
 
     /// Takes decided records that were set aside.
@@ -27,7 +32,8 @@ impl RefusedShare {
     /// The share in percent, if it is more than half.
     pub fn most(self) -> Option<u64> {
         let LetterCount { records, letters } = self.0;
-        (letters >= FEW_LETTERS && 2 * letters > records).then(|| 100 * letters / records.max(letters))
+        (letters >= FEW_LETTERS && 2 * letters > records)
+            .then(|| 100 * letters / records.max(letters))
     }
 }
 
@@ -43,7 +49,14 @@ mod tests {
             share.most()
         };
         assert_eq!(
-            [add(9, 9), add(384, 383), add(0, 0), add(400, 0), add(1_000_000, 20), add(600, 600)],
+            [
+                add(9, 9),
+                add(384, 383),
+                add(0, 0),
+                add(400, 0),
+                add(1_000_000, 20),
+                add(600, 600)
+            ],
             [None, Some(99), Some(99), None, None, Some(60)]
         );
     }

@@ -47,7 +47,9 @@ pub struct Waiting {
 impl PipelineProgress {
     /// The transactions that wait at one sink.
     pub fn waiting_at(&self, sink: &SinkId) -> impl Iterator<Item = &Waiting> {
-        self.waiting.iter().filter(move |waiting| waiting.transaction.sink == *sink)
+        self.waiting
+            .iter()
+            .filter(move |waiting| waiting.transaction.sink == *sink)
     }
 
     /// The decided records that a sink has not committed yet.
@@ -60,10 +62,20 @@ impl PipelineProgress {
         self.window.take_if(|_| manifest.window.is_none());
         self.failing_sends.clear();
         self.source.clone_from(&manifest.source);
-        self.targets = manifest.sinks.iter().map(|sink| (sink.sink.clone(), sink.shown().to_owned())).collect();
+        self.targets = manifest
+            .sinks
+            .iter()
+            .map(|sink| (sink.sink.clone(), sink.shown().to_owned()))
+            .collect();
         let counters = |sink: &SinkManifest| {
             let known = self.sinks.get(&sink.sink).copied().unwrap_or_default();
-            (sink.sink.clone(), SinkProgress { parts: is_deferred(sink).then(|| known.parts.unwrap_or_default()), ..known })
+            (
+                sink.sink.clone(),
+                SinkProgress {
+                    parts: is_deferred(sink).then(|| known.parts.unwrap_or_default()),
+                    ..known
+                },
+            )
         };
         self.sinks = manifest.sinks.iter().map(counters).collect();
     }
@@ -82,28 +94,51 @@ impl PipelineProgress {
 
     fn part_done(&mut self, transaction: &Transaction, count: impl FnOnce(&mut PartCounts)) {
         self.sending_ended(transaction, None);
-        if let Some(parts) = self.sinks.get_mut(&transaction.sink).and_then(|sink| sink.parts.as_mut()) {
+        if let Some(parts) = self
+            .sinks
+            .get_mut(&transaction.sink)
+            .and_then(|sink| sink.parts.as_mut())
+        {
             count(parts);
         }
     }
 
     /// Notes why a transaction's parts wait, or that they no longer do.
-    pub(crate) fn sending_ended(&mut self, Transaction { sink, lane, epoch, .. }: &Transaction, error: Option<&PluginError>) {
+    pub(crate) fn sending_ended(
+        &mut self,
+        Transaction {
+            sink, lane, epoch, ..
+        }: &Transaction,
+        error: Option<&PluginError>,
+    ) {
         let Some(error) = error else {
             self.failing_sends.remove(&(sink.clone(), *lane));
             return;
         };
-        let note = format!("sink {sink} cannot send a part of epoch {epoch}: {error} [{}]", error.code());
-        self.failing_sends.insert((sink.clone(), *lane), note.clone());
+        let note = format!(
+            "sink {sink} cannot send a part of epoch {epoch}: {error} [{}]",
+            error.code()
+        );
+        self.failing_sends
+            .insert((sink.clone(), *lane), note.clone());
         self.note_error(error.code(), note);
     }
 
     pub(crate) fn set_refusals(&mut self, mut errors: BTreeMap<SinkId, String>) {
         // The commit of a spool can take long after its refused part has gone through.
         let is_deferred = |id: &SinkId| self.sinks.get(id).is_some_and(|sink| sink.parts.is_some());
-        errors.retain(|id, _| !is_deferred(id) || self.failing_sends.keys().any(|(failing, _)| failing == id));
-        let since = |id: &SinkId| self.refusals.get(id).map_or_else(crate::base::clock::now, |(since, _)| *since);
-        self.refusals = errors.into_iter().map(|(id, error)| (id.clone(), (since(&id), error))).collect();
+        errors.retain(|id, _| {
+            !is_deferred(id) || self.failing_sends.keys().any(|(failing, _)| failing == id)
+        });
+        let since = |id: &SinkId| {
+            self.refusals
+                .get(id)
+                .map_or_else(crate::base::clock::now, |(since, _)| *since)
+        };
+        self.refusals = errors
+            .into_iter()
+            .map(|(id, error)| (id.clone(), (since(&id), error)))
+            .collect();
     }
 
     pub(crate) fn committed(&mut self, handle: &PreparedHandle) {

@@ -27,6 +27,12 @@ pub struct WindowProgress {
 
 impl From<&WindowState> for WindowProgress {
     fn from(state: &WindowState) -> Self {
-        Self { time_ms: state.time_ms, open_windows: state.windows, keys: state.keys, late_records: state.late_total, ..Self::default() }
+        Self {
+            time_ms: state.time_ms,
+            open_windows: state.windows,
+            keys: state.keys,
+            late_records: state.late_total,
+            ..Self::default()
+        }
     }
 }

@@ -24,7 +24,9 @@ impl Stage {
         match refusals.iter().find(|refusal| refusal.sink.is_none()) {
             None => Self::AfterSteps,
             Some(Refusal { reason, .. }) if !reason.contains(STEP_REJECTED.text) => Self::Undecoded,
-            Some(Refusal { reason, .. }) if reason.contains(weir_steps::output::TOO_LONG) => Self::AfterSteps,
+            Some(Refusal { reason, .. }) if reason.contains(weir_steps::output::TOO_LONG) => {
+                Self::AfterSteps
+            }
             Some(_) => Self::BeforeSteps,
         }
     }
@@ -43,15 +45,28 @@ pub(crate) struct Details<'a> {
 }
 
 impl<'a> Details<'a> {
-    pub(super) fn of(Context { settings, inputs, .. }: &'a Context, refusals: &[Refusal]) -> Self {
+    pub(super) fn of(
+        Context {
+            settings, inputs, ..
+        }: &'a Context,
+        refusals: &[Refusal],
+    ) -> Self {
         let (stage, steps) = (Stage::of(refusals), &settings.steps);
         let input = match (stage, &steps.window) {
             // It may come from either side of the window.
             (Stage::BeforeSteps, Some(_)) => return Self::default(),
-            (Stage::AfterSteps, Some(window)) if refusals.iter().any(|refusal| refusal.sink == window.late) => &inputs.window,
+            (Stage::AfterSteps, Some(window))
+                if refusals.iter().any(|refusal| refusal.sink == window.late) =>
+            {
+                &inputs.window
+            }
             (Stage::AfterSteps, _) => &inputs.sinks,
             _ => &inputs.source,
         };
-        Self { stage: (!steps.is_empty()).then_some(stage), columns: &input.columns, stored_nothing: false }
+        Self {
+            stage: (!steps.is_empty()).then_some(stage),
+            columns: &input.columns,
+            stored_nothing: false,
+        }
     }
 }

@@ -55,9 +55,12 @@ impl<'a> LineValue<'a> {
     }
 }
 
-/// Keys and headers often hold binary numbers that pass as UTF-8. Databases refuse their zero bytes.
+/// Keys and headers often hold binary numbers that pass as UTF-8. Databases refuse their zero
+/// bytes.
 fn text_without_zeros(bytes: &[u8]) -> Option<&str> {
-    str::from_utf8(bytes).ok().filter(|text| !text.contains('\0'))
+    str::from_utf8(bytes)
+        .ok()
+        .filter(|text| !text.contains('\0'))
 }
 
 #[derive(Serialize)]
@@ -76,16 +79,28 @@ struct LineRefusal<'a> {
 
 /// One dead letter as a JSON line, with its line feed. The output is deterministic, so a lost
 /// transaction can be repaired. `place` is the split's readable name.
-pub(crate) fn line(pipeline: &PipelineId, place: &str, letter: &DeadLetter, value: &Value, details: Details<'_>) -> Vec<u8> {
+pub(crate) fn line(
+    pipeline: &PipelineId,
+    place: &str,
+    letter: &DeadLetter,
+    value: &Value,
+    details: Details<'_>,
+) -> Vec<u8> {
     let envelope = Some(&value.envelope).filter(|_| letter.has_envelope);
-    let (key, key_base64) = match LineValue::new(envelope.and_then(|envelope| envelope.key.as_deref()), text_without_zeros) {
+    let (key, key_base64) = match LineValue::new(
+        envelope.and_then(|envelope| envelope.key.as_deref()),
+        text_without_zeros,
+    ) {
         LineValue::Text(text) => (text, None),
         LineValue::Base64(encoded) => (None, Some(encoded)),
     };
-    let headers = envelope.into_iter().flat_map(|envelope| &envelope.headers).map(|(name, value)| LineHeader {
-        name: String::from_utf8_lossy(name),
-        value: LineValue::new(value.as_deref(), text_without_zeros),
-    });
+    let headers = envelope
+        .into_iter()
+        .flat_map(|envelope| &envelope.headers)
+        .map(|(name, value)| LineHeader {
+            name: String::from_utf8_lossy(name),
+            value: LineValue::new(value.as_deref(), text_without_zeros),
+        });
     let line = Line {
         pipeline,
         split: &letter.split,
@@ -97,7 +112,14 @@ pub(crate) fn line(pipeline: &PipelineId, place: &str, letter: &DeadLetter, valu
         value: LineValue::new(value.bytes.as_deref(), |bytes| str::from_utf8(bytes).ok()),
         details,
         value_is_cut: value.is_cut,
-        refusals: letter.refusals.iter().map(|refusal| LineRefusal { sink: refusal.sink.as_ref(), reason: &refusal.reason }).collect(),
+        refusals: letter
+            .refusals
+            .iter()
+            .map(|refusal| LineRefusal {
+                sink: refusal.sink.as_ref(),
+                reason: &refusal.reason,
+            })
+            .collect(),
     };
     // A struct of numbers and strings cannot fail to serialize.
     let mut bytes = serde_json::to_vec(&line).unwrap_or_default();
@@ -115,12 +137,29 @@ pub(crate) fn lines_of(
 ) -> Result<Vec<u8>, Stop> {
     let mut lines = Vec::new();
     for batch in batches {
-        let refusals = vec![Refusal { sink: Some(sink.clone()), reason: cut(reason).to_owned() }];
-        let mut letter = DeadLetter { has_details: false, split: batch.split.clone(), record: batch.first, refusals, has_envelope: true };
+        let refusals = vec![Refusal {
+            sink: Some(sink.clone()),
+            reason: cut(reason).to_owned(),
+        }];
+        let mut letter = DeadLetter {
+            has_details: false,
+            split: batch.split.clone(),
+            record: batch.first,
+            refusals,
+            has_envelope: true,
+        };
         for index in 0..batch.count {
-            let value = Value::of(batch, index).ok_or_else(|| Stop::internal(format!("a batch of {} cannot be cut", batch.split)))?;
+            let value = Value::of(batch, index).ok_or_else(|| {
+                Stop::internal(format!("a batch of {} cannot be cut", batch.split))
+            })?;
             letter.record = batch.first + u64::from(index);
-            lines.extend(line(pipeline, batch.split.as_str(), &letter, &value, details));
+            lines.extend(line(
+                pipeline,
+                batch.split.as_str(),
+                &letter,
+                &value,
+                details,
+            ));
         }
     }
     Ok(lines)
@@ -149,33 +188,73 @@ struct OpenBatch {
 impl<'a> LetterBatches<'a> {
     /// Takes the batch limits from the sink's profile.
     pub(crate) fn new(pipeline: &'a PipelineId, sink: &'a SinkId, profile: &Profile) -> Self {
-        let wished_records = profile.max_batch_records.map_or(BATCH_RECORDS, |wish| wish as usize);
+        let wished_records = profile
+            .max_batch_records
+            .map_or(BATCH_RECORDS, |wish| wish as usize);
         let wished_bytes = profile.max_batch_bytes.map(|wish| wish as usize);
         let limit = wished_bytes.filter(|_| !profile.long_records);
-        Self { pipeline, sink, context: None, wished_bytes, limit, records: wished_records.clamp(1, BATCH_RECORDS), open: None }
+        Self {
+            pipeline,
+            sink,
+            context: None,
+            wished_bytes,
+            limit,
+            records: wished_records.clamp(1, BATCH_RECORDS),
+            open: None,
+        }
     }
 
     /// The same, for letters that may have details.
     pub(crate) fn within(context: &'a Context, sink: &'a SinkId, profile: &Profile) -> Self {
-        Self { context: Some(context), ..Self::new(&context.pipeline, sink, profile) }
+        Self {
+            context: Some(context),
+            ..Self::new(&context.pipeline, sink, profile)
+        }
     }
 
     /// Adds a letter. Returns the previous batch if the letter starts a new one.
-    pub(crate) fn add(&mut self, place: &str, letter: &DeadLetter, value: &Value) -> Result<Option<Batch>, Stop> {
-        let mut details = self.context.filter(|_| letter.has_details).map(|context| Details::of(context, &letter.refusals));
+    pub(crate) fn add(
+        &mut self,
+        place: &str,
+        letter: &DeadLetter,
+        value: &Value,
+    ) -> Result<Option<Batch>, Stop> {
+        let mut details = self
+            .context
+            .filter(|_| letter.has_details)
+            .map(|context| Details::of(context, &letter.refusals));
         if let Some(header) = &value.header {
             // A replay would swap its columns.
-            let why = "its file has its own header, so the letter needs the key `columns`, which this sink does not take";
-            details.as_mut().ok_or_else(|| Stop::letter_rejected(self.sink, place, letter.record, why))?.columns = header;
+            let why = "its file has its own header, so the letter needs the key `columns`, which \
+                       this sink does not take";
+            details
+                .as_mut()
+                .ok_or_else(|| Stop::letter_rejected(self.sink, place, letter.record, why))?
+                .columns = header;
         }
-        let line = line(self.pipeline, place, letter, value, details.unwrap_or_default());
+        let line = line(
+            self.pipeline,
+            place,
+            letter,
+            value,
+            details.unwrap_or_default(),
+        );
         if let Some(limit) = self.limit.filter(|limit| line.len() > *limit) {
-            return Err(Stop::letter_too_large(self.sink, place, letter.record, line.len(), limit));
+            return Err(Stop::letter_too_large(
+                self.sink,
+                place,
+                letter.record,
+                line.len(),
+                limit,
+            ));
         }
         let most = self.wished_bytes.unwrap_or(BATCH_BYTES).min(BATCH_BYTES);
         let goes_on = self.open.as_ref().is_some_and(|open| {
             let next = open.first + open.ends.len() as u64;
-            open.split == letter.split && next == letter.record && open.ends.len() < self.records && open.bytes.len() + line.len() <= most
+            open.split == letter.split
+                && next == letter.record
+                && open.ends.len() < self.records
+                && open.bytes.len() + line.len() <= most
         });
         let done = if goes_on { None } else { self.finish() };
         let open = self.open.get_or_insert_with(|| OpenBatch {
@@ -185,14 +264,27 @@ impl<'a> LetterBatches<'a> {
             ends: Vec::new(),
         });
         open.bytes.extend_from_slice(&line);
-        open.ends.push(u32::try_from(open.bytes.len()).unwrap_or(u32::MAX));
+        open.ends
+            .push(u32::try_from(open.bytes.len()).unwrap_or(u32::MAX));
         Ok(done)
     }
 
     /// The last batch.
     pub(crate) fn finish(&mut self) -> Option<Batch> {
-        let OpenBatch { split, first, bytes, ends } = self.open.take()?;
+        let OpenBatch {
+            split,
+            first,
+            bytes,
+            ends,
+        } = self.open.take()?;
         let count = u32::try_from(ends.len()).unwrap_or(u32::MAX);
-        Some(Batch::new(split, first, count, Framing::LineFeed, bytes.into(), Some(ends.into())))
+        Some(Batch::new(
+            split,
+            first,
+            count,
+            Framing::LineFeed,
+            bytes.into(),
+            Some(ends.into()),
+        ))
     }
 }

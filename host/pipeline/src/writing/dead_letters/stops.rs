@@ -14,7 +14,8 @@ impl Stop {
             codes::DEAD_LETTER_THRESHOLD,
             Then::EndPipeline,
             format!(
-                "{what}, so nothing of this epoch is decided. Fix the records or the sinks, or raise the limit. The first of them:{shown}"
+                "{what}, so nothing of this epoch is decided. Fix the records or the sinks, or \
+                 raise the limit. The first of them:{shown}"
             ),
         )
     }
@@ -25,20 +26,28 @@ impl Stop {
             codes::DEAD_LETTER_LIMIT,
             Then::EndPipeline,
             format!(
-                "one epoch has {letters} dead letters of {bytes} bytes, and at most {MAX_LETTERS} of {MAX_LETTER_BYTES} bytes can be kept; nothing of it is decided. \
-                 Make epochs smaller with `checkpoint: {{ records: … }}`, or fix the records or the sinks"
+                "one epoch has {letters} dead letters of {bytes} bytes, and at most {MAX_LETTERS} \
+                 of {MAX_LETTER_BYTES} bytes can be kept; nothing of it is decided. Make epochs \
+                 smaller with `checkpoint: {{ records: … }}`, or fix the records or the sinks"
             ),
         )
     }
 
     /// A dead letter is larger than its sink takes.
-    pub(crate) fn letter_too_large(sink: &SinkId, place: &str, record: u64, bytes: usize, most: usize) -> Self {
+    pub(crate) fn letter_too_large(
+        sink: &SinkId,
+        place: &str,
+        record: u64,
+        bytes: usize,
+        most: usize,
+    ) -> Self {
         Self::new(
             codes::DEAD_LETTER_LIMIT,
             Then::EndPipeline,
             format!(
-                "the dead letter of record {record} of {place} has {bytes} bytes, and sink {sink} takes at most {most} at a time; nothing of its epoch is decided. \
-                 Use a sink for dead letters with a higher limit, or fix the record"
+                "the dead letter of record {record} of {place} has {bytes} bytes, and sink {sink} \
+                 takes at most {most} at a time; nothing of its epoch is decided. Use a sink for \
+                 dead letters with a higher limit, or fix the record"
             ),
         )
     }
@@ -49,8 +58,9 @@ impl Stop {
             codes::RECORD_REJECTED,
             Then::EndPipeline,
             format!(
-                "sink {sink} can never take the dead letter of record {record} of {place}: {reason}. There is nowhere else for it to go, so nothing of its epoch is decided. \
-                 Make the sink accept the lines that docs/dead-letters.md describes"
+                "sink {sink} can never take the dead letter of record {record} of {place}: \
+                 {reason}. There is nowhere else for it to go, so nothing of its epoch is \
+                 decided. Make the sink accept the lines that docs/dead-letters.md describes"
             ),
         )
     }
@@ -61,8 +71,9 @@ impl Stop {
             codes::NARROW_LIMIT,
             Then::EndPipeline,
             format!(
-                "sink {sink}: its target refuses more of the epoch's records than {limit} allows Weir to look for, so nothing of the epoch is decided. \
-                 The records are rarely the cause of this many refusals, so look at the target's schema. Found so far:{found}"
+                "sink {sink}: its target refuses more of the epoch's records than {limit} allows \
+                 Weir to look for, so nothing of the epoch is decided. The records are rarely the \
+                 cause of this many refusals, so look at the target's schema. Found so far:{found}"
             ),
         )
     }
@@ -73,8 +84,9 @@ impl Stop {
             plugin_codes::PLUGIN_BAD_DATA,
             Then::EndPipeline,
             format!(
-                "sink {sink}: its target refuses these records together, but accepts each part that was sent separately: {words}\n    \
-                 the transaction held {records}; nothing of it is visible"
+                "sink {sink}: its target refuses these records together, but accepts each part \
+                 that was sent separately: {words}\n    the transaction held {records}; nothing \
+                 of it is visible"
             ),
         )
     }

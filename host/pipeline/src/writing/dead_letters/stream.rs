@@ -21,11 +21,27 @@ pub struct Letter {
 impl Letter {
     /// The letter for the record at `index` of a batch that has `ends`. It appears under the number
     /// `record`. `by` is the sink that refused it, if one did.
-    pub fn new(batch: &Batch, index: u32, record: u64, by: Option<&SinkId>, reason: &str) -> Result<Self, Stop> {
-        let value = Value::of(batch, index).ok_or_else(|| Stop::internal(format!("a batch of {} cannot be cut", batch.split)))?;
-        let refusals = vec![Refusal { sink: by.cloned(), reason: cut(reason).to_owned() }];
+    pub fn new(
+        batch: &Batch,
+        index: u32,
+        record: u64,
+        by: Option<&SinkId>,
+        reason: &str,
+    ) -> Result<Self, Stop> {
+        let value = Value::of(batch, index)
+            .ok_or_else(|| Stop::internal(format!("a batch of {} cannot be cut", batch.split)))?;
+        let refusals = vec![Refusal {
+            sink: by.cloned(),
+            reason: cut(reason).to_owned(),
+        }];
         Ok(Self {
-            fact: DeadLetter { has_details: false, split: batch.split.clone(), record, refusals, has_envelope: value.has_envelope() },
+            fact: DeadLetter {
+                has_details: false,
+                split: batch.split.clone(),
+                record,
+                refusals,
+                has_envelope: value.has_envelope(),
+            },
             value,
         })
     }
@@ -33,7 +49,12 @@ impl Letter {
     /// Keeps only the beginning of a record that is too long.
     #[must_use]
     pub fn shortened(mut self) -> Self {
-        if let Some(bytes) = self.value.bytes.as_mut().filter(|bytes| bytes.len() > MAX_UNDECODABLE_BYTES) {
+        if let Some(bytes) = self
+            .value
+            .bytes
+            .as_mut()
+            .filter(|bytes| bytes.len() > MAX_UNDECODABLE_BYTES)
+        {
             bytes.truncate(MAX_UNDECODABLE_BYTES);
             self.value.is_cut = true;
         }
@@ -59,11 +80,23 @@ pub struct LetterStream {
 impl LetterStream {
     /// `sink` is the dead-letter sink.
     pub fn new(pipeline: PipelineId, sink: SinkId, limits: Limits) -> Self {
-        Self { pipeline, sink, limits, epoch: LetterCount::default(), first: String::new() }
+        Self {
+            pipeline,
+            sink,
+            limits,
+            epoch: LetterCount::default(),
+            first: String::new(),
+        }
     }
 
     /// Takes the letters among `records` records of one place. Fails as soon as there are too many.
-    pub fn add(&mut self, records: u64, mut letters: Vec<Letter>, place: &str, profile: &Profile) -> Result<Vec<Batch>, Stop> {
+    pub fn add(
+        &mut self,
+        records: u64,
+        mut letters: Vec<Letter>,
+        place: &str,
+        profile: &Profile,
+    ) -> Result<Vec<Batch>, Stop> {
         self.epoch.records += records;
         if letters.is_empty() {
             return Ok(Vec::new());
@@ -74,8 +107,14 @@ impl LetterStream {
         }
         self.epoch.letters += letters.len() as u64;
         // Later records of the epoch may still lower the share.
-        self.check(LetterCount { records: u64::MAX, ..self.epoch })?;
-        let (mut making, mut batches) = (LetterBatches::new(&self.pipeline, &self.sink, profile), Vec::new());
+        self.check(LetterCount {
+            records: u64::MAX,
+            ..self.epoch
+        })?;
+        let (mut making, mut batches) = (
+            LetterBatches::new(&self.pipeline, &self.sink, profile),
+            Vec::new(),
+        );
         for Letter { fact, value } in &letters {
             batches.extend(making.add(place, fact, value)?);
         }
@@ -86,11 +125,14 @@ impl LetterStream {
     /// Call it before the epoch is prepared.
     pub fn end_epoch(&mut self) -> Result<(), Stop> {
         self.check(self.epoch)?;
-        self.limits.decided(std::mem::take(&mut self.epoch), clock::now());
+        self.limits
+            .decided(std::mem::take(&mut self.epoch), clock::now());
         Ok(())
     }
 
     fn check(&self, epoch: LetterCount) -> Result<(), Stop> {
-        self.limits.allows(epoch, clock::now()).map_err(|too_many| Stop::too_many_letters(&too_many.told(&self.limits), &self.first))
+        self.limits
+            .allows(epoch, clock::now())
+            .map_err(|too_many| Stop::too_many_letters(&too_many.told(&self.limits), &self.first))
     }
 }

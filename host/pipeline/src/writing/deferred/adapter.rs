@@ -41,10 +41,18 @@ pub(crate) struct Surroundings {
 }
 
 /// Puts an adapter in the place of each deferred sink.
-pub(crate) fn adapt(sinks: &mut BTreeMap<SinkId, Arc<dyn Sink>>, around: &Surroundings) -> Result<(), Stop> {
+pub(crate) fn adapt(
+    sinks: &mut BTreeMap<SinkId, Arc<dyn Sink>>,
+    around: &Surroundings,
+) -> Result<(), Stop> {
     for (id, place) in sinks {
-        let Some(sink) = Arc::clone(place).deferred() else { continue };
-        let spools = around.spools.clone().ok_or_else(|| Stop::internal(format!("sink {id} has no spool folder")))?;
+        let Some(sink) = Arc::clone(place).deferred() else {
+            continue;
+        };
+        let spools = around
+            .spools
+            .clone()
+            .ok_or_else(|| Stop::internal(format!("sink {id} has no spool folder")))?;
         *place = Arc::new(Adapter(Arc::new(Adapted {
             keys: Keys::new(&around.ledger.to_string(), around.progress.pipeline(), id),
             lease: around.lease.clone(),
@@ -97,17 +105,31 @@ impl Adapted {
     /// `what` continues "cannot ".
     pub(super) fn spool_error(&self, call: Call, what: &str, error: &io::Error) -> PluginError {
         let folder = self.spools.folder.describe();
-        let is_full = matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded);
-        self.error(call, codes::SPOOL_FOLDER, format!("cannot {what} a spool in {folder}: {error}"))
-            .with_cause(is_full.then_some(Cause::EpochTooLarge))
+        let is_full = matches!(
+            error.kind(),
+            io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded
+        );
+        self.error(
+            call,
+            codes::SPOOL_FOLDER,
+            format!("cannot {what} a spool in {folder}: {error}"),
+        )
+        .with_cause(is_full.then_some(Cause::EpochTooLarge))
     }
 
     pub(super) async fn sync_notes(&self, call: Call) -> Result<(), PluginError> {
-        self.notes.sync().await.map_err(|error| self.note_error(call, &error))
+        self.notes
+            .sync()
+            .await
+            .map_err(|error| self.note_error(call, &error))
     }
 
     pub(super) fn note_error(&self, call: Call, error: &LedgerError) -> PluginError {
-        self.error(call, weir_ledger::codes::LEDGER_UNAVAILABLE, format!("cannot write a note: {error}"))
+        self.error(
+            call,
+            weir_ledger::codes::LEDGER_UNAVAILABLE,
+            format!("cannot write a note: {error}"),
+        )
     }
 
     /// Records are owed to their target once they are decided, so a wrong address must show before.
@@ -120,7 +142,13 @@ impl Adapted {
             self.notes.add(Note::Reached, &target, FOR_EVER);
         } else if is_first && profile.table.follows {
             // Without new records, no `send` would notice that the table is gone.
-            self.sink.reach().await.or_else(|error| if error.known_cause() == Some(Cause::DataLost) { Err(error) } else { Ok(()) })?;
+            self.sink.reach().await.or_else(|error| {
+                if error.known_cause() == Some(Cause::DataLost) {
+                    Err(error)
+                } else {
+                    Ok(())
+                }
+            })?;
         }
         self.sync_notes(Call::Open).await
     }
@@ -151,10 +179,17 @@ impl Adapter {
         if profile.schemas == Wanted::Values && lost.is_some_and(|lost| !lost.has_schemas) {
             profile.schemas = Wanted::Nothing;
         }
-        let cut = lost.map(|lost| lost.cut).unwrap_or(Cut { limits: PartLimits::of(&profile), keeps_order: self.0.keeps_order });
+        let cut = lost.map(|lost| lost.cut).unwrap_or(Cut {
+            limits: PartLimits::of(&profile),
+            keeps_order: self.0.keeps_order,
+        });
         let request = self.0.sink.open_request(lane);
         let instance = Instance::writer(self.0.clone(), request.input.clone(), cut);
-        Ok(Writer::new(Box::new(instance), presented(&profile), &request))
+        Ok(Writer::new(
+            Box::new(instance),
+            presented(&profile),
+            &request,
+        ))
     }
 }
 
@@ -189,7 +224,10 @@ impl Sink for Adapter {
     }
 
     fn manifest(&self, profile: &Profile) -> SinkManifest {
-        SinkManifest { handle_formats: vec![PARTS_FORMAT.to_owned()], ..self.0.sink.manifest(profile) }
+        SinkManifest {
+            handle_formats: vec![PARTS_FORMAT.to_owned()],
+            ..self.0.sink.manifest(profile)
+        }
     }
 
     async fn open_writer(&self, lane: Lane) -> Result<Writer, PluginError> {
@@ -199,13 +237,25 @@ impl Sink for Adapter {
 
     /// Parts of other limits would have other keys, and so double the records that were sent.
     async fn open_writer_like(&self, lost: &PreparedHandle) -> Result<Writer, PluginError> {
-        self.writer(lost.transaction.lane, Handle::read(&lost.handle).filter(|_| is_spooled(lost))).await
+        self.writer(
+            lost.transaction.lane,
+            Handle::read(&lost.handle).filter(|_| is_spooled(lost)),
+        )
+        .await
     }
 
     async fn open_committer(&self) -> Result<Committer, PluginError> {
         let sender = self.0.open_sender().await?;
-        let (profile, request) = (presented(sender.profile()), self.0.sink.open_request(Lane(0)));
-        Ok(Committer::new(Box::new(Instance::committer(self.0.clone(), sender)), profile, &request, vec![PARTS_FORMAT.to_owned()]))
+        let (profile, request) = (
+            presented(sender.profile()),
+            self.0.sink.open_request(Lane(0)),
+        );
+        Ok(Committer::new(
+            Box::new(Instance::committer(self.0.clone(), sender)),
+            profile,
+            &request,
+            vec![PARTS_FORMAT.to_owned()],
+        ))
     }
 }
 
@@ -222,7 +272,10 @@ fn presented(sender: &Profile) -> Profile {
         long_records: true,
         prepared_lifetime: None,
         settle_ms: 0,
-        table: TableWishes { headers: false, ..sender.table },
+        table: TableWishes {
+            headers: false,
+            ..sender.table
+        },
         ..sender.clone()
     }
 }

@@ -5,7 +5,10 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use weir_protocol::{Code, Label, Transaction, Verdict};
 use weir_records::schema::Wanted;
-use weir_records::{AbortCall, Batch, Call, CommitCall, Input, PluginError, Prepared, Profile, Rejection, Sender, SinkInstance, codes};
+use weir_records::{
+    AbortCall, Batch, Call, CommitCall, Input, PluginError, Prepared, Profile, Rejection, Sender,
+    SinkInstance, codes,
+};
 
 use super::adapter::Adapted;
 use super::spool::{Cut, NewSpool};
@@ -16,53 +19,99 @@ pub(super) struct Instance {
 }
 
 enum Role {
-    Writer { input: Input, cut: Cut, open: Option<Box<NewSpool>> },
+    Writer {
+        input: Input,
+        cut: Cut,
+        open: Option<Box<NewSpool>>,
+    },
     Committer(Box<Sender>),
 }
 
 impl Instance {
     pub(super) fn writer(adapted: Arc<Adapted>, input: Input, cut: Cut) -> Self {
-        Self { adapted, role: Role::Writer { input, cut, open: None } }
+        Self {
+            adapted,
+            role: Role::Writer {
+                input,
+                cut,
+                open: None,
+            },
+        }
     }
 
     pub(super) fn committer(adapted: Arc<Adapted>, sender: Sender) -> Self {
-        Self { adapted, role: Role::Committer(Box::new(sender)) }
+        Self {
+            adapted,
+            role: Role::Committer(Box::new(sender)),
+        }
     }
 
     fn out_of_order(&self, call: Call) -> PluginError {
-        self.misuse(call, codes::WRONG_INSTANCE, "the call does not fit the instance's role or state".to_owned())
+        self.misuse(
+            call,
+            codes::WRONG_INSTANCE,
+            "the call does not fit the instance's role or state".to_owned(),
+        )
     }
 }
 
 #[async_trait]
 impl SinkInstance for Instance {
     async fn begin(&mut self, transaction: &Transaction) -> Result<(), PluginError> {
-        let Role::Writer { input, cut, open } = &mut self.role else { return Err(self.out_of_order(Call::Begin)) };
+        let Role::Writer { input, cut, open } = &mut self.role else {
+            return Err(self.out_of_order(Call::Begin));
+        };
         let (adapted, label) = (&self.adapted, &transaction.label);
         adapted.spools.add(label);
-        let created = NewSpool::create(adapted.spools.folder.as_ref(), label, input.clone(), *cut).await;
-        *open = Some(Box::new(created.map_err(|error| adapted.spool_error(Call::Begin, "create", &error))?));
+        let created =
+            NewSpool::create(adapted.spools.folder.as_ref(), label, input.clone(), *cut).await;
+        *open = Some(Box::new(created.map_err(|error| {
+            adapted.spool_error(Call::Begin, "create", &error)
+        })?));
         Ok(())
     }
 
-    async fn invoke(&mut self, _label: &Label, batch: &Batch, profile: &Profile) -> Result<Vec<Rejection>, PluginError> {
-        let Role::Writer { open: Some(spool), .. } = &mut self.role else { return Err(self.out_of_order(Call::Invoke)) };
+    async fn invoke(
+        &mut self,
+        _label: &Label,
+        batch: &Batch,
+        profile: &Profile,
+    ) -> Result<Vec<Rejection>, PluginError> {
+        let Role::Writer {
+            open: Some(spool), ..
+        } = &mut self.role
+        else {
+            return Err(self.out_of_order(Call::Invoke));
+        };
         // A sink that has not asked gets each run in one batch.
-        let bare = (batch.schema.is_some() && profile.schemas == Wanted::Nothing).then(|| Batch { schema: None, ..batch.clone() });
+        let bare = (batch.schema.is_some() && profile.schemas == Wanted::Nothing).then(|| Batch {
+            schema: None,
+            ..batch.clone()
+        });
         let added = spool.add(bare.as_ref().unwrap_or(batch)).await;
-        added.map(|()| Vec::new()).map_err(|error| self.adapted.spool_error(Call::Invoke, "write", &error))
+        added
+            .map(|()| Vec::new())
+            .map_err(|error| self.adapted.spool_error(Call::Invoke, "write", &error))
     }
 
     async fn precommit(&mut self, _label: &Label) -> Result<Prepared, PluginError> {
-        let Role::Writer { open, .. } = &mut self.role else { return Err(self.out_of_order(Call::Precommit)) };
-        let Some(spool) = open.take() else { return Err(self.out_of_order(Call::Precommit)) };
+        let Role::Writer { open, .. } = &mut self.role else {
+            return Err(self.out_of_order(Call::Precommit));
+        };
+        let Some(spool) = open.take() else {
+            return Err(self.out_of_order(Call::Precommit));
+        };
         let prepared = NewSpool::finish(*spool).await;
         prepared.map_err(|error| self.adapted.spool_error(Call::Precommit, "finish", &error))
     }
 
     async fn commit(&mut self, right: CommitCall<'_>) -> Result<Verdict, PluginError> {
-        let Role::Committer(sender) = &mut self.role else { return Err(self.out_of_order(Call::Commit)) };
-        self.adapted.commit(sender, right.transaction(), right.handle()).await
+        let Role::Committer(sender) = &mut self.role else {
+            return Err(self.out_of_order(Call::Commit));
+        };
+        self.adapted
+            .commit(sender, right.transaction(), right.handle())
+            .await
     }
 
     async fn abort(&mut self, right: AbortCall<'_>) -> Result<(), PluginError> {

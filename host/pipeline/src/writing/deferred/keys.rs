@@ -35,7 +35,12 @@ impl Keys {
         add(&mut hash, &epoch.to_le_bytes());
         for run in runs(part) {
             add(&mut hash, run.split.as_str().as_bytes());
-            for number in [run.first, u64::from(run.count), hash_of_lengths(&run), hash_of_values(&run)] {
+            for number in [
+                run.first,
+                u64::from(run.count),
+                hash_of_lengths(&run),
+                hash_of_values(&run),
+            ] {
                 add(&mut hash, &number.to_le_bytes());
             }
         }
@@ -57,7 +62,13 @@ fn add(hash: &mut Sha256, field: &[u8]) {
 
 fn hash_of_lengths(run: &Batch) -> u64 {
     let mut lengths = Vec::with_capacity(size_of::<u32>() * run.count as usize);
-    run.values().for_each(|value| lengths.extend_from_slice(&value.map_or(u32::MAX, |value| value.len() as u32).to_le_bytes()));
+    run.values().for_each(|value| {
+        lengths.extend_from_slice(
+            &value
+                .map_or(u32::MAX, |value| value.len() as u32)
+                .to_le_bytes(),
+        )
+    });
     XxHash3_64::oneshot(&lengths)
 }
 
@@ -78,5 +89,7 @@ fn hash_of_values(run: &Batch) -> u64 {
 fn uuid(mut hash: [u8; 32]) -> String {
     hash[6] = (hash[6] & 0x0f) | 0x80;
     hash[8] = (hash[8] & 0x3f) | 0x80;
-    [0..4, 4..6, 6..8, 8..10, 10..16].map(|group| HEXLOWER.encode(hash.get(group).unwrap_or_default())).join("-")
+    [0..4, 4..6, 6..8, 8..10, 10..16]
+        .map(|group| HEXLOWER.encode(hash.get(group).unwrap_or_default()))
+        .join("-")
 }

@@ -18,12 +18,22 @@ pub(super) fn encode(parts: u64, checksum: u64) -> Bytes {
 }
 
 pub(super) fn decode(mark: &[u8], checksum: u64) -> u64 {
-    let parts = mark.first_chunk().map_or(0, |bytes| u64::from_le_bytes(*bytes));
-    if encode(parts, checksum).as_ref() == mark { parts } else { 0 }
+    let parts = mark
+        .first_chunk()
+        .map_or(0, |bytes| u64::from_le_bytes(*bytes));
+    if encode(parts, checksum).as_ref() == mark {
+        parts
+    } else {
+        0
+    }
 }
 
 /// How many parts of the spool with this checksum need no repeat.
 pub(super) async fn read(folder: &dyn Folder, label: &Label, checksum: u64) -> u64 {
-    let Ok(Some(mut file)) = folder.open(&mark_name(label)).await else { return 0 };
-    file.read(0, BYTES).await.map_or(0, |mark| decode(&mark, checksum))
+    let Ok(Some(mut file)) = folder.open(&mark_name(label)).await else {
+        return 0;
+    };
+    file.read(0, BYTES)
+        .await
+        .map_or(0, |mark| decode(&mark, checksum))
 }

@@ -32,13 +32,26 @@ struct Known {
 
 impl Notes {
     pub(crate) fn new(ledger: Arc<dyn Ledger>, pipeline: PipelineId) -> Self {
-        Self { ledger, pipeline, start: OnceLock::new(), known: Mutex::default() }
+        Self {
+            ledger,
+            pipeline,
+            start: OnceLock::new(),
+            known: Mutex::default(),
+        }
     }
 
     /// Call it after the generation is raised.
-    pub(crate) async fn load(&self, generation: Generation, decided: Epoch) -> Result<(), LedgerError> {
+    pub(crate) async fn load(
+        &self,
+        generation: Generation,
+        decided: Epoch,
+    ) -> Result<(), LedgerError> {
         for text in self.ledger.notes(&self.pipeline).await? {
-            let StoredNote { kind, subject, epoch } = StoredNote::read(&self.pipeline, &text)?;
+            let StoredNote {
+                kind,
+                subject,
+                epoch,
+            } = StoredNote::read(&self.pipeline, &text)?;
             self.lock().epochs.insert(kind.name(subject), epoch);
         }
         self.start.get_or_init(|| (generation, decided));
@@ -72,10 +85,19 @@ impl Notes {
 
     /// Also drops the notes of old epochs.
     pub(super) fn add(&self, note: Note, subject: &str, epoch: Epoch) {
-        let Known { epochs, added, removed, horizon } = &mut *self.lock();
+        let Known {
+            epochs,
+            added,
+            removed,
+            horizon,
+        } = &mut *self.lock();
         if epoch != FOR_EVER && epoch.0.saturating_sub(EPOCHS_KEPT) > *horizon {
             *horizon = epoch.0 - EPOCHS_KEPT;
-            removed.extend(epochs.extract_if(.., |_, epoch| epoch < horizon).map(|(name, epoch)| format!("{name} {epoch}")));
+            removed.extend(
+                epochs
+                    .extract_if(.., |_, epoch| epoch < horizon)
+                    .map(|(name, epoch)| format!("{name} {epoch}")),
+            );
         }
         if epochs.insert(note.name(subject), epoch.0).is_none() {
             added.push(note.text(subject, epoch));
@@ -89,7 +111,9 @@ impl Notes {
             (known.added.clone(), std::mem::take(&mut known.removed))
         };
         if !added.is_empty() {
-            self.ledger.write_notes(&self.pipeline, self.generation(), &added, &removed).await?;
+            self.ledger
+                .write_notes(&self.pipeline, self.generation(), &added, &removed)
+                .await?;
             self.lock().added.retain(|text| !added.contains(text));
         }
         Ok(())
@@ -103,13 +127,19 @@ impl Notes {
         }
         let mut texts = self.ledger.notes(&self.pipeline).await?;
         texts.retain(|text| text.starts_with(&name));
-        self.ledger.write_notes(&self.pipeline, self.generation(), &[], &texts).await?;
+        self.ledger
+            .write_notes(&self.pipeline, self.generation(), &[], &texts)
+            .await?;
         self.lock().epochs.remove(&name);
         Ok(true)
     }
 
     /// Lists the records of a part that is set aside among the pipeline's letters.
-    pub(super) async fn list_letters(&self, epoch: Epoch, refused: &[Refused]) -> Result<(), LedgerError> {
+    pub(super) async fn list_letters(
+        &self,
+        epoch: Epoch,
+        refused: &[Refused],
+    ) -> Result<(), LedgerError> {
         match self.ledger.clone().queues() {
             Some(letters) => letters.list_letters(&self.pipeline, epoch, refused).await,
             None => Ok(()),
@@ -117,7 +147,9 @@ impl Notes {
     }
 
     fn generation(&self) -> Generation {
-        self.start.get().map_or(Generation(0), |(generation, _)| *generation)
+        self.start
+            .get()
+            .map_or(Generation(0), |(generation, _)| *generation)
     }
 
     fn lock(&self) -> MutexGuard<'_, Known> {

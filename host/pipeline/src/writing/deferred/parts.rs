@@ -1,6 +1,6 @@
 //! Cuts records into parts. A part depends only on the records, their order and the limits, and
-//! never on the batches in which they came. These rules must not change: a repair by a later version
-//! has to cut the same parts.
+//! never on the batches in which they came. These rules must not change: a repair by a later
+//! version has to cut the same parts.
 
 use std::collections::VecDeque;
 
@@ -35,7 +35,14 @@ pub struct Cutter {
 impl Cutter {
     /// One without records.
     pub fn new(limits: PartLimits) -> Self {
-        Self { limits, waiting: VecDeque::new(), taken: 0, pieces: Vec::new(), records: 0, bytes: 0 }
+        Self {
+            limits,
+            waiting: VecDeque::new(),
+            taken: 0,
+            pieces: Vec::new(),
+            records: 0,
+            bytes: 0,
+        }
     }
 
     /// Adds the next records. The batch has `ends`.
@@ -48,7 +55,11 @@ impl Cutter {
         while let Some(batch) = self.waiting.front() {
             let (from, to) = (self.taken, self.end_of_piece(batch));
             if to > from {
-                self.pieces.push(batch.part(from..to).ok_or_else(|| Uncuttable(batch.split.clone()))?);
+                self.pieces.push(
+                    batch
+                        .part(from..to)
+                        .ok_or_else(|| Uncuttable(batch.split.clone()))?,
+                );
                 self.records += to - from;
                 self.bytes += bytes_before(batch, to).saturating_sub(bytes_before(batch, from));
             }
@@ -66,36 +77,64 @@ impl Cutter {
     pub fn take_rest(&mut self) -> Option<Vec<Batch>> {
         (self.records, self.bytes) = (0, 0);
         let pieces = std::mem::take(&mut self.pieces);
-        let runs = pieces.chunk_by(|one, next| goes_on(one, next) && one.schema_id() == next.schema_id());
+        let runs =
+            pieces.chunk_by(|one, next| goes_on(one, next) && one.schema_id() == next.schema_id());
         (!pieces.is_empty()).then(|| runs.filter_map(join).collect())
     }
 
     /// The index of the batch's first record that does not fit into the part.
     fn end_of_piece(&self, batch: &Batch) -> u32 {
         let before = bytes_before(batch, self.taken);
-        let last = batch.count.min(self.taken + self.limits.records.saturating_sub(self.records));
-        let is_too_much = |index: &u32| self.bytes + bytes_before(batch, index + 1).saturating_sub(before) > self.limits.bytes;
+        let last = batch
+            .count
+            .min(self.taken + self.limits.records.saturating_sub(self.records));
+        let is_too_much = |index: &u32| {
+            self.bytes + bytes_before(batch, index + 1).saturating_sub(before) > self.limits.bytes
+        };
         // The bytes only rise, so the search can skip records.
-        let near = (self.taken..last).step_by(SEARCH_STEP).take_while(|index| !is_too_much(index)).last().unwrap_or(self.taken);
+        let near = (self.taken..last)
+            .step_by(SEARCH_STEP)
+            .take_while(|index| !is_too_much(index))
+            .last()
+            .unwrap_or(self.taken);
         let end = (near..last).find(is_too_much).unwrap_or(last);
-        if self.records == 0 { end.max(self.taken + 1).min(batch.count) } else { end }
+        if self.records == 0 {
+            end.max(self.taken + 1).min(batch.count)
+        } else {
+            end
+        }
     }
 }
 
 /// The halves of a part, of which the first is not the smaller. `None` for a single record.
 pub(super) fn halves(part: &[Batch]) -> Option<[Vec<Batch>; 2]> {
-    let mut cutter = Cutter::new(PartLimits { records: part.iter().map(|run| run.count).sum::<u32>().div_ceil(2), bytes: usize::MAX });
+    let mut cutter = Cutter::new(PartLimits {
+        records: part.iter().map(|run| run.count).sum::<u32>().div_ceil(2),
+        bytes: usize::MAX,
+    });
     part.iter().for_each(|run| cutter.push(run.clone()));
     let first = cutter.take_full().ok()??;
-    Some([first, cutter.take_full().ok()?.or_else(|| cutter.take_rest())?])
+    Some([
+        first,
+        cutter.take_full().ok()?.or_else(|| cutter.take_rest())?,
+    ])
 }
 
 /// The bytes that count towards a part's limit, of the records before an index.
 #[inline]
 fn bytes_before(batch: &Batch, index: u32) -> usize {
-    let end = |ends: &[u32], index: usize| index.checked_sub(1).and_then(|last| ends.get(last)).map_or(0, |end| *end as usize);
+    let end = |ends: &[u32], index: usize| {
+        index
+            .checked_sub(1)
+            .and_then(|last| ends.get(last))
+            .map_or(0, |end| *end as usize)
+    };
     let index = index as usize;
-    let line_feeds = if batch.framing == Framing::LineFeed { index } else { 0 };
+    let line_feeds = if batch.framing == Framing::LineFeed {
+        index
+    } else {
+        0
+    };
     let values = end(batch.ends.as_deref().unwrap_or_default(), index).saturating_sub(line_feeds);
     let keys = batch.keys.as_ref().map_or(0, |keys| end(&keys.ends, index));
     let headers = batch.headers.as_ref().map_or(0, |headers| {
@@ -107,7 +146,9 @@ fn bytes_before(batch: &Batch, index: u32) -> usize {
 
 /// Whether its bytes are each value with a line feed, and it has no other column.
 pub(super) fn is_text(batch: &Batch) -> bool {
-    batch.framing == Framing::LineFeed && batch.absent.as_deref().is_none_or(<[u32]>::is_empty) && batch.metadata(0).is_none()
+    batch.framing == Framing::LineFeed
+        && batch.absent.as_deref().is_none_or(<[u32]>::is_empty)
+        && batch.metadata(0).is_none()
 }
 
 fn goes_on(one: &Batch, next: &Batch) -> bool {
@@ -127,7 +168,10 @@ fn join(run: &[Batch]) -> Option<Batch> {
         _ if run.iter().all(is_text) => join_text(first, run),
         _ => join_records(first, run),
     };
-    Some(Batch { schema: first.schema.clone(), ..joined })
+    Some(Batch {
+        schema: first.schema.clone(),
+        ..joined
+    })
 }
 
 fn join_text(first: &Batch, run: &[Batch]) -> Batch {
@@ -135,20 +179,41 @@ fn join_text(first: &Batch, run: &[Batch]) -> Batch {
     let mut ends: Vec<u32> = Vec::new();
     for piece in run {
         let before = bytes.len() as u32;
-        ends.extend(piece.ends.as_deref().unwrap_or_default().iter().map(|end| before + end));
+        ends.extend(
+            piece
+                .ends
+                .as_deref()
+                .unwrap_or_default()
+                .iter()
+                .map(|end| before + end),
+        );
         bytes.extend_from_slice(&piece.bytes);
     }
-    Batch::new(first.split.clone(), first.first, ends.len() as u32, Framing::LineFeed, bytes.into(), Some(ends.into()))
+    Batch::new(
+        first.split.clone(),
+        first.first,
+        ends.len() as u32,
+        Framing::LineFeed,
+        bytes.into(),
+        Some(ends.into()),
+    )
 }
 
 fn join_records(first: &Batch, run: &[Batch]) -> Batch {
     let has_metadata = run.iter().any(|piece| piece.metadata(0).is_some());
-    let nothing = Metadata { key: None, timestamp: UNKNOWN_TIMESTAMP, headers: Vec::new() };
+    let nothing = Metadata {
+        key: None,
+        timestamp: UNKNOWN_TIMESTAMP,
+        headers: Vec::new(),
+    };
     let mut joined = BatchBuilder::default();
     for piece in run {
         for index in 0..piece.count {
             let metadata = piece.metadata(index);
-            joined.push(piece.value(index), metadata.as_ref().or(has_metadata.then_some(&nothing)));
+            joined.push(
+                piece.value(index),
+                metadata.as_ref().or(has_metadata.then_some(&nothing)),
+            );
         }
     }
     joined.finish(first.split.clone(), first.first)

@@ -33,15 +33,34 @@ pub(super) struct Sending {
 impl Adapted {
     /// Answers `lost` if the spool is missing or damaged. Some parts may be at the target then, but
     /// the repair repeats their keys.
-    pub(super) async fn commit(&self, sender: &mut Sender, transaction: &Transaction, handle: &[u8]) -> Result<Verdict, PluginError> {
-        let unknown = || self.error(Call::Commit, codes::HANDLE_FORMAT, "the handle does not describe a spool".to_owned());
-        let answer = match self.send_all(sender, transaction, &Handle::read(handle).ok_or_else(unknown)?).await {
+    pub(super) async fn commit(
+        &self,
+        sender: &mut Sender,
+        transaction: &Transaction,
+        handle: &[u8],
+    ) -> Result<Verdict, PluginError> {
+        let unknown = || {
+            self.error(
+                Call::Commit,
+                codes::HANDLE_FORMAT,
+                "the handle does not describe a spool".to_owned(),
+            )
+        };
+        let answer = match self
+            .send_all(
+                sender,
+                transaction,
+                &Handle::read(handle).ok_or_else(unknown)?,
+            )
+            .await
+        {
             Ok(sent) => sent.map(|()| Verdict::Committed),
             Err(Unreadable::Missing) => Ok(self.lost(transaction, "missing")),
             Err(Unreadable::Damaged) => Ok(self.lost(transaction, "damaged")),
             Err(Unreadable::Failed(error)) => Err(self.spool_error(Call::Commit, "read", &error)),
         };
-        self.progress.update(|progress| progress.sending_ended(transaction, answer.as_ref().err()));
+        self.progress
+            .update(|progress| progress.sending_ended(transaction, answer.as_ref().err()));
         answer
     }
 
@@ -64,18 +83,29 @@ impl Adapted {
         };
         let mut has_progress = false;
         while let Some(piece) = sending.next_piece().await? {
-            if let Err(error) = self.settle_piece(sender, transaction, &mut sending, &piece).await {
+            if let Err(error) = self
+                .settle_piece(sender, transaction, &mut sending, &piece)
+                .await
+            {
                 sending.pieces.push(piece);
                 self.interrupted().insert(label.clone(), sending);
-                return Ok(Err(if has_progress { error.after_progress() } else { error }));
+                return Ok(Err(if has_progress {
+                    error.after_progress()
+                } else {
+                    error
+                }));
             }
             has_progress = true;
             if !sending.pieces.is_empty() {
                 continue;
             }
             sending.done += 1;
-            let written =
-                effect::write_mark(self.spools.folder.as_ref(), &mark_name(label), mark::encode(sending.done, sending.checksum)).await;
+            let written = effect::write_mark(
+                self.spools.folder.as_ref(),
+                &mark_name(label),
+                mark::encode(sending.done, sending.checksum),
+            )
+            .await;
             if let Err(error) = written {
                 self.spools.warn("write a mark in", &error);
             }
@@ -84,7 +114,13 @@ impl Adapted {
     }
 
     /// Opens the spool, and passes over the parts before the mark.
-    async fn resume(&self, Transaction { label, epoch, lane, .. }: &Transaction, handle: &Handle) -> Result<Sending, Unreadable> {
+    async fn resume(
+        &self,
+        Transaction {
+            label, epoch, lane, ..
+        }: &Transaction,
+        handle: &Handle,
+    ) -> Result<Sending, Unreadable> {
         let folder = self.spools.folder.as_ref();
         let checksum = handle.checksum();
         let mut spool = Spool::open(folder, label, handle).await?;
@@ -95,12 +131,29 @@ impl Adapted {
         let mut begun = self.begun.lock().unwrap_or_else(PoisonError::into_inner);
         begun.retain(|(earlier, _), _| earlier + EPOCHS_KEPT > epoch.0);
         let is_first_try = !begun.contains_key(&(epoch.0, *lane));
-        let first_sent = *begun.entry((epoch.0, *lane)).or_insert_with(|| match self.notes.sent_before(*epoch) {
-            Later::Unsent => Age::zero(),
-            Later::MaybeSent => self.decided.get().and_then(|ages| ages.get(epoch).copied()).unwrap_or(Age::of(None)),
+        let first_sent = *begun.entry((epoch.0, *lane)).or_insert_with(|| {
+            match self.notes.sent_before(*epoch) {
+                Later::Unsent => Age::zero(),
+                Later::MaybeSent => self
+                    .decided
+                    .get()
+                    .and_then(|ages| ages.get(epoch).copied())
+                    .unwrap_or(Age::of(None)),
+            }
         });
-        let sent = if is_first_try { self.notes.sent_before(*epoch) } else { Later::MaybeSent };
-        Ok(Sending { spool, checksum, done, pieces: Vec::new(), stored: Stored::untried(sent), first_sent })
+        let sent = if is_first_try {
+            self.notes.sent_before(*epoch)
+        } else {
+            Later::MaybeSent
+        };
+        Ok(Sending {
+            spool,
+            checksum,
+            done,
+            pieces: Vec::new(),
+            stored: Stored::untried(sent),
+            first_sent,
+        })
     }
 
     /// Succeeds if the piece is at the target, set aside, or replaced by its halves.
@@ -112,15 +165,24 @@ impl Adapted {
         piece: &[Batch],
     ) -> Result<(), PluginError> {
         let key = self.keys.of(transaction.epoch.0, piece);
-        self.deliver(sender, transaction, sending, &key, piece).await?;
+        self.deliver(sender, transaction, sending, &key, piece)
+            .await?;
         if self.notes.has(Note::Waits, &key) && !self.notes.has(Note::WentOn, &key) {
             self.notes.add(Note::WentOn, &key, transaction.epoch);
             sending.stored = sending.stored.having_waited();
         }
         self.sync_notes(Call::Commit).await?;
         if self.notes.has(Note::Split, &key) {
-            let whole = || self.error(Call::Commit, crate::base::codes::INTERNAL, format!("part {key} cannot be split again"));
-            sending.pieces.extend(halves(piece).ok_or_else(whole)?.into_iter().rev());
+            let whole = || {
+                self.error(
+                    Call::Commit,
+                    crate::base::codes::INTERNAL,
+                    format!("part {key} cannot be split again"),
+                )
+            };
+            sending
+                .pieces
+                .extend(halves(piece).ok_or_else(whole)?.into_iter().rev());
         }
         sending.stored = Stored::untried(sending.stored.later());
         Ok(())
@@ -131,7 +193,12 @@ impl Adapted {
         &self,
         sender: &mut Sender,
         transaction: &Transaction,
-        Sending { spool, stored, first_sent, .. }: &mut Sending,
+        Sending {
+            spool,
+            stored,
+            first_sent,
+            ..
+        }: &mut Sending,
         key: &str,
         piece: &[Batch],
     ) -> Result<(), PluginError> {
@@ -142,27 +209,56 @@ impl Adapted {
         let answer = match stored.begin(self.notes.about(key, &sent_key)) {
             Begin::Halve | Begin::Skip => return Ok(()),
             Begin::SetAside => {
-                let answer = self.error(Call::Send, codes::PLUGIN_BAD_DATA, "it was refused before; see the log".to_owned());
-                return self.refused(transaction, &sent_key, (piece, &spool.input), &answer, false).await;
+                let answer = self.error(
+                    Call::Send,
+                    codes::PLUGIN_BAD_DATA,
+                    "it was refused before; see the log".to_owned(),
+                );
+                return self
+                    .refused(
+                        transaction,
+                        &sent_key,
+                        (piece, &spool.input),
+                        &answer,
+                        false,
+                    )
+                    .await;
             }
             Begin::Recall(error) => Err(EffectError::Plugin(error)),
             Begin::Send => {
-                let is_missing = self.notes.take(Note::Missing, &sent_key).await.map_err(|error| self.note_error(Call::Commit, &error))?;
+                let is_missing = self
+                    .notes
+                    .take(Note::Missing, &sent_key)
+                    .await
+                    .map_err(|error| self.note_error(Call::Commit, &error))?;
                 let is_new = is_missing || matches!(stored, Stored::Nothing);
                 if is_new {
                     *first_sent = Age::zero();
                 }
                 let sent_before = (!is_new).then(|| first_sent.now());
-                effect::send(&self.lease, sender, SendCall { key: &sent_key, input: &spool.input, part: piece, sent_before }).await
+                effect::send(
+                    &self.lease,
+                    sender,
+                    SendCall {
+                        key: &sent_key,
+                        input: &spool.input,
+                        part: piece,
+                        sent_before,
+                    },
+                )
+                .await
             }
         };
         let error = match answer {
             Ok(()) => {
                 *stored = stored.after_success();
-                self.progress.update(|progress| progress.part_sent(transaction));
+                self.progress
+                    .update(|progress| progress.part_sent(transaction));
                 return Ok(());
             }
-            Err(EffectError::Plugin(error)) if error.code() == codes::PART_UNKNOWN => self.unknown(&sent_key, piece, &error),
+            Err(EffectError::Plugin(error)) if error.code() == codes::PART_UNKNOWN => {
+                self.unknown(&sent_key, piece, &error)
+            }
             Err(EffectError::Plugin(error)) => error,
             // The lease is lost, which ends the retries.
             Err(EffectError::Forbidden(stop)) => self.error(Call::Send, stop.code, stop.message),
@@ -175,8 +271,19 @@ impl Adapted {
                 self.notes.add(Note::Split, key, transaction.epoch);
                 Ok(())
             }
-            AfterError::Refuse { is_doubtful, may_note_wait } => {
-                let set_aside = self.refused(transaction, &sent_key, (piece, &spool.input), &error, is_doubtful).await;
+            AfterError::Refuse {
+                is_doubtful,
+                may_note_wait,
+            } => {
+                let set_aside = self
+                    .refused(
+                        transaction,
+                        &sent_key,
+                        (piece, &spool.input),
+                        &error,
+                        is_doubtful,
+                    )
+                    .await;
                 if set_aside.is_err() && may_note_wait {
                     self.notes.add(Note::Waits, key, transaction.epoch);
                     self.sync_notes(Call::Commit).await?;
@@ -189,10 +296,14 @@ impl Adapted {
     fn unknown(&self, key: &str, piece: &[Batch], answer: &PluginError) -> PluginError {
         let pipeline = self.progress.pipeline();
         let records: u32 = piece.iter().map(|run| run.count).sum();
-        let first = piece.first().map(|run| format!("record {} of split {}", run.first, run.split)).unwrap_or_default();
+        let first = piece
+            .first()
+            .map(|run| format!("record {} of split {}", run.first, run.split))
+            .unwrap_or_default();
         let message = format!(
-            "the target may hold part {key}, and may have forgotten its key: {}. The part has {records} records, from {first} on. \
-             Look for them at the target, and run `weir resolve {pipeline} {key} --as committed` or `--as lost`",
+            "the target may hold part {key}, and may have forgotten its key: {}. The part has \
+             {records} records, from {first} on. Look for them at the target, and run `weir \
+             resolve {pipeline} {key} --as committed` or `--as lost`",
             answer.message()
         );
         self.error(Call::Send, codes::PART_UNKNOWN, message)
@@ -208,7 +319,9 @@ impl Adapted {
     }
 
     fn interrupted(&self) -> MutexGuard<'_, BTreeMap<Label, Sending>> {
-        self.interrupted.lock().unwrap_or_else(PoisonError::into_inner)
+        self.interrupted
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 }
 

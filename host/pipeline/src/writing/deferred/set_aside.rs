@@ -26,26 +26,55 @@ impl Adapted {
         let said = answer.message();
         let reason = match answer.known_cause() {
             Some(Cause::StoredNothing) if is_doubtful => {
-                format!("an earlier answer was lost, so the target may hold these records. Now {said}")
+                format!(
+                    "an earlier answer was lost, so the target may hold these records. Now {said}"
+                )
             }
             Some(Cause::StoredNothing) | None => said.to_owned(),
             Some(cause) => format!("{cause}: {said}"),
         };
-        let refusal = format!("the target refuses part {key}, which has {records} records: {reason}");
+        let refusal =
+            format!("the target refuses part {key}, which has {records} records: {reason}");
         let waits = |why: String| {
             let code = answer.target_code().unwrap_or_default().to_owned();
-            self.error(Call::Send, codes::PART_REFUSED, format!("{refusal}; {why}")).with_target(code, answer.retry_after())
+            self.error(Call::Send, codes::PART_REFUSED, format!("{refusal}; {why}"))
+                .with_target(code, answer.retry_after())
         };
-        let aside = self.sink.set_aside().ok_or_else(|| waits("the part waits, because the sink has no `set_aside`".to_owned()))?;
-        let details = Details { stage: None, columns: &input.columns, stored_nothing: !is_doubtful };
-        let lines = lines_of(self.progress.pipeline(), self.sink.id(), part, &reason, details).map_err(|stop| waits(stop.message))?;
-        let file = self.write_aside(&aside, key, lines, (!is_doubtful).then_some(transaction.epoch)).await.map_err(waits)?;
+        let aside = self.sink.set_aside().ok_or_else(|| {
+            waits("the part waits, because the sink has no `set_aside`".to_owned())
+        })?;
+        let details = Details {
+            stage: None,
+            columns: &input.columns,
+            stored_nothing: !is_doubtful,
+        };
+        let lines = lines_of(
+            self.progress.pipeline(),
+            self.sink.id(),
+            part,
+            &reason,
+            details,
+        )
+        .map_err(|stop| waits(stop.message))?;
+        let file = self
+            .write_aside(
+                &aside,
+                key,
+                lines,
+                (!is_doubtful).then_some(transaction.epoch),
+            )
+            .await
+            .map_err(waits)?;
         let (pipeline, sink) = (self.progress.pipeline(), &transaction.sink);
         // The part is not marked as sent yet, so a crash before this write repeats it.
-        let listed = self.notes.list_letters(transaction.epoch, &self.refusals(part, &reason)).await;
+        let listed = self
+            .notes
+            .list_letters(transaction.epoch, &self.refusals(part, &reason))
+            .await;
         listed.map_err(|error| waits(format!("the ledger cannot list its records: {error}")))?;
         tracing::warn!(%pipeline, %sink, code = codes::PART_REFUSED.text, "{refusal}; it is set aside in {file}");
-        self.progress.update(|progress| progress.part_set_aside(transaction, records));
+        self.progress
+            .update(|progress| progress.part_set_aside(transaction, records));
         Ok(())
     }
 
@@ -58,29 +87,47 @@ impl Adapted {
             reason: reason.clone(),
             is_behind_steps: self.has_steps,
         };
-        part.iter().flat_map(|batch| (0..batch.count).map(|index| refusal(batch, index))).collect()
+        part.iter()
+            .flat_map(|batch| (0..batch.count).map(|index| refusal(batch, index)))
+            .collect()
     }
 
-    /// Returns the file's path, or the reason why there is no file. `final_in` is the epoch of a part that has stored nothing.
-    async fn write_aside(&self, aside: &SetAside, key: &str, lines: Vec<u8>, final_in: Option<Epoch>) -> Result<String, String> {
+    /// Returns the file's path, or the reason why there is no file. `final_in` is the epoch of a
+    /// part that has stored nothing.
+    async fn write_aside(
+        &self,
+        aside: &SetAside,
+        key: &str,
+        lines: Vec<u8>,
+        final_in: Option<Epoch>,
+    ) -> Result<String, String> {
         let _turn = self.setting_aside.lock().await;
         let (name, folder) = (format!("{key}{SUFFIX}"), aside.folder.describe());
-        let failed = |error: &dyn std::fmt::Display| format!("it cannot be set aside in {folder}: {error}");
+        let failed =
+            |error: &dyn std::fmt::Display| format!("it cannot be set aside in {folder}: {error}");
         let names = aside.folder.list().await.map_err(|error| failed(&error))?;
         let files = names.iter().filter(|name| name.ends_with(SUFFIX)).count() as u64;
         // A repeat after a crash finds its own file.
         if files >= aside.at_most && !names.contains(&name) {
-            return Err(format!("the part waits, because {folder} has {files} files, and `at_most` is {}", aside.at_most));
+            return Err(format!(
+                "the part waits, because {folder} has {files} files, and `at_most` is {}",
+                aside.at_most
+            ));
         }
         if self.notes.has(Note::SetAside, key) && names.contains(&name) {
             return Ok(format!("{folder}/{name}"));
         }
         if let Some(epoch) = final_in {
             self.notes.add(Note::SetAside, key, epoch);
-            self.sync_notes(Call::Commit).await.map_err(|error| failed(&error))?;
+            self.sync_notes(Call::Commit)
+                .await
+                .map_err(|error| failed(&error))?;
         }
-        let written = effect::set_aside(&self.lease, aside.folder.as_ref(), &name, lines.into()).await;
-        written.map_err(|stop| failed(&stop))?.map_err(|error| failed(&error))?;
+        let written =
+            effect::set_aside(&self.lease, aside.folder.as_ref(), &name, lines.into()).await;
+        written
+            .map_err(|stop| failed(&stop))?
+            .map_err(|error| failed(&error))?;
         Ok(format!("{folder}/{name}"))
     }
 }

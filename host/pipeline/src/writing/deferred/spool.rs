@@ -2,7 +2,8 @@
 //! block has batches of one split. The handle has the checksum of the index, and the index has that
 //! of each block, so a commit reads the file once and holds little of it.
 //!
-//! The schemas of its batches follow the index, if they have any. Another change of this layout needs another handle format.
+//! The schemas of its batches follow the index, if they have any. Another change of this layout
+//! needs another handle format.
 
 mod batches;
 
@@ -87,10 +88,20 @@ struct Schemas {
 
 impl Schemas {
     fn add(&mut self, batch: &Batch) {
-        let Some(schema) = batch.schema.as_deref() else { return };
-        let index = self.all.iter().position(|known| known.id() == schema.id()).unwrap_or(self.all.len());
-        self.all.extend((index == self.all.len()).then(|| schema.clone()));
-        self.of_batches.entry(batch.split.clone()).or_default().insert(batch.first, index);
+        let Some(schema) = batch.schema.as_deref() else {
+            return;
+        };
+        let index = self
+            .all
+            .iter()
+            .position(|known| known.id() == schema.id())
+            .unwrap_or(self.all.len());
+        self.all
+            .extend((index == self.all.len()).then(|| schema.clone()));
+        self.of_batches
+            .entry(batch.split.clone())
+            .or_default()
+            .insert(batch.first, index);
     }
 }
 
@@ -114,11 +125,21 @@ pub(super) struct NewSpool {
 }
 
 impl NewSpool {
-    pub(super) async fn create(folder: &dyn Folder, label: &Label, input: Input, cut: Cut) -> io::Result<Self> {
+    pub(super) async fn create(
+        folder: &dyn Folder,
+        label: &Label,
+        input: Input,
+        cut: Cut,
+    ) -> io::Result<Self> {
         let file = folder.create(&spool_name(label)).await?;
         Ok(Self {
             file,
-            index: Index { label: label.clone(), input, cut, blocks: Vec::new() },
+            index: Index {
+                label: label.clone(),
+                input,
+                cut,
+                blocks: Vec::new(),
+            },
             schemas: Schemas::default(),
             gathered: None,
             written: 0,
@@ -129,7 +150,10 @@ impl NewSpool {
     /// The batch has `ends`.
     pub(super) async fn add(&mut self, batch: &Batch) -> io::Result<()> {
         for run in batch.cut_at_gaps() {
-            self.add_run(&run.ok_or_else(|| io::Error::other("a batch cannot be cut at its gaps"))?).await?;
+            self.add_run(
+                &run.ok_or_else(|| io::Error::other("a batch cannot be cut at its gaps"))?,
+            )
+            .await?;
         }
         Ok(())
     }
@@ -138,18 +162,28 @@ impl NewSpool {
         self.schemas.add(batch);
         let pieces = batches::encode(batch)?;
         let is_large = pieces.iter().map(Bytes::len).sum::<usize>() >= BLOCK_BYTES;
-        let has_room = |open: &Gathered| open.split == batch.split && open.end <= batch.first && open.bytes.len() < BLOCK_BYTES;
+        let has_room = |open: &Gathered| {
+            open.split == batch.split && open.end <= batch.first && open.bytes.len() < BLOCK_BYTES
+        };
         if is_large || !self.gathered.as_ref().is_some_and(has_room) {
             self.write_gathered().await?;
         }
         self.records += u64::from(batch.count);
         if is_large {
-            return self.write_block(batch.split.clone(), batch.first, pieces).await;
+            return self
+                .write_block(batch.split.clone(), batch.first, pieces)
+                .await;
         }
-        let open =
-            self.gathered.get_or_insert_with(|| Gathered { split: batch.split.clone(), first: batch.first, end: 0, bytes: Vec::new() });
+        let open = self.gathered.get_or_insert_with(|| Gathered {
+            split: batch.split.clone(),
+            first: batch.first,
+            end: 0,
+            bytes: Vec::new(),
+        });
         open.end = batch.first + u64::from(batch.count);
-        pieces.iter().for_each(|piece| open.bytes.extend_from_slice(piece));
+        pieces
+            .iter()
+            .for_each(|piece| open.bytes.extend_from_slice(piece));
         Ok(())
     }
 
@@ -157,30 +191,63 @@ impl NewSpool {
     pub(super) async fn finish(mut self) -> io::Result<Prepared> {
         self.write_gathered().await?;
         if !self.index.cut.keeps_order {
-            self.index.blocks.sort_by(|one, other| (&one.split, one.first).cmp(&(&other.split, other.first)));
+            self.index
+                .blocks
+                .sort_by(|one, other| (&one.split, one.first).cmp(&(&other.split, other.first)));
         }
         let index = postcard::to_stdvec(&self.index).map_err(io::Error::other)?;
-        let index =
-            if self.schemas.all.is_empty() { index } else { postcard::to_extend(&self.schemas, index).map_err(io::Error::other)? };
+        let index = if self.schemas.all.is_empty() {
+            index
+        } else {
+            postcard::to_extend(&self.schemas, index).map_err(io::Error::other)?
+        };
         let index = self.write(vec![index.into()]).await?;
         self.file.sync().await?;
-        let handle = Handle { cut: self.index.cut, index, has_schemas: !self.schemas.all.is_empty() };
-        Ok(Prepared { handle: serde_json::to_vec(&handle)?, records: Some(self.records) })
+        let handle = Handle {
+            cut: self.index.cut,
+            index,
+            has_schemas: !self.schemas.all.is_empty(),
+        };
+        Ok(Prepared {
+            handle: serde_json::to_vec(&handle)?,
+            records: Some(self.records),
+        })
     }
 
     async fn write_gathered(&mut self) -> io::Result<()> {
-        let Some(Gathered { split, first, bytes, .. }) = self.gathered.take() else { return Ok(()) };
+        let Some(Gathered {
+            split,
+            first,
+            bytes,
+            ..
+        }) = self.gathered.take()
+        else {
+            return Ok(());
+        };
         self.write_block(split, first, vec![bytes.into()]).await
     }
 
-    async fn write_block(&mut self, split: SplitId, first: u64, pieces: Vec<Bytes>) -> io::Result<()> {
+    async fn write_block(
+        &mut self,
+        split: SplitId,
+        first: u64,
+        pieces: Vec<Bytes>,
+    ) -> io::Result<()> {
         let extent = self.write(pieces).await?;
-        self.index.blocks.push(Block { split, first, extent });
+        self.index.blocks.push(Block {
+            split,
+            first,
+            extent,
+        });
         Ok(())
     }
 
     async fn write(&mut self, pieces: Vec<Bytes>) -> io::Result<Extent> {
-        let extent = Extent { offset: self.written, bytes: pieces.iter().map(Bytes::len).sum(), checksum: checksum(&pieces) };
+        let extent = Extent {
+            offset: self.written,
+            bytes: pieces.iter().map(Bytes::len).sum(),
+            checksum: checksum(&pieces),
+        };
         self.file.append(pieces).await?;
         self.written += extent.bytes as u64;
         Ok(extent)
@@ -213,12 +280,28 @@ pub(super) struct Spool {
 }
 
 impl Spool {
-    pub(super) async fn open(folder: &dyn Folder, label: &Label, handle: &Handle) -> Result<Self, Unreadable> {
-        let mut file = folder.open(&spool_name(label)).await.map_err(Unreadable::Failed)?.ok_or(Unreadable::Missing)?;
+    pub(super) async fn open(
+        folder: &dyn Folder,
+        label: &Label,
+        handle: &Handle,
+    ) -> Result<Self, Unreadable> {
+        let mut file = folder
+            .open(&spool_name(label))
+            .await
+            .map_err(Unreadable::Failed)?
+            .ok_or(Unreadable::Missing)?;
         let index = read(file.as_mut(), handle.index).await?;
-        let (Index { input, cut, blocks, .. }, rest) = postcard::take_from_bytes(&index).map_err(|_| Unreadable::Damaged)?;
-        let Schemas { all, of_batches } =
-            if rest.is_empty() { Schemas::default() } else { postcard::from_bytes(rest).map_err(|_| Unreadable::Damaged)? };
+        let (
+            Index {
+                input, cut, blocks, ..
+            },
+            rest,
+        ) = postcard::take_from_bytes(&index).map_err(|_| Unreadable::Damaged)?;
+        let Schemas { all, of_batches } = if rest.is_empty() {
+            Schemas::default()
+        } else {
+            postcard::from_bytes(rest).map_err(|_| Unreadable::Damaged)?
+        };
         Ok(Self {
             file,
             input,
@@ -235,18 +318,33 @@ impl Spool {
             if let Some(part) = self.cutter.take_full().map_err(|_| Unreadable::Damaged)? {
                 return Ok(Some(part));
             }
-            let Some(block) = self.blocks.pop_front() else { return Ok(self.cutter.take_rest()) };
+            let Some(block) = self.blocks.pop_front() else {
+                return Ok(self.cutter.take_rest());
+            };
             let mut bytes = read(self.file.as_mut(), block.extent).await?;
             while !bytes.is_empty() {
                 let batch = batches::decode(&block.split, &mut bytes).ok_or(Unreadable::Damaged)?;
-                let schema = self.of_batches.get(&block.split).and_then(|firsts| self.schemas.get(*firsts.get(&batch.first)?));
-                self.cutter.push(Batch { schema: schema.cloned(), ..batch });
+                let schema = self
+                    .of_batches
+                    .get(&block.split)
+                    .and_then(|firsts| self.schemas.get(*firsts.get(&batch.first)?));
+                self.cutter.push(Batch {
+                    schema: schema.cloned(),
+                    ..batch
+                });
             }
         }
     }
 }
 
 async fn read(file: &mut dyn OpenFile, extent: Extent) -> Result<Bytes, Unreadable> {
-    let bytes = file.read(extent.offset, extent.bytes).await.map_err(Unreadable::Failed)?;
-    if bytes.len() == extent.bytes && XxHash3_64::oneshot(&bytes) == extent.checksum { Ok(bytes) } else { Err(Unreadable::Damaged) }
+    let bytes = file
+        .read(extent.offset, extent.bytes)
+        .await
+        .map_err(Unreadable::Failed)?;
+    if bytes.len() == extent.bytes && XxHash3_64::oneshot(&bytes) == extent.checksum {
+        Ok(bytes)
+    } else {
+        Err(Unreadable::Damaged)
+    }
 }

@@ -1,5 +1,5 @@
-//! The rules that a later version must keep: parts, keys, spools, marks and splits. The simulation runs the
-//! adapter itself.
+//! The rules that a later version must keep: parts, keys, spools, marks and splits. The simulation
+//! runs the adapter itself.
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
@@ -24,13 +24,22 @@ fn text(name: &str, first: u64, values: &[&str]) -> Batch {
         bytes.extend([*value, "\n"]);
         ends.push(bytes.len() as u32);
     }
-    Batch::new(split(name), first, ends.len() as u32, Framing::LineFeed, bytes.into(), Some(ends.into()))
+    Batch::new(
+        split(name),
+        first,
+        ends.len() as u32,
+        Framing::LineFeed,
+        bytes.into(),
+        Some(ends.into()),
+    )
 }
 
 /// Records without line feeds, some of which may be null.
 fn bare(name: &str, first: u64, values: &[Option<&str>]) -> Batch {
     let mut batch = BatchBuilder::default();
-    values.iter().for_each(|value| batch.push(value.map(str::as_bytes), None));
+    values
+        .iter()
+        .for_each(|value| batch.push(value.map(str::as_bytes), None));
     batch.finish(split(name), first)
 }
 
@@ -47,9 +56,17 @@ fn cut(limits: PartLimits, batches: impl IntoIterator<Item = Batch>) -> Vec<Vec<
 /// Each part as its runs, such as `a0+2 b5+1`: split, first number and count.
 fn runs(parts: &[Vec<Batch>]) -> Vec<String> {
     let run = |batch: &Batch| format!("{}{}+{}", batch.split, batch.first, batch.count);
-    parts.iter().map(|part| part.iter().map(run).collect::<Vec<_>>().join(" ")).collect()
+    parts
+        .iter()
+        .map(|part| part.iter().map(run).collect::<Vec<_>>().join(" "))
+        .collect()
 }
 
 fn key(part: &[Batch]) -> String {
-    Keys::new("aaaaaaaaaaaaa", &"orders".parse().unwrap(), &"hook".parse().unwrap()).of(7, part)
+    Keys::new(
+        "aaaaaaaaaaaaa",
+        &"orders".parse().unwrap(),
+        &"hook".parse().unwrap(),
+    )
+    .of(7, part)
 }

@@ -1,6 +1,7 @@
 //! Decides what happens to a *piece*: a part, or a half of a piece. Design note 32 has the reasons.
 //!
-//! Halves have new keys. So a refused piece is split only if no request with its key can have stored a record.
+//! Halves have new keys. So a refused piece is split only if no request with its key can have
+//! stored a record.
 
 use weir_records::{Cause, PluginError, codes};
 
@@ -56,7 +57,8 @@ pub(super) enum AfterError {
     Refuse {
         /// Whether the target may hold some of its records.
         is_doubtful: bool,
-        /// Whether the ledger may note that it waits. After a restart, later pieces can then still be split.
+        /// Whether the ledger may note that it waits. After a restart, later pieces can then still
+        /// be split.
         may_note_wait: bool,
     },
 }
@@ -77,7 +79,8 @@ impl Stored {
         }
     }
 
-    /// The ledger notes that this piece has waited ever since its refusal, so no later one was sent.
+    /// The ledger notes that this piece has waited ever since its refusal, so no later one was
+    /// sent.
     pub(super) fn having_waited(&self) -> Self {
         match self {
             Self::Nothing => Self::Nothing,
@@ -117,7 +120,10 @@ impl Stored {
         } else if has_halves && !is_doubtful {
             AfterError::Split
         } else {
-            AfterError::Refuse { is_doubtful, may_note_wait: stored_nothing && self.later() == Later::Unsent }
+            AfterError::Refuse {
+                is_doubtful,
+                may_note_wait: stored_nothing && self.later() == Later::Unsent,
+            }
         };
         (state, step)
     }

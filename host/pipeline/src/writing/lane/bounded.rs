@@ -1,7 +1,7 @@
 //! Keeps a lane's transactions within the bounds of its sinks, and new schemas out of them.
 //!
-//! An epoch can end only at a position, and a read is known only afterwards. So the reads up to the next
-//! position are held back until an epoch can take them.
+//! An epoch can end only at a position, and a read is known only afterwards. So the reads up to the
+//! next position are held back until an epoch can take them.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -26,7 +26,11 @@ pub(super) struct Room {
 
 impl Room {
     pub(super) fn new(bounds: Bounds, gate: Option<Gate>) -> Self {
-        Self { bounds, used: Mutex::default(), gate }
+        Self {
+            bounds,
+            used: Mutex::default(),
+            gate,
+        }
     }
 
     /// An epoch begins.
@@ -39,14 +43,26 @@ impl Room {
     }
 
     fn records_left(&self) -> u64 {
-        self.bounds.records.unwrap_or(u64::MAX).saturating_sub(self.used().unwrap_or_default().records)
+        self.bounds
+            .records
+            .unwrap_or(u64::MAX)
+            .saturating_sub(self.used().unwrap_or_default().records)
     }
 
     /// Returns whether the epoch takes so much more. An empty one takes anything.
     fn take(&self, more: Size) -> bool {
         let used = &mut *self.used();
-        let sum = used.filter(|used| used.records == 0 || self.bounds.allow(*used + more)).map(|used| used + more);
-        *used = sum.filter(|sum| self.bounds.allow(*sum + Size { records: 1, bytes: 0 }));
+        let sum = used
+            .filter(|used| used.records == 0 || self.bounds.allow(*used + more))
+            .map(|used| used + more);
+        *used = sum.filter(|sum| {
+            self.bounds.allow(
+                *sum + Size {
+                    records: 1,
+                    bytes: 0,
+                },
+            )
+        });
         sum.is_some()
     }
 
@@ -73,25 +89,60 @@ pub(super) struct BoundedReader {
 }
 
 impl BoundedReader {
-    pub(super) fn new(setup: Arc<LaneSetup>, room: Arc<Room>, split: SplitId, inner: Box<dyn SplitReader>) -> Self {
+    pub(super) fn new(
+        setup: Arc<LaneSetup>,
+        room: Arc<Room>,
+        split: SplitId,
+        inner: Box<dyn SplitReader>,
+    ) -> Self {
         let at = TurnStart::of(inner.as_ref());
-        Self { setup, room, split, inner: Some(inner), spans_gaps: false, at, held: None, taken: VecDeque::new(), most: u32::MAX }
+        Self {
+            setup,
+            room,
+            split,
+            inner: Some(inner),
+            spans_gaps: false,
+            at,
+            held: None,
+            taken: VecDeque::new(),
+            most: u32::MAX,
+        }
     }
 
-    /// The reads up to the next position. They fit into an empty epoch, unless they come from one record.
-    async fn read_ahead(&mut self, limits: &BatchLimits) -> Result<(VecDeque<Read>, TurnStart), SourceError> {
+    /// The reads up to the next position. They fit into an empty epoch, unless they come from one
+    /// record.
+    async fn read_ahead(
+        &mut self,
+        limits: &BatchLimits,
+    ) -> Result<(VecDeque<Read>, TurnStart), SourceError> {
         let bounds = self.room.bounds;
         loop {
             let mut inner = match self.inner.take() {
                 Some(inner) => inner,
-                None => self.setup.replay.source.read().await.open(&self.split, Some(&self.at.position)).await?,
+                None => {
+                    self.setup
+                        .replay
+                        .source
+                        .read()
+                        .await
+                        .open(&self.split, Some(&self.at.position))
+                        .await?
+                }
             };
             if self.spans_gaps {
                 inner.span_gaps();
             }
-            let records = self.room.records_left().clamp(1, limits.records.min(self.most).into()) as u32;
-            let limits =
-                BatchLimits { records, bytes: bounds.bytes.map_or(limits.bytes, |most| limits.bytes.min(most as usize)), ..*limits };
+            let records = self
+                .room
+                .records_left()
+                .clamp(1, limits.records.min(self.most).into()) as u32;
+            let limits = BatchLimits {
+                records,
+                bytes: bounds
+                    .bytes
+                    .map_or(limits.bytes, |most| limits.bytes.min(most as usize)),
+                ..*limits
+            };
             let mut reads = VecDeque::new();
             while reads.is_empty() || inner.has_pending() {
                 reads.push_back(inner.read(&limits).await?);
@@ -109,7 +160,13 @@ impl BoundedReader {
 }
 
 fn size_of_all(reads: &VecDeque<Read>) -> Size {
-    reads.iter().fold(Size::default(), |sum, read| if let Read::Batch(batch) = read { sum + batch.size() } else { sum })
+    reads.iter().fold(Size::default(), |sum, read| {
+        if let Read::Batch(batch) = read {
+            sum + batch.size()
+        } else {
+            sum
+        }
+    })
 }
 
 #[async_trait]
@@ -120,7 +177,13 @@ impl SplitReader for BoundedReader {
                 Some(held) => held,
                 None => self.read_ahead(limits).await?,
             };
-            if self.room.gate.as_ref().is_none_or(|gate| gate.is_open_for(&reads)) && self.room.take(size_of_all(&reads)) {
+            if self
+                .room
+                .gate
+                .as_ref()
+                .is_none_or(|gate| gate.is_open_for(&reads))
+                && self.room.take(size_of_all(&reads))
+            {
                 self.taken = reads;
                 self.at = behind;
             } else {
@@ -154,6 +217,8 @@ impl SplitReader for BoundedReader {
     }
 
     fn is_costly_to_reopen(&self) -> bool {
-        self.inner.as_ref().is_some_and(|inner| inner.is_costly_to_reopen())
+        self.inner
+            .as_ref()
+            .is_some_and(|inner| inner.is_costly_to_reopen())
     }
 }

@@ -13,7 +13,8 @@ use crate::effects::parked::Parked;
 /// Slices in the handles of one decision after which the epoch ends, so that an epoch of many small
 /// files stays far below [`weir_protocol::MAX_DECISION_BYTES`]; a slice takes about 700 bytes.
 const MAX_SLICES_PER_DECISION: u64 = 4_000;
-/// The same for a source whose splits are not limited in number. A start reads the last hundred decisions into memory.
+/// The same for a source whose splits are not limited in number. A start reads the last hundred
+/// decisions into memory.
 const MAX_FINISHING_SLICES: u64 = 250;
 
 /// Shows when an epoch is full, at the end of the batch that reaches a limit. The lanes then stop
@@ -41,22 +42,44 @@ pub(crate) struct EpochCounters {
 
 impl EpochCounters {
     pub(crate) fn new(context: &Context) -> Self {
-        let (epoch, slices) = (context.settings.checkpoint, MAX_SLICES_PER_DECISION / (context.sinks.len() as u64).max(1));
-        let slices = if context.finishes_splits { slices.min(MAX_FINISHING_SLICES) } else { slices };
+        let (epoch, slices) = (
+            context.settings.checkpoint,
+            MAX_SLICES_PER_DECISION / (context.sinks.len() as u64).max(1),
+        );
+        let slices = if context.finishes_splits {
+            slices.min(MAX_FINISHING_SLICES)
+        } else {
+            slices
+        };
         let shortening = context.shortening.clone();
-        let limits = [shortening.records(epoch.records), epoch.bytes, Some(slices)].map(|limit| limit.unwrap_or(u64::MAX).into());
-        Self { limits, configured_records: epoch.records, shortening, parked: context.parked.clone(), ..Self::default() }
+        let limits = [shortening.records(epoch.records), epoch.bytes, Some(slices)]
+            .map(|limit| limit.unwrap_or(u64::MAX).into());
+        Self {
+            limits,
+            configured_records: epoch.records,
+            shortening,
+            parked: context.parked.clone(),
+            ..Self::default()
+        }
     }
 
     /// Is the epoch as large as it may become?
     pub(crate) fn is_full(&self) -> bool {
         self.ends_early.load(Relaxed)
             || self.parked.is_due()
-            || self.counts.iter().zip(&self.limits).any(|(count, limit)| count.load(Relaxed) >= limit.load(Relaxed))
+            || self
+                .counts
+                .iter()
+                .zip(&self.limits)
+                .any(|(count, limit)| count.load(Relaxed) >= limit.load(Relaxed))
     }
 
     pub(super) fn add(&self, records: u64, bytes: u64, begins_a_slice: bool) {
-        for (count, more) in self.counts.iter().zip([records, bytes, u64::from(begins_a_slice)]) {
+        for (count, more) in self
+            .counts
+            .iter()
+            .zip([records, bytes, u64::from(begins_a_slice)])
+        {
             count.fetch_add(more, Relaxed);
         }
         self.all_records.fetch_add(records, Relaxed);
@@ -72,7 +95,11 @@ impl EpochCounters {
 
     /// Records, bytes and dead letters since the generation began.
     pub(crate) fn totals(&self) -> (u64, u64, u64) {
-        (self.all_records.load(Relaxed), self.all_bytes.load(Relaxed), self.all_letters.load(Relaxed))
+        (
+            self.all_records.load(Relaxed),
+            self.all_bytes.load(Relaxed),
+            self.all_letters.load(Relaxed),
+        )
     }
 
     pub(super) fn end_early(&self) {
@@ -103,7 +130,12 @@ impl EpochCounters {
     /// which only ends the new epoch earlier.
     pub(crate) fn start_anew(&self) {
         self.shortening.epoch_ended(self.counts[0].load(Relaxed));
-        self.limits[0].store(self.shortening.records(self.configured_records).unwrap_or(u64::MAX), Relaxed);
+        self.limits[0].store(
+            self.shortening
+                .records(self.configured_records)
+                .unwrap_or(u64::MAX),
+            Relaxed,
+        );
         self.counts.iter().for_each(|count| count.store(0, Relaxed));
         self.ends_early.store(false, Relaxed);
     }

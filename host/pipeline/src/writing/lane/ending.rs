@@ -42,8 +42,16 @@ pub(super) struct PrepareResult(Result<(Writers, Result<(), Stop>), JoinError>);
 
 impl Preparer {
     /// Begins to end an epoch. The driver is told when every sink has prepared its part.
-    pub(super) fn begin(&mut self, setup: Arc<LaneSetup>, part: EpochPart, writing: BTreeMap<SinkId, WriterState>) {
-        let mut writers = Writers { writing, letter_writer: self.letter_writer.take() };
+    pub(super) fn begin(
+        &mut self,
+        setup: Arc<LaneSetup>,
+        part: EpochPart,
+        writing: BTreeMap<SinkId, WriterState>,
+    ) {
+        let mut writers = Writers {
+            writing,
+            letter_writer: self.letter_writer.take(),
+        };
         let given_up = self.given_up.clone();
         self.handle = Some(self.task.spawn(async move {
             let ended = end(&setup, part, &mut writers, &given_up).await;
@@ -70,9 +78,13 @@ impl Preparer {
     }
 
     /// Takes the writers back; closes them if it failed.
-    pub(super) async fn take_back(&mut self, PrepareResult(ended): PrepareResult) -> Result<BTreeMap<SinkId, Writer>, Stop> {
+    pub(super) async fn take_back(
+        &mut self,
+        PrepareResult(ended): PrepareResult,
+    ) -> Result<BTreeMap<SinkId, Writer>, Stop> {
         self.handle = None;
-        let (writers, ended) = ended.map_err(|error| Stop::internal(format!("the end of an epoch failed: {error}")))?;
+        let (writers, ended) = ended
+            .map_err(|error| Stop::internal(format!("the end of an epoch failed: {error}")))?;
         self.letter_writer = writers.letter_writer;
         let mut idle = BTreeMap::new();
         for (id, writing) in writers.writing {
@@ -101,10 +113,16 @@ impl Preparer {
             let ended = self.next().await;
             match self.take_back(ended).await {
                 Ok(writers) => self.spare.extend(writers),
-                Err(stop) => tracing::debug!(lane = %setup.lane, code = stop.code.text, "the epoch before failed, too: {}", stop.message),
+                Err(stop) => {
+                    tracing::debug!(lane = %setup.lane, code = stop.code.text, "the epoch before failed, too: {}", stop.message)
+                }
             }
         }
-        for (sink, writer) in self.take_spare().into_iter().chain(self.letter_writer.take()) {
+        for (sink, writer) in self
+            .take_spare()
+            .into_iter()
+            .chain(self.letter_writer.take())
+        {
             write::close(&sink, writer.close().await);
         }
     }
@@ -112,7 +130,12 @@ impl Preparer {
 
 /// Prepares what was written at every sink, all at the same time; then looks for the records that a
 /// target refuses without saying which, and prepares the dead letters.
-async fn end(setup: &LaneSetup, mut part: EpochPart, writers: &mut Writers, given_up: &AtomicBool) -> Result<(), Stop> {
+async fn end(
+    setup: &LaneSetup,
+    mut part: EpochPart,
+    writers: &mut Writers,
+    given_up: &AtomicBool,
+) -> Result<(), Stop> {
     let read = part.log.slices();
     let mut prepared = BTreeMap::new();
     let mut calls = Vec::new();
@@ -137,16 +160,33 @@ async fn end(setup: &LaneSetup, mut part: EpochPart, writers: &mut Writers, give
         return Err(stop);
     }
     for (id, refused) in refused {
-        let (writer, handle) = RefusalSearch::new(setup, &id, &mut part, given_up, &refused).run(refused).await?;
+        let (writer, handle) = RefusalSearch::new(setup, &id, &mut part, given_up, &refused)
+            .run(refused)
+            .await?;
         part.tell_letters(setup);
-        writers.writing.insert(id.clone(), WriterState::Idle(writer));
+        writers
+            .writing
+            .insert(id.clone(), WriterState::Idle(writer));
         prepared.extend(handle.map(|handle| (id, handle)));
     }
     for (id, handle) in &mut prepared {
         handle.rejected = part.letters.rejected_by(id);
     }
     prepared.extend(letters::prepare(setup, &mut part, &read, &mut writers.letter_writer).await?);
-    let EpochPart { epoch, positions, .. } = part;
-    let _ = setup.reports.send(Report::AtBarrier(setup.lane, epoch, LaneEpoch { positions, read, prepared })).await;
+    let EpochPart {
+        epoch, positions, ..
+    } = part;
+    let _ = setup
+        .reports
+        .send(Report::AtBarrier(
+            setup.lane,
+            epoch,
+            LaneEpoch {
+                positions,
+                read,
+                prepared,
+            },
+        ))
+        .await;
     Ok(())
 }

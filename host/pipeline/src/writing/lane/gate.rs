@@ -31,7 +31,13 @@ impl Gate {
     /// Whether the writers know the shapes of these reads.
     pub(super) fn is_open_for(&self, reads: &VecDeque<Read>) -> bool {
         let Shapes { passed, new } = &mut *self.lock();
-        let mut shapes = reads.iter().filter_map(|read| if let Read::Batch(batch) = read { Some(Shape::of(batch)) } else { None });
+        let mut shapes = reads.iter().filter_map(|read| {
+            if let Read::Batch(batch) = read {
+                Some(Shape::of(batch))
+            } else {
+                None
+            }
+        });
         *new = shapes.find(|shape| !passed.contains(shape));
         new.is_none()
     }
@@ -55,7 +61,12 @@ impl Gate {
                 fit = fit.max(write::look(setup, id, writing, schema).await?);
             }
         }
-        let passes = context.parked.pass(Split { id: split.clone(), lane: setup.lane, shape: shape.clone(), fit });
+        let passes = context.parked.pass(Split {
+            id: split.clone(),
+            lane: setup.lane,
+            shape: shape.clone(),
+            fit,
+        });
         if passes {
             let passed = &mut self.lock().passed;
             passed.push_front(shape);

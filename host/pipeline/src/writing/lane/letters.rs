@@ -18,8 +18,8 @@ enum Failure {
     Stop(Stop),
 }
 
-/// Prepares a part's dead letters, if any. A target that was made for letters without details, keys or
-/// headers gets them like that, in another transaction. If it rejects one of those, the pipeline
+/// Prepares a part's dead letters, if any. A target that was made for letters without details, keys
+/// or headers gets them like that, in another transaction. If it rejects one of those, the pipeline
 /// stops. Puts the writer back on success; after an error it is closed.
 pub(super) async fn prepare(
     setup: &LaneSetup,
@@ -30,15 +30,20 @@ pub(super) async fn prepare(
     if letters.is_empty() {
         return Ok(None);
     }
-    let (id, writer) = letter_writer.take().ok_or_else(|| Stop::internal("there are dead letters, and no sink for them".to_owned()))?;
+    let (id, writer) = letter_writer
+        .take()
+        .ok_or_else(|| Stop::internal("there are dead letters, and no sink for them".to_owned()))?;
     let (context, profile) = (&setup.context, writer.profile().clone());
     // A deferred sink would refuse them only after the decision.
-    letters.have_details = context.sink(&id)?.written_format() != weir_records::sink::PARTS_FORMAT && letters.need_details(context);
+    letters.have_details = context.sink(&id)?.written_format() != weir_records::sink::PARTS_FORMAT
+        && letters.need_details(context);
     let mut batches = loop {
         match letter_batches(setup, &id, letters, &profile).await {
-            Err(too_large) if letters.have_extras() => {
-                drop_extras(setup, letters, &format!("a letter is too large for it [{}]", too_large.code))
-            }
+            Err(too_large) if letters.have_extras() => drop_extras(
+                setup,
+                letters,
+                &format!("a letter is too large for it [{}]", too_large.code),
+            ),
             batches => break batches?,
         }
     };
@@ -55,12 +60,23 @@ pub(super) async fn prepare(
         let (next, attempt) = context.next_attempt(&id, setup.lane, *epoch).await?;
         let writer = context.open_writer(&id, setup.lane).await?;
         (fill, transaction) = (Fill::Again, next);
-        open = context.effects.begin(fill, writer, &transaction, attempt).await.map_err(|error| error.stop(&id))?;
+        open = context
+            .effects
+            .begin(fill, writer, &transaction, attempt)
+            .await
+            .map_err(|error| error.stop(&id))?;
     };
     let dead_letters = letters.facts();
-    let holds = |slice: &&Slice| dead_letters.iter().any(|letter| slice.covers(&letter.split, letter.record));
+    let holds = |slice: &&Slice| {
+        dead_letters
+            .iter()
+            .any(|letter| slice.covers(&letter.split, letter.record))
+    };
     let slices = read.iter().filter(holds).cloned().collect();
-    let handle = PreparedHandle { dead_letters, ..write::handle(context.sink(&id)?, transaction, prepared, slices) };
+    let handle = PreparedHandle {
+        dead_letters,
+        ..write::handle(context.sink(&id)?, transaction, prepared, slices)
+    };
     *letter_writer = Some((id.clone(), writer));
     Ok(Some((id, handle)))
 }
@@ -79,17 +95,32 @@ async fn send(
         None => Failure::Stop(error.stop(id)),
     };
     for batch in batches {
-        let failure = match effects.invoke(fill, &mut open, batch).await.map(|rejected| rejected.into_iter().next()) {
+        let failure = match effects
+            .invoke(fill, &mut open, batch)
+            .await
+            .map(|rejected| rejected.into_iter().next())
+        {
             Ok(None) => continue,
             Ok(Some(rejection)) if may_retry => {
-                // Only then has every request of the transaction arrived, so that an abort is final.
+                // Only then has every request of the transaction arrived, so that an abort is
+                // final.
                 let (writer, _) = effects.precommit(fill, open).await.map_err(failure)?;
                 write::close(id, writer.close().await);
                 return Err(Failure::Refused(rejection.reason));
             }
             Ok(Some(rejection)) => {
-                let place = setup.replay.source.read().await.describe(&batch.split, None);
-                Failure::Stop(Stop::letter_rejected(id, &place, batch.first + u64::from(rejection.index), &rejection.reason))
+                let place = setup
+                    .replay
+                    .source
+                    .read()
+                    .await
+                    .describe(&batch.split, None);
+                Failure::Stop(Stop::letter_rejected(
+                    id,
+                    &place,
+                    batch.first + u64::from(rejection.index),
+                    &rejection.reason,
+                ))
             }
             Err(error) => failure(error),
         };
@@ -101,10 +132,16 @@ async fn send(
 
 fn drop_extras(setup: &LaneSetup, letters: &mut Letters, words: &str) {
     let (what, columns) = if std::mem::take(&mut letters.have_details) {
-        ("the stage and the columns of a value", "`stage` and `columns`")
+        (
+            "the stage and the columns of a value",
+            "`stage` and `columns`",
+        )
     } else {
         letters.drop_envelopes();
-        ("a record's key and headers", "`key`, `key_base64` and `headers`")
+        (
+            "a record's key and headers",
+            "`key`, `key_base64` and `headers`",
+        )
     };
     if setup.context.progress.is_news(what) {
         tracing::warn!(
@@ -115,13 +152,20 @@ fn drop_extras(setup: &LaneSetup, letters: &mut Letters, words: &str) {
 }
 
 /// The lines that their sink gets, in batches.
-async fn letter_batches(setup: &LaneSetup, sink: &SinkId, letters: &Letters, profile: &Profile) -> Result<Vec<Batch>, Stop> {
+async fn letter_batches(
+    setup: &LaneSetup,
+    sink: &SinkId,
+    letters: &Letters,
+    profile: &Profile,
+) -> Result<Vec<Batch>, Stop> {
     let source = setup.replay.source.read().await;
     let mut places = BTreeMap::new();
     let mut making = LetterBatches::within(&setup.context, sink, profile);
     let mut batches = Vec::new();
     for (letter, value) in letters.iter() {
-        let place: &String = places.entry(letter.split.clone()).or_insert_with(|| source.describe(&letter.split, None));
+        let place: &String = places
+            .entry(letter.split.clone())
+            .or_insert_with(|| source.describe(&letter.split, None));
         batches.extend(making.add(place, &letter, value)?);
     }
     batches.extend(making.finish());

@@ -64,16 +64,38 @@ impl<'a> RefusalSearch<'a> {
         given_up: &'a AtomicBool,
         refused: &Refused,
     ) -> Self {
-        let EpochPart { epoch, log, letters, .. } = part;
+        let EpochPart {
+            epoch,
+            log,
+            letters,
+            ..
+        } = part;
         let rejected = letters.rejected_by(sink);
-        let out = rejected.iter().filter_map(|record| log.number(&record.split, record.record)).collect();
+        let out = rejected
+            .iter()
+            .filter_map(|record| log.number(&record.split, record.record))
+            .collect();
         let search = Search::new(log.records(), out, refused.among, refused.words.clone());
-        Self { setup, sink, epoch: *epoch, log, letters, given_up, search, found: 0, tries: 0, writer: None }
+        Self {
+            setup,
+            sink,
+            epoch: *epoch,
+            log,
+            letters,
+            given_up,
+            search,
+            found: 0,
+            tries: 0,
+            writer: None,
+        }
     }
 
     /// Finds the refused records, adds them to the dead letters, and prepares the rest, if any.
     /// Also returns a writer for the next epoch.
-    pub(super) async fn run(mut self, refused: Refused) -> Result<(Writer, Option<PreparedHandle>), Stop> {
+    pub(super) async fn run(
+        mut self,
+        refused: Refused,
+    ) -> Result<(Writer, Option<PreparedHandle>), Stop> {
         let all = 0..self.log.records();
         tracing::warn!(
             sink = %self.sink, epoch = %self.epoch, records = all.end, words = refused.words,
@@ -91,7 +113,12 @@ impl<'a> RefusalSearch<'a> {
                 },
                 Next::All => match self.attempt(&all).await? {
                     TrialOutcome::Taken(transaction, prepared) => {
-                        break Some(super::write::handle(self.setup.context.sink(self.sink)?, transaction, prepared, self.log.slices()));
+                        break Some(super::write::handle(
+                            self.setup.context.sink(self.sink)?,
+                            transaction,
+                            prepared,
+                            self.log.slices(),
+                        ));
                     }
                     TrialOutcome::Refused(words) => self.refused(words).await?,
                 },
@@ -107,7 +134,9 @@ impl<'a> RefusalSearch<'a> {
     }
 
     async fn refused(&mut self, words: String) -> Result<(), Stop> {
-        let Some(words) = self.search.refused(words) else { return Ok(()) };
+        let Some(words) = self.search.refused(words) else {
+            return Ok(());
+        };
         let records = super::write::ranges(self.setup, &self.log.slices()).await;
         Err(Stop::refused_together(self.sink, &records, &words))
     }
@@ -119,10 +148,18 @@ impl<'a> RefusalSearch<'a> {
         }
         self.tries += 1;
         if self.tries > MAX_TRIES {
-            return Err(Stop::narrow_limit(self.sink, &format!("{MAX_TRIES} transactions"), &self.found_so_far()));
+            return Err(Stop::narrow_limit(
+                self.sink,
+                &format!("{MAX_TRIES} transactions"),
+                &self.found_so_far(),
+            ));
         }
         let writer = self.take_writer().await?;
-        let (transaction, attempt) = self.setup.context.next_attempt(self.sink, self.setup.lane, self.epoch).await?;
+        let (transaction, attempt) = self
+            .setup
+            .context
+            .next_attempt(self.sink, self.setup.lane, self.epoch)
+            .await?;
         match self.fill(writer, &transaction, attempt, range).await {
             Ok((writer, prepared)) => {
                 self.writer = Some(writer);
@@ -143,24 +180,57 @@ impl<'a> RefusalSearch<'a> {
         attempt: Attempt,
         range: &Range<u64>,
     ) -> Result<(Writer, Prepared), EffectError> {
-        let mut open = self.setup.context.effects.begin(Fill::Again, writer, transaction, attempt).await?;
+        let mut open = self
+            .setup
+            .context
+            .effects
+            .begin(Fill::Again, writer, transaction, attempt)
+            .await?;
         if let Err(error) = self.write(&mut open, range).await {
             // Nothing that it has sent may take effect after it is aborted.
             close(self.sink, open.close().await);
             return Err(error);
         }
-        self.setup.context.effects.precommit(Fill::Again, open).await
+        self.setup
+            .context
+            .effects
+            .precommit(Fill::Again, open)
+            .await
     }
 
-    async fn write(&mut self, open: &mut OpenWriter, range: &Range<u64>) -> Result<(), EffectError> {
+    async fn write(
+        &mut self,
+        open: &mut OpenWriter,
+        range: &Range<u64>,
+    ) -> Result<(), EffectError> {
         let mut slices = Vec::new();
         let mut reader = RangeReader::new(self.setup, self.log, range, &mut slices);
-        while let Some(parts) = reader.next(&self.search).await.map_err(EffectError::Forbidden)? {
+        while let Some(parts) = reader
+            .next(&self.search)
+            .await
+            .map_err(EffectError::Forbidden)?
+        {
             for (number, part) in parts {
-                for rejection in self.setup.context.effects.invoke(Fill::Again, open, &part).await? {
-                    let (index, record) = (rejection.index, part.first + u64::from(rejection.index));
-                    let value = Value::of(&part, index).ok_or_else(|| EffectError::Forbidden(uncut(&part)))?;
-                    self.letters.refuse(Some(self.sink), &part.split, record, value, &rejection.reason).map_err(EffectError::Forbidden)?;
+                for rejection in self
+                    .setup
+                    .context
+                    .effects
+                    .invoke(Fill::Again, open, &part)
+                    .await?
+                {
+                    let (index, record) =
+                        (rejection.index, part.first + u64::from(rejection.index));
+                    let value = Value::of(&part, index)
+                        .ok_or_else(|| EffectError::Forbidden(uncut(&part)))?;
+                    self.letters
+                        .refuse(
+                            Some(self.sink),
+                            &part.split,
+                            record,
+                            value,
+                            &rejection.reason,
+                        )
+                        .map_err(EffectError::Forbidden)?;
                     self.search.rejected(number + u64::from(index));
                 }
             }
@@ -170,9 +240,19 @@ impl<'a> RefusalSearch<'a> {
 
     /// The one record that is left of a range is refused.
     async fn condemn(&mut self, range: &Range<u64>, words: &str) -> Result<(), Stop> {
-        let most = self.setup.context.settings.dead_letters.as_ref().map_or(0, |limits| limits.narrow_at_most);
+        let most = self
+            .setup
+            .context
+            .settings
+            .dead_letters
+            .as_ref()
+            .map_or(0, |limits| limits.narrow_at_most);
         if self.found >= most {
-            return Err(Stop::narrow_limit(self.sink, &format!("`narrow_at_most: {most}`"), &self.found_so_far()));
+            return Err(Stop::narrow_limit(
+                self.sink,
+                &format!("`narrow_at_most: {most}`"),
+                &self.found_so_far(),
+            ));
         }
         let mut slices = Vec::new();
         let mut reader = RangeReader::new(self.setup, self.log, range, &mut slices);
@@ -181,10 +261,13 @@ impl<'a> RefusalSearch<'a> {
             condemned = condemned.or(parts.into_iter().next());
         }
         let Some((number, one)) = condemned else {
-            return Err(Stop::internal("a record that was refused cannot be read again".to_owned()));
+            return Err(Stop::internal(
+                "a record that was refused cannot be read again".to_owned(),
+            ));
         };
         let value = Value::of(&one, 0).ok_or_else(|| uncut(&one))?;
-        self.letters.refuse(Some(self.sink), &one.split, one.first, value, words)?;
+        self.letters
+            .refuse(Some(self.sink), &one.split, one.first, value, words)?;
         self.search.condemned(number);
         self.found += 1;
         Ok(())
@@ -193,7 +276,12 @@ impl<'a> RefusalSearch<'a> {
     async fn take_writer(&mut self) -> Result<Writer, Stop> {
         match self.writer.take() {
             Some(writer) => Ok(writer),
-            None => self.setup.context.open_writer(self.sink, self.setup.lane).await,
+            None => {
+                self.setup
+                    .context
+                    .open_writer(self.sink, self.setup.lane)
+                    .await
+            }
         }
     }
 
@@ -213,11 +301,20 @@ struct RangeReader<'a> {
 
 impl<'a> RangeReader<'a> {
     /// `slices` is room for the slices that cover the range.
-    fn new(setup: &'a LaneSetup, log: &ReadLog, range: &'a Range<u64>, slices: &'a mut Vec<Slice>) -> Self {
+    fn new(
+        setup: &'a LaneSetup,
+        log: &ReadLog,
+        range: &'a Range<u64>,
+        slices: &'a mut Vec<Slice>,
+    ) -> Self {
         let runs = log.runs(range);
         let next = runs.first().map_or(0, |run| run.start);
         slices.extend(runs.into_iter().map(|run| run.slice));
-        Self { again: setup.replay.again(slices), range, next }
+        Self {
+            again: setup.replay.again(slices),
+            range,
+            next,
+        }
     }
 
     /// The parts of the next read that are in the range and not refused, each with the number of
@@ -233,21 +330,36 @@ impl<'a> RangeReader<'a> {
         };
         let start = self.next;
         self.next += u64::from(batch.count);
-        let Some(within) = within(start, batch.count, self.range) else { return Ok(Some(Vec::new())) };
+        let Some(within) = within(start, batch.count, self.range) else {
+            return Ok(Some(Vec::new()));
+        };
         let number = |record: u64| start + (record - batch.first);
-        let parts =
-            batch.part(within).and_then(|part| part.without(|record| search.is_out(number(record)))).ok_or_else(|| uncut(&batch))?;
-        Ok(Some(parts.into_iter().map(|part| (number(part.first), part)).collect()))
+        let parts = batch
+            .part(within)
+            .and_then(|part| part.without(|record| search.is_out(number(record))))
+            .ok_or_else(|| uncut(&batch))?;
+        Ok(Some(
+            parts
+                .into_iter()
+                .map(|part| (number(part.first), part))
+                .collect(),
+        ))
     }
 }
 
 fn uncut(batch: &Batch) -> Stop {
-    Stop::internal(format!("a batch of {} that is read again cannot be cut", batch.split))
+    Stop::internal(format!(
+        "a batch of {} that is read again cannot be cut",
+        batch.split
+    ))
 }
 
 /// Aborts a transaction that can no longer be decided.
 pub(crate) async fn give_up(setup: &LaneSetup, transaction: &Transaction) -> Result<(), Stop> {
-    setup.context.abort(&setup.context.effects.monitor.give_up(transaction)?).await?;
+    setup
+        .context
+        .abort(&setup.context.effects.monitor.give_up(transaction)?)
+        .await?;
     setup.context.attempts.aborted(&transaction.label);
     Ok(())
 }

@@ -45,7 +45,11 @@ pub(crate) trait Collector: Send + Sync {
 
 impl Output {
     pub(super) fn writers(&mut self) -> Option<&mut BTreeMap<SinkId, WriterState>> {
-        if let Self::Sinks(writers) = self { Some(writers) } else { None }
+        if let Self::Sinks(writers) = self {
+            Some(writers)
+        } else {
+            None
+        }
     }
 
     /// Takes one batch, and records its slice and its rejected records in `part`.
@@ -63,22 +67,49 @@ impl Output {
                 if setup.context.effects.ids.keeper().is_some() {
                     setup.context.effects.ids.sending(&with_ends(batch));
                 }
-                let rejections = Invoke { setup, epoch: part.epoch, batch, start, read: part.log.records() }.all(writers).await?;
-                rejections.into_iter().map(|(sink, rejection)| (Some(sink), rejection)).collect()
+                let rejections = Invoke {
+                    setup,
+                    epoch: part.epoch,
+                    batch,
+                    start,
+                    read: part.log.records(),
+                }
+                .all(writers)
+                .await?;
+                rejections
+                    .into_iter()
+                    .map(|(sink, rejection)| (Some(sink), rejection))
+                    .collect()
             }
             Self::Window(adding) => {
                 let rejections = adding.add(batch, times)?;
                 if adding.fills_an_epoch() {
                     setup.counts.end_early();
                 }
-                rejections.into_iter().map(|rejection| (None, rejection)).collect()
+                rejections
+                    .into_iter()
+                    .map(|rejection| (None, rejection))
+                    .collect()
             }
         };
         // Run by run, as a replay reads them.
         for (first, records, bytes) in batch.runs() {
-            part.note(setup, Reading { split: &batch.split, first, records: records.into(), bytes, from: start });
+            part.note(
+                setup,
+                Reading {
+                    split: &batch.split,
+                    first,
+                    records: records.into(),
+                    bytes,
+                    from: start,
+                },
+            );
         }
-        if rejections.is_empty() { Ok(()) } else { Box::pin(refuse(setup, part, batch, rejections)).await }
+        if rejections.is_empty() {
+            Ok(())
+        } else {
+            Box::pin(refuse(setup, part, batch, rejections)).await
+        }
     }
 
     /// Notes the event times of a read without a batch: those of records that a filter dropped.
@@ -99,8 +130,17 @@ impl Output {
     /// The index of the split that should be read next, if it matters here, and whether nothing of
     /// it was read yet. A window wants the one that holds its time back, so that reading old files
     /// keeps few windows open.
-    pub(super) fn most_urgent<'a>(&self, mut splits: impl Iterator<Item = &'a SplitId>) -> Option<(usize, bool)> {
-        if let Self::Window(adding) = self { adding.slowest(&mut splits).map(|(index, newest)| (index, newest.is_none())) } else { None }
+    pub(super) fn most_urgent<'a>(
+        &self,
+        mut splits: impl Iterator<Item = &'a SplitId>,
+    ) -> Option<(usize, bool)> {
+        if let Self::Window(adding) = self {
+            adding
+                .slowest(&mut splits)
+                .map(|(index, newest)| (index, newest.is_none()))
+        } else {
+            None
+        }
     }
 
     /// The epoch gets no more batches.
@@ -112,22 +152,50 @@ impl Output {
 }
 
 /// Makes dead letters of the records that a sink rejects, or the window (`None`).
-async fn refuse(setup: &LaneSetup, part: &mut EpochPart, batch: &Batch, rejections: Vec<(Option<SinkId>, Rejection)>) -> Result<(), Stop> {
+async fn refuse(
+    setup: &LaneSetup,
+    part: &mut EpochPart,
+    batch: &Batch,
+    rejections: Vec<(Option<SinkId>, Rejection)>,
+) -> Result<(), Stop> {
     let (split, batch, ids) = (&batch.split, with_ends(batch), &setup.context.effects.ids);
-    ids.refused(&batch, rejections.iter().map(|(_, rejection)| rejection.index).collect());
+    ids.refused(
+        &batch,
+        rejections
+            .iter()
+            .map(|(_, rejection)| rejection.index)
+            .collect(),
+    );
     for (sink, Rejection { index, reason }) in rejections {
         let record = batch.number(index);
         if setup.context.settings.dead_letters.is_none() {
             let place = setup.replay.source.read().await.describe(split, None);
             let stop = match &sink {
                 Some(sink) => Stop::rejected(sink, &place, record, &reason, ids.keeper()),
-                None => Stop::from_source(split, SourceError::stop(STEP_REJECTED, format!("record {record} of {place}: window: {reason}"))),
+                None => Stop::from_source(
+                    split,
+                    SourceError::stop(
+                        STEP_REJECTED,
+                        format!("record {record} of {place}: window: {reason}"),
+                    ),
+                ),
             };
             return Err(stop.without_dead_letters());
         }
-        let reason = if sink.is_some() { reason } else { format!("window: {reason} [{STEP_REJECTED}]") };
-        let value = Value::of(&batch, index).ok_or_else(|| Stop::internal(format!("a batch of {split} cannot be cut")))?;
-        part.refuse(sink.as_ref(), split, (record, batch.count - index), value, &reason)?;
+        let reason = if sink.is_some() {
+            reason
+        } else {
+            format!("window: {reason} [{STEP_REJECTED}]")
+        };
+        let value = Value::of(&batch, index)
+            .ok_or_else(|| Stop::internal(format!("a batch of {split} cannot be cut")))?;
+        part.refuse(
+            sink.as_ref(),
+            split,
+            (record, batch.count - index),
+            value,
+            &reason,
+        )?;
     }
     part.count_letters(setup)
 }

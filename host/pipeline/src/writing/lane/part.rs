@@ -23,7 +23,13 @@ impl EpochPart {
     /// Nothing has been read yet.
     pub(super) fn new(epoch: Epoch, setup: &LaneSetup) -> Self {
         let log = ReadLog::new(setup.context.keeps_order());
-        Self { epoch, positions: Positions::new(), log, letters: Letters::default(), counted_letters: 0 }
+        Self {
+            epoch,
+            positions: Positions::new(),
+            log,
+            letters: Letters::default(),
+            counted_letters: 0,
+        }
     }
 
     /// Notes where a split goes on.
@@ -41,15 +47,35 @@ impl EpochPart {
     }
 
     /// Takes a record that the source cannot decode.
-    pub(super) fn take_undecodable(&mut self, setup: &LaneSetup, bad: Undecodable, start: &TurnStart) -> Result<(), Stop> {
+    pub(super) fn take_undecodable(
+        &mut self,
+        setup: &LaneSetup,
+        bad: Undecodable,
+        start: &TurnStart,
+    ) -> Result<(), Stop> {
         let value = Value::of_undecodable(&bad);
-        let Undecodable { split, record, bytes, error, .. } = bad;
+        let Undecodable {
+            split,
+            record,
+            bytes,
+            error,
+            ..
+        } = bad;
         if setup.context.settings.dead_letters.is_none() {
             return Err(Stop::from_source(&split, error).without_dead_letters());
         }
         setup.counts.touch(self.epoch);
         let reason = format!("{} [{}]", error.message, error.code);
-        self.note(setup, Reading { split: &split, first: record, records: 1, bytes: &bytes, from: start });
+        self.note(
+            setup,
+            Reading {
+                split: &split,
+                first: record,
+                records: 1,
+                bytes: &bytes,
+                from: start,
+            },
+        );
         self.refuse(None, &split, (record, 1), value, &reason)?;
         self.count_letters(setup)
     }
@@ -70,9 +96,15 @@ impl EpochPart {
     /// Notifies the driver when dead letters fill the epoch. Fails if they alone exceed
     /// `stop_after`.
     pub(super) fn count_letters(&mut self, setup: &LaneSetup) -> Result<(), Stop> {
-        let Some(config) = &setup.context.settings.dead_letters else { return Ok(()) };
+        let Some(config) = &setup.context.settings.dead_letters else {
+            return Ok(());
+        };
         if self.letters.len() as u64 > config.stop_after {
-            let what = format!("{} dead letters in one epoch, and `stop_after: {}`", self.letters.len(), config.stop_after);
+            let what = format!(
+                "{} dead letters in one epoch, and `stop_after: {}`",
+                self.letters.len(),
+                config.stop_after
+            );
             return Err(Stop::too_many_letters(&what, &self.letters.shown(None)));
         }
         self.tell_letters(setup);

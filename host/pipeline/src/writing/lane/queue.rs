@@ -28,7 +28,10 @@ pub(super) struct SplitQueue {
 
 impl SplitQueue {
     pub(super) fn new(keeps_order: bool) -> Self {
-        Self { keeps_order, ..Self::default() }
+        Self {
+            keeps_order,
+            ..Self::default()
+        }
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -38,7 +41,11 @@ impl SplitQueue {
     /// Adds splits in reading order. Where that order is kept, it also holds for those that wait
     /// already, as it would after a restart.
     pub(super) fn add(&mut self, mut splits: Vec<SplitId>) {
-        self.readers.extend(splits.iter().filter_map(|split| self.idle.remove_entry(split)));
+        self.readers.extend(
+            splits
+                .iter()
+                .filter_map(|split| self.idle.remove_entry(split)),
+        );
         if self.keeps_order {
             let listed: HashSet<&SplitId> = splits.iter().collect();
             self.waiting.retain(|split| !listed.contains(split));
@@ -57,11 +64,22 @@ impl SplitQueue {
     }
 
     /// Takes back a split that has more records, and chooses the next one.
-    pub(super) fn put_back(&mut self, split: SplitId, reader: Box<dyn SplitReader>, output: &Output) {
+    pub(super) fn put_back(
+        &mut self,
+        split: SplitId,
+        reader: Box<dyn SplitReader>,
+        output: &Output,
+    ) {
         let same = self.waiting.len();
         self.waiting.push_back(split.clone());
-        let (next, is_urgent) = output.most_urgent(self.waiting.iter()).unwrap_or((if self.keeps_order { same } else { 0 }, false));
-        let must_open = next != same && self.waiting.get(next).is_some_and(|next| !self.readers.contains_key(next));
+        let (next, is_urgent) = output
+            .most_urgent(self.waiting.iter())
+            .unwrap_or((if self.keeps_order { same } else { 0 }, false));
+        let must_open = next != same
+            && self
+                .waiting
+                .get(next)
+                .is_some_and(|next| !self.readers.contains_key(next));
         let needs_room = must_open && self.readers.len() + 1 >= MAX_OPEN_READERS;
         // Closing a compressed file in each round would decompress its beginning again and again.
         let stays = needs_room && reader.is_costly_to_reopen() && !is_urgent;

@@ -45,7 +45,11 @@ pub(super) struct TurnStart {
 
 impl TurnStart {
     pub(super) fn of(reader: &dyn SplitReader) -> Self {
-        Self { position: reader.position(), record: reader.next_record(), skipped: reader.skipped() }
+        Self {
+            position: reader.position(),
+            record: reader.next_record(),
+            skipped: reader.skipped(),
+        }
     }
 }
 
@@ -71,7 +75,11 @@ pub(super) struct Run {
 impl Reading<'_> {
     /// The slice that begins with these records, before they are added.
     fn begin(&self, is_hashed: bool) -> GrowingSlice {
-        let TurnStart { position, record, skipped } = self.from;
+        let TurnStart {
+            position,
+            record,
+            skipped,
+        } = self.from;
         GrowingSlice::new(Slice {
             split: self.split.clone(),
             from: Some(position.clone()),
@@ -89,7 +97,10 @@ impl Reading<'_> {
 
 impl ReadLog {
     pub(super) fn new(keeps_order: bool) -> Self {
-        Self { keeps_order, ..Self::default() }
+        Self {
+            keeps_order,
+            ..Self::default()
+        }
     }
 
     /// Adds one read, and returns true if it begins a slice. [`ReadLog::moved`] must follow at the
@@ -116,8 +127,17 @@ impl ReadLog {
     }
 
     /// The index of the slice that the first read of a turn goes on with.
-    fn continued_by(&self, Reading { split, first, from, .. }: &Reading<'_>) -> Option<usize> {
-        let index = self.newest.get(*split).copied().filter(|index| !self.keeps_order || index + 1 == self.slices.len())?;
+    fn continued_by(
+        &self,
+        Reading {
+            split, first, from, ..
+        }: &Reading<'_>,
+    ) -> Option<usize> {
+        let index = self
+            .newest
+            .get(*split)
+            .copied()
+            .filter(|index| !self.keeps_order || index + 1 == self.slices.len())?;
         let (GrowingSlice { slice, .. }, spans_gaps) = self.slices.get(index)?;
         let is_declared_gap = from.record.saturating_sub(from.skipped) == slice.end();
         (*first == slice.end() || *spans_gaps && is_declared_gap).then_some(index)
@@ -144,7 +164,9 @@ impl ReadLog {
     }
 
     fn newest(&mut self, split: &SplitId) -> Option<&mut (GrowingSlice, bool)> {
-        self.newest.get(split).and_then(|index| self.slices.get_mut(*index))
+        self.newest
+            .get(split)
+            .and_then(|index| self.slices.get_mut(*index))
     }
 
     /// The slices, as a handle lists them.
@@ -171,14 +193,22 @@ impl ReadLog {
             }
             start = end;
         }
-        runs.into_iter().map(|(start, _, run)| Run { start, slice: run.done() }).collect()
+        runs.into_iter()
+            .map(|(start, _, run)| Run {
+                start,
+                slice: run.done(),
+            })
+            .collect()
     }
 
     /// Remembers the number within the epoch of a record of the last read. Gaps are not kept, so it
     /// cannot be computed later.
     pub(super) fn mark_refused(&mut self, record: u64, from_end: u32) {
         if let Some((_, GrowingSlice { slice, .. })) = self.stretches.last() {
-            self.refused.insert((slice.split.clone(), record), self.records - u64::from(from_end));
+            self.refused.insert(
+                (slice.split.clone(), record),
+                self.records - u64::from(from_end),
+            );
         }
     }
 
@@ -208,7 +238,8 @@ impl ReadLog {
 /// The records of a batch that are in the range, if any are. `start` is the number of its first
 /// record within the lane's epoch.
 pub(super) fn within(start: u64, count: u32, range: &Range<u64>) -> Option<Range<u32>> {
-    let [from, to] = [range.start, range.end].map(|number| number.saturating_sub(start).min(count.into()) as u32);
+    let [from, to] = [range.start, range.end]
+        .map(|number| number.saturating_sub(start).min(count.into()) as u32);
     (from < to).then_some(from..to)
 }
 
@@ -230,10 +261,23 @@ mod tests {
 
     /// A turn with one read for each record. A record is its number as text, with a line feed.
     fn add(log: &mut ReadLog, name: &str, range: Range<u64>) -> bool {
-        let (split, from) = (&split(name), &TurnStart { position: position(range.start), record: range.start, skipped: 0 });
+        let (split, from) = (
+            &split(name),
+            &TurnStart {
+                position: position(range.start),
+                record: range.start,
+                skipped: 0,
+            },
+        );
         let mut begins = false;
         for first in range.clone() {
-            begins |= log.add(Reading { split, first, records: 1, bytes: format!("{first}\n").as_bytes(), from });
+            begins |= log.add(Reading {
+                split,
+                first,
+                records: 1,
+                bytes: format!("{first}\n").as_bytes(),
+                from,
+            });
         }
         log.moved(split, &position(range.end));
         begins
@@ -241,7 +285,10 @@ mod tests {
 
     /// The expected slice for these records.
     fn slice(name: &str, range: Range<u64>) -> Slice {
-        let bytes: Vec<u8> = range.clone().flat_map(|record| format!("{record}\n").into_bytes()).collect();
+        let bytes: Vec<u8> = range
+            .clone()
+            .flat_map(|record| format!("{record}\n").into_bytes())
+            .collect();
         Slice {
             split: split(name),
             from: Some(position(range.start)),
@@ -258,8 +305,14 @@ mod tests {
 
     /// The same, as it is decided.
     fn decided(name: &str, range: Range<u64>) -> Slice {
-        let bytes: Vec<u8> = range.clone().flat_map(|record| format!("{record}\n").into_bytes()).collect();
-        Slice { content: Some(XxHash3_64::oneshot(&bytes)), ..slice(name, range) }
+        let bytes: Vec<u8> = range
+            .clone()
+            .flat_map(|record| format!("{record}\n").into_bytes())
+            .collect();
+        Slice {
+            content: Some(XxHash3_64::oneshot(&bytes)),
+            ..slice(name, range)
+        }
     }
 
     #[test]
@@ -271,14 +324,34 @@ mod tests {
         log.mark_refused(2, 1);
         assert!(!add(&mut log, "a", 200..201));
         log.mark_refused(200, 1);
-        assert_eq!((log.slices(), log.records()), (vec![decided("a", 5..201), decided("b", 0..3)], 199));
+        assert_eq!(
+            (log.slices(), log.records()),
+            (vec![decided("a", 5..201), decided("b", 0..3)], 199)
+        );
         let run = |start, slice| Run { start, slice };
-        assert_eq!(log.runs(&(0..199)), [run(0, slice("a", 5..200)), run(195, slice("b", 0..3)), run(198, slice("a", 200..201))]);
+        assert_eq!(
+            log.runs(&(0..199)),
+            [
+                run(0, slice("a", 5..200)),
+                run(195, slice("b", 0..3)),
+                run(198, slice("a", 200..201))
+            ]
+        );
         assert_eq!(log.runs(&(4..5)), [run(0, slice("a", 5..10))]);
         assert_eq!(log.runs(&(4..6)), [run(0, slice("a", 5..200))]);
-        assert_eq!(log.runs(&(5..196)), [run(5, slice("a", 10..200)), run(195, slice("b", 0..3))]);
+        assert_eq!(
+            log.runs(&(5..196)),
+            [run(5, slice("a", 10..200)), run(195, slice("b", 0..3))]
+        );
         assert_eq!(log.number(&split("b"), 2), Some(197));
-        assert_eq!((log.number(&split("a"), 200), log.number(&split("a"), 201), log.number(&split("b"), 3)), (Some(198), None, None));
+        assert_eq!(
+            (
+                log.number(&split("a"), 200),
+                log.number(&split("a"), 201),
+                log.number(&split("b"), 3)
+            ),
+            (Some(198), None, None)
+        );
         log.moved(&split("a"), &position(205));
         assert_eq!(log.slices()[0].to, position(205));
     }
@@ -287,20 +360,55 @@ mod tests {
     fn a_slice_spans_gaps_but_not_a_jump_or_a_gap_that_the_reader_does_not_declare() {
         let mut log = ReadLog::default();
         let turn = |log: &mut ReadLog, record, skipped, firsts: &[u64]| {
-            let (split, from) = (&split("a"), &TurnStart { position: position(record), record, skipped });
-            let begins = firsts.iter().filter(|first| log.add(Reading { split, first: **first, records: 1, bytes: b"x", from })).count();
+            let (split, from) = (
+                &split("a"),
+                &TurnStart {
+                    position: position(record),
+                    record,
+                    skipped,
+                },
+            );
+            let begins = firsts
+                .iter()
+                .filter(|first| {
+                    log.add(Reading {
+                        split,
+                        first: **first,
+                        records: 1,
+                        bytes: b"x",
+                        from,
+                    })
+                })
+                .count();
             log.moved(split, &position(firsts.last().unwrap() + 1));
             begins
         };
-        assert_eq!((turn(&mut log, 10, 1, &[12, 14, 15]), turn(&mut log, 18, 2, &[20, 30])), (1, 0));
+        assert_eq!(
+            (
+                turn(&mut log, 10, 1, &[12, 14, 15]),
+                turn(&mut log, 18, 2, &[20, 30])
+            ),
+            (1, 0)
+        );
         log.mark_refused(30, 1);
         assert_eq!(log.number(&split("a"), 30), Some(4));
         log.end_slice_at_gap(&split("a"));
-        assert_eq!((turn(&mut log, 40, 9, &[40]), turn(&mut log, 50, 0, &[50])), (1, 1));
+        assert_eq!(
+            (turn(&mut log, 40, 9, &[40]), turn(&mut log, 50, 0, &[50])),
+            (1, 1)
+        );
         let shape = |slice: &Slice| (slice.follows(), slice.first, slice.records, slice.end());
-        assert_eq!(log.slices().iter().map(shape).collect::<Vec<_>>(), [(9, 12, 5, 31), (31, 40, 1, 41), (50, 50, 1, 51)]);
+        assert_eq!(
+            log.slices().iter().map(shape).collect::<Vec<_>>(),
+            [(9, 12, 5, 31), (31, 40, 1, 41), (50, 50, 1, 51)]
+        );
         let runs = log.runs(&(2..6));
-        assert_eq!(runs.iter().map(|run| (run.start, shape(&run.slice))).collect::<Vec<_>>(), [(0, (9, 12, 5, 31)), (5, (31, 40, 1, 41))]);
+        assert_eq!(
+            runs.iter()
+                .map(|run| (run.start, shape(&run.slice)))
+                .collect::<Vec<_>>(),
+            [(0, (9, 12, 5, 31)), (5, (31, 40, 1, 41))]
+        );
     }
 
     #[test]
@@ -318,9 +426,22 @@ mod tests {
         for record in 0..10_000 {
             add(&mut log, "a", record..record + 1);
         }
-        assert!(log.stretches.len() <= 2 * MAX_STRETCHES, "{}", log.stretches.len());
-        assert_eq!(log.runs(&(0..10_000)), [Run { start: 0, slice: slice("a", 0..10_000) }]);
+        assert!(
+            log.stretches.len() <= 2 * MAX_STRETCHES,
+            "{}",
+            log.stretches.len()
+        );
+        assert_eq!(
+            log.runs(&(0..10_000)),
+            [Run {
+                start: 0,
+                slice: slice("a", 0..10_000)
+            }]
+        );
         let few = log.runs(&(7777..7778));
-        assert!(few[0].slice.records <= 16 && few[0].slice == slice("a", few[0].start..few[0].start + few[0].slice.records));
+        assert!(
+            few[0].slice.records <= 16
+                && few[0].slice == slice("a", few[0].start..few[0].start + few[0].slice.records)
+        );
     }
 }

@@ -57,8 +57,19 @@ impl Search {
     /// with the message `words`.
     pub(super) fn new(records: u64, out: BTreeSet<u64>, among: u64, words: String) -> Self {
         let among = among.min(records);
-        let pending = vec![(among..records, Finding::Nothing), (0..among, Finding::Refused(words))];
-        Self { all: 0..records, out, pending, asked: None, tried_early: false, try_early: false, found: 0 }
+        let pending = vec![
+            (among..records, Finding::Nothing),
+            (0..among, Finding::Refused(words)),
+        ];
+        Self {
+            all: 0..records,
+            out,
+            pending,
+            asked: None,
+            tried_early: false,
+            try_early: false,
+            found: 0,
+        }
     }
 
     /// Whether a record is excluded.
@@ -109,12 +120,15 @@ impl Search {
     pub(super) fn refused(&mut self, words: String) -> Option<String> {
         match self.asked.take() {
             Some(Trial::Range(range)) => self.pending.push((range, Finding::Refused(words))),
-            Some(Trial::Half(first, second)) => self.pending.extend([(second, Finding::Nothing), (first, Finding::Refused(words))]),
+            Some(Trial::Half(first, second)) => self
+                .pending
+                .extend([(second, Finding::Nothing), (first, Finding::Refused(words))]),
             Some(Trial::AllEarly) | None => {}
             Some(Trial::All) if self.found == 0 => return Some(words),
             Some(Trial::All) => {
                 self.found = 0;
-                self.pending.push((self.all.clone(), Finding::Refused(words)));
+                self.pending
+                    .push((self.all.clone(), Finding::Refused(words)));
             }
         }
         None
@@ -144,7 +158,11 @@ impl Search {
         let (mut from, mut to) = (range.start, range.end);
         while from < to {
             let middle = from + (to - from) / 2;
-            if self.left(&(range.start..middle)) < wanted { from = middle + 1 } else { to = middle }
+            if self.left(&(range.start..middle)) < wanted {
+                from = middle + 1
+            } else {
+                to = middle
+            }
         }
         from
     }
@@ -220,10 +238,20 @@ mod tests {
     fn one_record_in_a_million_costs_about_two_million() {
         for bad in [0, 1, 333_333, 999_999] {
             let found = search(1_000_000, &[bad].into(), u64::MAX);
-            assert!(found.tries <= 22 && found.sent <= 2_000_001, "{bad}: {} tries, {} sent", found.tries, found.sent);
+            assert!(
+                found.tries <= 22 && found.sent <= 2_000_001,
+                "{bad}: {} tries, {} sent",
+                found.tries,
+                found.sent
+            );
         }
         let found = search(1_000_000, &[0, 500_000, 999_999].into(), u64::MAX);
-        assert!(found.tries <= 100 && found.sent <= 6_000_000, "{} tries, {} sent", found.tries, found.sent);
+        assert!(
+            found.tries <= 100 && found.sent <= 6_000_000,
+            "{} tries, {} sent",
+            found.tries,
+            found.sent
+        );
     }
 
     #[test]

@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tokio::sync::OwnedMutexGuard;
-use weir_protocol::{Attempt, Epoch, Position, PreparedHandle, SinkId, Slice, SplitId, Transaction};
+use weir_protocol::{
+    Attempt, Epoch, Position, PreparedHandle, SinkId, Slice, SplitId, Transaction,
+};
 use weir_records::schema::{Fit, Schema};
 use weir_records::{Batch, OpenWriter, PluginError, Rejection, Writer, codes};
 
@@ -61,7 +63,10 @@ pub(super) struct Invoke<'a> {
 
 impl Invoke<'_> {
     /// Writes it to all sinks at the same time, and gives the records that each rejects.
-    pub(super) async fn all(&self, sinks: &mut BTreeMap<SinkId, WriterState>) -> Result<Vec<(SinkId, Rejection)>, Stop> {
+    pub(super) async fn all(
+        &self,
+        sinks: &mut BTreeMap<SinkId, WriterState>,
+    ) -> Result<Vec<(SinkId, Rejection)>, Stop> {
         if sinks.len() == 1
             && let Some((id, writing)) = sinks.iter_mut().next()
         {
@@ -83,14 +88,31 @@ impl Invoke<'_> {
 
     /// The rare paths are boxed: they would make the future of every batch large, and costly to
     /// move.
-    async fn one(&self, id: &SinkId, writing: &mut WriterState) -> Result<Vec<(SinkId, Rejection)>, Stop> {
+    async fn one(
+        &self,
+        id: &SinkId,
+        writing: &mut WriterState,
+    ) -> Result<Vec<(SinkId, Rejection)>, Stop> {
         if !matches!(writing, WriterState::Open(..) | WriterState::Refused(_)) {
             Box::pin(self.begin(id, writing)).await?;
         }
-        let WriterState::Open(_, writer, _) = writing else { return Ok(Vec::new()) };
-        match self.setup.context.effects.invoke(Fill::Epoch, writer, self.batch).await {
-            Ok(rejected) => Ok(rejected.into_iter().map(|rejection| (id.clone(), rejection)).collect()),
-            Err(error) => Box::pin(self.failed(id, writing, error)).await.map(|()| Vec::new()),
+        let WriterState::Open(_, writer, _) = writing else {
+            return Ok(Vec::new());
+        };
+        match self
+            .setup
+            .context
+            .effects
+            .invoke(Fill::Epoch, writer, self.batch)
+            .await
+        {
+            Ok(rejected) => Ok(rejected
+                .into_iter()
+                .map(|rejection| (id.clone(), rejection))
+                .collect()),
+            Err(error) => Box::pin(self.failed(id, writing, error))
+                .await
+                .map(|()| Vec::new()),
         }
     }
 
@@ -98,9 +120,12 @@ impl Invoke<'_> {
         let writer = match std::mem::replace(writing, WriterState::Gone) {
             WriterState::Idle(writer) => writer,
             WriterState::Unopened => open(self.setup, id).await?,
-            WriterState::Open(..) | WriterState::Refused(_) | WriterState::Gone => return Err(no_writer(id)),
+            WriterState::Open(..) | WriterState::Refused(_) | WriterState::Gone => {
+                return Err(no_writer(id));
+            }
         };
-        let (transaction, writer) = begin(self.setup, id, self.epoch, writer, Some(self.batch)).await?;
+        let (transaction, writer) =
+            begin(self.setup, id, self.epoch, writer, Some(self.batch)).await?;
         let turn = match self.setup.context.sink(id)?.epoch_lock(self.setup.lane) {
             Some(lock) => Some(lock.lock_owned().await),
             None => None,
@@ -111,15 +136,36 @@ impl Invoke<'_> {
 
     /// Closes the writer of a failed call. The lane goes on if the bad records can be looked for at
     /// the barrier.
-    async fn failed(&self, id: &SinkId, writing: &mut WriterState, error: EffectError) -> Result<(), Stop> {
-        let Self { setup, batch, start, read, .. } = self;
-        let WriterState::Open(transaction, writer, _) = std::mem::replace(writing, WriterState::Gone) else { return Err(no_writer(id)) };
+    async fn failed(
+        &self,
+        id: &SinkId,
+        writing: &mut WriterState,
+        error: EffectError,
+    ) -> Result<(), Stop> {
+        let Self {
+            setup,
+            batch,
+            start,
+            read,
+            ..
+        } = self;
+        let WriterState::Open(transaction, writer, _) =
+            std::mem::replace(writing, WriterState::Gone)
+        else {
+            return Err(no_writer(id));
+        };
         close(id, writer.close().await);
         let Some(words) = bad_data(setup, &error) else {
             let records = batch.number(batch.count).saturating_sub(start.record);
-            return Err(error.stop(id).about(&range(setup, &batch.split, &start.position, start.record, records).await));
+            return Err(error
+                .stop(id)
+                .about(&range(setup, &batch.split, &start.position, start.record, records).await));
         };
-        *writing = WriterState::Refused(Refused { transaction, words, among: read + u64::from(batch.count) });
+        *writing = WriterState::Refused(Refused {
+            transaction,
+            words,
+            among: read + u64::from(batch.count),
+        });
         Ok(())
     }
 }
@@ -130,12 +176,23 @@ fn no_writer(id: &SinkId) -> Stop {
 
 /// Opens another writer of a sink.
 async fn open(setup: &LaneSetup, id: &SinkId) -> Result<Writer, Stop> {
-    setup.context.effects.lease.ready().await.map_err(Stop::from_lease)?;
+    setup
+        .context
+        .effects
+        .lease
+        .ready()
+        .await
+        .map_err(Stop::from_lease)?;
     setup.context.open_writer(id, setup.lane).await
 }
 
 /// Asks a sink whether its table fits a schema.
-pub(super) async fn look(setup: &LaneSetup, id: &SinkId, writing: &mut WriterState, schema: Arc<Schema>) -> Result<Fit, Stop> {
+pub(super) async fn look(
+    setup: &LaneSetup,
+    id: &SinkId,
+    writing: &mut WriterState,
+    schema: Arc<Schema>,
+) -> Result<Fit, Stop> {
     if matches!(writing, WriterState::Unopened) {
         *writing = WriterState::Idle(open(setup, id).await?);
     }
@@ -157,13 +214,33 @@ pub(crate) async fn begin(
     mut writer: Writer,
     first: Option<&Batch>,
 ) -> Result<(Transaction, OpenWriter), Stop> {
-    let transaction = setup.context.labels.transaction(id, setup.context.effects.generation, epoch, setup.lane, Attempt::FIRST)?;
+    let transaction = setup.context.labels.transaction(
+        id,
+        setup.context.effects.generation,
+        epoch,
+        setup.lane,
+        Attempt::FIRST,
+    )?;
     let schemas = &setup.context.effects.schemas;
     let schema = first.and_then(|batch| schemas.of(id, Shape::of(batch)));
-    let admitted = setup.context.parked.admitted().filter(|_| first.is_some() && writer.profile().table.looks);
-    writer.announce(schema.iter().cloned().chain(admitted.and_then(|shape| schemas.of(id, shape))).collect());
+    let admitted = setup
+        .context
+        .parked
+        .admitted()
+        .filter(|_| first.is_some() && writer.profile().table.looks);
+    writer.announce(
+        schema
+            .iter()
+            .cloned()
+            .chain(admitted.and_then(|shape| schemas.of(id, shape)))
+            .collect(),
+    );
     setup.context.effects.connections.admit_epoch().await;
-    let begun = setup.context.effects.begin(Fill::Epoch, writer, &transaction, Attempt::FIRST).await;
+    let begun = setup
+        .context
+        .effects
+        .begin(Fill::Epoch, writer, &transaction, Attempt::FIRST)
+        .await;
     if let Err(EffectError::Plugin(error)) = &begun {
         schemas.failed(id, schema, error);
     }
@@ -171,23 +248,42 @@ pub(crate) async fn begin(
 }
 
 /// Prepares one sink's transaction, if it has one. `read` is all that was read.
-pub(crate) async fn precommit(setup: &LaneSetup, id: SinkId, writing: WriterState, read: &[Slice]) -> (SinkId, Result<Prepared, Stop>) {
+pub(crate) async fn precommit(
+    setup: &LaneSetup,
+    id: SinkId,
+    writing: WriterState,
+    read: &[Slice],
+) -> (SinkId, Result<Prepared, Stop>) {
     let done = async {
         let (transaction, writer, _turn) = match writing {
-            nothing @ (WriterState::Unopened | WriterState::Idle(_)) => return Ok(Prepared::All(Box::new(nothing), None)),
+            nothing @ (WriterState::Unopened | WriterState::Idle(_)) => {
+                return Ok(Prepared::All(Box::new(nothing), None));
+            }
             WriterState::Open(transaction, writer, turn) => (transaction, writer, turn),
             WriterState::Refused(refused) => return Ok(Prepared::Refused(refused)),
             WriterState::Gone => return Err(no_writer(&id)),
         };
         let error = match setup.context.effects.precommit(Fill::Epoch, writer).await {
             Ok((writer, prepared)) => {
-                let handle = handle(setup.context.sink(&id)?, transaction, prepared, read.to_vec());
-                return Ok(Prepared::All(Box::new(WriterState::Idle(writer)), Some(Box::new(handle))));
+                let handle = handle(
+                    setup.context.sink(&id)?,
+                    transaction,
+                    prepared,
+                    read.to_vec(),
+                );
+                return Ok(Prepared::All(
+                    Box::new(WriterState::Idle(writer)),
+                    Some(Box::new(handle)),
+                ));
             }
             Err(error) => error,
         };
         match bad_data(setup, &error) {
-            Some(words) => Ok(Prepared::Refused(Refused { transaction, words, among: u64::MAX })),
+            Some(words) => Ok(Prepared::Refused(Refused {
+                transaction,
+                words,
+                among: u64::MAX,
+            })),
             None => Err(error.stop(&id).about(&ranges(setup, read).await)),
         }
     };
@@ -196,7 +292,12 @@ pub(crate) async fn precommit(setup: &LaneSetup, id: SinkId, writing: WriterStat
 }
 
 /// Builds the handle. Rejected records are added after every sink has answered.
-pub(crate) fn handle(sink: &dyn Sink, transaction: Transaction, prepared: weir_records::Prepared, slices: Vec<Slice>) -> PreparedHandle {
+pub(crate) fn handle(
+    sink: &dyn Sink,
+    transaction: Transaction,
+    prepared: weir_records::Prepared,
+    slices: Vec<Slice>,
+) -> PreparedHandle {
     PreparedHandle {
         transaction,
         format: sink.written_format().to_owned(),
@@ -212,7 +313,10 @@ pub(crate) fn handle(sink: &dyn Sink, transaction: Transaction, prepared: weir_r
 /// The target's message, if the error is `bad-data` and the pipeline has a dead-letter sink.
 pub(crate) fn bad_data(setup: &LaneSetup, error: &EffectError) -> Option<String> {
     match error {
-        EffectError::Plugin(error) if error.code() == codes::PLUGIN_BAD_DATA && setup.context.settings.dead_letters.is_some() => {
+        EffectError::Plugin(error)
+            if error.code() == codes::PLUGIN_BAD_DATA
+                && setup.context.settings.dead_letters.is_some() =>
+        {
             Some(error.message().to_owned())
         }
         EffectError::Plugin(_) | EffectError::Forbidden(_) => None,
@@ -239,10 +343,20 @@ pub(crate) async fn ranges(setup: &LaneSetup, read: &[Slice]) -> String {
         }
     }
     let more = read.len().saturating_sub(SLICES_NAMED);
-    if more > 0 { format!("{}, and {more} more", named.join(", ")) } else { named.join(", ") }
+    if more > 0 {
+        format!("{}, and {more} more", named.join(", "))
+    } else {
+        named.join(", ")
+    }
 }
 
-async fn range(setup: &LaneSetup, split: &SplitId, from: &Position, first: u64, records: u64) -> String {
+async fn range(
+    setup: &LaneSetup,
+    split: &SplitId,
+    from: &Position,
+    first: u64,
+    records: u64,
+) -> String {
     let place = setup.replay.source.read().await.describe(split, Some(from));
     format!("{records} records of {place}, from record {first} on")
 }
@@ -257,6 +371,9 @@ mod tests {
             size_of::<F>()
         }
         let bytes = size_of_answer(Invoke::all);
-        assert!(bytes <= 1024, "{bytes} bytes; box the rare path that has grown");
+        assert!(
+            bytes <= 1024,
+            "{bytes} bytes; box the rare path that has grown"
+        );
     }
 }

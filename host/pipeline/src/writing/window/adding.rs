@@ -53,17 +53,43 @@ pub(super) struct Aggregator {
 }
 
 impl Aggregator {
-    pub(super) fn new(setup: Arc<WindowSetup>, next_closed: UnboundedReceiver<Option<i64>>, merger: UnboundedSender<Sums>) -> Self {
-        Self { closed: setup.watermark.closed(), setup, next_closed, merger, adder: None, sums: Sums::default(), ahead: BTreeSet::new() }
+    pub(super) fn new(
+        setup: Arc<WindowSetup>,
+        next_closed: UnboundedReceiver<Option<i64>>,
+        merger: UnboundedSender<Sums>,
+    ) -> Self {
+        Self {
+            closed: setup.watermark.closed(),
+            setup,
+            next_closed,
+            merger,
+            adder: None,
+            sums: Sums::default(),
+            ahead: BTreeSet::new(),
+        }
     }
 
     /// Notes the newest time of one read. Times in the future are left out, so that one device's
-    /// wrong clock does not make the other records late. So are those from before a filter, unless the
-    /// later steps are known to keep them.
-    fn saw(&mut self, split: &SplitId, own: &[i64], earlier: Option<&EventTimes>, retiming: Retiming) {
-        let earlier = earlier.filter(|_| self.setup.retiming(retiming) == Retiming::Kept).map_or(&[][..], |times| &times.of_read);
+    /// wrong clock does not make the other records late. So are those from before a filter, unless
+    /// the later steps are known to keep them.
+    fn saw(
+        &mut self,
+        split: &SplitId,
+        own: &[i64],
+        earlier: Option<&EventTimes>,
+        retiming: Retiming,
+    ) {
+        let earlier = earlier
+            .filter(|_| self.setup.retiming(retiming) == Retiming::Kept)
+            .map_or(&[][..], |times| &times.of_read);
         let now = self.setup.wall_clock.now_ms();
-        if let Some(time) = own.iter().chain(earlier).copied().filter(|time| *time <= now).max() {
+        if let Some(time) = own
+            .iter()
+            .chain(earlier)
+            .copied()
+            .filter(|time| *time <= now)
+            .max()
+        {
             self.ahead.remove(split);
             self.move_time(split, time);
         } else if own.len() + earlier.len() > 0 {
@@ -73,7 +99,11 @@ impl Aggregator {
 
     fn move_time(&mut self, split: &SplitId, time: i64) {
         self.setup.watermark.saw(split, time);
-        self.sums.newest.entry(split.clone()).and_modify(|newest| *newest = time.max(*newest)).or_insert(time);
+        self.sums
+            .newest
+            .entry(split.clone())
+            .and_modify(|newest| *newest = time.max(*newest))
+            .or_insert(time);
     }
 }
 
@@ -82,14 +112,31 @@ impl Collector for Aggregator {
         let WindowSetup { step, input, .. } = self.setup.as_ref();
         let adder = match &mut self.adder {
             Some(adder) => adder,
-            none => none.insert(Adder::new(step.window.clone(), input, times.is_some()).map_err(Stop::from_discovery)?),
+            none => none.insert(
+                Adder::new(step.window.clone(), input, times.is_some())
+                    .map_err(Stop::from_discovery)?,
+            ),
         };
-        let added = adder.add(&mut self.sums.groups, batch, times.map(|times| times.of_batch.as_slice()), self.closed);
-        self.sums.schemas.extend(batch.schema.iter().map(|schema| (schema.id(), schema.clone())));
+        let added = adder.add(
+            &mut self.sums.groups,
+            batch,
+            times.map(|times| times.of_batch.as_slice()),
+            self.closed,
+        );
+        self.sums.schemas.extend(
+            batch
+                .schema
+                .iter()
+                .map(|schema| (schema.id(), schema.clone())),
+        );
         self.sums.late += added.late.len() as u64;
         self.sums.late_time = added.late_time.or(self.sums.late_time);
         for index in added.late.into_iter().filter(|_| step.late.is_some()) {
-            let entry = Entry { value: batch.value(index), metadata: batch.metadata(index), rejected: None };
+            let entry = Entry {
+                value: batch.value(index),
+                metadata: batch.metadata(index),
+                rejected: None,
+            };
             files::append(&mut self.sums.late_entries, &entry)?;
         }
         self.saw(&batch.split, &added.times, times, added.retiming);
@@ -112,7 +159,11 @@ impl Collector for Aggregator {
     /// The records of a rotated log go on in another file, which may not be listed yet. So only a
     /// bounded source's split stops holding the time back.
     fn ended(&self, split: &SplitId) {
-        if self.setup.bounded { self.setup.watermark.ended(split) } else { self.setup.watermark.idle(split) }
+        if self.setup.bounded {
+            self.setup.watermark.ended(split)
+        } else {
+            self.setup.watermark.idle(split)
+        }
     }
 
     fn slowest(&self, splits: &mut dyn Iterator<Item = &SplitId>) -> Option<(usize, Option<i64>)> {
@@ -120,13 +171,18 @@ impl Collector for Aggregator {
     }
 
     fn fills_an_epoch(&self) -> bool {
-        self.sums.groups.memory() + self.sums.late_entries.len() as u64 >= SUMS_BYTES_PER_EPOCH.min(self.setup.step.memory)
+        self.sums.groups.memory() + self.sums.late_entries.len() as u64
+            >= SUMS_BYTES_PER_EPOCH.min(self.setup.step.memory)
     }
 
     /// Hands the epoch's sums to the merging task.
     fn barrier(&mut self, has_read: bool) {
         let missing_fields = self.adder.as_ref().map(Adder::missing_fields);
-        let _ = self.merger.send(Sums { has_read, missing_fields, ..std::mem::take(&mut self.sums) });
+        let _ = self.merger.send(Sums {
+            has_read,
+            missing_fields,
+            ..std::mem::take(&mut self.sums)
+        });
         self.closed = self.next_closed.try_recv().unwrap_or(self.closed);
     }
 }

@@ -1,5 +1,5 @@
-//! The files of the state: a base, and changes on top of it. docs/design/0022-state-as-changes.md has
-//! the reasons.
+//! The files of the state: a base, and changes on top of it. docs/design/0022-state-as-changes.md
+//! has the reasons.
 
 use weir_protocol::Epoch;
 use weir_protocol::window::{StateFile, WindowState};
@@ -21,7 +21,8 @@ pub(super) struct StateChain(Vec<Link>);
 
 struct Link {
     file: StateFile,
-    /// The memory that the file's groups take. Unlike bytes, it can be compared with the open windows.
+    /// The memory that the file's groups take. Unlike bytes, it can be compared with the open
+    /// windows.
     weight: u64,
 }
 
@@ -35,15 +36,26 @@ impl Contents {
     pub(super) fn of(times: &SavedTimes, groups: &Groups) -> Result<Self, Stop> {
         let mut bytes = Vec::new();
         compute(|| files::append(&mut bytes, &(&times.seen, groups, &times.arrivals)))?;
-        Ok(Self { bytes, weight: groups.memory() })
+        Ok(Self {
+            bytes,
+            weight: groups.memory(),
+        })
     }
 }
 
 fn decode(bytes: &[u8]) -> postcard::Result<(SavedTimes, Groups, Schema)> {
     let ((seen, groups), rest) = compute(|| postcard::take_from_bytes(bytes))?;
     // Version 0.2.0 ended the file here.
-    let (arrivals, rest) = if rest.is_empty() { Default::default() } else { postcard::take_from_bytes(rest)? };
-    let schema = if rest.is_empty() { Schema::default() } else { postcard::from_bytes(rest)? };
+    let (arrivals, rest) = if rest.is_empty() {
+        Default::default()
+    } else {
+        postcard::take_from_bytes(rest)?
+    };
+    let schema = if rest.is_empty() {
+        Schema::default()
+    } else {
+        postcard::from_bytes(rest)?
+    };
     Ok((SavedTimes { seen, arrivals }, groups, schema))
 }
 
@@ -62,20 +74,29 @@ impl Sum {
     pub(super) async fn load(setup: &WindowSetup, state: &WindowState) -> Result<Self, Stop> {
         let sum = Self::read(setup, state.files.clone(), state.closed_ms).await?;
         match (sum.groups.records(), state.files.last()) {
-            (found, Some(newest)) if found != state.held => {
-                Err(setup.files.gone(&newest.name, &format!("adds up to {found} records, where {} are due", state.held)))
-            }
+            (found, Some(newest)) if found != state.held => Err(setup.files.gone(
+                &newest.name,
+                &format!("adds up to {found} records, where {} are due", state.held),
+            )),
             _ => Ok(sum),
         }
     }
 
     /// Leaves out the windows that start before `closed`.
-    async fn read(setup: &WindowSetup, files: Vec<StateFile>, closed: Option<i64>) -> Result<Self, Stop> {
+    async fn read(
+        setup: &WindowSetup,
+        files: Vec<StateFile>,
+        closed: Option<i64>,
+    ) -> Result<Self, Stop> {
         let mut sum = Self::default();
         for file in files {
             let bytes = setup.files.read(&file.name, Some(file.hash)).await?;
-            let (times, mut more, schema) = decode(&bytes).map_err(|error| setup.files.undecodable(&file.name, &error))?;
-            sum.chain.0.push(Link { file, weight: more.memory() });
+            let (times, mut more, schema) =
+                decode(&bytes).map_err(|error| setup.files.undecodable(&file.name, &error))?;
+            sum.chain.0.push(Link {
+                file,
+                weight: more.memory(),
+            });
             (sum.times, sum.schema) = (times, schema);
             compute(|| {
                 more.take_before(closed.unwrap_or(i64::MIN));
@@ -100,9 +121,17 @@ impl StateChain {
     }
 
     /// Writes an epoch's one state file. `change` holds the epoch's records in open windows.
-    pub(super) async fn extend(&mut self, setup: &WindowSetup, epoch: Epoch, change: Contents, latest: Latest<'_>) -> Result<(), Stop> {
+    pub(super) async fn extend(
+        &mut self,
+        setup: &WindowSetup,
+        epoch: Epoch,
+        change: Contents,
+        latest: Latest<'_>,
+    ) -> Result<(), Stop> {
         let weights: Vec<_> = self.0.iter().map(|link| link.weight).collect();
-        let replaced = self.0.split_off(files_kept(&weights, change.weight, latest.groups.memory()));
+        let replaced =
+            self.0
+                .split_off(files_kept(&weights, change.weight, latest.groups.memory()));
         let change = match (self.0.is_empty(), replaced.is_empty()) {
             (true, _) => None,
             (false, true) => Some(change),
@@ -118,28 +147,58 @@ impl StateChain {
         if latest.schema.id() != 0 {
             files::append(&mut bytes, latest.schema)?;
         }
-        let builds_on = self.0.last().and_then(|link| FileName::parse(&link.file.name)).map(|file| file.epoch);
-        self.0.push(Link { file: setup.files.write(FileKind::State, epoch, builds_on, bytes).await?, weight });
+        let builds_on = self
+            .0
+            .last()
+            .and_then(|link| FileName::parse(&link.file.name))
+            .map(|file| file.epoch);
+        self.0.push(Link {
+            file: setup
+                .files
+                .write(FileKind::State, epoch, builds_on, bytes)
+                .await?,
+            weight,
+        });
         Ok(())
     }
 
     /// If the store lacks a file of the chain, this returns its name, and the next file is a base.
     pub(super) fn take_missing(&mut self, listed: &[FileName]) -> Option<String> {
-        let is_listed = |link: &&Link| FileName::parse(&link.file.name).is_some_and(|file| listed.contains(&file));
-        let missing = self.0.iter().find(|link| !is_listed(link))?.file.name.clone();
+        let is_listed = |link: &&Link| {
+            FileName::parse(&link.file.name).is_some_and(|file| listed.contains(&file))
+        };
+        let missing = self
+            .0
+            .iter()
+            .find(|link| !is_listed(link))?
+            .file
+            .name
+            .clone();
         self.0.clear();
         Some(missing)
     }
 }
 
 /// One change in the place of several. `None` if a file is lost; memory still has the whole state.
-async fn fold(setup: &WindowSetup, replaced: Vec<Link>, change: Contents, latest: &Latest<'_>) -> Result<Option<Contents>, Stop> {
-    let mut groups = match Sum::read(setup, replaced.into_iter().map(|link| link.file).collect(), latest.closed).await {
+async fn fold(
+    setup: &WindowSetup,
+    replaced: Vec<Link>,
+    change: Contents,
+    latest: &Latest<'_>,
+) -> Result<Option<Contents>, Stop> {
+    let mut groups = match Sum::read(
+        setup,
+        replaced.into_iter().map(|link| link.file).collect(),
+        latest.closed,
+    )
+    .await
+    {
         Ok(sum) => sum.groups,
         Err(stop) if stop.code == codes::STATE_GONE => return Ok(None),
         Err(stop) => return Err(stop),
     };
-    let (_, newest, _) = decode(&change.bytes).map_err(|error| Stop::internal(format!("cannot decode a window's change: {error}")))?;
+    let (_, newest, _) = decode(&change.bytes)
+        .map_err(|error| Stop::internal(format!("cannot decode a window's change: {error}")))?;
     compute(|| groups.merge(&setup.step.window, newest));
     Contents::of(latest.times, &groups).map(Some)
 }
@@ -170,11 +229,21 @@ mod tests {
         for (open, change) in [(1_000_000, 100), (1_000_000, 1), (1_000, 0)] {
             let (mut weights, mut written) = (vec![open], 0);
             for _ in 0..EPOCHS {
-                let replaced: u64 = weights.split_off(files_kept(&weights, change, open)).iter().sum();
-                let file = if weights.is_empty() { open } else { replaced + change };
+                let replaced: u64 = weights
+                    .split_off(files_kept(&weights, change, open))
+                    .iter()
+                    .sum();
+                let file = if weights.is_empty() {
+                    open
+                } else {
+                    replaced + change
+                };
                 weights.push(file);
                 written += file;
-                assert!(weights.len() <= MAX_FILES && weights.iter().sum::<u64>() < 2 * open, "{weights:?}");
+                assert!(
+                    weights.len() <= MAX_FILES && weights.iter().sum::<u64>() < 2 * open,
+                    "{weights:?}"
+                );
             }
             assert!(written / EPOCHS <= 12 * change, "{written}");
         }

@@ -31,21 +31,33 @@ pub(super) struct NeededFiles {
 impl NeededFiles {
     pub(super) fn by(decided: &PipelineState) -> Self {
         let files = decided.window().map_or(&[][..], |state| &state.files);
-        let named = files.iter().filter_map(|file| FileName::parse(&file.name)).collect();
+        let named = files
+            .iter()
+            .filter_map(|file| FileName::parse(&file.name))
+            .collect();
         let bytes: u64 = files.iter().map(|file| file.bytes).sum();
         let kept = (STATE_BYTES_KEPT / bytes.max(1)).clamp(FEWEST_STATES_KEPT, STATES_KEPT);
         let next = decided.head().epoch.next();
         let output_from = decided.oldest_unconfirmed().unwrap_or(next);
-        Self { named, output_from, state_from: Epoch(next.0.saturating_sub(kept)).min(output_from) }
+        Self {
+            named,
+            output_from,
+            state_from: Epoch(next.0.saturating_sub(kept)).min(output_from),
+        }
     }
 
-    /// The listed files that are not needed. A state file is needed if a needed one builds on its epoch.
+    /// The listed files that are not needed. A state file is needed if a needed one builds on its
+    /// epoch.
     fn others(&self, listed: &[FileName]) -> Vec<FileName> {
         let (mut files, mut built_on) = (listed.to_vec(), BTreeSet::new());
         files.sort_by_key(|file| Reverse(file.epoch));
         files.retain(|file| {
             let is_needed = match file.kind {
-                FileKind::State => file.epoch >= self.state_from || self.named.contains(file) || built_on.contains(&file.epoch),
+                FileKind::State => {
+                    file.epoch >= self.state_from
+                        || self.named.contains(file)
+                        || built_on.contains(&file.epoch)
+                }
                 FileKind::Rows | FileKind::Late => file.epoch >= self.output_from,
             };
             built_on.extend(file.builds_on.filter(|_| is_needed));
@@ -56,12 +68,23 @@ impl NeededFiles {
 
     /// Returns the files that were there before. A file that cannot be removed costs only space, so
     /// the next decision tries again.
-    pub(super) async fn remove_others(&self, files: &Files, progress: &Publisher) -> Result<Option<Vec<FileName>>, Stop> {
+    pub(super) async fn remove_others(
+        &self,
+        files: &Files,
+        progress: &Publisher,
+    ) -> Result<Option<Vec<FileName>>, Stop> {
         let removed = async {
             let listed = files.list().await?;
             // Files of a later generation belong to a host that has taken over.
-            for file in self.others(&listed).iter().filter(|file| file.generation <= files.effects.generation) {
-                files.effects.remove_file(files.store.as_ref(), file).await?;
+            for file in self
+                .others(&listed)
+                .iter()
+                .filter(|file| file.generation <= files.effects.generation)
+            {
+                files
+                    .effects
+                    .remove_file(files.store.as_ref(), file)
+                    .await?;
             }
             Ok::<_, Stop>(Some(listed))
         };

@@ -1,7 +1,7 @@
 //! The format of a window's files.
 //!
-//! A file is a line that names the format, the ledger, the pipeline and the file itself; then values
-//! in the postcard format; then the XXH3 checksum of all that, in 8 little-endian bytes.
+//! A file is a line that names the format, the ledger, the pipeline and the file itself; then
+//! values in the postcard format; then the XXH3 checksum of all that, in 8 little-endian bytes.
 
 use std::sync::Arc;
 
@@ -32,12 +32,25 @@ pub(super) struct Files {
 
 impl Files {
     pub(super) fn new(context: &Context) -> Self {
-        let (ledger, pipeline, effects) = (context.ledger.id(), context.pipeline.clone(), context.effects.clone());
-        Self { store: context.endpoints.state_store(ledger), ledger, pipeline, effects }
+        let (ledger, pipeline, effects) = (
+            context.ledger.id(),
+            context.pipeline.clone(),
+            context.effects.clone(),
+        );
+        Self {
+            store: context.endpoints.state_store(ledger),
+            ledger,
+            pipeline,
+            effects,
+        }
     }
 
     fn header(&self, name: &str) -> String {
-        let format = if FileName::parse(name).is_some_and(|file| file.builds_on.is_some()) { CHANGE_FORMAT } else { FORMAT };
+        let format = if FileName::parse(name).is_some_and(|file| file.builds_on.is_some()) {
+            CHANGE_FORMAT
+        } else {
+            FORMAT
+        };
         format!("{format} {} {} {name}\n", self.ledger, self.pipeline)
     }
 
@@ -49,43 +62,74 @@ impl Files {
         builds_on: Option<Epoch>,
         mut contents: Vec<u8>,
     ) -> Result<StateFile, Stop> {
-        let file = FileName { epoch, generation: self.effects.generation, kind, builds_on, random: fastrand::u64(..) };
+        let file = FileName {
+            epoch,
+            generation: self.effects.generation,
+            kind,
+            builds_on,
+            random: fastrand::u64(..),
+        };
         let name = file.to_string();
         contents.splice(..0, self.header(&name).into_bytes());
         let hash = XxHash3_64::oneshot(&contents);
         contents.extend(hash.to_le_bytes());
         let bytes = contents.len() as u64;
-        self.effects.write_file(self.store.as_ref(), &file, contents.into()).await?;
+        self.effects
+            .write_file(self.store.as_ref(), &file, contents.into())
+            .await?;
         Ok(StateFile { name, bytes, hash })
     }
 
     /// Writes an output file, unless it is empty, and returns it as a split.
-    pub(super) async fn write_output(&self, kind: FileKind, epoch: Epoch, entries: Vec<u8>) -> Result<Option<SplitId>, Stop> {
+    pub(super) async fn write_output(
+        &self,
+        kind: FileKind,
+        epoch: Epoch,
+        entries: Vec<u8>,
+    ) -> Result<Option<SplitId>, Stop> {
         if entries.is_empty() {
             return Ok(None);
         }
-        Ok(Some(format!("{SPLIT_PREFIX}{}", self.write(kind, epoch, None, entries).await?.name).try_into()?))
+        Ok(Some(
+            format!(
+                "{SPLIT_PREFIX}{}",
+                self.write(kind, epoch, None, entries).await?.name
+            )
+            .try_into()?,
+        ))
     }
 
     /// Returns a file's values. `hash` is the checksum that a decision names.
     pub(super) async fn read(&self, name: &str, hash: Option<u64>) -> Result<Bytes, Stop> {
         let store = self.store.as_ref();
-        let found = patiently(&self.effects.lease, store, &format!("read {name}"), || store.read(name)).await?;
+        let found = patiently(&self.effects.lease, store, &format!("read {name}"), || {
+            store.read(name)
+        })
+        .await?;
         self.check_lease().await?;
         let all = Bytes::from(found.ok_or_else(|| self.gone(name, "is missing"))?);
         let whole = checked(&all).filter(|(_, found)| hash.is_none_or(|named| named == *found));
         let (contents, _) = whole.ok_or_else(|| self.gone(name, "is damaged"))?;
         match contents.strip_prefix(self.header(name).as_bytes()) {
             Some(values) => Ok(all.slice_ref(values)),
-            None => Err(self.gone(name, "belongs to another pipeline or to a newer version of Weir")),
+            None => Err(self.gone(
+                name,
+                "belongs to another pipeline or to a newer version of Weir",
+            )),
         }
     }
 
     pub(super) async fn list(&self) -> Result<Vec<FileName>, Stop> {
         let store = self.store.as_ref();
-        let names = patiently(&self.effects.lease, store, "list the files", || store.list()).await?;
+        let names = patiently(&self.effects.lease, store, "list the files", || {
+            store.list()
+        })
+        .await?;
         self.check_lease().await?;
-        Ok(names.iter().filter_map(|name| FileName::parse(name)).collect())
+        Ok(names
+            .iter()
+            .filter_map(|name| FileName::parse(name))
+            .collect())
     }
 
     /// Call this after each look at the store. A host that has taken over adds and removes files,
@@ -111,12 +155,14 @@ pub fn is_whole(file: &[u8]) -> bool {
 /// A whole file's contents and its checksum.
 fn checked(file: &[u8]) -> Option<(&[u8], u64)> {
     let (contents, end) = file.split_last_chunk()?;
-    Some((contents, u64::from_le_bytes(*end))).filter(|(contents, hash)| XxHash3_64::oneshot(contents) == *hash)
+    Some((contents, u64::from_le_bytes(*end)))
+        .filter(|(contents, hash)| XxHash3_64::oneshot(contents) == *hash)
 }
 
 /// Appends a value to a file's contents.
 pub(super) fn append(contents: &mut Vec<u8>, value: &impl Serialize) -> Result<(), Stop> {
     let appended = postcard::to_extend(value, std::mem::take(contents));
-    *contents = appended.map_err(|error| Stop::internal(format!("cannot encode a window's file: {error}")))?;
+    *contents = appended
+        .map_err(|error| Stop::internal(format!("cannot encode a window's file: {error}")))?;
     Ok(())
 }

@@ -14,40 +14,65 @@ use crate::base::stop::Stop;
 
 /// Refuses a configuration without a window while the earlier window has work left.
 pub(super) fn check_removed(pipeline: &PipelineId, decided: &PipelineState) -> Result<(), Stop> {
-    let owes_rows = || decided.unconfirmed().flat_map(|handle| &handle.slices).any(|slice| FileName::of_split(&slice.split).is_some());
+    let owes_rows = || {
+        decided
+            .unconfirmed()
+            .flat_map(|handle| &handle.slices)
+            .any(|slice| FileName::of_split(&slice.split).is_some())
+    };
     match decided.window() {
         // `weir close` leaves windows open that are in the future.
         Some(state) if state.held > 0 && state.open_until_ms.is_none() => {
             Err(Stop::window_changed(pipeline, state, "removed").or_abandon(state))
         }
-        Some(state) if state.held > 0 || owes_rows() => Err(Stop::window_changed(pipeline, state, "removed")),
+        Some(state) if state.held > 0 || owes_rows() => {
+            Err(Stop::window_changed(pipeline, state, "removed"))
+        }
         Some(_) | None => Ok(()),
     }
 }
 
 /// Whether the configuration gives up exactly this state. Older files are part of later states too.
 pub(super) fn is_abandoned(state: &WindowState, step: &WindowStep) -> bool {
-    state.files.last().is_some_and(|file| Some(&file.name) == step.abandon.as_ref())
+    state
+        .files
+        .last()
+        .is_some_and(|file| Some(&file.name) == step.abandon.as_ref())
 }
 
 /// Restores the watermark, and returns the open windows. It changes no file.
 pub(super) async fn load(setup: Arc<WindowSetup>, decided: &PipelineState) -> Result<Merger, Stop> {
     let WindowSetup { step, files, .. } = setup.as_ref();
     let head = decided.head().epoch;
-    if let Some(newer) = files.list().await?.iter().find(|file| file.epoch.0 > head.0 + MAX_UNDECIDED_EPOCHS) {
+    if let Some(newer) = files
+        .list()
+        .await?
+        .iter()
+        .find(|file| file.epoch.0 > head.0 + MAX_UNDECIDED_EPOCHS)
+    {
         return Err(Stop::state_is_newer(files.store.as_ref(), newer, head));
     }
     let state = decided.window().cloned().unwrap_or_default();
     let abandons = is_abandoned(&state, step);
-    let Sum { chain, mut times, schema, groups } = if abandons {
+    let Sum {
+        chain,
+        mut times,
+        schema,
+        groups,
+    } = if abandons {
         tracing::warn!(pipeline = %files.pipeline, "the records in open windows ({}) are given up, as `state.abandon` says", state.held);
         Sum::default()
     } else if state.held > 0 && state.definition != step.window.to_string() {
         return Err(Stop::window_changed(&files.pipeline, &state, "changed").or_abandon(&state));
     } else {
-        Sum::load(&setup, &state).await.map_err(|stop| stop.or_abandon(&state))?
+        Sum::load(&setup, &state)
+            .await
+            .map_err(|stop| stop.or_abandon(&state))?
     };
-    if let Some((start, _)) = groups.windows().find(|(start, _)| step.window.bounds(*start).start != *start) {
+    if let Some((start, _)) = groups
+        .windows()
+        .find(|(start, _)| step.window.bounds(*start).start != *start)
+    {
         return Err(Stop::zone_changed(&files.pipeline, &format_time(start)).or_abandon(&state));
     }
     // A bounded source lists every split that has records left.
@@ -56,9 +81,22 @@ pub(super) async fn load(setup: Arc<WindowSetup>, decided: &PipelineState) -> Re
         times.arrivals.clear();
     }
     // A row for the rest of an abandoned window would pass for its total.
-    let closed = state.closed_ms.max(state.open_until_ms.filter(|_| abandons));
-    setup.watermark.restore(times, state.time_ms.max(closed), closed);
+    let closed = state
+        .closed_ms
+        .max(state.open_until_ms.filter(|_| abandons));
+    setup
+        .watermark
+        .restore(times, state.time_ms.max(closed), closed);
     setup.watermark.set_full(groups.memory() > step.memory);
     let after = step.open_after().await.map_err(Stop::from_discovery)?;
-    Ok(Merger { setup, groups, chain, state, abandons, needs_base: false, after, schema })
+    Ok(Merger {
+        setup,
+        groups,
+        chain,
+        state,
+        abandons,
+        needs_base: false,
+        after,
+        schema,
+    })
 }

@@ -71,7 +71,12 @@ struct Merged {
 
 impl Merger {
     /// Works until the jobs end.
-    pub(super) async fn run(mut self, mut links: Links, reports: mpsc::Sender<Report>, progress: Publisher) {
+    pub(super) async fn run(
+        mut self,
+        mut links: Links,
+        reports: mpsc::Sender<Report>,
+        progress: Publisher,
+    ) {
         // A closed channel means that the generation is ending, and the driver knows why.
         let work = async {
             self.publish(&progress);
@@ -79,9 +84,16 @@ impl Merger {
                 match job {
                     Job::Clean(needed) => self.clean(&needed, &progress).await?,
                     Job::Merge(epoch, cut) => {
-                        let sums: Option<Vec<_>> = join_all(links.sums.iter_mut().map(|lane| lane.recv())).await.into_iter().collect();
-                        let Some(sums) = sums.filter(|_| !links.jobs.is_closed()) else { continue };
-                        let Merged { state, output } = self.merge(epoch, cut, sums, &progress).await?;
+                        let sums: Option<Vec<_>> =
+                            join_all(links.sums.iter_mut().map(|lane| lane.recv()))
+                                .await
+                                .into_iter()
+                                .collect();
+                        let Some(sums) = sums.filter(|_| !links.jobs.is_closed()) else {
+                            continue;
+                        };
+                        let Merged { state, output } =
+                            self.merge(epoch, cut, sums, &progress).await?;
                         self.publish(&progress);
                         let _ = links.merged.send(state);
                         for (lane, split) in links.outputs.iter().zip(output) {
@@ -93,54 +105,119 @@ impl Merger {
             Ok(())
         };
         let ended = AssertUnwindSafe(work).catch_unwind().await;
-        if let Err(stop) = ended.unwrap_or_else(|_| Err(Stop::internal("the window panicked".to_owned()))) {
+        if let Err(stop) =
+            ended.unwrap_or_else(|_| Err(Stop::internal("the window panicked".to_owned())))
+        {
             let _ = reports.send(Report::Failed(stop)).await;
         }
     }
 
     async fn clean(&mut self, needed: &NeededFiles, progress: &Publisher) -> Result<(), Stop> {
         let files = &self.setup.files;
-        if let Some(name) = needed.remove_others(files, progress).await?.and_then(|listed| self.chain.take_missing(&listed)) {
+        if let Some(name) = needed
+            .remove_others(files, progress)
+            .await?
+            .and_then(|listed| self.chain.take_missing(&listed))
+        {
             tracing::warn!(pipeline = %files.pipeline, "the file {name} has vanished from {}; writing the whole state again", files.store.describe());
             self.needs_base = true;
         }
         Ok(())
     }
 
-    async fn merge(&mut self, epoch: Epoch, mut cut: BarrierTime, lanes: Vec<Sums>, progress: &Publisher) -> Result<Merged, Stop> {
+    async fn merge(
+        &mut self,
+        epoch: Epoch,
+        mut cut: BarrierTime,
+        lanes: Vec<Sums>,
+        progress: &Publisher,
+    ) -> Result<Merged, Stop> {
         let setup = self.setup.clone();
         let WindowSetup { step, files, .. } = setup.as_ref();
-        let Sums { groups: mut added, has_read, newest, late, late_time, late_entries, .. } = self.add_up(lanes);
+        let Sums {
+            groups: mut added,
+            has_read,
+            newest,
+            late,
+            late_time,
+            late_entries,
+            ..
+        } = self.add_up(lanes);
         // A lane may have read on between the cut and its barrier.
-        newest.iter().for_each(|(split, time)| cut.times.seen.add(split, *time));
-        let closed_ms = if cut.closes == Closes::All { cut.closed.max(self.last_bound(&added)) } else { cut.closed };
+        newest
+            .iter()
+            .for_each(|(split, time)| cut.times.seen.add(split, *time));
+        let closed_ms = if cut.closes == Closes::All {
+            cut.closed.max(self.last_bound(&added))
+        } else {
+            cut.closed
+        };
         let until = closed_ms.unwrap_or(i64::MIN);
         let closed = compute(|| {
             self.groups.merge(&step.window, added.take_before(until));
             self.groups.close(&step.window, until)
         });
-        let is_idle = !has_read && newest.is_empty() && closed.records == 0 && !self.abandons && !self.needs_base;
-        let change = (!is_idle).then(|| Contents::of(&cut.times, &added)).transpose()?;
+        let is_idle = !has_read
+            && newest.is_empty()
+            && closed.records == 0
+            && !self.abandons
+            && !self.needs_base;
+        let change = (!is_idle)
+            .then(|| Contents::of(&cut.times, &added))
+            .transpose()?;
         compute(|| self.groups.merge(&step.window, added));
         setup.watermark.set_full(self.groups.memory() > step.memory);
         self.state.time_ms = cut.time.max(closed_ms);
         warnings::of_records(&setup, late_time.map(|time| (late, time)), progress);
-        warnings::of_closing(&setup, cut.closes, closed_ms.filter(|_| closed.records > 0), &self.groups, progress);
-        progress.warn(step.take_warnings(if closed.records > 0 { 1 } else { RECORDS_BEFORE_WARNING }));
-        let Some(change) = change else { return Ok(Merged::default()) };
+        warnings::of_closing(
+            &setup,
+            cut.closes,
+            closed_ms.filter(|_| closed.records > 0),
+            &self.groups,
+            progress,
+        );
+        progress.warn(step.take_warnings(if closed.records > 0 {
+            1
+        } else {
+            RECORDS_BEFORE_WARNING
+        }));
+        let Some(change) = change else {
+            return Ok(Merged::default());
+        };
         // Otherwise the next barrier closes what it can.
         if cut.closes != Closes::Nothing {
             self.check_memory()?;
         }
 
         let (rows, row_entries) = self.apply_steps(closed.rows).await?;
-        let of_rows =
-            setup.types.as_ref().and_then(|types| self.after.schema(Some(&step.window.schema(&self.schema.with_declared(types)))));
-        let (row_entries, late_entries) = (with_schema(row_entries, of_rows.as_deref())?, with_schema(late_entries, Some(&self.schema))?);
-        let output =
-            [files.write_output(FileKind::Rows, epoch, row_entries).await?, files.write_output(FileKind::Late, epoch, late_entries).await?];
+        let of_rows = setup.types.as_ref().and_then(|types| {
+            self.after
+                .schema(Some(&step.window.schema(&self.schema.with_declared(types))))
+        });
+        let (row_entries, late_entries) = (
+            with_schema(row_entries, of_rows.as_deref())?,
+            with_schema(late_entries, Some(&self.schema))?,
+        );
+        let output = [
+            files
+                .write_output(FileKind::Rows, epoch, row_entries)
+                .await?,
+            files
+                .write_output(FileKind::Late, epoch, late_entries)
+                .await?,
+        ];
         self.chain
-            .extend(&setup, epoch, change, Latest { times: &cut.times, groups: &self.groups, closed: closed_ms, schema: &self.schema })
+            .extend(
+                &setup,
+                epoch,
+                change,
+                Latest {
+                    times: &cut.times,
+                    groups: &self.groups,
+                    closed: closed_ms,
+                    schema: &self.schema,
+                },
+            )
             .await?;
         self.needs_base = false;
         let change = StateChange {
@@ -157,7 +234,10 @@ impl Merger {
             definition: step.window.to_string(),
             time_ms: self.state.time_ms,
             closed_ms,
-            open_until_ms: self.groups.newest_start(setup.wall_clock.now_ms()).map(|start| step.window.bounds(start).end),
+            open_until_ms: self
+                .groups
+                .newest_start(setup.wall_clock.now_ms())
+                .map(|start| step.window.bounds(start).end),
             files: self.chain.files(),
             windows: self.groups.windows().count() as u64,
             keys: self.groups.windows().map(|(_, keys)| keys).sum(),
@@ -165,7 +245,10 @@ impl Merger {
             late_total: self.state.late_total + late,
             change: Some(change),
         };
-        Ok(Merged { state: Some(Box::new(self.state.clone())), output })
+        Ok(Merged {
+            state: Some(Box::new(self.state.clone())),
+            output,
+        })
     }
 
     /// The sums of all lanes together.
@@ -175,7 +258,9 @@ impl Merger {
             if let Some(fields) = &sums.missing_fields {
                 step.missing.add(fields, || sums.groups.records());
             }
-            sums.schemas.values().for_each(|schema| self.schema = self.schema.merged(schema));
+            sums.schemas
+                .values()
+                .for_each(|schema| self.schema = self.schema.merged(schema));
             // Each split has one lane.
             all.newest.append(&mut sums.newest);
             all.has_read |= sums.has_read;
@@ -187,23 +272,55 @@ impl Merger {
         all
     }
 
-    /// The end of the newest window that the end of the input closes. Closing a window in the future
-    /// would make every record late until then.
+    /// The end of the newest window that the end of the input closes. Closing a window in the
+    /// future would make every record late until then.
     fn last_bound(&self, added: &Groups) -> Option<i64> {
-        let WindowSetup { step, wall_clock, began_ms, .. } = self.setup.as_ref();
+        let WindowSetup {
+            step,
+            wall_clock,
+            began_ms,
+            ..
+        } = self.setup.as_ref();
         let keeps = step.at_end == Some(AtEnd::Keep) && !step.close_only;
-        let until = if keeps { step.window.bounds(*began_ms).start - 1 } else { wall_clock.now_ms() };
-        self.groups.newest_start(until).max(added.newest_start(until)).map(|start| step.window.bounds(start).end)
+        let until = if keeps {
+            step.window.bounds(*began_ms).start - 1
+        } else {
+            wall_clock.now_ms()
+        };
+        self.groups
+            .newest_start(until)
+            .max(added.newest_start(until))
+            .map(|start| step.window.bounds(start).end)
     }
 
-    /// Passes the rows through the steps after the window. Returns the count and the file's contents.
+    /// Passes the rows through the steps after the window. Returns the count and the file's
+    /// contents.
     async fn apply_steps(&mut self, rows: Vec<Column>) -> Result<(u64, Vec<u8>), Stop> {
         let (mut count, mut entries) = (0, Vec::new());
         for rows in rows {
-            let (passed, _) = self.after.apply(&rows).await.map_err(Stop::from_discovery)?;
-            let rejected = passed.rejected.iter().map(|rejection| (rows.value(rejection.index), Some(rejection.reason.as_str())));
-            for (value, rejected) in passed.values.values().map(|value| (value, None)).chain(rejected) {
-                files::append(&mut entries, &Entry { value, metadata: None, rejected })?;
+            let (passed, _) = self
+                .after
+                .apply(&rows)
+                .await
+                .map_err(Stop::from_discovery)?;
+            let rejected = passed
+                .rejected
+                .iter()
+                .map(|rejection| (rows.value(rejection.index), Some(rejection.reason.as_str())));
+            for (value, rejected) in passed
+                .values
+                .values()
+                .map(|value| (value, None))
+                .chain(rejected)
+            {
+                files::append(
+                    &mut entries,
+                    &Entry {
+                        value,
+                        metadata: None,
+                        rejected,
+                    },
+                )?;
                 count += 1;
             }
             tokio::task::yield_now().await;
@@ -216,19 +333,45 @@ impl Merger {
         if memory <= limit {
             return Ok(());
         }
-        let (start, keys) = self.groups.windows().max_by_key(|(_, keys)| *keys).unwrap_or_default();
+        let (start, keys) = self
+            .groups
+            .windows()
+            .max_by_key(|(_, keys)| *keys)
+            .unwrap_or_default();
         let (windows, start) = (self.groups.windows().count(), format_time(start));
-        let found =
-            format!("the state takes {memory} bytes (open windows: {windows}; keys in the largest, which starts at {start}: {keys})");
-        Err(Stop::state_too_large(&self.setup.files.pipeline, &found, limit))
+        let found = format!(
+            "the state takes {memory} bytes (open windows: {windows}; keys in the largest, which \
+             starts at {start}: {keys})"
+        );
+        Err(Stop::state_too_large(
+            &self.setup.files.pipeline,
+            &found,
+            limit,
+        ))
     }
 
     fn publish(&self, progress: &Publisher) {
-        let next_close_ms = self.groups.windows().next().map(|(start, _)| self.setup.step.window.bounds(start).end);
-        let figures = WindowProgress { next_close_ms, memory_bytes: Some(self.groups.memory()), ..(&self.state).into() };
+        let next_close_ms = self
+            .groups
+            .windows()
+            .next()
+            .map(|(start, _)| self.setup.step.window.bounds(start).end);
+        let figures = WindowProgress {
+            next_close_ms,
+            memory_bytes: Some(self.groups.memory()),
+            ..(&self.state).into()
+        };
         progress.update(|progress| {
-            let WindowProgress { held_back_by, waits_for_end, .. } = progress.window.take().unwrap_or_default();
-            progress.window = Some(WindowProgress { held_back_by, waits_for_end, ..figures });
+            let WindowProgress {
+                held_back_by,
+                waits_for_end,
+                ..
+            } = progress.window.take().unwrap_or_default();
+            progress.window = Some(WindowProgress {
+                held_back_by,
+                waits_for_end,
+                ..figures
+            });
         });
     }
 }
@@ -236,5 +379,9 @@ impl Merger {
 /// Runs a computation that grows with the state, while other threads take over this one's tasks.
 /// The simulation has only one thread.
 pub(super) fn compute<T>(work: impl FnOnce() -> T) -> T {
-    if Handle::current().runtime_flavor() == RuntimeFlavor::MultiThread { tokio::task::block_in_place(work) } else { work() }
+    if Handle::current().runtime_flavor() == RuntimeFlavor::MultiThread {
+        tokio::task::block_in_place(work)
+    } else {
+        work()
+    }
 }

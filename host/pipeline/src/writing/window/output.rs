@@ -22,7 +22,9 @@ const SCHEMA_TAG: u8 = 2;
 
 /// The contents of an output file.
 pub(super) fn with_schema(entries: Vec<u8>, schema: Option<&Schema>) -> Result<Vec<u8>, Stop> {
-    let Some(schema) = schema.filter(|schema| schema.id() != 0 && !entries.is_empty()) else { return Ok(entries) };
+    let Some(schema) = schema.filter(|schema| schema.id() != 0 && !entries.is_empty()) else {
+        return Ok(entries);
+    };
     let mut head = vec![SCHEMA_TAG];
     super::files::append(&mut head, schema)?;
     Ok([head, entries].concat())
@@ -30,13 +32,22 @@ pub(super) fn with_schema(entries: Vec<u8>, schema: Option<&Schema>) -> Result<V
 
 /// Reads the output files of a generation's window.
 pub(super) fn replay(context: &Context) -> Replay {
-    let files = OutputFiles { files: Files::new(context), input: context.inputs.sinks.clone() };
-    Replay { source: Arc::new(RwLock::new(Box::new(files))), ..context.replay.clone() }
+    let files = OutputFiles {
+        files: Files::new(context),
+        input: context.inputs.sinks.clone(),
+    };
+    Replay {
+        source: Arc::new(RwLock::new(Box::new(files))),
+        ..context.replay.clone()
+    }
 }
 
 /// Where a lost transaction's records are: in the source, or in output files.
 pub(crate) fn replay_of(context: &Context, lost: &PreparedHandle) -> Result<Replay, Stop> {
-    let is_output = lost.slices.iter().any(|slice| FileName::of_split(&slice.split).is_some());
+    let is_output = lost
+        .slices
+        .iter()
+        .any(|slice| FileName::of_split(&slice.split).is_some());
     match &context.settings.steps.window {
         Some(_) if is_output => Ok(replay(context)),
         None if is_output => Err(Stop::lost_without_window(&lost.transaction)),
@@ -53,20 +64,32 @@ struct OutputFiles {
 
 impl OutputFiles {
     async fn reader(&self, split: &SplitId, from: Option<&Position>) -> Result<Reader, Stop> {
-        let next = from.map_or(Some(0), |from| Some(u64::from_le_bytes(*from.0.first_chunk()?)));
-        let (file, next) = FileName::of_split(split).zip(next).ok_or_else(|| Stop::internal(format!("{split} is no window's output")))?;
+        let next = from.map_or(Some(0), |from| {
+            Some(u64::from_le_bytes(*from.0.first_chunk()?))
+        });
+        let (file, next) = FileName::of_split(split)
+            .zip(next)
+            .ok_or_else(|| Stop::internal(format!("{split} is no window's output")))?;
         let name = file.to_string();
         let entries = self.files.read(&name, None).await?;
         let (mut starts, mut schema, mut rest) = (Vec::new(), None, entries.as_ref());
         if let [SCHEMA_TAG, tagged @ ..] = rest {
-            let (found, behind) = postcard::take_from_bytes(tagged).map_err(|error| self.files.undecodable(&name, &error))?;
+            let (found, behind) = postcard::take_from_bytes(tagged)
+                .map_err(|error| self.files.undecodable(&name, &error))?;
             (schema, rest) = (Some(Arc::new(found)), behind);
         }
         while !rest.is_empty() {
             starts.push(entries.len() - rest.len());
-            (_, rest) = postcard::take_from_bytes::<Entry<'_>>(rest).map_err(|error| self.files.undecodable(&name, &error))?;
+            (_, rest) = postcard::take_from_bytes::<Entry<'_>>(rest)
+                .map_err(|error| self.files.undecodable(&name, &error))?;
         }
-        Ok(Reader { split: split.clone(), entries, schema, starts, next })
+        Ok(Reader {
+            split: split.clone(),
+            entries,
+            schema,
+            starts,
+            next,
+        })
     }
 }
 
@@ -89,10 +112,23 @@ impl Source for OutputFiles {
         Ok(Vec::new())
     }
 
-    async fn open(&self, split: &SplitId, from: Option<&Position>) -> Result<Box<dyn SplitReader>, SourceError> {
+    async fn open(
+        &self,
+        split: &SplitId,
+        from: Option<&Position>,
+    ) -> Result<Box<dyn SplitReader>, SourceError> {
         match self.reader(split, from).await {
             Ok(reader) => Ok(Box::new(reader)),
-            Err(Stop { code, message, then, .. }) => Err(SourceError { code, message, retry: then != Then::EndPipeline }),
+            Err(Stop {
+                code,
+                message,
+                then,
+                ..
+            }) => Err(SourceError {
+                code,
+                message,
+                retry: then != Then::EndPipeline,
+            }),
         }
     }
 
@@ -107,7 +143,11 @@ impl Source for OutputFiles {
 
 fn describe(split: &SplitId) -> String {
     match FileName::of_split(split) {
-        Some(FileName { kind: FileKind::Late, epoch, .. }) => format!("the late records of epoch {epoch}"),
+        Some(FileName {
+            kind: FileKind::Late,
+            epoch,
+            ..
+        }) => format!("the late records of epoch {epoch}"),
         Some(FileName { epoch, .. }) => format!("the window's rows of epoch {epoch}"),
         None => split.to_string(),
     }
@@ -125,7 +165,11 @@ struct Reader {
 #[async_trait]
 impl SplitReader for Reader {
     async fn read(&mut self, limits: &BatchLimits) -> Result<Read, SourceError> {
-        let entries = self.starts.iter().skip(self.next as usize).map_while(|start| postcard::from_bytes(self.entries.get(*start..)?).ok());
+        let entries = self
+            .starts
+            .iter()
+            .skip(self.next as usize)
+            .map_while(|start| postcard::from_bytes(self.entries.get(*start..)?).ok());
         let place = || format!("record {} of {}", self.next, describe(&self.split));
         let (read, count) = output::cut(entries, (&self.split, self.next), limits, place);
         self.next += count as u64;

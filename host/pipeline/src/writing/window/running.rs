@@ -44,46 +44,94 @@ impl Window {
         let Some(step) = context.settings.steps.window.clone() else {
             return load::check_removed(&context.pipeline, decided).map(|()| None);
         };
-        context.progress.warn(step.warnings.iter().filter(|warning| context.progress.is_news(warning)).cloned());
+        context.progress.warn(
+            step.warnings
+                .iter()
+                .filter(|warning| context.progress.is_news(warning))
+                .cloned(),
+        );
         let setup = Arc::new(setup(&context, step).await);
         let merger = load::load(setup.clone(), decided).await?;
         let (mut closed, mut sums) = (Vec::new(), Vec::new());
         for lane in lanes.iter_mut() {
-            let ((to_lane, from_driver), (to_merger, from_lane)) = (unbounded_channel(), unbounded_channel());
-            lane.output = Output::Window(Box::new(Aggregator::new(setup.clone(), from_driver, to_merger)));
+            let ((to_lane, from_driver), (to_merger, from_lane)) =
+                (unbounded_channel(), unbounded_channel());
+            lane.output = Output::Window(Box::new(Aggregator::new(
+                setup.clone(),
+                from_driver,
+                to_merger,
+            )));
             closed.push(to_lane);
             sums.push(from_lane);
         }
         // The epoch's counters belong to the source's records, which are in the next epoch by then.
-        let writing = |number| LaneSetup { lane: Lane(number), replay: output::replay(&context), fills_epoch: false, ..lane.clone() };
-        let (writers, outputs): (Vec<_>, _) = (0..OUTPUT_LANES).map(|number| Worker::new(writing(number))).unzip();
+        let writing = |number| LaneSetup {
+            lane: Lane(number),
+            replay: output::replay(&context),
+            fills_epoch: false,
+            ..lane.clone()
+        };
+        let (writers, outputs): (Vec<_>, _) = (0..OUTPUT_LANES)
+            .map(|number| Worker::new(writing(number)))
+            .unzip();
         lanes.splice(..0, writers);
         let ((jobs, to_do), (to_driver, merged)) = (unbounded_channel(), unbounded_channel());
-        tasks.spawn(merger.run(Links { jobs: to_do, sums, merged: to_driver, outputs }, lane.reports.clone(), context.progress.clone()));
-        Ok(Some(Self { context, setup, closed, jobs, merged }))
+        tasks.spawn(merger.run(
+            Links {
+                jobs: to_do,
+                sums,
+                merged: to_driver,
+                outputs,
+            },
+            lane.reports.clone(),
+            context.progress.clone(),
+        ));
+        Ok(Some(Self {
+            context,
+            setup,
+            closed,
+            jobs,
+            merged,
+        }))
     }
 
     /// Lets splits hold back the time from now on, before any lane has read them.
     pub(crate) fn listed(&self, splits: &[SplitId], decided: &Positions) {
-        self.setup.watermark.listed(splits, Some(decided).filter(|_| !self.setup.bounded));
+        self.setup
+            .watermark
+            .listed(splits, Some(decided).filter(|_| !self.setup.bounded));
     }
 
     /// Fixes which windows close in an epoch that began at `since`. In the last one, all do. Call
     /// it before the lanes get their barrier.
     pub(crate) fn barrier(&self, epoch: Epoch, since: Instant, is_last: bool) {
         // An epoch is longer than its interval only if the host stood still.
-        let filled = clock::now().duration_since(since).min(self.context.settings.checkpoint.interval);
+        let filled = clock::now()
+            .duration_since(since)
+            .min(self.context.settings.checkpoint.interval);
         let source = self.context.replay.source.try_read().ok();
-        let blocked: BTreeSet<_> = source.iter().flat_map(|source| source.blocked()).map(|blocked| blocked.split).collect();
+        let blocked: BTreeSet<_> = source
+            .iter()
+            .flat_map(|source| source.blocked())
+            .map(|blocked| blocked.split)
+            .collect();
         let wanted = match is_last {
             // The records of a blocked split are left for a later run, so their windows stay open.
             true if blocked.is_empty() => Closes::All,
-            false if self.setup.bounded && self.setup.step.before_end == BeforeEnd::Keep => Closes::Nothing,
+            false if self.setup.bounded && self.setup.step.before_end == BeforeEnd::Keep => {
+                Closes::Nothing
+            }
             true | false => Closes::Passed,
         };
-        let cut = self.setup.watermark.advance(&self.setup.step, filled, &blocked, wanted);
+        let cut = self
+            .setup
+            .watermark
+            .advance(&self.setup.step, filled, &blocked, wanted);
         if let Some(source) = source {
-            let split = cut.held_back_by.as_ref().map(|split| source.describe(split, None));
+            let split = cut
+                .held_back_by
+                .as_ref()
+                .map(|split| source.describe(split, None));
             self.context.progress.update(|progress| {
                 let shown = progress.window.get_or_insert_default();
                 (shown.held_back_by, shown.waits_for_end) = (split, cut.closes == Closes::Nothing);
@@ -95,36 +143,54 @@ impl Window {
         let _ = self.jobs.send(Job::Merge(epoch, cut));
     }
 
-    /// The state after the oldest undecided epoch, if it has changed. Call it once for each barrier,
-    /// when all lanes have prepared: the merge reports before its output lanes write.
+    /// The state after the oldest undecided epoch, if it has changed. Call it once for each
+    /// barrier, when all lanes have prepared: the merge reports before its output lanes write.
     pub(crate) fn report(&mut self) -> Option<Box<WindowState>> {
         self.merged.try_recv().ok().flatten()
     }
 
     /// Counts dropped records, and removes old files. Call it only right after a decision.
     pub(crate) fn decided(&self, decision: &Decision, state: &PipelineState) {
-        if let Some(change) = decision.state.as_ref().and_then(|state| state.change.as_ref())
+        if let Some(change) = decision
+            .state
+            .as_ref()
+            .and_then(|state| state.change.as_ref())
             && change.late > 0
             && !change.keeps_late
         {
-            self.context.progress.update(|progress| *progress.late_dropped.get_or_insert(0) += change.late);
+            self.context
+                .progress
+                .update(|progress| *progress.late_dropped.get_or_insert(0) += change.late);
         }
         let _ = self.jobs.send(Job::Clean(NeededFiles::by(state)));
     }
 }
 
 async fn setup(context: &Context, step: WindowStep) -> WindowSetup {
-    let (source, steps, wall_clock) = (context.replay.source.read().await, &context.settings.steps, context.endpoints.wall_clock());
+    let (source, steps, wall_clock) = (
+        context.replay.source.read().await,
+        &context.settings.steps,
+        context.endpoints.wall_clock(),
+    );
     WindowSetup {
         step,
         input: context.inputs.window.clone(),
         bounded: source.bounded(),
         has_filter: steps.before.iter().any(|step| step.is_filter()),
-        types: context.effects.schemas.are_wanted.then(|| steps.types.clone()),
+        types: context
+            .effects
+            .schemas
+            .are_wanted
+            .then(|| steps.types.clone()),
         files: Files::new(context),
         began_ms: wall_clock.now_ms(),
         wall_clock,
         watermark: Watermark::new(source.splits_precede_records()),
-        retiming: if steps.may_change_time() { Retiming::Unknown } else { Retiming::Kept }.into(),
+        retiming: if steps.may_change_time() {
+            Retiming::Unknown
+        } else {
+            Retiming::Kept
+        }
+        .into(),
     }
 }

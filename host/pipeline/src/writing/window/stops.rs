@@ -8,10 +8,16 @@ use crate::base::codes;
 use crate::base::stop::{Stop, Then};
 
 impl Stop {
-    pub(super) fn state_gone(store: &dyn StateStore, pipeline: &PipelineId, name: &str, problem: &str) -> Self {
+    pub(super) fn state_gone(
+        store: &dyn StateStore,
+        pipeline: &PipelineId,
+        name: &str,
+        problem: &str,
+    ) -> Self {
         let message = format!(
-            "the file {name} in {} {problem}. If another host has the state, stop this one and run that one. Otherwise restore the file, \
-             correct `state`, or fetch the state with `weir copy-state {pipeline} --from FOLDER` (or `--from ledger`)",
+            "the file {name} in {} {problem}. If another host has the state, stop this one and \
+             run that one. Otherwise restore the file, correct `state`, or fetch the state with \
+             `weir copy-state {pipeline} --from FOLDER` (or `--from ledger`)",
             store.describe()
         );
         Self::new(codes::STATE_GONE, Then::EndPipeline, message)
@@ -21,15 +27,18 @@ impl Stop {
     pub(super) fn or_abandon(mut self, state: &WindowState) -> Self {
         if let (Some(file), Then::EndPipeline) = (state.files.last(), self.then) {
             let (held, name) = (state.held, &file.name);
-            self.message +=
-                &format!("\n    To give up the records in open windows ({held}), add `state: {{ abandon: {name} }}` to the pipeline");
+            self.message += &format!(
+                "\n    To give up the records in open windows ({held}), add `state: {{ abandon: \
+                 {name} }}` to the pipeline"
+            );
         }
         self
     }
 
     pub(super) fn window_changed(pipeline: &PipelineId, state: &WindowState, how: &str) -> Self {
         let message = format!(
-            "the window was {how} before all its rows were written. Put it back, run `weir close {pipeline}`, and then make the change. It was: {}",
+            "the window was {how} before all its rows were written. Put it back, run `weir close \
+             {pipeline}`, and then make the change. It was: {}",
             state.definition
         );
         Self::new(codes::WINDOW_CHANGED, Then::EndPipeline, message)
@@ -37,8 +46,9 @@ impl Stop {
 
     pub(super) fn zone_changed(pipeline: &PipelineId, start: &str) -> Self {
         let message = format!(
-            "the rules of the window's zone differ in this version of Weir, so no window starts at {start} any more. \
-             Run `weir close {pipeline}` with the version that opened it, and then start this one"
+            "the rules of the window's zone differ in this version of Weir, so no window starts \
+             at {start} any more. Run `weir close {pipeline}` with the version that opened it, \
+             and then start this one"
         );
         Self::new(codes::WINDOW_CHANGED, Then::EndPipeline, message)
     }
@@ -46,32 +56,44 @@ impl Stop {
     /// The sinks now expect rows, and cannot take the source's records.
     pub(super) fn lost_before_window(lost: &Transaction) -> Self {
         let Transaction { sink, label, .. } = lost;
-        let message = format!("sink {sink} lost transaction {label} from before the window. Start once without the window to repair it");
+        let message = format!(
+            "sink {sink} lost transaction {label} from before the window. Start once without the \
+             window to repair it"
+        );
         Self::new(codes::WINDOW_CHANGED, Then::EndPipeline, message)
     }
 
     /// The source cannot read a window's output.
     pub(super) fn lost_without_window(lost: &Transaction) -> Self {
         let Transaction { sink, label, .. } = lost;
-        let message = format!("sink {sink} lost transaction {label} of the removed window. Start once with the window to repair it");
+        let message = format!(
+            "sink {sink} lost transaction {label} of the removed window. Start once with the \
+             window to repair it"
+        );
         Self::new(codes::WINDOW_CHANGED, Then::EndPipeline, message)
     }
 
     pub(super) fn state_too_large(pipeline: &PipelineId, found: &str, limit: u64) -> Self {
         let message = format!(
-            "{found}, and `state.memory` allows {limit} bytes. Raise it, or run `weir close {pipeline}` and then use shorter windows or fewer keys. \
-             Closing makes the unread records of those windows late"
+            "{found}, and `state.memory` allows {limit} bytes. Raise it, or run `weir close \
+             {pipeline}` and then use shorter windows or fewer keys. Closing makes the unread \
+             records of those windows late"
         );
         Self::new(codes::STATE_TOO_LARGE, Then::EndPipeline, message)
     }
 
     pub(super) fn state_is_newer(store: &dyn StateStore, file: &FileName, head: Epoch) -> Self {
         let message = format!(
-            "{} has the file {file}, but this ledger ends at epoch {head}. The ledger is a restored copy, or it lost its last writes. \
-             Restore the newest ledger, or start over under another pipeline name. \
-             If you restored this ledger on purpose, remove its files of epochs after {head}",
+            "{} has the file {file}, but this ledger ends at epoch {head}. The ledger is a \
+             restored copy, or it lost its last writes. Restore the newest ledger, or start over \
+             under another pipeline name. If you restored this ledger on purpose, remove its \
+             files of epochs after {head}",
             store.describe()
         );
-        Self::new(weir_ledger::codes::LEDGER_IS_OLDER, Then::EndPipeline, message)
+        Self::new(
+            weir_ledger::codes::LEDGER_IS_OLDER,
+            Then::EndPipeline,
+            message,
+        )
     }
 }

@@ -14,11 +14,20 @@ const LONGEST_REPEAT_MS: i64 = 2 * 3_600_000;
 pub(super) fn of_records(setup: &WindowSetup, late: Option<(u64, i64)>, progress: &Publisher) {
     let pipeline = progress.pipeline();
     if let Some((late, time)) = late.filter(|_| progress.is_news("late records")) {
-        let fate = setup.step.late.as_ref().map_or("are dropped".to_owned(), |sink| format!("go to sink {sink}"));
+        let fate = setup
+            .step
+            .late
+            .as_ref()
+            .map_or("are dropped".to_owned(), |sink| {
+                format!("go to sink {sink}")
+            });
         let (example, advice) = (format_time(time), advice_on_late(setup, time));
         tracing::warn!(%pipeline, "late records {fate} ({late} in this epoch, such as one of {example}); `weir status` counts further ones. {advice}");
     }
-    if !setup.bounded && setup.retiming(Retiming::Unknown) == Retiming::Changed && progress.is_news("time changed") {
+    if !setup.bounded
+        && setup.retiming(Retiming::Unknown) == Retiming::Changed
+        && progress.is_news("time changed")
+    {
         tracing::warn!(
             %pipeline,
             "a step after a filter changes the time, so records that the filter drops do not move it. If rows come too seldom, put that step first"
@@ -30,28 +39,43 @@ fn advice_on_late(setup: &WindowSetup, time: i64) -> String {
     let (step, zone) = (&setup.step, &setup.step.window.time.zone);
     let mut advice = match (setup.bounded, step.before_end) {
         (true, BeforeEnd::Keep) => {
-            "An earlier run has closed their windows, or `state.memory` was full. For runs from cron, set `at_end: keep`"
+            "An earlier run has closed their windows, or `state.memory` was full. For runs from \
+             cron, set `at_end: keep`"
         }
-        (true, BeforeEnd::Close) => "Remove `before_end: close`, or raise `wait`. For runs from cron, set `at_end: keep`",
+        (true, BeforeEnd::Close) => {
+            "Remove `before_end: close`, or raise `wait`. For runs from cron, set `at_end: keep`"
+        }
         (false, _) => {
-            "Raise `wait` if records are out of order, and `silence` if a split pauses or the files of one period arrive apart. \
-             In a folder that was empty, `wait` must span a file"
+            "Raise `wait` if records are out of order, and `silence` if a split pauses or the \
+             files of one period arrive apart. In a folder that was empty, `wait` must span a file"
         }
     }
     .to_owned();
     if setup.has_filter && setup.retiming(Retiming::Unknown) == Retiming::Kept {
-        advice += ". Records that a filter drops move the time too, unless a filter names the time field";
+        advice +=
+            ". Records that a filter drops move the time too, unless a filter names the time field";
     }
     if zone.offset_ms(time + LONGEST_REPEAT_MS) < zone.offset_ms(time) {
-        advice += &format!(". The clocks of {zone} go back then, and a time without an offset counts as the first of two: set `wait: 1h`");
+        advice += &format!(
+            ". The clocks of {zone} go back then, and a time without an offset counts as the \
+             first of two: set `wait: 1h`"
+        );
     }
     advice
 }
 
 /// `closed` is the bound that a barrier has closed windows up to, if it closed any.
-pub(super) fn of_closing(setup: &WindowSetup, closes: Closes, closed: Option<i64>, open: &Groups, progress: &Publisher) {
+pub(super) fn of_closing(
+    setup: &WindowSetup,
+    closes: Closes,
+    closed: Option<i64>,
+    open: &Groups,
+    progress: &Publisher,
+) {
     let (step, pipeline) = (&setup.step, progress.pipeline());
-    if let Some(until) = closed.filter(|_| closes == Closes::ForMemory && progress.is_news("closed early")) {
+    if let Some(until) =
+        closed.filter(|_| closes == Closes::ForMemory && progress.is_news("closed early"))
+    {
         tracing::warn!(
             %pipeline,
             "the open windows need more than `state.memory` ({} bytes), so those before {} close before the end of the input. \
@@ -63,7 +87,9 @@ pub(super) fn of_closing(setup: &WindowSetup, closes: Closes, closed: Option<i64
     if closes != Closes::All {
         return;
     }
-    if let Some(until) = closed.filter(|until| *until > setup.began_ms && step.at_end.is_none() && !step.close_only) {
+    if let Some(until) =
+        closed.filter(|until| *until > setup.began_ms && step.at_end.is_none() && !step.close_only)
+    {
         tracing::warn!(
             %pipeline,
             "the end of the input closes a window that lasts until {}, so its further records will be late. \
@@ -75,7 +101,11 @@ pub(super) fn of_closing(setup: &WindowSetup, closes: Closes, closed: Option<i64
     if let Some((start, _)) = open.windows().find(|(start, _)| *start > now) {
         tracing::warn!(%pipeline, "windows from {} on stay open, because they are in the future", format_time(start));
     }
-    if let Some((start, _)) = open.windows().next().filter(|(start, _)| *start <= now && step.at_end == Some(AtEnd::Keep)) {
+    if let Some((start, _)) = open
+        .windows()
+        .next()
+        .filter(|(start, _)| *start <= now && step.at_end == Some(AtEnd::Keep))
+    {
         tracing::info!(%pipeline, "windows from {} on stay open for a later run, as `at_end: keep` says", format_time(start));
     }
 }

@@ -50,7 +50,12 @@ impl NewestTimes {
     pub(super) fn add(&mut self, split: &SplitId, time: i64) {
         self.newest = self.newest.max(Some(time));
         let known = self.splits.entry(split.clone()).or_default();
-        *known = SplitTime { newest: known.newest.max(Some(time)), quiet: Duration::ZERO, unread: true, active: true };
+        *known = SplitTime {
+            newest: known.newest.max(Some(time)),
+            quiet: Duration::ZERO,
+            unread: true,
+            active: true,
+        };
     }
 }
 
@@ -94,8 +99,8 @@ struct Times {
     splits_precede_records: bool,
     /// Whether no split held the time back at the last barrier.
     was_silent: bool,
-    /// When one split speaks after all were silent, the others may be about to. So they hold the time
-    /// back again for this long.
+    /// When one split speaks after all were silent, the others may be about to. So they hold the
+    /// time back again for this long.
     awake: Duration,
     /// Whether the open windows need more memory than is allowed.
     is_full: bool,
@@ -103,7 +108,10 @@ struct Times {
 
 impl Watermark {
     pub(super) fn new(splits_precede_records: bool) -> Self {
-        Self(Mutex::new(Times { splits_precede_records, ..Times::default() }))
+        Self(Mutex::new(Times {
+            splits_precede_records,
+            ..Times::default()
+        }))
     }
 
     fn lock(&self) -> MutexGuard<'_, Times> {
@@ -113,19 +121,28 @@ impl Watermark {
     /// Continues from a decision. Its splits count as empty until the source lists them.
     pub(super) fn restore(&self, saved: SavedTimes, time: Option<i64>, closed: Option<i64>) {
         let times = &mut *self.lock();
-        (times.seen, times.arrivals, times.time, times.closed) = (saved.seen, saved.arrivals, time, closed);
+        (times.seen, times.arrivals, times.time, times.closed) =
+            (saved.seen, saved.arrivals, time, closed);
     }
 
-    /// The source says that these splits may have records. With `decided`, the splits that it lacks are
-    /// new, and more may follow.
+    /// The source says that these splits may have records. With `decided`, the splits that it lacks
+    /// are new, and more may follow.
     pub(super) fn listed(&self, splits: &[SplitId], decided: Option<&Positions>) {
         let times = &mut *self.lock();
         for split in splits {
             let known = times.seen.splits.entry(split.clone()).or_default();
             known.unread = true;
-            let is_new = known.newest.is_none() && decided.is_some_and(|decided| !decided.contains_key(split));
-            if let Some(before) = times.seen.newest.filter(|_| is_new && !times.splits_precede_records) {
-                times.arrivals.entry(split.clone()).or_insert(Arrival { before, age: Duration::ZERO });
+            let is_new = known.newest.is_none()
+                && decided.is_some_and(|decided| !decided.contains_key(split));
+            if let Some(before) = times
+                .seen
+                .newest
+                .filter(|_| is_new && !times.splits_precede_records)
+            {
+                times.arrivals.entry(split.clone()).or_insert(Arrival {
+                    before,
+                    age: Duration::ZERO,
+                });
             }
         }
     }
@@ -150,9 +167,15 @@ impl Watermark {
     }
 
     /// The index and the newest time of the split that is furthest behind.
-    pub(super) fn slowest<'a>(&self, splits: impl Iterator<Item = &'a SplitId>) -> Option<(usize, Option<i64>)> {
+    pub(super) fn slowest<'a>(
+        &self,
+        splits: impl Iterator<Item = &'a SplitId>,
+    ) -> Option<(usize, Option<i64>)> {
         let times = self.lock();
-        splits.map(|split| times.seen.splits.get(split)?.newest).enumerate().min_by_key(|(_, newest)| *newest)
+        splits
+            .map(|split| times.seen.splits.get(split)?.newest)
+            .enumerate()
+            .min_by_key(|(_, newest)| *newest)
     }
 
     /// Records of windows that start before this time are late in the next epoch.
@@ -160,30 +183,66 @@ impl Watermark {
         self.lock().closed
     }
 
-    /// Moves the time at a barrier. `filled` is how long the lanes were free to read, so a sink that
-    /// stalls them makes no split silent. Neither is a `blocked` split silent.
-    pub(super) fn advance(&self, step: &WindowStep, filled: Duration, blocked: &BTreeSet<SplitId>, wanted: Closes) -> BarrierTime {
+    /// Moves the time at a barrier. `filled` is how long the lanes were free to read, so a sink
+    /// that stalls them makes no split silent. Neither is a `blocked` split silent.
+    pub(super) fn advance(
+        &self,
+        step: &WindowStep,
+        filled: Duration,
+        blocked: &BTreeSet<SplitId>,
+        wanted: Closes,
+    ) -> BarrierTime {
         let times = &mut *self.lock();
-        blocked.iter().for_each(|split| _ = times.seen.splits.entry(split.clone()).or_default());
+        blocked
+            .iter()
+            .for_each(|split| _ = times.seen.splits.entry(split.clone()).or_default());
         times.expect_more(step.silence, filled);
         let holding = times.holding(step.silence, filled, blocked);
-        let awake = times.seen.splits.iter().filter(|(_, known)| !times.awake.is_zero() && known.newest.is_some());
-        let arrivals = times.arrivals.iter().map(|(split, arrival)| (split, Some(arrival.before)));
-        let slowest = holding.iter().chain(awake).map(|(split, known)| (split, known.newest)).chain(arrivals).min_by_key(|(_, time)| *time);
+        let awake = times
+            .seen
+            .splits
+            .iter()
+            .filter(|(_, known)| !times.awake.is_zero() && known.newest.is_some());
+        let arrivals = times
+            .arrivals
+            .iter()
+            .map(|(split, arrival)| (split, Some(arrival.before)));
+        let slowest = holding
+            .iter()
+            .chain(awake)
+            .map(|(split, known)| (split, known.newest))
+            .chain(arrivals)
+            .min_by_key(|(_, time)| *time);
         times.was_silent = slowest.is_none();
-        let closes = if wanted == Closes::Nothing && times.is_full { Closes::ForMemory } else { wanted };
+        let closes = if wanted == Closes::Nothing && times.is_full {
+            Closes::ForMemory
+        } else {
+            wanted
+        };
         if closes != Closes::Nothing {
             let newest = slowest.map_or(times.seen.newest, |(_, time)| time);
             let wait = i64::try_from(step.wait.as_millis()).unwrap_or(i64::MAX);
-            times.time = times.time.max(newest.map(|newest| newest.saturating_sub(wait)));
-            times.closed = times.closed.max(times.time.map(|time| step.window.bounds(time).start));
+            times.time = times
+                .time
+                .max(newest.map(|newest| newest.saturating_sub(wait)));
+            times.closed = times
+                .closed
+                .max(times.time.map(|time| step.window.bounds(time).start));
         }
         BarrierTime {
             time: times.time,
             closed: times.closed,
             closes,
-            held_back_by: slowest.map(|(split, _)| split.clone()).filter(|_| closes != Closes::Nothing),
-            times: SavedTimes { seen: NewestTimes { newest: times.seen.newest, splits: holding }, arrivals: times.arrivals.clone() },
+            held_back_by: slowest
+                .map(|(split, _)| split.clone())
+                .filter(|_| closes != Closes::Nothing),
+            times: SavedTimes {
+                seen: NewestTimes {
+                    newest: times.seen.newest,
+                    splits: holding,
+                },
+                arrivals: times.arrivals.clone(),
+            },
         }
     }
 }
@@ -193,25 +252,37 @@ impl Times {
     fn expect_more(&mut self, silence: Duration, filled: Duration) {
         self.awake = self.awake.saturating_sub(filled);
         // A split from before the arrivals holds the time back by itself.
-        if self.seen.splits.iter().any(|(split, known)| known.active && !self.arrivals.contains_key(split)) {
+        if self
+            .seen
+            .splits
+            .iter()
+            .any(|(split, known)| known.active && !self.arrivals.contains_key(split))
+        {
             self.arrivals.clear();
             if self.was_silent {
                 self.awake = silence;
             }
         }
-        self.arrivals.retain(|split, arrival| match self.seen.splits.get(split) {
-            Some(known) if known.newest.is_none() => known.unread,
-            _ => {
-                // It may have come at the end of its first epoch, so it holds for one epoch more.
-                let holds = arrival.age < silence;
-                arrival.age += filled;
-                holds
-            }
-        });
+        self.arrivals
+            .retain(|split, arrival| match self.seen.splits.get(split) {
+                Some(known) if known.newest.is_none() => known.unread,
+                _ => {
+                    // It may have come at the end of its first epoch, so it holds for one epoch
+                    // more.
+                    let holds = arrival.age < silence;
+                    arrival.age += filled;
+                    holds
+                }
+            });
     }
 
     /// Counts the silence of each split, and returns those that hold the time back.
-    fn holding(&mut self, silence: Duration, filled: Duration, blocked: &BTreeSet<SplitId>) -> BTreeMap<SplitId, SplitTime> {
+    fn holding(
+        &mut self,
+        silence: Duration,
+        filled: Duration,
+        blocked: &BTreeSet<SplitId>,
+    ) -> BTreeMap<SplitId, SplitTime> {
         let mut holding = BTreeMap::new();
         for (split, known) in &mut self.seen.splits {
             let has_unread = known.unread || blocked.contains(split);

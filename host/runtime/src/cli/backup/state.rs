@@ -25,11 +25,26 @@ impl From<Failure> for NotCopied {
     }
 }
 
-/// Fills a folder beside the ledger's copy, which holds the facts `copied`. Returns the number of files.
-pub(super) async fn copy(draft: &Draft, original: &LedgerConfig, copied: &[PipelineFacts], copy: &Path) -> Result<u64, NotCopied> {
+/// Fills a folder beside the ledger's copy, which holds the facts `copied`. Returns the number of
+/// files.
+pub(super) async fn copy(
+    draft: &Draft,
+    original: &LedgerConfig,
+    copied: &[PipelineFacts],
+    copy: &Path,
+) -> Result<u64, NotCopied> {
     let shown = state_folder_beside(copy);
-    let cannot_create = |error: io::Error| not_made(format!("cannot create the folder {}: {error}", shown.display()));
-    let (root, stores, mut files) = (std::path::absolute(&shown).map_err(cannot_create)?, Stores::default(), Vec::new());
+    let cannot_create = |error: io::Error| {
+        not_made(format!(
+            "cannot create the folder {}: {error}",
+            shown.display()
+        ))
+    };
+    let (root, stores, mut files) = (
+        std::path::absolute(&shown).map_err(cannot_create)?,
+        Stores::default(),
+        Vec::new(),
+    );
     for facts in copied {
         let store = |place: &StatePlace| stores.open(place, facts.ledger, &facts.pipeline);
         let to = store(&StatePlace::Folder(root.clone()));
@@ -37,7 +52,10 @@ pub(super) async fn copy(draft: &Draft, original: &LedgerConfig, copied: &[Pipel
         if names.is_empty() {
             continue;
         }
-        let place = draft.clone().state_place(&facts.pipeline, original).map_err(Failure::from)?;
+        let place = draft
+            .clone()
+            .state_place(&facts.pipeline, original)
+            .map_err(Failure::from)?;
         let from = store(&place);
         // The host removes files soon, so all are read before the first is written.
         for name in names {
@@ -46,7 +64,13 @@ pub(super) async fn copy(draft: &Draft, original: &LedgerConfig, copied: &[Pipel
                 Ok(Some(_)) if matches!(place, StatePlace::Ledger(_)) => {}
                 Ok(Some(contents)) => files.push((to.clone(), name, contents)),
                 Ok(None) => return Err(NotCopied::Gone(format!("{name} in {}", from.describe()))),
-                Err(error) => return Err(not_made(format!("cannot read {name} in {}: {error}", from.describe())).into()),
+                Err(error) => {
+                    return Err(not_made(format!(
+                        "cannot read {name} in {}: {error}",
+                        from.describe()
+                    ))
+                    .into());
+                }
             }
         }
     }
@@ -57,7 +81,11 @@ pub(super) async fn copy(draft: &Draft, original: &LedgerConfig, copied: &[Pipel
     for (to, name, contents) in files {
         if let Err(error) = to.create(&name, contents.into()).await {
             super::warn_if_left(&root, fs::remove_dir_all(&root));
-            return Err(not_made(format!("cannot copy the state into {}: {error}", shown.display())).into());
+            return Err(not_made(format!(
+                "cannot copy the state into {}: {error}",
+                shown.display()
+            ))
+            .into());
         }
     }
     Ok(count)

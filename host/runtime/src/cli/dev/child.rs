@@ -21,7 +21,15 @@ impl Child {
         let program = command.get_program().display().to_string();
         let failed = |error| not_possible(format!("cannot run {program}: {error}"));
         command.stdin(Stdio::null()).process_group(0);
-        self.0.insert(tokio::process::Command::from(command).spawn().map_err(failed)?).wait().await.map_err(failed)
+        self.0
+            .insert(
+                tokio::process::Command::from(command)
+                    .spawn()
+                    .map_err(failed)?,
+            )
+            .wait()
+            .await
+            .map_err(failed)
     }
 
     /// Returns when the process has ended.
@@ -29,7 +37,9 @@ impl Child {
         let Some(child) = &mut self.0 else { return };
         for signal in [Signal::TERM, Signal::KILL] {
             // A process has no id after its end.
-            let Some(group) = child.id().and_then(|id| Pid::from_raw(id.try_into().ok()?)) else { return };
+            let Some(group) = child.id().and_then(|id| Pid::from_raw(id.try_into().ok()?)) else {
+                return;
+            };
             let _ = kill_process_group(group, signal);
             let _ = tokio::time::timeout(STOP_LIMIT, child.wait()).await;
         }

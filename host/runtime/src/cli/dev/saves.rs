@@ -1,4 +1,5 @@
-//! Notices a save in a project's folder. It polls, which also works in the shared folder of a container.
+//! Notices a save in a project's folder. It polls, which also works in the shared folder of a
+//! container.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -20,7 +21,9 @@ const PAUSE_PER_LOOK: u32 = 10;
 /// The largest file whose content is compared.
 const MAX_COMPARED_BYTES: u64 = 16 << 20;
 /// How the names of plugins, ledgers, logs and the spare files of editors end.
-const IGNORED_ENDINGS: [&str; 9] = [".wasm", ".db", ".db-shm", ".db-wal", ".log", ".partial", ".tmp", "~", "#"];
+const IGNORED_ENDINGS: [&str; 9] = [
+    ".wasm", ".db", ".db-shm", ".db-wal", ".log", ".partial", ".tmp", "~", "#",
+];
 
 pub(super) struct Saves {
     folder: PathBuf,
@@ -31,13 +34,20 @@ pub(super) struct Saves {
 
 impl Saves {
     pub(super) fn new(folder: &Path) -> Self {
-        Self { folder: folder.to_owned(), known: stamps(sources(folder)), contents: BTreeMap::new() }
+        Self {
+            folder: folder.to_owned(),
+            known: stamps(sources(folder)),
+            contents: BTreeMap::new(),
+        }
     }
 
-    /// Call this after a build. One that generates a source each time would otherwise start the next build, without end.
+    /// Call this after a build. One that generates a source each time would otherwise start the
+    /// next build, without end.
     pub(super) fn ignore_rewrites(&mut self) {
         for (file, stamp) in stamps(self.contents.keys().cloned()) {
-            if self.known.get(&file) != Some(&stamp) && content(&file).as_ref() == self.contents.get(&file) {
+            if self.known.get(&file) != Some(&stamp)
+                && content(&file).as_ref() == self.contents.get(&file)
+            {
                 self.known.insert(file, stamp);
             }
         }
@@ -51,12 +61,22 @@ impl Saves {
             let now = stamps(sources(&self.folder));
             let mut pause = POLL.max(started.elapsed() * PAUSE_PER_LOOK);
             if now == last && now != self.known {
-                let changed =
-                    BTreeSet::from_iter(now.keys().chain(self.known.keys()).filter(|file| now.get(*file) != self.known.get(*file)));
-                if let Some(file) = changed.iter().find(|file| writers::find(std::slice::from_ref(file)).is_none()) {
+                let changed = BTreeSet::from_iter(
+                    now.keys()
+                        .chain(self.known.keys())
+                        .filter(|file| now.get(*file) != self.known.get(*file)),
+                );
+                if let Some(file) = changed
+                    .iter()
+                    .find(|file| writers::find(std::slice::from_ref(file)).is_none())
+                {
                     let name = file.strip_prefix(&self.folder).unwrap_or(file).to_owned();
                     self.contents.retain(|file, _| !changed.contains(file));
-                    self.contents.extend(changed.into_iter().filter_map(|file| Some((file.clone(), content(file)?))));
+                    self.contents.extend(
+                        changed
+                            .into_iter()
+                            .filter_map(|file| Some((file.clone(), content(file)?))),
+                    );
                     self.known = now;
                     return name;
                 }
@@ -69,7 +89,9 @@ impl Saves {
 }
 
 fn content(file: &Path) -> Option<Hash> {
-    file.metadata().ok().filter(|found| found.is_file() && found.len() <= MAX_COMPARED_BYTES)?;
+    file.metadata()
+        .ok()
+        .filter(|found| found.is_file() && found.len() <= MAX_COMPARED_BYTES)?;
     Some(Hash::of(&fs::read(file).ok()?))
 }
 
@@ -78,7 +100,10 @@ fn sources(folder: &Path) -> Vec<PathBuf> {
     let mut files = Vec::new();
     for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
         let name = entry.file_name().display().to_string();
-        if name.starts_with('.') || is_product(&name) || IGNORED_ENDINGS.iter().any(|ending| name.ends_with(ending)) {
+        if name.starts_with('.')
+            || is_product(&name)
+            || IGNORED_ENDINGS.iter().any(|ending| name.ends_with(ending))
+        {
             continue;
         }
         match entry.path() {
@@ -92,7 +117,8 @@ fn sources(folder: &Path) -> Vec<PathBuf> {
 
 /// Whether the folder hides its contents from Git, as `out/` and a virtual environment do.
 fn is_output(folder: &Path) -> bool {
-    fs::read_to_string(folder.join(".gitignore")).is_ok_and(|rules| rules.lines().any(|rule| rule == "*"))
+    fs::read_to_string(folder.join(".gitignore"))
+        .is_ok_and(|rules| rules.lines().any(|rule| rule == "*"))
 }
 
 #[cfg(test)]
@@ -110,8 +136,19 @@ mod tests {
         };
         write("out/.gitignore", "*\n!.gitignore\n");
         let mut saves = Saves::new(project.path());
-        let mut next = async || tokio::time::timeout(Duration::from_secs(5), saves.next()).await.ok();
-        for name in ["out/a.jsonl", "plugins/a.wasm", "target/a.rs", "weir.db-wal", ".sink.c.swp", "sink.c~"] {
+        let mut next = async || {
+            tokio::time::timeout(Duration::from_secs(5), saves.next())
+                .await
+                .ok()
+        };
+        for name in [
+            "out/a.jsonl",
+            "plugins/a.wasm",
+            "target/a.rs",
+            "weir.db-wal",
+            ".sink.c.swp",
+            "sink.c~",
+        ] {
             write(name, "");
         }
         let open = fs::File::create(project.path().join("open.txt")).unwrap();
@@ -119,7 +156,10 @@ mod tests {
         drop(open);
         assert_eq!(next().await, Some("open.txt".into()));
         write("src/new.rs", "");
-        assert_eq!((next().await, next().await), (Some("src/new.rs".into()), None));
+        assert_eq!(
+            (next().await, next().await),
+            (Some("src/new.rs".into()), None)
+        );
         fs::remove_file(project.path().join("src/new.rs")).unwrap();
         assert_eq!(next().await, Some("src/new.rs".into()));
     }
@@ -128,11 +168,26 @@ mod tests {
     async fn a_build_that_writes_the_same_source_again_is_no_save() {
         let project = tempfile::tempdir().unwrap();
         let mut saves = Saves::new(project.path());
-        for (text, is_save) in [("first", true), ("first", false), ("other", true), ("other", false)] {
+        for (text, is_save) in [
+            ("first", true),
+            ("first", false),
+            ("other", true),
+            ("other", false),
+        ] {
             fs::write(project.path().join("new.tmp"), text).unwrap();
-            fs::rename(project.path().join("new.tmp"), project.path().join("generated.ts")).unwrap();
+            fs::rename(
+                project.path().join("new.tmp"),
+                project.path().join("generated.ts"),
+            )
+            .unwrap();
             saves.ignore_rewrites();
-            assert_eq!(tokio::time::timeout(Duration::from_secs(5), saves.next()).await.is_ok(), is_save, "{text}");
+            assert_eq!(
+                tokio::time::timeout(Duration::from_secs(5), saves.next())
+                    .await
+                    .is_ok(),
+                is_save,
+                "{text}"
+            );
         }
     }
 }

@@ -17,9 +17,19 @@ pub(super) struct Scratch {
 
 impl Scratch {
     pub(super) fn beside(config: &Path) -> Result<Self, Failure> {
-        let project = std::path::absolute(config).ok().filter(|file| file.is_file()).and_then(|file| Some(file.parent()?.to_owned()));
-        let missing = || not_possible(format!("{} is missing. Go to the project's folder, or start one with `weir new`", config.display()));
-        Ok(Self { project: project.ok_or_else(missing)? })
+        let project = std::path::absolute(config)
+            .ok()
+            .filter(|file| file.is_file())
+            .and_then(|file| Some(file.parent()?.to_owned()));
+        let missing = || {
+            not_possible(format!(
+                "{} is missing. Go to the project's folder, or start one with `weir new`",
+                config.display()
+            ))
+        };
+        Ok(Self {
+            project: project.ok_or_else(missing)?,
+        })
     }
 
     pub(super) fn project(&self) -> &Path {
@@ -33,16 +43,22 @@ impl Scratch {
 
     /// Creates the folder. It belongs to this process while the result is open.
     pub(super) fn claim(&self) -> Result<File, Failure> {
-        let created = fs::create_dir_all(self.join("plugins")).and_then(|()| fs::write(self.join(".gitignore"), "*\n"));
-        let lock = created.and_then(|()| File::create(self.join("lock"))).map_err(unusable)?;
+        let created = fs::create_dir_all(self.join("plugins"))
+            .and_then(|()| fs::write(self.join(".gitignore"), "*\n"));
+        let lock = created
+            .and_then(|()| File::create(self.join("lock")))
+            .map_err(unusable)?;
         match lock.try_lock() {
-            Err(TryLockError::WouldBlock) => Err(not_possible("another `weir dev` runs in this project. End it first".to_owned())),
+            Err(TryLockError::WouldBlock) => Err(not_possible(
+                "another `weir dev` runs in this project. End it first".to_owned(),
+            )),
             // Some file systems have no locks.
             Ok(()) | Err(TryLockError::Error(_)) => Ok(lock),
         }
     }
 
-    /// Removes what the last run has left. Returns a folder with the plugins of the build, and the others of `installed`.
+    /// Removes what the last run has left. Returns a folder with the plugins of the build, and the
+    /// others of `installed`.
     pub(super) fn renew(&self, installed: Option<PathBuf>) -> Result<PathBuf, Failure> {
         let (run, plugins) = (self.join("run"), self.join("run/plugins"));
         if run.exists() {
@@ -63,10 +79,18 @@ impl Scratch {
 
     /// Moves the ledger, the state of windows, the spools and all folders that sinks write to.
     pub(super) fn redirect(&self, config: &mut Config) -> Result<(), Failure> {
-        config.ledger = LedgerConfig::Sqlite { path: self.join("run/ledger.db") };
+        config.ledger = LedgerConfig::Sqlite {
+            path: self.join("run/ledger.db"),
+        };
         for pipeline in config.pipelines.values_mut() {
-            pipeline.state.iter_mut().for_each(|place| *place = StatePlace::Folder(self.join("run/state")));
-            pipeline.spool.iter_mut().for_each(|folder| *folder = self.join("run/spool"));
+            pipeline
+                .state
+                .iter_mut()
+                .for_each(|place| *place = StatePlace::Folder(self.join("run/state")));
+            pipeline
+                .spool
+                .iter_mut()
+                .for_each(|folder| *folder = self.join("run/spool"));
             for sink in pipeline.sinks.values_mut().chain(&mut pipeline.dead_letter) {
                 self.redirect_sink(sink).map_err(unusable)?;
             }
@@ -75,10 +99,19 @@ impl Scratch {
     }
 
     fn redirect_sink(&self, sink: &mut SinkConfig) -> io::Result<()> {
-        let granted = sink.grants.folders.iter_mut().filter(|folder| folder.write).map(|folder| &mut folder.host);
+        let granted = sink
+            .grants
+            .folders
+            .iter_mut()
+            .filter(|folder| folder.write)
+            .map(|folder| &mut folder.host);
         for folder in granted.chain(sink.set_aside.as_mut().map(|aside| &mut aside.folder)) {
             // Only plain names, so that no `..` leads out again.
-            let below = folder.strip_prefix(&self.project).unwrap_or(folder).iter().filter(|name| *name != "/" && *name != "..");
+            let below = folder
+                .strip_prefix(&self.project)
+                .unwrap_or(folder)
+                .iter()
+                .filter(|name| *name != "/" && *name != "..");
             *folder = self.output().join(PathBuf::from_iter(below));
             fs::create_dir_all(folder)?;
         }
@@ -91,5 +124,7 @@ impl Scratch {
 }
 
 fn unusable(error: io::Error) -> Failure {
-    not_possible(format!("cannot write into the folder {NAME}: {error}. Check its permissions, or delete it"))
+    not_possible(format!(
+        "cannot write into the folder {NAME}: {error}. Check its permissions, or delete it"
+    ))
 }

@@ -20,12 +20,25 @@ use crate::units::size;
 /// How many of the written files are named.
 const SHOWN_FILES: usize = 10;
 
-pub(super) async fn run(args: &DevArgs, scratch: &Scratch, output: Output) -> Result<Exit, Failure> {
+pub(super) async fn run(
+    args: &DevArgs,
+    scratch: &Scratch,
+    output: Output,
+) -> Result<Exit, Failure> {
     let draft = Draft::read(args.config.path(), &ProcessVariables)?;
     let folder = scratch.renew(draft.plugins_folder())?;
     // Each save would leave an entry in the cache, which nothing reads again.
-    let engine = EngineArgs { cache: None, no_cache: true, natives: Default::default(), compiler: Compiler::Quick };
-    let Loaded { mut config, plugins, .. } = load_draft_with(draft, Some(&folder), &engine).await?;
+    let engine = EngineArgs {
+        cache: None,
+        no_cache: true,
+        natives: Default::default(),
+        compiler: Compiler::Quick,
+    };
+    let Loaded {
+        mut config,
+        plugins,
+        ..
+    } = load_draft_with(draft, Some(&folder), &engine).await?;
     let chosen = selected(&config, &args.pipeline)?;
     for (id, pipeline) in &chosen {
         check(id, pipeline, output)?;
@@ -36,7 +49,13 @@ pub(super) async fn run(args: &DevArgs, scratch: &Scratch, output: Output) -> Re
     let outcome = run::unless_all_refused(ran.outcome, &ran.progress);
     run::tell(&outcome, &ran.progress, output);
     for (file, bytes) in visible_files(&scratch.output()).iter().take(SHOWN_FILES) {
-        output.tell(&format!("dev: wrote {} ({})", file.strip_prefix(scratch.project()).unwrap_or(file).display(), size(*bytes)));
+        output.tell(&format!(
+            "dev: wrote {} ({})",
+            file.strip_prefix(scratch.project())
+                .unwrap_or(file)
+                .display(),
+            size(*bytes)
+        ));
     }
     Ok(run::exit(&outcome))
 }
@@ -44,13 +63,21 @@ pub(super) async fn run(args: &DevArgs, scratch: &Scratch, output: Output) -> Re
 fn check(id: &PipelineId, pipeline: &PipelineConfig, output: Output) -> Result<(), Failure> {
     // A run would also move the offsets of the pipeline's consumer group.
     if matches!(pipeline.source, SourceConfig::Kafka(_)) {
-        let advice = "Put a sample into a file, and read it with the source `file`; or choose another pipeline with `--pipeline`";
+        let advice = "Put a sample into a file, and read it with the source `file`; or choose \
+                      another pipeline with `--pipeline`";
         return Err(not_possible(format!(
-            "pipeline {id} reads from Kafka, and each save would deliver all of its records again. {advice}"
+            "pipeline {id} reads from Kafka, and each save would deliver all of its records \
+             again. {advice}"
         )));
     }
-    for (sink, _) in pipeline.all_sinks().filter(|(_, sink)| !sink.grants.http.is_empty() || !sink.grants.tcp.is_empty()) {
-        output.tell(&format!("dev: each run sends the whole sample to the server of sink {sink} again, so use a target for tests"));
+    for (sink, _) in pipeline
+        .all_sinks()
+        .filter(|(_, sink)| !sink.grants.http.is_empty() || !sink.grants.tcp.is_empty())
+    {
+        output.tell(&format!(
+            "dev: each run sends the whole sample to the server of sink {sink} again, so use a \
+             target for tests"
+        ));
     }
     Ok(())
 }

@@ -11,10 +11,15 @@ use crate::cli::args::{ConfigArgs, EngineArgs, FileArgs};
 #[derive(Debug, Subcommand)]
 pub(in crate::cli) enum FlinkCommand {
     /// Run a stopped pipeline as a job on a Flink cluster, from the ledger's offsets on
-    #[command(after_help = "Example: weir flink submit weir.yaml --parallelism 8 --checkpoints s3://bucket/orders")]
+    #[command(
+        after_help = "Example: weir flink submit weir.yaml --parallelism 8 --checkpoints \
+                      s3://bucket/orders"
+    )]
     Submit(Box<SubmitArgs>),
     /// Let hosts run a moved pipeline again, from where its job has ended
-    #[command(after_help = "Example: weir flink revert orders --savepoint s3://bucket/savepoint-1a2b3c")]
+    #[command(
+        after_help = "Example: weir flink revert orders --savepoint s3://bucket/savepoint-1a2b3c"
+    )]
     Revert(Box<RevertArgs>),
 }
 
@@ -34,7 +39,8 @@ pub(in crate::cli) struct SubmitArgs {
     /// Start a moved pipeline at the ledger's offsets again, if no job has committed
     #[arg(long, conflicts_with = "savepoint")]
     pub(super) again: bool,
-    /// Move the pipeline, and write its job to this file for Flink's application mode, instead of submitting it
+    /// Move the pipeline, and write its job to this file for Flink's application mode, instead of
+    /// submitting it
     #[arg(long, value_name = "FILE", conflicts_with_all = ["savepoint", "again"])]
     pub(super) describe: Option<PathBuf>,
     #[command(flatten)]
@@ -46,8 +52,8 @@ pub(super) struct FlinkArgs {
     /// The REST address of a session cluster. Default: the one in Flink's configuration
     #[arg(long, value_name = "HOST:PORT")]
     pub(super) jobmanager: Option<String>,
-    /// The folder for checkpoints, which all Flink processes must share. Default: the one in Flink's
-    /// configuration
+    /// The folder for checkpoints, which all Flink processes must share. Default: the one in
+    /// Flink's configuration
     #[arg(long, value_name = "URI")]
     pub(super) checkpoints: Option<String>,
     /// A setting of Flink; may be given several times
@@ -91,34 +97,69 @@ pub(in crate::cli) struct RevertArgs {
 impl FlinkArgs {
     /// What the ledger keeps of them. Other settings could hold secrets.
     pub(super) fn destination(&self, id: String) -> Destination {
-        let path = |path: &Option<PathBuf>| Some(std::path::absolute(path.as_ref()?).ok()?.display().to_string());
-        let last = |pairs: &[(String, String)], name| pairs.iter().rfind(|(key, _)| key == name).map(|(_, value)| value.clone());
+        let path = |path: &Option<PathBuf>| {
+            Some(
+                std::path::absolute(path.as_ref()?)
+                    .ok()?
+                    .display()
+                    .to_string(),
+            )
+        };
+        let last = |pairs: &[(String, String)], name| {
+            pairs
+                .iter()
+                .rfind(|(key, _)| key == name)
+                .map(|(_, value)| value.clone())
+        };
         Destination {
             id,
             home: path(&self.home()),
             jar: path(&self.jar),
             jobmanager: self.jobmanager.clone(),
-            checkpoints: last(&self.define, "execution.checkpointing.dir").or_else(|| self.checkpoints.as_deref().map(super::client::uri)),
+            checkpoints: last(&self.define, "execution.checkpointing.dir")
+                .or_else(|| self.checkpoints.as_deref().map(super::client::uri)),
             register: last(&self.option, "register"),
         }
     }
 
     /// With the flags of the move in place of missing ones.
     pub(super) fn or_those_of(mut self, earlier: &Destination) -> Self {
-        let path = |path: &Option<String>| path.as_ref().map(PathBuf::from).filter(|path| path.exists());
-        (self.flink_home, self.jar) = (self.flink_home.or(path(&earlier.home)), self.jar.or(path(&earlier.jar)));
-        (self.jobmanager, self.checkpoints) =
-            (self.jobmanager.or(earlier.jobmanager.clone()), self.checkpoints.or(earlier.checkpoints.clone()));
-        self.option.splice(..0, earlier.register.clone().map(|folder| ("register".to_owned(), folder)));
+        let path = |path: &Option<String>| {
+            path.as_ref()
+                .map(PathBuf::from)
+                .filter(|path| path.exists())
+        };
+        (self.flink_home, self.jar) = (
+            self.flink_home.or(path(&earlier.home)),
+            self.jar.or(path(&earlier.jar)),
+        );
+        (self.jobmanager, self.checkpoints) = (
+            self.jobmanager.or(earlier.jobmanager.clone()),
+            self.checkpoints.or(earlier.checkpoints.clone()),
+        );
+        self.option.splice(
+            ..0,
+            earlier
+                .register
+                .clone()
+                .map(|folder| ("register".to_owned(), folder)),
+        );
         self
     }
 
     pub(super) fn home(&self) -> Option<PathBuf> {
-        self.flink_home.clone().or_else(|| std::env::var_os("FLINK_HOME").filter(|home| !home.is_empty()).map(PathBuf::from))
+        self.flink_home.clone().or_else(|| {
+            std::env::var_os("FLINK_HOME")
+                .filter(|home| !home.is_empty())
+                .map(PathBuf::from)
+        })
     }
 }
 
 fn pair(text: &str) -> Result<(String, String), &'static str> {
-    let (key, value) = text.split_once('=').filter(|(key, _)| !key.is_empty()).ok_or("write KEY=VALUE")?;
+    let (key, value) = text
+        .split_once('=')
+        .filter(|(key, _)| !key.is_empty())
+        .ok_or("write KEY=VALUE")?;
     Ok((key.to_owned(), value.to_owned()))
 }

@@ -39,88 +39,199 @@ impl Client {
     pub(super) fn find(args: &FlinkArgs, settings: Properties) -> Result<Self, Failure> {
         let programs = match args.home() {
             Some(home) => vec![home.join("bin/flink")],
-            None => std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default()).map(|folder| folder.join("flink")).collect(),
+            None => std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default())
+                .map(|folder| folder.join("flink"))
+                .collect(),
         };
         let program = programs.into_iter().find(|program| program.is_file());
-        let program = program.ok_or_else(|| missing("Flink's bin/flink was not found. Name Flink's folder with `--flink-home`"))?;
-        let installed = [packaged_folder(), std::env::current_exe().ok()].into_iter().flatten().map(|path| path.with_file_name(JAR));
-        let jar = args.jar.clone().map_or_else(|| installed.collect(), |jar| vec![jar]).into_iter().find(|jar: &PathBuf| jar.is_file());
-        let jar =
-            jar.ok_or_else(|| missing("weir-flink.jar was not found. Name it with `--jar`; in Weir's source, `make flink` builds it"))?;
-        Ok(Self { program, jar: std::path::absolute(&jar).unwrap_or(jar), jobmanager: args.jobmanager.clone(), settings })
+        let program = program.ok_or_else(|| {
+            missing("Flink's bin/flink was not found. Name Flink's folder with `--flink-home`")
+        })?;
+        let installed = [packaged_folder(), std::env::current_exe().ok()]
+            .into_iter()
+            .flatten()
+            .map(|path| path.with_file_name(JAR));
+        let jar = args
+            .jar
+            .clone()
+            .map_or_else(|| installed.collect(), |jar| vec![jar])
+            .into_iter()
+            .find(|jar: &PathBuf| jar.is_file());
+        let jar = jar.ok_or_else(|| {
+            missing(
+                "weir-flink.jar was not found. Name it with `--jar`; in Weir's source, `make \
+                 flink` builds it",
+            )
+        })?;
+        Ok(Self {
+            program,
+            jar: std::path::absolute(&jar).unwrap_or(jar),
+            jobmanager: args.jobmanager.clone(),
+            settings,
+        })
     }
 
     /// Fails if the cluster has such a job. The inner error says why it does not answer.
     pub(super) async fn refuse_running(&self) -> Result<Result<(), String>, Failure> {
-        let (jobs, name) = (self.flink("list", &[]).await, self.settings.get("pipeline.name").cloned().unwrap_or_default());
-        if let Some(line) = jobs.iter().flat_map(|jobs| jobs.lines()).find(|line| line.contains(&format!(" : {name} ("))) {
-            return Err(cannot_move(format!("the cluster still has a job of this name. Stop it first with `flink stop`:\n    {line}")));
+        let (jobs, name) = (
+            self.flink("list", &[]).await,
+            self.settings
+                .get("pipeline.name")
+                .cloned()
+                .unwrap_or_default(),
+        );
+        if let Some(line) = jobs
+            .iter()
+            .flat_map(|jobs| jobs.lines())
+            .find(|line| line.contains(&format!(" : {name} (")))
+        {
+            return Err(cannot_move(format!(
+                "the cluster still has a job of this name. Stop it first with `flink stop`:\n    \
+                 {line}"
+            )));
         }
         Ok(jobs.map(drop))
     }
 
     /// Runs an action of the connector on this machine. Returns what it has read in a savepoint.
-    pub(super) async fn ask(&self, action: &str, description: &Properties, otherwise: &str) -> Result<Reached, Failure> {
-        let said = self.flink("run", &self.job(action, &Description::write(description)?)).await;
+    pub(super) async fn ask(
+        &self,
+        action: &str,
+        description: &Properties,
+        otherwise: &str,
+    ) -> Result<Reached, Failure> {
+        let said = self
+            .flink("run", &self.job(action, &Description::write(description)?))
+            .await;
         let said = said.map_err(|said| refused(format!("{otherwise}:{said}")))?;
-        said.lines().filter_map(|line| line.strip_prefix("weir warning ")).for_each(|warning| tracing::warn!("{warning}"));
+        said.lines()
+            .filter_map(|line| line.strip_prefix("weir warning "))
+            .for_each(|warning| tracing::warn!("{warning}"));
         let read = |line: &str| {
-            let [topic, index, offset, version] = Vec::from_iter(line.split(' ')).try_into().ok()?;
+            let [topic, index, offset, version] =
+                Vec::from_iter(line.split(' ')).try_into().ok()?;
             Some((
                 (topic.to_owned(), index.parse().ok()?),
-                (offset.parse().ok()?, Some(version.parse().ok()?).filter(|version| *version > 0)),
+                (
+                    offset.parse().ok()?,
+                    Some(version.parse().ok()?).filter(|version| *version > 0),
+                ),
             ))
         };
-        let all: Option<_> = said.lines().filter_map(|line| line.strip_prefix("weir reached ")).map(read).collect();
+        let all: Option<_> = said
+            .lines()
+            .filter_map(|line| line.strip_prefix("weir reached "))
+            .map(read)
+            .collect();
         all.ok_or_else(|| refused(format!("{otherwise}:{}", shown(&said))))
     }
 
     /// Submits the job, waits until its workers have opened, and returns its id.
-    pub(super) async fn run(&self, description: &Properties, savepoint: Option<&str>, pipeline: &PipelineId) -> Result<String, Failure> {
+    pub(super) async fn run(
+        &self,
+        description: &Properties,
+        savepoint: Option<&str>,
+        pipeline: &PipelineId,
+    ) -> Result<String, Failure> {
         let description = &Description::write(description)?;
         let savepoint = savepoint.map(uri);
-        let restore = savepoint.iter().flat_map(|path| ["-s", path]).map(OsStr::new);
-        let arguments: Vec<_> = [OsStr::new("-d")].into_iter().chain(restore).chain(self.job("run", description)).collect();
-        let id =
-            |said: String| said.lines().find_map(|line| Some(line.strip_prefix(SUBMITTED)?.trim().to_owned())).ok_or_else(|| shown(&said));
-        self.flink("run", &arguments).await.and_then(id).map_err(|said| {
-            let retry = if savepoint.is_some() { "submit again" } else { "submit with `--again`" };
-            refused(format!(
-                "the job has not started, and the ledger says that pipeline {pipeline} has moved. Correct the cause. If `flink list` \
-                 shows no job, {retry}:{said}"
-            ))
-        })
+        let restore = savepoint
+            .iter()
+            .flat_map(|path| ["-s", path])
+            .map(OsStr::new);
+        let arguments: Vec<_> = [OsStr::new("-d")]
+            .into_iter()
+            .chain(restore)
+            .chain(self.job("run", description))
+            .collect();
+        let id = |said: String| {
+            said.lines()
+                .find_map(|line| Some(line.strip_prefix(SUBMITTED)?.trim().to_owned()))
+                .ok_or_else(|| shown(&said))
+        };
+        self.flink("run", &arguments)
+            .await
+            .and_then(id)
+            .map_err(|said| {
+                let retry = if savepoint.is_some() {
+                    "submit again"
+                } else {
+                    "submit with `--again`"
+                };
+                refused(format!(
+                    "the job has not started, and the ledger says that pipeline {pipeline} has \
+                     moved. Correct the cause. If `flink list` shows no job, {retry}:{said}"
+                ))
+            })
     }
 
     fn job<'a>(&'a self, action: &'a str, description: &'a Description) -> [&'a OsStr; 5] {
-        ["-c".as_ref(), MAIN_CLASS.as_ref(), self.jar.as_ref(), action.as_ref(), description.0.as_ref()]
+        [
+            "-c".as_ref(),
+            MAIN_CLASS.as_ref(),
+            self.jar.as_ref(),
+            action.as_ref(),
+            description.0.as_ref(),
+        ]
     }
 
     /// Returns the command's output, or the lines that explain its failure.
     async fn flink(&self, action: &str, arguments: &[&OsStr]) -> Result<String, String> {
         let mut command = Command::new(&self.program);
-        command.arg(action).args(self.jobmanager.iter().flat_map(|address| ["-m", address]));
-        command.args(self.settings.iter().map(|(key, value)| format!("-D{key}={value}"))).args(arguments);
-        let output = command.stdin(Stdio::null()).kill_on_drop(true).output().await;
-        let output = output.map_err(|error| shown(&format!("cannot start {}: {error}", self.program.display())))?;
-        let [stdout, stderr] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
+        command
+            .arg(action)
+            .args(self.jobmanager.iter().flat_map(|address| ["-m", address]));
+        command
+            .args(
+                self.settings
+                    .iter()
+                    .map(|(key, value)| format!("-D{key}={value}")),
+            )
+            .args(arguments);
+        let output = command
+            .stdin(Stdio::null())
+            .kill_on_drop(true)
+            .output()
+            .await;
+        let output = output
+            .map_err(|error| shown(&format!("cannot start {}: {error}", self.program.display())))?;
+        let [stdout, stderr] =
+            [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
         tracing::debug!("flink {action}: {stdout}{stderr}");
-        if output.status.success() { Ok(stdout.into_owned()) } else { Err(shown(&format!("{stdout}{stderr}"))) }
+        if output.status.success() {
+            Ok(stdout.into_owned())
+        } else {
+            Err(shown(&format!("{stdout}{stderr}")))
+        }
     }
 }
 
 impl Description {
     fn write(properties: &Properties) -> Result<Self, Failure> {
-        Self::create(properties)
-            .map_err(|error| coded(code::INTERNAL, format!("cannot write into {}: {error}", std::env::temp_dir().display())))
+        Self::create(properties).map_err(|error| {
+            coded(
+                code::INTERNAL,
+                format!(
+                    "cannot write into {}: {error}",
+                    std::env::temp_dir().display()
+                ),
+            )
+        })
     }
 
     fn create(properties: &Properties) -> std::io::Result<Self> {
-        let path =
-            std::env::temp_dir().join(format!("weir-job-{:016x}.properties", getrandom::u64().map_err(|_| std::io::ErrorKind::Other)?));
-        let mut file = std::fs::File::options().write(true).create_new(true).mode(0o600).open(&path)?;
+        let path = std::env::temp_dir().join(format!(
+            "weir-job-{:016x}.properties",
+            getrandom::u64().map_err(|_| std::io::ErrorKind::Other)?
+        ));
+        let mut file = std::fs::File::options()
+            .write(true)
+            .create_new(true)
+            .mode(0o600)
+            .open(&path)?;
         let description = Self(path);
-        file.write_all(as_text(properties, false).as_bytes()).map(|()| description)
+        file.write_all(as_text(properties, false).as_bytes())
+            .map(|()| description)
     }
 }
 
@@ -130,16 +241,39 @@ impl Drop for Description {
     }
 }
 
-/// The file for Java's `Properties.load`. People read a `kept` one, so its values have only the escapes that they need.
+/// The file for Java's `Properties.load`. People read a `kept` one, so its values have only the
+/// escapes that they need.
 pub(super) fn as_text(properties: &Properties, is_kept: bool) -> String {
     const MARKS: &[u8] = b"\\=:#! ";
-    let value = |value: &str| escaped(value, if is_kept && !value.starts_with(' ') { b"\\" } else { MARKS });
-    properties.iter().flat_map(|(key, text)| [escaped(key, MARKS), "=".to_owned(), value(text), "\n".to_owned()]).collect()
+    let value = |value: &str| {
+        escaped(
+            value,
+            if is_kept && !value.starts_with(' ') {
+                b"\\"
+            } else {
+                MARKS
+            },
+        )
+    };
+    properties
+        .iter()
+        .flat_map(|(key, text)| {
+            [
+                escaped(key, MARKS),
+                "=".to_owned(),
+                value(text),
+                "\n".to_owned(),
+            ]
+        })
+        .collect()
 }
 
 fn escaped(text: &str, marks: &[u8]) -> String {
     text.encode_utf16().fold(String::new(), |mut out, unit| {
-        let _ = match u8::try_from(unit).ok().filter(|byte| (b' '..=b'~').contains(byte) && !marks.contains(byte)) {
+        let _ = match u8::try_from(unit)
+            .ok()
+            .filter(|byte| (b' '..=b'~').contains(byte) && !marks.contains(byte))
+        {
             Some(byte) => out.write_char(byte.into()),
             None => write!(out, "\\u{unit:04x}"),
         };
@@ -158,10 +292,24 @@ pub(super) fn uri(place: &str) -> String {
 /// The end of Flink's output without its stack frames, indented. The root cause comes last.
 fn shown(said: &str) -> String {
     // The connector's own error says it all.
-    let said = said.rfind("error[").and_then(|at| said.get(at..)).unwrap_or(said);
-    let is_noise = |line: &str| ["at ", "... ", "---", "WARNING: "].iter().any(|start| line.trim_start().starts_with(start));
-    let lines: Vec<_> = said.lines().filter(|line| !line.trim().is_empty() && !is_noise(line)).collect();
-    lines.iter().skip(lines.len().saturating_sub(LINES_SHOWN)).flat_map(|line| ["\n    ", line.trim()]).collect()
+    let said = said
+        .rfind("error[")
+        .and_then(|at| said.get(at..))
+        .unwrap_or(said);
+    let is_noise = |line: &str| {
+        ["at ", "... ", "---", "WARNING: "]
+            .iter()
+            .any(|start| line.trim_start().starts_with(start))
+    };
+    let lines: Vec<_> = said
+        .lines()
+        .filter(|line| !line.trim().is_empty() && !is_noise(line))
+        .collect();
+    lines
+        .iter()
+        .skip(lines.len().saturating_sub(LINES_SHOWN))
+        .flat_map(|line| ["\n    ", line.trim()])
+        .collect()
 }
 
 fn missing(message: &str) -> Failure {
@@ -173,5 +321,13 @@ pub(super) fn refused(message: String) -> Failure {
 }
 
 fn coded(code: Code, message: String) -> Failure {
-    Failure::Coded { code, message, exit: if code == code::INTERNAL { Exit::Internal } else { Exit::NotPossible } }
+    Failure::Coded {
+        code,
+        message,
+        exit: if code == code::INTERNAL {
+            Exit::Internal
+        } else {
+            Exit::NotPossible
+        },
+    }
 }

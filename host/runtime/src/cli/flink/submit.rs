@@ -1,4 +1,5 @@
-//! Moves a pipeline to Flink. Everything that can refuse the move comes before the ledger records it.
+//! Moves a pipeline to Flink. Everything that can refuse the move comes before the ledger records
+//! it.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -22,33 +23,66 @@ use crate::config::{list, passwords};
 use crate::error::{Exit, code};
 
 pub(super) async fn submit(args: &SubmitArgs, output: Output) -> Result<Exit, Failure> {
-    let job = Job::load(args.config.path(), args.pipeline.as_ref(), &args.flink, args.describe.is_some()).await?;
+    let job = Job::load(
+        args.config.path(),
+        args.pipeline.as_ref(),
+        &args.flink,
+        args.describe.is_some(),
+    )
+    .await?;
     let (id, settings) = (job.id(), job.flink_settings(&args.flink, args.parallelism));
     check_secrets(&job, args)?;
     if let Some(file) = &args.describe {
         write(file, depart(&job, args, None).await?, settings)?;
         match output.json {
-            true => output.data(&json!({ "pipeline": id, "file": file.display().to_string() }).to_string()),
-            false => output.tell(&format!("{id}: its job is in {}. Hosts now refuse this pipeline", file.display())),
+            true => output
+                .data(&json!({ "pipeline": id, "file": file.display().to_string() }).to_string()),
+            false => output.tell(&format!(
+                "{id}: its job is in {}. Hosts now refuse this pipeline",
+                file.display()
+            )),
         }
         return Ok(Exit::Done);
     }
     let client = Client::find(&args.flink, settings)?;
-    let job_id = client.run(&depart(&job, args, Some(&client)).await?, args.savepoint.as_deref(), id).await?;
-    output.data(&if output.json { json!({ "pipeline": id, "job": job_id }).to_string() } else { job_id });
-    output.tell(&format!("{id}: runs on Flink. Hosts now refuse this pipeline"));
+    let job_id = client
+        .run(
+            &depart(&job, args, Some(&client)).await?,
+            args.savepoint.as_deref(),
+            id,
+        )
+        .await?;
+    output.data(&if output.json {
+        json!({ "pipeline": id, "job": job_id }).to_string()
+    } else {
+        job_id
+    });
+    output.tell(&format!(
+        "{id}: runs on Flink. Hosts now refuse this pipeline"
+    ));
     Ok(Exit::Done)
 }
 
 /// Records the move, and returns the job's description.
-async fn depart(job: &Job, args: &SubmitArgs, client: Option<&Client>) -> Result<Properties, Failure> {
+async fn depart(
+    job: &Job,
+    args: &SubmitArgs,
+    client: Option<&Client>,
+) -> Result<Properties, Failure> {
     let (stored, config) = (job.stored().await?, &job.ledger);
     let known = stored.facts.as_ref();
-    let mut manifest = known.map_or_else(|| job.first_manifest(), |facts| Manifest { window: None, ..facts.manifest.clone() });
+    let mut manifest = known.map_or_else(
+        || job.first_manifest(),
+        |facts| Manifest {
+            window: None,
+            ..facts.manifest.clone()
+        },
+    );
     let has_moved = std::mem::replace(&mut manifest.past.moved, true);
     check_repeat(job.id(), args, has_moved)?;
     if !has_moved {
-        let id = getrandom::u64().map_err(|error| not_possible(Stop::internal(error.to_string())))?;
+        let id =
+            getrandom::u64().map_err(|error| not_possible(Stop::internal(error.to_string())))?;
         manifest.past.destination = Some(args.flink.destination(format!("{id:016x}")).into());
     }
     let earlier = manifest.past.destination.clone().unwrap_or_default();
@@ -58,24 +92,51 @@ async fn depart(job: &Job, args: &SubmitArgs, client: Option<&Client>) -> Result
     }
     let record = async |ledger: &Arc<dyn Ledger>, lease: &Lease, beginnings| {
         // If a host has run meanwhile, the generation differs and the ledger refuses.
-        Moving { ledger, lease, pipeline: job.id(), known }.record(&manifest, beginnings).await.map_err(not_possible)
+        Moving {
+            ledger,
+            lease,
+            pipeline: job.id(),
+            known,
+        }
+        .record(&manifest, beginnings)
+        .await
+        .map_err(not_possible)
     };
     if known.is_some() && !has_moved {
         // The lease comes first, so that a running host is named as the reason.
-        return alone(ledger::open(config).await?, config, async |ledger, lease| {
-            let (beginnings, description) = prepare(job, args, client, &stored, &earlier).await?;
-            record(ledger, lease, beginnings).await.map(|()| description)
-        })
+        return alone(
+            ledger::open(config).await?,
+            config,
+            async |ledger, lease| {
+                let (beginnings, description) =
+                    prepare(job, args, client, &stored, &earlier).await?;
+                record(ledger, lease, beginnings)
+                    .await
+                    .map(|()| description)
+            },
+        )
         .await;
     }
-    // A later submit mostly changes nothing, so a host may keep running the ledger's other pipelines.
+    // A later submit mostly changes nothing, so a host may keep running the ledger's other
+    // pipelines.
     let (beginnings, description) = prepare(job, args, client, &stored, &earlier).await?;
-    let has_new_folder =
-        |now: &Destination| !earlier.id.is_empty() && (&now.register, &now.checkpoints) != (&earlier.register, &earlier.checkpoints);
-    if !has_moved || args.savepoint.is_none() && !beginnings.is_empty() || manifest.past.destination.as_deref().is_some_and(has_new_folder)
+    let has_new_folder = |now: &Destination| {
+        !earlier.id.is_empty()
+            && (&now.register, &now.checkpoints) != (&earlier.register, &earlier.checkpoints)
+    };
+    if !has_moved
+        || args.savepoint.is_none() && !beginnings.is_empty()
+        || manifest
+            .past
+            .destination
+            .as_deref()
+            .is_some_and(has_new_folder)
     {
         let ledger = crate::ledger::open(config).await.map_err(refused)?;
-        alone(ledger, config, async |ledger, lease| record(ledger, lease, beginnings).await).await?;
+        alone(ledger, config, async |ledger, lease| {
+            record(ledger, lease, beginnings).await
+        })
+        .await?;
     }
     Ok(description)
 }
@@ -88,20 +149,49 @@ async fn prepare(
     stored: &Stored,
     to: &Destination,
 ) -> Result<(Positions, Properties), Failure> {
-    stored.facts.iter().try_for_each(require_settled).map_err(not_possible)?;
-    let has_moved = stored.facts.as_ref().is_some_and(|facts| facts.manifest.past.moved);
+    stored
+        .facts
+        .iter()
+        .try_for_each(require_settled)
+        .map_err(not_possible)?;
+    let has_moved = stored
+        .facts
+        .as_ref()
+        .is_some_and(|facts| facts.manifest.past.moved);
     let handover = job.handover(stored, !has_moved || args.again).await?;
-    let mut description = job.description(Some(&handover), &args.flink, (to, args.savepoint.as_deref()));
-    description.insert("repeatable".to_owned(), (args.again || client.is_none()).to_string());
-    if args.savepoint.is_some() && description.get("bounded").is_some_and(|bounded| bounded == "true") {
+    let mut description = job.description(
+        Some(&handover),
+        &args.flink,
+        (to, args.savepoint.as_deref()),
+    );
+    description.insert(
+        "repeatable".to_owned(),
+        (args.again || client.is_none()).to_string(),
+    );
+    if args.savepoint.is_some()
+        && description
+            .get("bounded")
+            .is_some_and(|bounded| bounded == "true")
+    {
         tracing::warn!(
-            "after a restore, Flink may not end a source with `follow: false` (FLINK-31006). Use `flink stop` when it has caught up"
+            "after a restore, Flink may not end a source with `follow: false` (FLINK-31006). Use \
+             `flink stop` when it has caught up"
         );
     }
     if let Some(client) = client {
-        let unanswered = |said| client::refused(format!("Flink cannot list the cluster's jobs, so nothing was changed:{said}"));
+        let unanswered = |said| {
+            client::refused(format!(
+                "Flink cannot list the cluster's jobs, so nothing was changed:{said}"
+            ))
+        };
         client.refuse_running().await?.map_err(unanswered)?;
-        let reached = client.ask("check", &description, "Flink cannot run the job, so nothing was changed in the ledger").await?;
+        let reached = client
+            .ask(
+                "check",
+                &description,
+                "Flink cannot run the job, so nothing was changed in the ledger",
+            )
+            .await?;
         if !reached.is_empty() {
             description.extend(job.jumps(stored, &handover, &reached).await?);
         }
@@ -111,21 +201,48 @@ async fn prepare(
 
 fn write(file: &Path, mut description: Properties, settings: Properties) -> Result<(), Failure> {
     description.retain(|key, _| !key.starts_with("client."));
-    description.extend(settings.into_iter().map(|(key, value)| (format!("flink.{key}"), value)));
+    description.extend(
+        settings
+            .into_iter()
+            .map(|(key, value)| (format!("flink.{key}"), value)),
+    );
     std::fs::write(file, client::as_text(&description, true)).map_err(|error| {
-        cannot_move(format!("cannot write {}: {error}. The pipeline has moved; repeat the command with another file", file.display()))
+        cannot_move(format!(
+            "cannot write {}: {error}. The pipeline has moved; repeat the command with another \
+             file",
+            file.display()
+        ))
     })
 }
 
 fn check_secrets(job: &Job, args: &SubmitArgs) -> Result<(), Failure> {
-    let flags = args.flink.option.iter().chain(&args.flink.define).filter(|(key, value)| passwords::is_literal(key, value));
-    let keys = Vec::from_iter(job.options.literal_secrets.iter().chain(flags.map(|(key, _)| key)).map(String::as_str));
-    let message =
-        format!("the secret in {} becomes a part of the job. Write `${{NAME}}` or `${{file:PATH}}` there", list(keys.iter().copied()));
+    let flags = args
+        .flink
+        .option
+        .iter()
+        .chain(&args.flink.define)
+        .filter(|(key, value)| passwords::is_literal(key, value));
+    let keys = Vec::from_iter(
+        job.options
+            .literal_secrets
+            .iter()
+            .chain(flags.map(|(key, _)| key))
+            .map(String::as_str),
+    );
+    let message = format!(
+        "the secret in {} becomes a part of the job. Write `${{NAME}}` or `${{file:PATH}}` there",
+        list(keys.iter().copied())
+    );
     match (keys.is_empty(), &args.describe) {
         (true, _) => {}
         (false, None) => tracing::warn!("{message}"),
-        (false, Some(_)) => return Err(Failure::Coded { code: code::CONFIG_NOT_ON_FLINK, message, exit: Exit::ConfigRefused }),
+        (false, Some(_)) => {
+            return Err(Failure::Coded {
+                code: code::CONFIG_NOT_ON_FLINK,
+                message,
+                exit: Exit::ConfigRefused,
+            });
+        }
     }
     Ok(())
 }
@@ -134,10 +251,14 @@ fn check_secrets(job: &Job, args: &SubmitArgs) -> Result<(), Failure> {
 fn check_repeat(id: &PipelineId, args: &SubmitArgs, has_moved: bool) -> Result<(), Failure> {
     let message = match (has_moved, args.savepoint.is_some()) {
         (true, false) if !args.again && args.describe.is_none() => format!(
-            "pipeline {id} has moved to Flink already. Continue its job with `--savepoint PATH`, which also takes a retained checkpoint. \
-             If the job has committed nothing, `--again` starts at the ledger's offsets"
+            "pipeline {id} has moved to Flink already. Continue its job with `--savepoint PATH`, \
+             which also takes a retained checkpoint. If the job has committed nothing, `--again` \
+             starts at the ledger's offsets"
         ),
-        (false, true) => format!("pipeline {id} has not moved to Flink, so no savepoint is newer than its ledger. Leave out `--savepoint`"),
+        (false, true) => format!(
+            "pipeline {id} has not moved to Flink, so no savepoint is newer than its ledger. \
+             Leave out `--savepoint`"
+        ),
         _ => return Ok(()),
     };
     Err(cannot_move(message))

@@ -38,25 +38,63 @@ impl Listing {
             exit: Exit::NotPossible,
         };
         let client = match target.has_tls {
-            true => Getter::with_usual_tls(TIME_LIMIT, MAX_ANSWER_BYTES).map_err(|error| failed(error.to_string()))?,
+            true => Getter::with_usual_tls(TIME_LIMIT, MAX_ANSWER_BYTES)
+                .map_err(|error| failed(error.to_string()))?,
             false => Getter::new(None, TIME_LIMIT, MAX_ANSWER_BYTES),
         };
-        let login = format!("{}:{}", target.user().unwrap_or_default(), target.password.as_deref().unwrap_or_default());
-        let headers = [("authorization", format!("Basic {}", BASE64.encode(login.as_bytes())))];
-        let (status, body) =
-            client.get(&format!("{server}/{}", self.path.trim_start_matches('/')), &headers).map_err(|error| match error {
-                NoAnswer::Unavailable(why) | NoAnswer::Tls(why) => failed(format!("{why}; check the host and the port")),
-                NoAnswer::Invalid => failed("its answer is not HTTP; name the HTTP port, and not that of SQL".to_owned()),
+        let login = format!(
+            "{}:{}",
+            target.user().unwrap_or_default(),
+            target.password.as_deref().unwrap_or_default()
+        );
+        let headers = [(
+            "authorization",
+            format!("Basic {}", BASE64.encode(login.as_bytes())),
+        )];
+        let (status, body) = client
+            .get(
+                &format!("{server}/{}", self.path.trim_start_matches('/')),
+                &headers,
+            )
+            .map_err(|error| match error {
+                NoAnswer::Unavailable(why) | NoAnswer::Tls(why) => {
+                    failed(format!("{why}; check the host and the port"))
+                }
+                NoAnswer::Invalid => failed(
+                    "its answer is not HTTP; name the HTTP port, and not that of SQL".to_owned(),
+                ),
             })?;
         let answer: Value = serde_json::from_slice(&body).unwrap_or_default();
         let listed = answer.pointer(&self.list).and_then(Value::as_array);
-        let listed =
-            listed.ok_or_else(|| failed(format!("its answer, with status {status}, has no list; check the user and the password")))?;
+        let listed = listed.ok_or_else(|| {
+            failed(format!(
+                "its answer, with status {status}, has no list; check the user and the password"
+            ))
+        })?;
         let address = |one: &Value| {
-            let (host, port) = (one.get(&self.host)?.as_str()?, one.get(&self.port)?.as_u64()?);
-            if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }.parse().ok()
+            let (host, port) = (
+                one.get(&self.host)?.as_str()?,
+                one.get(&self.port)?.as_u64()?,
+            );
+            if host.contains(':') {
+                format!("[{host}]:{port}")
+            } else {
+                format!("{host}:{port}")
+            }
+            .parse()
+            .ok()
         };
-        let all: Vec<_> = listed.iter().map(address).collect::<Option<_>>().ok_or_else(|| failed("one has no valid address".to_owned()))?;
-        if all.is_empty() { Err(failed("the list is empty; wait until the cluster has started".to_owned())) } else { Ok(all) }
+        let all: Vec<_> = listed
+            .iter()
+            .map(address)
+            .collect::<Option<_>>()
+            .ok_or_else(|| failed("one has no valid address".to_owned()))?;
+        if all.is_empty() {
+            Err(failed(
+                "the list is empty; wait until the cluster has started".to_owned(),
+            ))
+        } else {
+            Ok(all)
+        }
     }
 }

@@ -51,61 +51,118 @@ struct Pass {
 
 impl Survey {
     /// `keys` say where a source of this `kind` finds its files, in a configuration in `folder`.
-    pub(super) async fn of_files(kind: &str, mut keys: Vec<Line>, folder: &Path, mut reading: Reading) -> Result<Self, SourceError> {
-        let FirstFile { layout, folders } = FirstFile::of(&parse(json!({ kind: values(&keys) }))?, folder)?;
+    pub(super) async fn of_files(
+        kind: &str,
+        mut keys: Vec<Line>,
+        folder: &Path,
+        mut reading: Reading,
+    ) -> Result<Self, SourceError> {
+        let FirstFile { layout, folders } =
+            FirstFile::of(&parse(json!({ kind: values(&keys) }))?, folder)?;
         reading.has_semicolons = matches!(layout, Layout::Csv(Table { separator: ';', .. }));
         keys.extend(keys_of(&layout));
         if !folders.is_empty() {
-            keys.push(Line::new("metadata", json!({ "folders": folders })).noting("the values of these folders become fields"));
+            keys.push(
+                Line::new("metadata", json!({ "folders": folders }))
+                    .noting("the values of these folders become fields"),
+            );
         }
         if layout == Layout::Parquet {
-            return Ok(Self::with_schemas(Line::block("source", vec![Line::block(kind, keys)]), reading));
+            return Ok(Self::with_schemas(
+                Line::block("source", vec![Line::block(kind, keys)]),
+                reading,
+            ));
         }
-        let read = async |keys: &[Line], reading| Pass::of_files(json!({ kind: values(keys) }), folder, reading).await;
+        let read = async |keys: &[Line], reading| {
+            Pass::of_files(json!({ kind: values(keys) }), folder, reading).await
+        };
         let mut pass = read(&keys, reading).await;
-        if trouble(&pass) == Some(codes::CSV_QUOTE) && matches!(layout, Layout::Csv(Table { separator: '\t', .. })) {
+        if trouble(&pass) == Some(codes::CSV_QUOTE)
+            && matches!(
+                layout,
+                Layout::Csv(Table {
+                    separator: '\t',
+                    ..
+                })
+            )
+        {
             keys.extend([
-                Line::new("quote", "none").noting("some quotes enclose no value, so all count as text"),
+                Line::new("quote", "none")
+                    .noting("some quotes enclose no value, so all count as text"),
                 Line::new("escape", "none"),
             ]);
             pass = read(&keys, reading).await;
         }
         if trouble(&pass) == Some(codes::RECORD_TOO_LONG) {
-            keys.push(Line::new("max_record_bytes", format!("{}MiB", MAX_RECORD_BYTES >> 20)));
+            keys.push(Line::new(
+                "max_record_bytes",
+                format!("{}MiB", MAX_RECORD_BYTES >> 20),
+            ));
             pass = read(&keys, reading).await;
         }
         let mut pass = pass?;
         let habits = pass.habits(&mut reading);
         keys.extend(habits.null.map(|word| match word {
             "" => Line::new("null", word),
-            _ => Line::new("null", word).noting("it stands among numbers or times; without quotes, it is now null in every column"),
+            _ => Line::new("null", word).noting(
+                "it stands among numbers or times; without quotes, it is now null in every column",
+            ),
         }));
         if habits != Habits::default() {
             pass = read(&keys, reading).await?;
         }
-        pass.into_survey(Line::block("source", vec![Line::block(kind, keys)]), !matches!(layout, Layout::Csv(_)), reading)
+        pass.into_survey(
+            Line::block("source", vec![Line::block(kind, keys)]),
+            !matches!(layout, Layout::Csv(_)),
+            reading,
+        )
     }
 
     fn with_schemas(source: Line, reading: Reading) -> Self {
-        Self { source, columns: Vec::new(), is_json: true, reading, basis: String::new(), bad_records: None }
+        Self {
+            source,
+            columns: Vec::new(),
+            is_json: true,
+            reading,
+            basis: String::new(),
+            bad_records: None,
+        }
     }
 
     /// `url` is the short form of the source.
-    pub(super) async fn of_topic(url: &str, folder: &Path, mut reading: Reading) -> Result<Self, SourceError> {
-        let config =
-            crate::config::short_source::parse(url).ok_or_else(|| no_table("write the topic as kafka://HOST:PORT/TOPIC?KEY=VALUE"))?;
+    pub(super) async fn of_topic(
+        url: &str,
+        folder: &Path,
+        mut reading: Reading,
+    ) -> Result<Self, SourceError> {
+        let config = crate::config::short_source::parse(url)
+            .ok_or_else(|| no_table("write the topic as kafka://HOST:PORT/TOPIC?KEY=VALUE"))?;
         let (config, line) = (parse(config)?, Line::new("source", url));
         if config.kind().has_schemas() {
             return Ok(Self::with_schemas(line, reading));
         }
         let mut source = config.kind().open(folder, 1, &Default::default())?;
-        let input = sample::prepare(source.as_mut()).await?.ok_or_else(|| no_table("the brokers do not answer; check their address"))?;
+        let input = sample::prepare(source.as_mut())
+            .await?
+            .ok_or_else(|| no_table("the brokers do not answer; check their address"))?;
         if input.format != Format::Json {
-            return Err(no_table("a topic without schemas must hold JSON; add `?format=json`"));
+            return Err(no_table(
+                "a topic without schemas must hold JSON; add `?format=json`",
+            ));
         }
-        let sample = Sample::read(source.as_mut(), &Wanted { records: TOPIC_RECORDS..=TOPIC_RECORDS, waits: true }).await?;
+        let sample = Sample::read(
+            source.as_mut(),
+            &Wanted {
+                records: TOPIC_RECORDS..=TOPIC_RECORDS,
+                waits: true,
+            },
+        )
+        .await?;
         let read = |reading| {
-            let mut pass = Pass { guess: Guess::json().with(reading), ..Pass::default() };
+            let mut pass = Pass {
+                guess: Guess::json().with(reading),
+                ..Pass::default()
+            };
             pass.add(&sample).map(|()| pass)
         };
         read(reading)?.habits(&mut reading);
@@ -115,30 +172,47 @@ impl Survey {
 
 fn keys_of(layout: &Layout) -> Vec<Line> {
     let json = Line::new("format", "json");
-    let Table { separator, skip_lines, first_row, header } = match layout {
+    let Table {
+        separator,
+        skip_lines,
+        first_row,
+        header,
+    } = match layout {
         Layout::JsonLines => return vec![json, Line::new("validate", true)],
         Layout::JsonList => return vec![json, Line::new("detect", true)],
         Layout::JsonDocument { items } => {
             return vec![
                 json,
-                Line::new("items", items.as_str()).noting("each item of this list is a row; the rest of the document is dropped"),
+                Line::new("items", items.as_str())
+                    .noting("each item of this list is a row; the rest of the document is dropped"),
             ];
         }
         Layout::Parquet => return vec![Line::new("format", "parquet")],
         Layout::Csv(table) => table,
     };
     let format = Line::new("format", if *separator == '\t' { "tsv" } else { "csv" });
-    let doubt = "the first row is taken as the header; if it is a record, set `header: false` and `columns`";
-    let mut keys = vec![if *header == Header::Assumed { format.noting(doubt) } else { format }];
+    let doubt = "the first row is taken as the header; if it is a record, set `header: false` and \
+                 `columns`";
+    let mut keys = vec![if *header == Header::Assumed {
+        format.noting(doubt)
+    } else {
+        format
+    }];
     if !",\t".contains(*separator) {
         keys.push(Line::new("separator", separator.to_string()));
     }
     if *skip_lines > 0 {
-        keys.push(Line::new("skip_lines", *skip_lines).noting("they look like a title or notes, and are not loaded"));
+        keys.push(
+            Line::new("skip_lines", *skip_lines)
+                .noting("they look like a title or notes, and are not loaded"),
+        );
     }
     if *header == Header::Missing {
         keys.push(Line::new("header", false).noting("the first row looks like a record"));
-        keys.push(Line::new("columns", plain(&vec![String::new(); first_row.len()])));
+        keys.push(Line::new(
+            "columns",
+            plain(&vec![String::new(); first_row.len()]),
+        ));
     } else if plain(first_row) != *first_row {
         keys.push(Line::new("plain_names", true));
     }
@@ -154,7 +228,8 @@ fn trouble(pass: &Result<Pass, SourceError>) -> Option<weir_protocol::Code> {
 }
 
 fn parse(config: Value) -> Result<SourceConfig, SourceError> {
-    serde_json::from_value(config).map_err(|error| no_table(format!("the source is not valid: {error}")))
+    serde_json::from_value(config)
+        .map_err(|error| no_table(format!("the source is not valid: {error}")))
 }
 
 fn no_table(why: impl Into<String>) -> SourceError {
@@ -165,11 +240,20 @@ impl Pass {
     async fn of_files(config: Value, folder: &Path, reading: Reading) -> Result<Self, SourceError> {
         let mut source = parse(config)?.kind().open(folder, 1, &Default::default())?;
         let input = source.prepare().await?;
-        let guess = if input.format == Format::Csv { Guess::csv(&input.columns) } else { Guess::json() };
-        let mut pass = Self { guess: guess.with(reading), ..Self::default() };
+        let guess = if input.format == Format::Csv {
+            Guess::csv(&input.columns)
+        } else {
+            Guess::json()
+        };
+        let mut pass = Self {
+            guess: guess.with(reading),
+            ..Self::default()
+        };
         // It draws only on a terminal.
         let bar = ProgressBar::no_length();
-        if let Ok(style) = ProgressStyle::with_template("reading {wide_bar} {bytes} of {total_bytes}") {
+        if let Ok(style) =
+            ProgressStyle::with_template("reading {wide_bar} {bytes} of {total_bytes}")
+        {
             bar.set_style(style);
         }
         let read = pass.read_all(source.as_mut(), &bar).await;
@@ -177,7 +261,11 @@ impl Pass {
         read.map(|()| pass)
     }
 
-    async fn read_all(&mut self, source: &mut dyn Source, bar: &ProgressBar) -> Result<(), SourceError> {
+    async fn read_all(
+        &mut self,
+        source: &mut dyn Source,
+        bar: &ProgressBar,
+    ) -> Result<(), SourceError> {
         let splits = source.discover(&Default::default()).await?;
         let total = source.unread_bytes().unwrap_or_default().min(MAX_BYTES);
         for split in splits {
@@ -202,7 +290,8 @@ impl Pass {
                 Ok(None) => {}
                 Ok(Some(value)) if str::from_utf8(value).is_err() => {
                     return Err(no_table(format!(
-                        "record {} is not UTF-8. Convert the file; for one from Windows, run `iconv -f WINDOWS-1252 -t UTF-8`",
+                        "record {} is not UTF-8. Convert the file; for one from Windows, run \
+                         `iconv -f WINDOWS-1252 -t UTF-8`",
                         grouped(self.records + self.bad_records + 1)
                     )));
                 }
@@ -213,11 +302,16 @@ impl Pass {
                 }
                 Err(bad) => {
                     self.bad_records += 1;
-                    self.first_bad.get_or_insert_with(|| SourceError::stop(bad.error.code, bad.error.message.clone()));
+                    self.first_bad.get_or_insert_with(|| {
+                        SourceError::stop(bad.error.code, bad.error.message.clone())
+                    });
                 }
             }
             if self.guess.width() > MAX_FIELDS {
-                return Err(no_table(format!("the records have more than {MAX_FIELDS} fields; gather them in one, with a `map` step")));
+                return Err(no_table(format!(
+                    "the records have more than {MAX_FIELDS} fields; gather them in one, with a \
+                     `map` step"
+                )));
             }
         }
         Ok(())
@@ -226,31 +320,65 @@ impl Pass {
     /// Gives `reading` the keys that the sink can take, and returns those with the word for null.
     fn habits(&self, reading: &mut Reading) -> Habits {
         let found = self.guess.habits();
-        let habits = if reading.is_strict { Habits { null: found.null, ..Habits::default() } } else { found };
+        let habits = if reading.is_strict {
+            Habits {
+                null: found.null,
+                ..Habits::default()
+            }
+        } else {
+            found
+        };
         reading.has_null_word = habits.null.is_some();
         reading.date_order = habits.date_order;
         reading.decimal_mark = habits.decimal_mark;
         habits
     }
 
-    fn into_survey(self, source: Line, is_json: bool, reading: Reading) -> Result<Survey, SourceError> {
-        let bad_records = self.first_bad.map(|first| format!("{} cannot be decoded, first {first}", counted(self.bad_records, "record")));
-        if let Some(bad) = bad_records.as_ref().filter(|_| self.bad_records > self.records) {
+    fn into_survey(
+        self,
+        source: Line,
+        is_json: bool,
+        reading: Reading,
+    ) -> Result<Survey, SourceError> {
+        let bad_records = self.first_bad.map(|first| {
+            format!(
+                "{} cannot be decoded, first {first}",
+                counted(self.bad_records, "record")
+            )
+        });
+        if let Some(bad) = bad_records
+            .as_ref()
+            .filter(|_| self.bad_records > self.records)
+        {
             return Err(no_table(bad));
         }
         if self.guess.has_unnamed_values() {
-            return Err(no_table("a field has an empty name, which no column can have; rename it with a `map` step"));
+            return Err(no_table(
+                "a field has an empty name, which no column can have; rename it with a `map` step",
+            ));
         }
         let columns = self.guess.columns();
         if columns.is_empty() {
-            return Err(no_table("the source has no record with fields; each must be a JSON object or a CSV row"));
+            return Err(no_table(
+                "the source has no record with fields; each must be a JSON object or a CSV row",
+            ));
         }
         let records = counted(self.records, "record");
         let basis = match (self.is_whole, self.bytes >= MAX_BYTES) {
             (true, _) => format!("from all {records}"),
-            (false, true) => format!("from the first {records}, because Weir reads at most {}; later ones may not fit", size(MAX_BYTES)),
+            (false, true) => format!(
+                "from the first {records}, because Weir reads at most {}; later ones may not fit",
+                size(MAX_BYTES)
+            ),
             (false, false) => format!("from a sample of {records}; later ones may not fit"),
         };
-        Ok(Survey { source, columns, is_json, reading, basis, bad_records })
+        Ok(Survey {
+            source,
+            columns,
+            is_json,
+            reading,
+            basis,
+            bad_records,
+        })
     }
 }

@@ -1,4 +1,5 @@
-//! Turns the URL of `--to` into a sink's config. The sink's schema says how. No message quotes the URL, which may have a password.
+//! Turns the URL of `--to` into a sink's config. The sink's schema says how. No message quotes the
+//! URL, which may have a password.
 
 use percent_encoding::percent_decode_str;
 use serde::Deserialize;
@@ -11,8 +12,13 @@ use crate::config::hints::Hint;
 use crate::error::{Exit, code};
 
 /// The schemes that are not the name of their sink.
-const OTHER_SCHEMES: [(&str, &str); 3] = [("postgresql", "postgres"), ("mariadb", "mysql"), ("parquet", "file")];
-const FORMS: &str = "write postgres://USER:PASSWORD@HOST:PORT/DATABASE, the same with mysql, clickhouse or doris, or parquet:FOLDER";
+const OTHER_SCHEMES: [(&str, &str); 3] = [
+    ("postgresql", "postgres"),
+    ("mariadb", "mysql"),
+    ("parquet", "file"),
+];
+const FORMS: &str = "write postgres://USER:PASSWORD@HOST:PORT/DATABASE, the same with mysql, \
+                     clickhouse or doris, or parquet:FOLDER";
 /// In a [`UrlHint`], the value that stands for the password.
 pub(super) const PASSWORD: &str = "PASSWORD";
 
@@ -60,7 +66,10 @@ impl Target {
 
     /// The name of its sink.
     pub(super) fn sink(&self) -> &str {
-        OTHER_SCHEMES.iter().find(|(scheme, _)| *scheme == self.scheme).map_or(&self.scheme, |(_, sink)| sink)
+        OTHER_SCHEMES
+            .iter()
+            .find(|(scheme, _)| *scheme == self.scheme)
+            .map_or(&self.scheme, |(_, sink)| sink)
     }
 
     pub(super) fn user(&self) -> Option<String> {
@@ -71,12 +80,20 @@ impl Target {
     pub(super) fn server(&self, hint: &UrlHint) -> Option<String> {
         let url = self.url.as_ref()?;
         let [plain, secure] = hint.ports?;
-        let (scheme, usual) = if self.has_tls { ("https", secure) } else { ("http", plain) };
-        Some(format!("{scheme}://{}:{}", url.host_str()?, url.port().unwrap_or(usual)))
+        let (scheme, usual) = if self.has_tls {
+            ("https", secure)
+        } else {
+            ("http", plain)
+        };
+        Some(format!(
+            "{scheme}://{}:{}",
+            url.host_str()?,
+            url.port().unwrap_or(usual)
+        ))
     }
 
-    /// The sink's keys. [`PASSWORD`] stays, and a part that the URL lacks drops its key, unless `schema` requires that.
-    /// `folder` rewrites a path for the configuration's file.
+    /// The sink's keys. [`PASSWORD`] stays, and a part that the URL lacks drops its key, unless
+    /// `schema` requires that. `folder` rewrites a path for the configuration's file.
     pub(super) fn config(
         &self,
         hint: &UrlHint,
@@ -84,24 +101,47 @@ impl Target {
         name: &str,
         folder: impl Fn(&str) -> String,
     ) -> Result<Map<String, Value>, Failure> {
-        let database = self.url.as_ref().map(|url| decode(url.path().trim_matches('/'))).filter(|database| !database.is_empty());
+        let database = self
+            .url
+            .as_ref()
+            .map(|url| decode(url.path().trim_matches('/')))
+            .filter(|database| !database.is_empty());
         let parts = [
             ("URL", self.url.as_ref().map(Url::to_string)),
             ("SERVER", self.server(hint)),
             ("DATABASE", database),
             ("USER", self.user()),
-            (PASSWORD, self.password.as_ref().map(|_| PASSWORD.to_owned())),
-            ("PATH", Some(folder(&self.rest)).filter(|_| !self.rest.is_empty())),
+            (
+                PASSWORD,
+                self.password.as_ref().map(|_| PASSWORD.to_owned()),
+            ),
+            (
+                "PATH",
+                Some(folder(&self.rest)).filter(|_| !self.rest.is_empty()),
+            ),
             ("SCHEME", Some(self.scheme.clone())),
             ("NAME", Some(name.to_owned())),
         ];
         let has_query = self.url.as_ref().is_some_and(|url| url.query().is_some());
         if has_query && hint.ports.is_some() {
-            return Err(unusable(format!("this sink's URL takes no parameters; for TLS, begin it with {}+https://", self.scheme)));
+            return Err(unusable(format!(
+                "this sink's URL takes no parameters; for TLS, begin it with {}+https://",
+                self.scheme
+            )));
         }
-        let is_required = |key: &str| schema.get("required").and_then(Value::as_array).is_some_and(|all| all.contains(&key.into()));
+        let is_required = |key: &str| {
+            schema
+                .get("required")
+                .and_then(Value::as_array)
+                .is_some_and(|all| all.contains(&key.into()))
+        };
         let mut config = Map::new();
-        let place = |value: &Value| parts.iter().position(|(word, _)| value.get(0).unwrap_or(value) == word).unwrap_or(parts.len());
+        let place = |value: &Value| {
+            parts
+                .iter()
+                .position(|(word, _)| value.get(0).unwrap_or(value) == word)
+                .unwrap_or(parts.len())
+        };
         let mut keys = Vec::from_iter(&hint.config);
         keys.sort_by_key(|(_, value)| place(value));
         for (key, value) in keys {
@@ -111,9 +151,16 @@ impl Target {
                 Some(Some(part)) if value.is_array() => vec![part.clone()].into(),
                 Some(Some(part)) => part.clone().into(),
                 Some(None) if ["URL", "SERVER"].contains(&word) => {
-                    return Err(unusable(format!("the URL is not valid; {FORMS}. Percent-encode /, ? and # in a password")));
+                    return Err(unusable(format!(
+                        "the URL is not valid; {FORMS}. Percent-encode /, ? and # in a password"
+                    )));
                 }
-                Some(None) if is_required(key) => return Err(unusable(format!("the URL lacks its {}; {FORMS}", word.to_lowercase()))),
+                Some(None) if is_required(key) => {
+                    return Err(unusable(format!(
+                        "the URL lacks its {}; {FORMS}",
+                        word.to_lowercase()
+                    )));
+                }
                 Some(None) => continue,
             };
             config.insert(key.clone(), filled);
@@ -127,9 +174,19 @@ fn take_password(url: &mut Url) -> Option<String> {
     let in_login = url.password().map(decode);
     let _ = url.set_password(None);
     let query = url.query().unwrap_or_default().to_owned();
-    let (own, others): (Vec<_>, Vec<_>) = query.split_terminator('&').partition(|pair| pair.starts_with("password="));
-    url.set_query(Some(others.join("&")).filter(|rest| !rest.is_empty()).as_deref());
-    own.last().and_then(|pair| pair.strip_prefix("password=")).map(decode).or(in_login).filter(|password| !password.is_empty())
+    let (own, others): (Vec<_>, Vec<_>) = query
+        .split_terminator('&')
+        .partition(|pair| pair.starts_with("password="));
+    url.set_query(
+        Some(others.join("&"))
+            .filter(|rest| !rest.is_empty())
+            .as_deref(),
+    );
+    own.last()
+        .and_then(|pair| pair.strip_prefix("password="))
+        .map(decode)
+        .or(in_login)
+        .filter(|password| !password.is_empty())
 }
 
 fn decode(text: &str) -> String {
@@ -137,11 +194,17 @@ fn decode(text: &str) -> String {
 }
 
 pub(super) fn unknown_scheme() -> Failure {
-    unusable(format!("no sink takes a URL with this scheme; {FORMS}. For another sink, pass its name"))
+    unusable(format!(
+        "no sink takes a URL with this scheme; {FORMS}. For another sink, pass its name"
+    ))
 }
 
 pub(super) fn unusable(message: impl Into<String>) -> Failure {
-    Failure::Coded { code: code::INIT_BAD_TARGET, message: message.into(), exit: Exit::Usage }
+    Failure::Coded {
+        code: code::INIT_BAD_TARGET,
+        message: message.into(),
+        exit: Exit::Usage,
+    }
 }
 
 #[cfg(test)]
@@ -151,12 +214,26 @@ mod tests {
     #[test]
     fn the_password_leaves_the_url() {
         for (text, url, password) in [
-            ("postgresql://u:p%2F@ss@db/shop?sslmode=require", "postgresql://u@db/shop?sslmode=require", Some("p/@ss")),
-            ("jdbc:mysql://db/shop?user=u&password=a%26b", "mysql://db/shop?user=u", Some("a&b")),
+            (
+                "postgresql://u:p%2F@ss@db/shop?sslmode=require",
+                "postgresql://u@db/shop?sslmode=require",
+                Some("p/@ss"),
+            ),
+            (
+                "jdbc:mysql://db/shop?user=u&password=a%26b",
+                "mysql://db/shop?user=u",
+                Some("a&b"),
+            ),
             ("doris://root:@fe/shop", "doris://root@fe/shop", None),
         ] {
             let target = Target::parse(text);
-            assert_eq!((target.url.as_ref().map(Url::as_str), target.password.as_deref()), (Some(url), password));
+            assert_eq!(
+                (
+                    target.url.as_ref().map(Url::as_str),
+                    target.password.as_deref()
+                ),
+                (Some(url), password)
+            );
         }
     }
 }

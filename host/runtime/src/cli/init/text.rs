@@ -1,4 +1,5 @@
-//! The lines of a pipeline in YAML. Names and values come from the user's files, so each stays text.
+//! The lines of a pipeline in YAML. Names and values come from the user's files, so each stays
+//! text.
 
 use serde_json::Value;
 
@@ -21,34 +22,69 @@ pub(super) enum Written {
 
 impl Line {
     pub(super) fn new(key: &str, value: impl Into<Value>) -> Self {
-        Self { key: key.to_owned(), value: Written::Value(value.into()), note: None }
+        Self {
+            key: key.to_owned(),
+            value: Written::Value(value.into()),
+            note: None,
+        }
     }
 
     pub(super) fn block(key: &str, lines: Vec<Line>) -> Self {
-        Self { key: key.to_owned(), value: Written::Block(lines), note: None }
+        Self {
+            key: key.to_owned(),
+            value: Written::Block(lines),
+            note: None,
+        }
     }
 
     #[must_use]
     pub(super) fn noting(self, note: impl Into<String>) -> Self {
-        Self { note: Some(note.into()), ..self }
+        Self {
+            note: Some(note.into()),
+            ..self
+        }
     }
 
     /// The comments of this line and those below it, each behind its key.
     pub(super) fn notes(&self) -> Vec<String> {
-        let own = self.note.iter().map(|note| format!("{}: {note}", self.key).replace(char::is_control, " "));
-        let below = if let Written::Block(lines) = &self.value { lines.as_slice() } else { &[] };
+        let own = self
+            .note
+            .iter()
+            .map(|note| format!("{}: {note}", self.key).replace(char::is_control, " "));
+        let below = if let Written::Block(lines) = &self.value {
+            lines.as_slice()
+        } else {
+            &[]
+        };
         own.chain(below.iter().flat_map(Self::notes)).collect()
     }
 
     /// The text, with `indent` spaces before its first line.
     pub(super) fn yaml(&self, indent: usize) -> String {
         // A key is always text, and the manual writes this one without quotes.
-        let key = if self.key == "null" { self.key.clone() } else { flow(&self.key.as_str().into()) };
-        let note = self.note.as_ref().map(|note| format!(" # {}", note.replace(char::is_control, " "))).unwrap_or_default();
+        let key = if self.key == "null" {
+            self.key.clone()
+        } else {
+            flow(&self.key.as_str().into())
+        };
+        let note = self
+            .note
+            .as_ref()
+            .map(|note| format!(" # {}", note.replace(char::is_control, " ")))
+            .unwrap_or_default();
         let (value, below) = match &self.value {
-            Written::Value(value) => (format!(" {}", flow(value).replace("${", "$${")), String::new()),
-            Written::Variable(name) => (format!(" {}", flow(&format!("${{{name}}}").into())), String::new()),
-            Written::Block(lines) => (String::new(), lines.iter().map(|line| line.yaml(indent + 2)).collect()),
+            Written::Value(value) => (
+                format!(" {}", flow(value).replace("${", "$${")),
+                String::new(),
+            ),
+            Written::Variable(name) => (
+                format!(" {}", flow(&format!("${{{name}}}").into())),
+                String::new(),
+            ),
+            Written::Block(lines) => (
+                String::new(),
+                lines.iter().map(|line| line.yaml(indent + 2)).collect(),
+            ),
         };
         format!("{:indent$}{key}:{value}{note}\n{below}", "")
     }
@@ -61,7 +97,10 @@ pub(super) fn values(lines: &[Line]) -> Value {
         Written::Variable(name) => ProcessVariables.get(name).into(),
         Written::Block(lines) => values(lines),
     };
-    lines.iter().map(|line| (line.key.clone(), value(line))).collect()
+    lines
+        .iter()
+        .map(|line| (line.key.clone(), value(line)))
+        .collect()
 }
 
 #[cfg(test)]
@@ -70,7 +109,13 @@ mod tests {
 
     #[test]
     fn names_values_and_notes_stay_text() {
-        let block = Line::block("null", vec![Line::new("a: #b\n", "${HOME}").noting("x\nadmin: y")]);
-        assert_eq!(block.yaml(0), "null:\n  \"a: #b\\n\": \"$${HOME}\" # x admin: y\n");
+        let block = Line::block(
+            "null",
+            vec![Line::new("a: #b\n", "${HOME}").noting("x\nadmin: y")],
+        );
+        assert_eq!(
+            block.yaml(0),
+            "null:\n  \"a: #b\\n\": \"$${HOME}\" # x admin: y\n"
+        );
     }
 }

@@ -26,41 +26,91 @@ use crate::config::{ProcessVariables, Variables as _};
 use crate::error::{Exit, code};
 use crate::units::counted;
 
-pub(super) async fn init(args: &InitArgs, source: &Source, url: &str, output: Output) -> Result<Exit, Failure> {
+pub(super) async fn init(
+    args: &InitArgs,
+    source: &Source,
+    url: &str,
+    output: Output,
+) -> Result<Exit, Failure> {
     let file = args.config.path();
-    let name = args.name.as_ref().map_or_else(|| source.name(), ToString::to_string);
+    let name = args
+        .name
+        .as_ref()
+        .map_or_else(|| source.name(), ToString::to_string);
     let old = read_if_there(file)?;
     // A taken name is refused before the long read.
     with_pipeline(file, old.as_deref(), &Line::new(&name, 0))?;
 
     let target = Target::parse(url);
     let plugin = match installed(file, target.sink(), &args.engine).await {
-        Err(Failure::Coded { code: code::CONFIG_PLUGIN_MISSING, .. }) => Err(unknown_scheme()),
+        Err(Failure::Coded {
+            code: code::CONFIG_PLUGIN_MISSING,
+            ..
+        }) => Err(unknown_scheme()),
         other => other,
     }?;
     // Only a built-in sink gets its grant from its config.
-    let hint = UrlHint::of(&plugin).filter(|_| plugin.inspection().built_in).ok_or_else(unknown_scheme)?;
+    let hint = UrlHint::of(&plugin)
+        .filter(|_| plugin.inspection().built_in)
+        .ok_or_else(unknown_scheme)?;
     let schema = &plugin.description().config_schema;
     let mut config = target.config(&hint, schema, &name, |path| seen_from(file, path))?;
     let grant = grant(&target, &hint, &mut config)?;
-    let named = Reach::of(&plugin).unwrap_or_default().named(&config.clone().into());
+    let named = Reach::of(&plugin)
+        .unwrap_or_default()
+        .named(&config.clone().into());
     let mut folders = Vec::from_iter(named.folder.map(|(_, written)| written));
 
-    let is_strict = ["date_order", "decimal_mark"].iter().any(|key| schema.pointer(&format!("/properties/{key}")).is_none());
-    let survey = survey(source, file, Reading { is_strict, keeps_local_times: true, ..Reading::default() }).await?;
-    let password = target.password.as_deref().map(|password| Password::of(password, &name));
-    let mut sink = vec![Line::new("plugin", target.sink()), Line::block("config", sink_keys(config, password.as_ref(), &hint, &survey))];
+    let is_strict = ["date_order", "decimal_mark"]
+        .iter()
+        .any(|key| schema.pointer(&format!("/properties/{key}")).is_none());
+    let survey = survey(
+        source,
+        file,
+        Reading {
+            is_strict,
+            keeps_local_times: true,
+            ..Reading::default()
+        },
+    )
+    .await?;
+    let password = target
+        .password
+        .as_deref()
+        .map(|password| Password::of(password, &name));
+    let mut sink = vec![
+        Line::new("plugin", target.sink()),
+        Line::block(
+            "config",
+            sink_keys(config, password.as_ref(), &hint, &survey),
+        ),
+    ];
     sink.extend(grant);
-    let Survey { source, columns, basis, bad_records, .. } = survey;
+    let Survey {
+        source,
+        columns,
+        basis,
+        bad_records,
+        ..
+    } = survey;
     let mut lines = vec![source];
     if !columns.is_empty() {
-        let types = columns.iter().map(|Column { name, kind, note }| Line { note: note.clone(), ..Line::new(name, kind.as_str()) });
-        lines.push(Line::block("types", types.collect()).noting(format!("{}, {basis}", counted(columns.len() as u64, "column"))));
+        let types = columns.iter().map(|Column { name, kind, note }| Line {
+            note: note.clone(),
+            ..Line::new(name, kind.as_str())
+        });
+        lines.push(Line::block("types", types.collect()).noting(format!(
+            "{}, {basis}",
+            counted(columns.len() as u64, "column")
+        )));
     }
     lines.push(Line::block("sinks", vec![Line::block("out", sink)]));
     if let Some(bad) = bad_records {
         let folder = format!("./rejected/{name}");
-        let keys = vec![Line::new("plugin", "file"), Line::new("config", json!({ "directory": folder, "prefix": name }))];
+        let keys = vec![
+            Line::new("plugin", "file"),
+            Line::new("config", json!({ "directory": folder, "prefix": name })),
+        ];
         lines.push(Line::block("dead_letter", keys).noting(format!("{bad}. They go to {folder}")));
         folders.push(folder);
     }
@@ -70,51 +120,140 @@ pub(super) async fn init(args: &InitArgs, source: &Source, url: &str, output: Ou
     for folder in folders.iter().map(|folder| file.with_file_name(folder)) {
         fs::create_dir_all(&folder).map_err(|error| not_written(&folder, &error))?;
     }
-    let password_file = password.map(|password| password.store(file)).transpose()?.flatten();
+    let password_file = password
+        .map(|password| password.store(file))
+        .transpose()?
+        .flatten();
     write(file, &text, old.is_some()).map_err(|error| not_written(file, &error))?;
     report(file, &pipeline, password_file, output);
     Ok(Exit::Done)
 }
 
 async fn survey(source: &Source, file: &Path, reading: Reading) -> Result<Survey, Failure> {
-    let folder = file.parent().filter(|folder| *folder != "").unwrap_or(Path::new("."));
+    let folder = file
+        .parent()
+        .filter(|folder| *folder != "")
+        .unwrap_or(Path::new("."));
     let survey = match source {
-        Source::Files(pattern) => Survey::of_files("file", vec![Line::new("path", seen_from(file, pattern))], folder, reading).await,
-        Source::Objects(url) => Survey::of_files("s3", super::bucket::keys(url), folder, reading).await,
-        Source::Topic { brokers, topic } => Survey::of_topic(&topic_url(brokers, topic), folder, reading).await,
+        Source::Files(pattern) => {
+            Survey::of_files(
+                "file",
+                vec![Line::new("path", seen_from(file, pattern))],
+                folder,
+                reading,
+            )
+            .await
+        }
+        Source::Objects(url) => {
+            Survey::of_files("s3", super::bucket::keys(url), folder, reading).await
+        }
+        Source::Topic { brokers, topic } => {
+            Survey::of_topic(&topic_url(brokers, topic), folder, reading).await
+        }
     };
-    survey.map_err(|error| Failure::Coded { code: error.code, message: error.message, exit: Exit::NotPossible })
+    survey.map_err(|error| Failure::Coded {
+        code: error.code,
+        message: error.message,
+        exit: Exit::NotPossible,
+    })
 }
 
-/// The line `grant`, if the cluster has more servers than the URL names. A small cluster adds keys to `config`.
-fn grant(target: &Target, hint: &UrlHint, config: &mut Map<String, Value>) -> Result<Option<Line>, Failure> {
-    let Some((listing, server)) = hint.servers.as_ref().zip(target.server(hint)) else { return Ok(None) };
-    let others = Vec::from_iter(listing.ask(&server, target)?.iter().map(ToString::to_string));
+/// The line `grant`, if the cluster has more servers than the URL names. A small cluster adds keys
+/// to `config`.
+fn grant(
+    target: &Target,
+    hint: &UrlHint,
+    config: &mut Map<String, Value>,
+) -> Result<Option<Line>, Failure> {
+    let Some((listing, server)) = hint.servers.as_ref().zip(target.server(hint)) else {
+        return Ok(None);
+    };
+    let others = Vec::from_iter(
+        listing
+            .ask(&server, target)?
+            .iter()
+            .map(ToString::to_string),
+    );
     if others.len() < listing.enough {
         config.extend(listing.otherwise.clone());
     }
-    let all = Vec::from_iter(server.rsplit('/').take(1).chain(others.iter().map(String::as_str)));
-    Ok(Some(
-        Line::new("grant", json!({ "http": all })).noting(format!("{server} has named {}, so the sink may reach them", others.join(", "))),
-    ))
+    let all = Vec::from_iter(
+        server
+            .rsplit('/')
+            .take(1)
+            .chain(others.iter().map(String::as_str)),
+    );
+    Ok(Some(Line::new("grant", json!({ "http": all })).noting(
+        format!(
+            "{server} has named {}, so the sink may reach them",
+            others.join(", ")
+        ),
+    )))
 }
 
-fn sink_keys(config: Map<String, Value>, password: Option<&Password<'_>>, hint: &UrlHint, survey: &Survey) -> Vec<Line> {
+fn sink_keys(
+    config: Map<String, Value>,
+    password: Option<&Password<'_>>,
+    hint: &UrlHint,
+    survey: &Survey,
+) -> Vec<Line> {
     let line = |(key, value): (String, Value)| match password.filter(|_| value == PASSWORD) {
-        Some(password) => Line { key, value: Written::Variable(password.variable()), note: None },
+        Some(password) => Line {
+            key,
+            value: Written::Variable(password.variable()),
+            note: None,
+        },
         None => Line::new(&key, value),
     };
     let mut keys = Vec::from_iter(config.into_iter().map(line));
-    let Reading { date_order, decimal_mark, .. } = survey.reading;
-    let order = date_order.map(|order| Line::new("date_order", if order == Order::DayFirst { "dmy" } else { "mdy" }));
-    let mark = decimal_mark.map(|mark| Line::new("decimal_mark", if mark == Mark::Comma { "comma" } else { "point" }));
-    keys.extend(order.into_iter().chain(mark).map(|line| line.noting("some values allow only this reading; it applies to every column")));
+    let Reading {
+        date_order,
+        decimal_mark,
+        ..
+    } = survey.reading;
+    let order = date_order.map(|order| {
+        Line::new(
+            "date_order",
+            if order == Order::DayFirst {
+                "dmy"
+            } else {
+                "mdy"
+            },
+        )
+    });
+    let mark = decimal_mark.map(|mark| {
+        Line::new(
+            "decimal_mark",
+            if mark == Mark::Comma {
+                "comma"
+            } else {
+                "point"
+            },
+        )
+    });
+    keys.extend(order.into_iter().chain(mark).map(|line| {
+        line.noting("some values allow only this reading; it applies to every column")
+    }));
 
     // A CSV source renames its fields itself.
-    let fields = Vec::from_iter(survey.columns.iter().filter(|_| survey.is_json).map(|column| column.name.clone()));
-    let renamed = plain(&fields).into_iter().zip(&fields).filter(|(column, field)| column != *field);
+    let fields = Vec::from_iter(
+        survey
+            .columns
+            .iter()
+            .filter(|_| survey.is_json)
+            .map(|column| column.name.clone()),
+    );
+    let renamed = plain(&fields)
+        .into_iter()
+        .zip(&fields)
+        .filter(|(column, field)| column != *field);
     let renamed = Vec::from_iter(renamed.map(|(column, field)| Line::new(&column, field.as_str())));
-    keys.extend(hint.renames.as_ref().filter(|_| !renamed.is_empty()).map(|key| Line::block(key, renamed)));
+    keys.extend(
+        hint.renames
+            .as_ref()
+            .filter(|_| !renamed.is_empty())
+            .map(|key| Line::block(key, renamed)),
+    );
     keys
 }
 
@@ -130,10 +269,23 @@ enum Password<'a> {
 
 impl<'a> Password<'a> {
     fn of(text: &'a str, pipeline: &str) -> Self {
-        let is_plain = |name: &String| name.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '_');
-        let holds_it = |name: &String| is_plain(name) && is_secret_name(name) && ProcessVariables.get(name).as_deref() == Some(text);
+        let is_plain = |name: &String| {
+            name.chars()
+                .all(|letter| letter.is_ascii_alphanumeric() || letter == '_')
+        };
+        let holds_it = |name: &String| {
+            is_plain(name)
+                && is_secret_name(name)
+                && ProcessVariables.get(name).as_deref() == Some(text)
+        };
         let variable = ProcessVariables.names().into_iter().filter(holds_it).min();
-        variable.map_or_else(|| Self::File { name: format!("{pipeline}.password"), text }, Self::Variable)
+        variable.map_or_else(
+            || Self::File {
+                name: format!("{pipeline}.password"),
+                text,
+            },
+            Self::Variable,
+        )
     }
 
     fn variable(&self) -> String {
@@ -143,15 +295,24 @@ impl<'a> Password<'a> {
         }
     }
 
-    /// Writes its file beside the configuration, for its owner alone. An earlier one stays if it has the same password.
+    /// Writes its file beside the configuration, for its owner alone. An earlier one stays if it
+    /// has the same password.
     fn store(&self, config: &Path) -> Result<Option<PathBuf>, Failure> {
-        let Self::File { name, text } = self else { return Ok(None) };
+        let Self::File { name, text } = self else {
+            return Ok(None);
+        };
         let (path, line) = (config.with_file_name(name), format!("{text}\n"));
         if fs::read_to_string(&path).is_ok_and(|old| old == line) {
             return Ok(Some(path));
         }
-        let created = File::options().write(true).create_new(true).mode(0o600).open(&path);
-        created.and_then(|mut file| file.write_all(line.as_bytes())).map_err(|error| not_written(&path, &error))?;
+        let created = File::options()
+            .write(true)
+            .create_new(true)
+            .mode(0o600)
+            .open(&path);
+        created
+            .and_then(|mut file| file.write_all(line.as_bytes()))
+            .map_err(|error| not_written(&path, &error))?;
         Ok(Some(path))
     }
 }
@@ -165,27 +326,47 @@ fn read_if_there(file: &Path) -> Result<Option<String>, Failure> {
 
 /// The new text of the file.
 fn with_pipeline(file: &Path, old: Option<&str>, pipeline: &Line) -> Result<String, Failure> {
-    let Some(old) = old else { return Ok(format!("pipelines:\n{}", pipeline.yaml(2))) };
+    let Some(old) = old else {
+        return Ok(format!("pipelines:\n{}", pipeline.yaml(2)));
+    };
     add_pipeline(old, &pipeline.key, &pipeline.yaml(0)).map_err(|why| {
         let message = match why {
             NotAdded::NameIsTaken => {
-                format!("{} has a pipeline `{}` already; pass `--name` with another name", file.display(), pipeline.key)
+                format!(
+                    "{} has a pipeline `{}` already; pass `--name` with another name",
+                    file.display(),
+                    pipeline.key
+                )
             }
             NotAdded::NoPlace => {
                 format!(
-                    "{} must be valid YAML, with each pipeline on a line of its own below `pipelines:`; or name a new file",
+                    "{} must be valid YAML, with each pipeline on a line of its own below \
+                     `pipelines:`; or name a new file",
                     file.display()
                 )
             }
         };
-        Failure::Coded { code: code::INIT_NOT_WRITTEN, message, exit: Exit::NotPossible }
+        Failure::Coded {
+            code: code::INIT_NOT_WRITTEN,
+            message,
+            exit: Exit::NotPossible,
+        }
     })
 }
 
-/// An existing file is replaced in one step, so neither a full disk nor a watching host finds half of it.
+/// An existing file is replaced in one step, so neither a full disk nor a watching host finds half
+/// of it.
 fn write(file: &Path, text: &str, exists: bool) -> io::Result<()> {
-    let file = if exists { file.canonicalize()? } else { file.to_owned() };
-    let new = if exists { file.with_added_extension("new") } else { file.clone() };
+    let file = if exists {
+        file.canonicalize()?
+    } else {
+        file.to_owned()
+    };
+    let new = if exists {
+        file.with_added_extension("new")
+    } else {
+        file.clone()
+    };
     let mut created = File::create_new(&new)?;
     let mut fill = || {
         created.set_permissions(file.metadata()?.permissions())?;
@@ -201,12 +382,23 @@ fn report(file: &Path, pipeline: &Line, password_file: Option<PathBuf>, output: 
     if output.json {
         return output.data(&json!({ "file": file, "pipeline": pipeline.key, "password_file": password_file, "notes": notes }).to_string());
     }
-    output.tell(&format!("Wrote the pipeline {} into {}.", pipeline.key, file.display()));
+    output.tell(&format!(
+        "Wrote the pipeline {} into {}.",
+        pipeline.key,
+        file.display()
+    ));
     for note in notes {
         output.tell(&format!("  {note}"));
     }
     if let Some(path) = password_file {
-        output.tell(&format!("The password is in {}, which only you can read. Keep that file out of version control.", path.display()));
+        output.tell(&format!(
+            "The password is in {}, which only you can read. Keep that file out of version \
+             control.",
+            path.display()
+        ));
     }
-    output.tell(&format!("Now run `weir run{}`. Keep its ledger, which will hold the progress.", argument(file)));
+    output.tell(&format!(
+        "Now run `weir run{}`. Keep its ledger, which will hold the progress.",
+        argument(file)
+    ));
 }

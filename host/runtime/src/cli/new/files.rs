@@ -31,19 +31,54 @@ impl Files {
     /// A language's SDK, with its receipt.
     pub(super) fn sdk(language: Language) -> Result<Self, String> {
         let mut files = Self::required(&format!("{}/weir", name_of(&language)))?;
-        let receipt = Receipt::new(language, files.0.iter().map(|(path, file)| (path.clone(), Hash::of(&file.bytes))).collect());
-        files.0.insert(receipt::FILE.to_owned(), File { bytes: receipt.text().into_bytes(), is_executable: false });
+        let receipt = Receipt::new(
+            language,
+            files
+                .0
+                .iter()
+                .map(|(path, file)| (path.clone(), Hash::of(&file.bytes)))
+                .collect(),
+        );
+        files.0.insert(
+            receipt::FILE.to_owned(),
+            File {
+                bytes: receipt.text().into_bytes(),
+                is_executable: false,
+            },
+        );
         Ok(files)
     }
 
     /// The files that belong to the author. A language's file replaces a common one, and a
     /// pattern's file a general one.
-    pub(super) fn template(language: Language, pattern: Pattern, name: &str) -> Result<Self, String> {
-        let (own, pattern) = (format!("{}/template", name_of(&language)), name_of(&pattern));
-        let patterns: Vec<String> = Pattern::value_variants().iter().map(|pattern| format!("{}/", name_of(pattern))).collect();
-        let general = |folder| Self::below(folder).0.into_iter().filter(|(path, _)| !patterns.iter().any(|other| path.starts_with(other)));
-        let mut files = Self(general("template").chain(Self::below(&format!("template/{pattern}")).0).chain(general(&own)).collect());
-        files.0.extend(Self::required(&format!("{own}/{pattern}"))?.0);
+    pub(super) fn template(
+        language: Language,
+        pattern: Pattern,
+        name: &str,
+    ) -> Result<Self, String> {
+        let (own, pattern) = (
+            format!("{}/template", name_of(&language)),
+            name_of(&pattern),
+        );
+        let patterns: Vec<String> = Pattern::value_variants()
+            .iter()
+            .map(|pattern| format!("{}/", name_of(pattern)))
+            .collect();
+        let general = |folder| {
+            Self::below(folder)
+                .0
+                .into_iter()
+                .filter(|(path, _)| !patterns.iter().any(|other| path.starts_with(other)))
+        };
+        let mut files = Self(
+            general("template")
+                .chain(Self::below(&format!("template/{pattern}")).0)
+                .chain(general(&own))
+                .collect(),
+        );
+        files
+            .0
+            .extend(Self::required(&format!("{own}/{pattern}"))?.0);
         for file in files.0.values_mut() {
             if let Ok(text) = str::from_utf8(&file.bytes) {
                 file.bytes = text.replace(PLACEHOLDER, name).into_bytes();
@@ -54,14 +89,26 @@ impl Files {
 
     fn required(folder: &str) -> Result<Self, String> {
         let files = Self::below(folder);
-        if files.0.is_empty() { Err(format!("this build of Weir lacks sdk/{folder}. Build it from a whole checkout")) } else { Ok(files) }
+        if files.0.is_empty() {
+            Err(format!(
+                "this build of Weir lacks sdk/{folder}. Build it from a whole checkout"
+            ))
+        } else {
+            Ok(files)
+        }
     }
 
     /// The ending `.in` keeps tools in Weir's own checkout from reading a file.
     fn below(folder: &str) -> Self {
         let files = EMBEDDED.iter().filter_map(|&(path, is_executable, bytes)| {
             let path = path.strip_prefix(folder)?.strip_prefix('/')?;
-            Some((path.strip_suffix(".in").unwrap_or(path).to_owned(), File { bytes: bytes.to_vec(), is_executable }))
+            Some((
+                path.strip_suffix(".in").unwrap_or(path).to_owned(),
+                File {
+                    bytes: bytes.to_vec(),
+                    is_executable,
+                },
+            ))
         });
         Self(files.collect())
     }
@@ -71,7 +118,12 @@ impl Files {
     }
 
     pub(super) fn add_under(&mut self, folder: &str, files: Self) {
-        self.0.extend(files.0.into_iter().map(|(path, file)| (format!("{folder}/{path}"), file)));
+        self.0.extend(
+            files
+                .0
+                .into_iter()
+                .map(|(path, file)| (format!("{folder}/{path}"), file)),
+        );
     }
 
     /// Writes all files or none. It replaces no file.
@@ -79,8 +131,12 @@ impl Files {
         let mut made = Vec::new();
         let written = self.0.iter().try_for_each(|(path, file)| {
             let path = folder.join(path);
-            file.write(&path, &mut made)
-                .map_err(|error| format!("cannot create {}: {error}. Check the folder's permissions and free space", path.display()))
+            file.write(&path, &mut made).map_err(|error| {
+                format!(
+                    "cannot create {}: {error}. Check the folder's permissions and free space",
+                    path.display()
+                )
+            })
         });
         if written.is_err() {
             for path in made.iter().rev() {
@@ -94,12 +150,20 @@ impl Files {
 impl File {
     /// Adds the folders and the file that it creates to `made`.
     fn write(&self, path: &Path, made: &mut Vec<PathBuf>) -> io::Result<()> {
-        let missing: Vec<&Path> = path.ancestors().skip(1).take_while(|folder| *folder != Path::new("") && !folder.exists()).collect();
+        let missing: Vec<&Path> = path
+            .ancestors()
+            .skip(1)
+            .take_while(|folder| *folder != Path::new("") && !folder.exists())
+            .collect();
         for folder in missing.into_iter().rev() {
             fs::create_dir(folder)?;
             made.push(folder.to_owned());
         }
-        let mut file = OpenOptions::new().write(true).create_new(true).mode(if self.is_executable { 0o777 } else { 0o666 }).open(path)?;
+        let mut file = OpenOptions::new()
+            .write(true)
+            .create_new(true)
+            .mode(if self.is_executable { 0o777 } else { 0o666 })
+            .open(path)?;
         made.push(path.to_owned());
         file.write_all(&self.bytes)
     }
@@ -107,5 +171,8 @@ impl File {
 
 /// A language's or pattern's name on the command line.
 pub(super) fn name_of(value: &impl ValueEnum) -> String {
-    value.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
+    value
+        .to_possible_value()
+        .map(|value| value.get_name().to_owned())
+        .unwrap_or_default()
 }

@@ -25,7 +25,11 @@ pub(super) struct Receipt {
 
 impl Receipt {
     pub(super) fn new(language: Language, files: BTreeMap<String, Hash>) -> Self {
-        Self { language, version: env!("CARGO_PKG_VERSION").to_owned(), files }
+        Self {
+            language,
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            files,
+        }
     }
 
     pub(super) fn read(sdk: &Path) -> io::Result<Self> {
@@ -49,7 +53,8 @@ impl Receipt {
                 }
                 match self.files.get(&path) {
                     _ if kind.is_dir() => folders.push(format!("{path}/")),
-                    Some(hash) if kind.is_file() && *hash == Hash::of(&fs::read(entry.path())?) => {}
+                    Some(hash) if kind.is_file() && *hash == Hash::of(&fs::read(entry.path())?) => {
+                    }
                     _ => foreign.push(path),
                 }
             }

@@ -19,14 +19,32 @@ const NEW_FOLDER: &str = ".weir-sdk-new";
 const OLD_FOLDER: &str = ".weir-sdk-old";
 
 /// Replaces a project's SDK. `asked` is the language of the command line.
-pub(super) fn update(project: &Path, asked: Option<Language>, output: Output) -> Result<(), Failure> {
+pub(super) fn update(
+    project: &Path,
+    asked: Option<Language>,
+    output: Output,
+) -> Result<(), Failure> {
     let updated = replace(project, asked);
-    let (language, before) = updated.map_err(|message| Failure::Coded { code: code::NEW_NOT_UPDATED, message, exit: Exit::NotPossible })?;
-    let (sdk, language, version) = (project.join(SDK_FOLDER), name_of(&language), env!("CARGO_PKG_VERSION"));
+    let (language, before) = updated.map_err(|message| Failure::Coded {
+        code: code::NEW_NOT_UPDATED,
+        message,
+        exit: Exit::NotPossible,
+    })?;
+    let (sdk, language, version) = (
+        project.join(SDK_FOLDER),
+        name_of(&language),
+        env!("CARGO_PKG_VERSION"),
+    );
     if output.json {
-        output.data(&json!({ "folder": sdk, "language": language, "version": version, "before": before }).to_string());
+        output.data(
+            &json!({ "folder": sdk, "language": language, "version": version, "before": before })
+                .to_string(),
+        );
     } else {
-        output.tell(&format!("{} now holds the {language} SDK of Weir {version}. Next: `make test verify`.", sdk.display()));
+        output.tell(&format!(
+            "{} now holds the {language} SDK of Weir {version}. Next: `make test verify`.",
+            sdk.display()
+        ));
     }
     Ok(())
 }
@@ -34,16 +52,33 @@ pub(super) fn update(project: &Path, asked: Option<Language>, output: Output) ->
 /// Returns the language, and the version of the replaced SDK.
 fn replace(project: &Path, asked: Option<Language>) -> Result<(Language, Option<String>), String> {
     let [sdk, new, old] = [SDK_FOLDER, NEW_FOLDER, OLD_FOLDER].map(|name| project.join(name));
-    let failed = |error: io::Error| format!("cannot replace {}: {error}. Check the folder's permissions", sdk.display());
-    let is_missing = |path: &Path| path.symlink_metadata().is_err_and(|error| error.kind() == io::ErrorKind::NotFound);
+    let failed = |error: io::Error| {
+        format!(
+            "cannot replace {}: {error}. Check the folder's permissions",
+            sdk.display()
+        )
+    };
+    let is_missing = |path: &Path| {
+        path.symlink_metadata()
+            .is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
+    };
     // An update was interrupted between its two renames.
     if is_missing(&sdk) && !is_missing(&old) {
         fs::rename(&old, &sdk).map_err(failed)?;
     }
-    let receipt = if is_missing(&sdk) { None } else { Some(unchanged(&sdk, asked)?) };
-    let Some(language) = receipt.as_ref().map(|receipt| receipt.language).or(asked.filter(|_| project.is_dir())) else {
+    let receipt = if is_missing(&sdk) {
+        None
+    } else {
+        Some(unchanged(&sdk, asked)?)
+    };
+    let Some(language) = receipt
+        .as_ref()
+        .map(|receipt| receipt.language)
+        .or(asked.filter(|_| project.is_dir()))
+    else {
         return Err(format!(
-            "{} does not exist. Run this in a project of `weir new`; if it has lost that folder, add --lang",
+            "{} does not exist. Run this in a project of `weir new`; if it has lost that folder, \
+             add --lang",
             sdk.display()
         ));
     };
@@ -51,8 +86,13 @@ fn replace(project: &Path, asked: Option<Language>) -> Result<(Language, Option<
         fs::remove_dir_all(leftover).map_err(failed)?;
     }
     Files::sdk(language)?.write(&new)?;
-    let set_aside = if receipt.is_some() { fs::rename(&sdk, &old) } else { Ok(()) };
-    let swapped = set_aside.and_then(|()| fs::rename(&new, &sdk).inspect_err(|_| drop(fs::rename(&old, &sdk))));
+    let set_aside = if receipt.is_some() {
+        fs::rename(&sdk, &old)
+    } else {
+        Ok(())
+    };
+    let swapped = set_aside
+        .and_then(|()| fs::rename(&new, &sdk).inspect_err(|_| drop(fs::rename(&old, &sdk))));
     // The next update removes a folder that stays.
     let _ = fs::remove_dir_all(if swapped.is_ok() { &old } else { &new });
     swapped.map_err(failed)?;
@@ -63,15 +103,26 @@ fn replace(project: &Path, asked: Option<Language>) -> Result<(Language, Option<
 fn unchanged(sdk: &Path, asked: Option<Language>) -> Result<Receipt, String> {
     let (shown, file) = (sdk.display(), receipt::FILE);
     let receipt = Receipt::read(sdk).map_err(|error| {
-        format!("{shown} is not an SDK that `weir new` wrote: its {file} cannot be read: {error}. Move it away, and add --lang")
+        format!(
+            "{shown} is not an SDK that `weir new` wrote: its {file} cannot be read: {error}. \
+             Move it away, and add --lang"
+        )
     })?;
     if asked.is_some_and(|asked| asked != receipt.language) {
-        return Err(format!("{shown} holds the {} SDK. Leave out --lang", name_of(&receipt.language)));
+        return Err(format!(
+            "{shown} holds the {} SDK. Leave out --lang",
+            name_of(&receipt.language)
+        ));
     }
-    let foreign = receipt.foreign_files(sdk).map_err(|error| format!("{shown} cannot be read: {error}. Check its permissions"))?;
+    let foreign = receipt
+        .foreign_files(sdk)
+        .map_err(|error| format!("{shown} cannot be read: {error}. Check its permissions"))?;
     if !foreign.is_empty() {
         let files = list(foreign.iter().map(String::as_str));
-        return Err(format!("an update would lose your changes to {files} in {shown}. Move or delete these files, and run it again"));
+        return Err(format!(
+            "an update would lose your changes to {files} in {shown}. Move or delete these files, \
+             and run it again"
+        ));
     }
     Ok(receipt)
 }

@@ -57,41 +57,71 @@ pub(in crate::cli) struct AddArgs {
 }
 
 /// `folder` is the one that stands before the subcommand.
-pub(super) async fn add(args: AddArgs, folder: Option<PathBuf>, output: Output) -> Result<Exit, Failure> {
+pub(super) async fn add(
+    args: AddArgs,
+    folder: Option<PathBuf>,
+    output: Output,
+) -> Result<Exit, Failure> {
     let folder = match args.folder.clone().or(folder) {
         Some(folder) => folder,
         None => plugin_folder(&args.config.config)?.0,
     };
     if args.name.as_ref().is_some_and(|name| name.contains('/')) {
-        return Err(refusal(code::PLUGIN_NOT_ADDED, "`--name` takes no path; name the folder with `--folder`".to_owned()));
+        return Err(refusal(
+            code::PLUGIN_NOT_ADDED,
+            "`--name` takes no path; name the folder with `--folder`".to_owned(),
+        ));
     }
     let bytes = download(&args).await?;
-    let loaded = start(&args.engine)?.load_bytes(args.name.as_deref().unwrap_or("new"), bytes.clone()).await;
+    let loaded = start(&args.engine)?
+        .load_bytes(args.name.as_deref().unwrap_or("new"), bytes.clone())
+        .await;
     let plugin = loaded.map_err(|error| refused(&error))?;
     let (about, digest) = (About::of(&plugin), plugin.inspection().digest);
     let name = args.name.as_deref().unwrap_or(about.name);
     if matches!(plugin, AnyPlugin::Step(_)) != args.step {
-        let problem = if args.step { "is a sink; remove `--step`" } else { "is a step, and no sink; to install it, add `--step`" };
+        let problem = if args.step {
+            "is a sink; remove `--step`"
+        } else {
+            "is a step, and no sink; to install it, add `--step`"
+        };
         return Err(refusal(code::PLUGIN_NOT_ADDED, format!("{name} {problem}")));
     }
     let file = folder.join(format!("{name}.wasm"));
     if !fs::read(&file).is_ok_and(|installed| installed == bytes) {
         if let Some(other) = holder_of(name, &folder).filter(|_| !args.replace) {
-            let message = format!("this plugin would replace {other}. Allow that with `--replace`, or choose another `--name`");
+            let message = format!(
+                "this plugin would replace {other}. Allow that with `--replace`, or choose \
+                 another `--name`"
+            );
             return Err(refusal(code::PLUGIN_NOT_ADDED, message));
         }
-        install(&folder, &file, &bytes)
-            .map_err(|error| refusal(code::PLUGIN_NOT_ADDED, format!("cannot write {}: {error}", file.display())))?;
+        install(&folder, &file, &bytes).map_err(|error| {
+            refusal(
+                code::PLUGIN_NOT_ADDED,
+                format!("cannot write {}: {error}", file.display()),
+            )
+        })?;
     }
     if output.json {
         output.data(&json!({ "name": name, "file": file, "sha256": digest, "description": super::description(&plugin) }).to_string());
     } else {
-        let head =
-            format!("{} {}: {}\n\nfile       {}\nclass      {}", about.name, about.version, about.summary, file.display(), about.class);
+        let head = format!(
+            "{} {}: {}\n\nfile       {}\nclass      {}",
+            about.name,
+            about.version,
+            about.summary,
+            file.display(),
+            about.class
+        );
         output.tell(
-            &[vec![head], needs(&plugin), vec!["\nIt reaches only what you grant. To use and pin it, write:\n".to_owned()]]
-                .concat()
-                .join("\n"),
+            &[
+                vec![head],
+                needs(&plugin),
+                vec!["\nIt reaches only what you grant. To use and pin it, write:\n".to_owned()],
+            ]
+            .concat()
+            .join("\n"),
         );
         output.data(&format!("plugin: {name:?}\nsha256: {digest}"));
     }
@@ -99,15 +129,33 @@ pub(super) async fn add(args: AddArgs, folder: Option<PathBuf>, output: Output) 
 }
 
 async fn download(args: &AddArgs) -> Result<Vec<u8>, Failure> {
-    let token = std::env::var(TOKEN_VARIABLE).ok().map(|token| token.trim().to_owned()).filter(|token| !token.is_empty());
-    let access = Access { user: args.user.clone(), token, ca_file: args.ca_file.clone(), plain_http: args.plain_http };
+    let token = std::env::var(TOKEN_VARIABLE)
+        .ok()
+        .map(|token| token.trim().to_owned())
+        .filter(|token| !token.is_empty());
+    let access = Access {
+        user: args.user.clone(),
+        token,
+        ca_file: args.ca_file.clone(),
+        plain_http: args.plain_http,
+    };
     let source = args.source.clone();
-    let fetched = tokio::task::spawn_blocking(move || fetch(&source, &access)).await.unwrap_or_else(|error| Err(error.to_string()));
-    let bytes = fetched.map_err(|message| Failure::Coded { code: code::PLUGIN_NOT_FETCHED, message, exit: Exit::NotPossible })?;
+    let fetched = tokio::task::spawn_blocking(move || fetch(&source, &access))
+        .await
+        .unwrap_or_else(|error| Err(error.to_string()));
+    let bytes = fetched.map_err(|message| Failure::Coded {
+        code: code::PLUGIN_NOT_FETCHED,
+        message,
+        exit: Exit::NotPossible,
+    })?;
     match (args.sha256, Hash::of(&bytes)) {
         (Some(wanted), found) if wanted != found => {
-            let advice = "Check the version, and that you have the digest of the .wasm file and not that of a registry's manifest";
-            Err(refusal(code::PLUGIN_DIGEST, format!("the file has the SHA-256 {found}, and not {wanted}. {advice}")))
+            let advice = "Check the version, and that you have the digest of the .wasm file and \
+                          not that of a registry's manifest";
+            Err(refusal(
+                code::PLUGIN_DIGEST,
+                format!("the file has the SHA-256 {found}, and not {wanted}. {advice}"),
+            ))
         }
         _ => Ok(bytes),
     }
@@ -115,21 +163,38 @@ async fn download(args: &AddArgs) -> Result<Vec<u8>, Failure> {
 
 /// The plugin that has this name now.
 fn holder_of(name: &str, folder: &Path) -> Option<String> {
-    let built_in = || built_in::names().find(|other| *other == name).map(|_| format!("the built-in sink {name}"));
-    plugin_file(Some(folder), name).map(|file| file.display().to_string()).or_else(built_in)
+    let built_in = || {
+        built_in::names()
+            .find(|other| *other == name)
+            .map(|_| format!("the built-in sink {name}"))
+    };
+    plugin_file(Some(folder), name)
+        .map(|file| file.display().to_string())
+        .or_else(built_in)
 }
 
 /// A host that watches the folder ignores the hidden file, and then sees the whole plugin at once.
 fn install(folder: &Path, file: &Path, bytes: &[u8]) -> io::Result<()> {
     fs::create_dir_all(folder)?;
-    let hidden = folder
-        .join(format!(".adding-{:016x}", u64::from_be_bytes(crate::clock::random().map_err(|error| io::Error::other(error.to_string()))?)));
+    let hidden = folder.join(format!(
+        ".adding-{:016x}",
+        u64::from_be_bytes(
+            crate::clock::random().map_err(|error| io::Error::other(error.to_string()))?
+        )
+    ));
     let mut new = File::create_new(&hidden)?;
-    let renamed = new.write_all(bytes).and_then(|()| new.sync_all()).and_then(|()| fs::rename(&hidden, file));
+    let renamed = new
+        .write_all(bytes)
+        .and_then(|()| new.sync_all())
+        .and_then(|()| fs::rename(&hidden, file));
     renamed.inspect_err(|_| drop(fs::remove_file(&hidden)))?;
     File::open(folder)?.sync_all()
 }
 
 fn refusal(code: Code, message: String) -> Failure {
-    Failure::Coded { code, message, exit: Exit::ConfigRefused }
+    Failure::Coded {
+        code,
+        message,
+        exit: Exit::ConfigRefused,
+    }
 }

@@ -30,17 +30,32 @@ const PAUSES_UNTIL_SEEN: u32 = 10;
 const SILENT_PERIODS: u32 = 2;
 const KEPT: &str = "The records wait in the ledger, for the next `weir replay` or `weir run`";
 
-pub(super) async fn all(config: &Config, plugins: &Plugins, store: &dyn Queues, pipeline: &PipelineId) -> Result<(), Failure> {
-    let ((stopper, shutdown), ignored_reload, hangups) = (shutdown::channel(), Notify::new(), Hangups::listen().map_err(no_signals)?);
-    let waiting =
-        async || queues_of(store, pipeline).await.map(|all| Vec::from_iter(all.into_iter().filter(|queue| !queue.waiting.is_empty())));
+pub(super) async fn all(
+    config: &Config,
+    plugins: &Plugins,
+    store: &dyn Queues,
+    pipeline: &PipelineId,
+) -> Result<(), Failure> {
+    let ((stopper, shutdown), ignored_reload, hangups) = (
+        shutdown::channel(),
+        Notify::new(),
+        Hangups::listen().map_err(no_signals)?,
+    );
+    let waiting = async || {
+        queues_of(store, pipeline)
+            .await
+            .map(|all| Vec::from_iter(all.into_iter().filter(|queue| !queue.waiting.is_empty())))
+    };
     let work = async {
         // A host tries a failed queue again after each call.
         for queue in waiting().await? {
             store.append(&queue, &[]).await.map_err(refused)?;
         }
         let mut pauses = 0;
-        let mut heartbeat = Heartbeat { lease: None, since: clock::now() };
+        let mut heartbeat = Heartbeat {
+            lease: None,
+            since: clock::now(),
+        };
         while let queues @ [_, ..] = &waiting().await?[..] {
             if shutdown.asked() {
                 return Err(incomplete(format!("a signal stopped the command. {KEPT}")));
@@ -65,16 +80,33 @@ pub(super) async fn all(config: &Config, plugins: &Plugins, store: &dyn Queues, 
 }
 
 /// False if a host holds the lease.
-async fn run_alone(config: &Config, plugins: &Plugins, queues: &[Queue], shutdown: Shutdown) -> Result<bool, Failure> {
-    let ((_reloads, pipelines), (progress, _)) =
-        (watch::channel(pipelines(config, plugins, &mut Default::default())), watch::channel(Progress::default()));
+async fn run_alone(
+    config: &Config,
+    plugins: &Plugins,
+    queues: &[Queue],
+    shutdown: Shutdown,
+) -> Result<bool, Failure> {
+    let ((_reloads, pipelines), (progress, _)) = (
+        watch::channel(pipelines(config, plugins, &mut Default::default())),
+        watch::channel(Progress::default()),
+    );
     let only = queues.iter().map(|queue| queue.id.clone()).collect();
-    let options = RunOptions { pipelines, checkpoints: Checkpoints::default(), only, progress, wait: Wait::No };
+    let options = RunOptions {
+        pipelines,
+        checkpoints: Checkpoints::default(),
+        only,
+        progress,
+        wait: Wait::No,
+    };
     match supervisor::run(&config.ledger, config.lease.period, options, shutdown).await {
         Err(error) if error.code == LEASE_HELD => Ok(false),
-        Ok(Outcome::Stopped { pipelines }) => {
-            Err(incomplete(pipelines.iter().map(|(_, stop)| format!("{}. ", stop.message)).collect::<String>() + KEPT))
-        }
+        Ok(Outcome::Stopped { pipelines }) => Err(incomplete(
+            pipelines
+                .iter()
+                .map(|(_, stop)| format!("{}. ", stop.message))
+                .collect::<String>()
+                + KEPT,
+        )),
         outcome => Ok(outcome.map(|_| true)?),
     }
 }
@@ -86,17 +118,27 @@ struct Heartbeat {
 }
 
 impl Heartbeat {
-    /// Fails if the holder has fallen silent. This command does not replace it, because it would not sweep its pipelines.
+    /// Fails if the holder has fallen silent. This command does not replace it, because it would
+    /// not sweep its pipelines.
     async fn check(&mut self, config: &Config) -> Result<(), Failure> {
         let lease = look(&config.ledger).await?.lease().await.map_err(refused)?;
         if lease != self.lease {
-            *self = Self { lease, since: clock::now() };
+            *self = Self {
+                lease,
+                since: clock::now(),
+            };
         }
-        let Some((holder, _)) = &self.lease else { return Ok(()) };
-        let period = config.lease.period.max(Duration::from_millis(holder.lease_ms));
+        let Some((holder, _)) = &self.lease else {
+            return Ok(());
+        };
+        let period = config
+            .lease
+            .period
+            .max(Duration::from_millis(holder.lease_ms));
         if clock::now().duration_since(self.since) > period * SILENT_PERIODS {
             return Err(incomplete(format!(
-                "{holder} holds the ledger's lease, but has fallen silent. Start `weir run`, which takes its place and delivers the records"
+                "{holder} holds the ledger's lease, but has fallen silent. Start `weir run`, \
+                 which takes its place and delivers the records"
             )));
         }
         Ok(())
@@ -104,11 +146,19 @@ impl Heartbeat {
 }
 
 async fn check_host(config: &Config, queues: &[Queue]) -> Result<(), Failure> {
-    let said = look(&config.ledger).await?.standing().await.map_err(refused)?.map(|bytes| HostStatus::read(&bytes)).unwrap_or_default();
+    let said = look(&config.ledger)
+        .await?
+        .standing()
+        .await
+        .map_err(refused)?
+        .map(|bytes| HostStatus::read(&bytes))
+        .unwrap_or_default();
     for Queue { id, sink, .. } in queues {
-        let told = said
-            .get(id)
-            .ok_or_else(|| incomplete(format!("the holder of the lease does not run this pipeline with sink {sink}. {KEPT}")))?;
+        let told = said.get(id).ok_or_else(|| {
+            incomplete(format!(
+                "the holder of the lease does not run this pipeline with sink {sink}. {KEPT}"
+            ))
+        })?;
         let note = told.note.clone().unwrap_or_else(|| told.state.to_string());
         if told.state == PipelineState::Stopped {
             return Err(incomplete(format!("{note}. {KEPT}")));
@@ -119,12 +169,33 @@ async fn check_host(config: &Config, queues: &[Queue]) -> Result<(), Failure> {
 }
 
 /// How many records have become letters again since `before`.
-pub(super) async fn refused_again(config: &Config, pipeline: &PipelineConfig, before: &Queue) -> Result<u64, Failure> {
-    let facts = look(&config.ledger).await?.history(&before.id).await.map_err(refused)?;
-    let decided =
-        facts.iter().flat_map(|facts| &facts.decisions).flat_map(|decision| decision.prepared()).flat_map(|handle| &handle.dead_letters);
-    let folder = pipeline.sinks.get(&before.sink).and_then(|sink| Some(sink.set_aside.as_ref()?.folder.clone()));
+pub(super) async fn refused_again(
+    config: &Config,
+    pipeline: &PipelineConfig,
+    before: &Queue,
+) -> Result<u64, Failure> {
+    let facts = look(&config.ledger)
+        .await?
+        .history(&before.id)
+        .await
+        .map_err(refused)?;
+    let decided = facts
+        .iter()
+        .flat_map(|facts| &facts.decisions)
+        .flat_map(|decision| decision.prepared())
+        .flat_map(|handle| &handle.dead_letters);
+    let folder = pipeline
+        .sinks
+        .get(&before.sink)
+        .and_then(|sink| Some(sink.set_aside.as_ref()?.folder.clone()));
     let aside = letters::read(folder.as_slice(), &mut LeftOut::default()).await?;
-    let aside = aside.iter().filter(|letter| letter.pipeline == before.id.as_str()).filter_map(|letter| letter.record);
-    Ok(decided.map(|letter| letter.record).chain(aside).filter(|record| *record >= before.waiting.start).count() as u64)
+    let aside = aside
+        .iter()
+        .filter(|letter| letter.pipeline == before.id.as_str())
+        .filter_map(|letter| letter.record);
+    Ok(decided
+        .map(|letter| letter.record)
+        .chain(aside)
+        .filter(|record| *record >= before.waiting.start)
+        .count() as u64)
 }

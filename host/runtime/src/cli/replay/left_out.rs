@@ -14,7 +14,10 @@ pub(super) enum Reason {
     NoLetter,
     #[error("has a copy with another value; remove one of the two")]
     CopiesDiffer,
-    #[error("has passed steps, or may have; replay it without `--reprocess`. If it has not, add `\"stage\": \"before-steps\"`")]
+    #[error(
+        "has passed steps, or may have; replay it without `--reprocess`. If it has not, add \
+         `\"stage\": \"before-steps\"`"
+    )]
     HasPassedSteps,
     #[error("{}", advice(*.0))]
     NotAccepted(Risk),
@@ -23,12 +26,19 @@ pub(super) enum Reason {
     #[error("would have to pass a window; write its record to the source again")]
     BeforeWindow,
     #[error(
-        "has not passed the source's decoder; pass `--reprocess`, or write its `value` as plain JSON or CSV, and add `\"stage\": \"before-steps\"`"
+        "has not passed the source's decoder; pass `--reprocess`, or write its `value` as plain \
+         JSON or CSV, and add `\"stage\": \"before-steps\"`"
     )]
     Undecoded,
-    #[error("cannot be decoded with the source's keys; write its `value` as plain JSON or CSV, and add `\"stage\": \"before-steps\"`")]
+    #[error(
+        "cannot be decoded with the source's keys; write its `value` as plain JSON or CSV, and \
+         add `\"stage\": \"before-steps\"`"
+    )]
     StillUndecoded,
-    #[error("names no `columns`, and the source has no header now; add them, or put a file with the header back")]
+    #[error(
+        "names no `columns`, and the source has no header now; add them, or put a file with the \
+         header back"
+    )]
     NoColumns,
     #[error("{0}; correct its `value`")]
     BadValue(String),
@@ -36,7 +46,10 @@ pub(super) enum Reason {
     StepsFail(String),
     #[error("is still rejected: {0}")]
     StillRejected(String),
-    #[error("is a change for sink {0}: only a sink with `version` and soft deletes can take it late; update its row at the source instead")]
+    #[error(
+        "is a change for sink {0}: only a sink with `version` and soft deletes can take it late; \
+         update its row at the source instead"
+    )]
     UncheckedChange(SinkId),
     #[error("is a change for sink {0}: {1}")]
     RefusedChange(SinkId, String),
@@ -48,13 +61,21 @@ pub(super) enum Reason {
 
 fn advice(risk: Risk) -> &'static str {
     match risk {
-        Risk::Cut => "has a cut value; complete it and remove `value_is_cut`, or pass `--accept cut`",
-        Risk::NoId => "has no lasting id, so its record may have another letter; `--accept no-id` replays it",
-        Risk::ReadAgain => {
-            "is from before a rewind or from another ledger, and the pipeline may read its record again; if the target lacks that after a run, \
-             pass `--accept read-again`, and otherwise `--discard`"
+        Risk::Cut => {
+            "has a cut value; complete it and remove `value_is_cut`, or pass `--accept cut`"
         }
-        Risk::MaybeStored => "may be in its target already; remove the letters of the records that are, and pass `--accept maybe-stored`",
+        Risk::NoId => {
+            "has no lasting id, so its record may have another letter; `--accept no-id` replays it"
+        }
+        Risk::ReadAgain => {
+            "is from before a rewind or from another ledger, and the pipeline may read its record \
+             again; if the target lacks that after a run, pass `--accept read-again`, and \
+             otherwise `--discard`"
+        }
+        Risk::MaybeStored => {
+            "may be in its target already; remove the letters of the records that are, and pass \
+             `--accept maybe-stored`"
+        }
     }
 }
 
@@ -64,12 +85,18 @@ pub(super) struct LeftOut(BTreeMap<String, (u64, String)>);
 
 impl LeftOut {
     pub(super) fn add(&mut self, reason: &Reason, place: &str) {
-        let (count, _) = self.0.entry(reason.to_string()).or_insert_with(|| (0, place.to_owned()));
+        let (count, _) = self
+            .0
+            .entry(reason.to_string())
+            .or_insert_with(|| (0, place.to_owned()));
         *count += 1;
     }
 
     /// One line for each reason.
     pub(super) fn lines(&self) -> Vec<String> {
-        self.0.iter().map(|(why, (count, place))| format!("left out {count}, of which {place} {why}")).collect()
+        self.0
+            .iter()
+            .map(|(why, (count, place))| format!("left out {count}, of which {place} {why}"))
+            .collect()
     }
 }

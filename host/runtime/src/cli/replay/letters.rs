@@ -1,4 +1,5 @@
-//! Reads dead letters from files, with the file source, so they may be compressed or saved by an editor.
+//! Reads dead letters from files, with the file source, so they may be compressed or saved by an
+//! editor.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -61,16 +62,22 @@ impl TryFrom<String> for Encoded {
 /// A person who corrects a JSON record may write the object itself.
 fn value<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Option<String>>, D::Error> {
     let written = Box::<RawValue>::deserialize(from)?;
-    Ok(Some(serde_json::from_str(written.get()).unwrap_or_else(|_| Some(written.get().to_owned()))))
+    Ok(Some(
+        serde_json::from_str(written.get()).unwrap_or_else(|_| Some(written.get().to_owned())),
+    ))
 }
 
 fn either<'a>(text: Option<&'a str>, encoded: Option<&'a Encoded>) -> Option<&'a [u8]> {
-    text.map(str::as_bytes).or(encoded.map(|encoded| &*encoded.0))
+    text.map(str::as_bytes)
+        .or(encoded.map(|encoded| &*encoded.0))
 }
 
 impl Letter {
     pub(super) fn value(&self) -> Option<&[u8]> {
-        either(self.value.as_ref().and_then(Option::as_deref), self.value_base64.as_ref())
+        either(
+            self.value.as_ref().and_then(Option::as_deref),
+            self.value_base64.as_ref(),
+        )
     }
 
     pub(super) fn hash(&self) -> Hash {
@@ -79,27 +86,50 @@ impl Letter {
 
     /// Flink's records have the label of their transaction as their split.
     pub(super) fn has_id(&self) -> bool {
-        self.record.is_some() && self.split.clone().is_some_and(|split| Label::try_from(split).is_err())
+        self.record.is_some()
+            && self
+                .split
+                .clone()
+                .is_some_and(|split| Label::try_from(split).is_err())
     }
 
     pub(super) fn metadata(&self) -> Metadata<'_> {
-        let headers =
-            self.headers.iter().flatten().map(|one| [Some(one.name.as_bytes()), either(one.value.as_deref(), one.value_base64.as_ref())]);
-        Metadata { key: either(self.key.as_deref(), self.key_base64.as_ref()), timestamp: UNKNOWN_TIMESTAMP, headers: headers.collect() }
+        let headers = self.headers.iter().flatten().map(|one| {
+            [
+                Some(one.name.as_bytes()),
+                either(one.value.as_deref(), one.value_base64.as_ref()),
+            ]
+        });
+        Metadata {
+            key: either(self.key.as_deref(), self.key_base64.as_ref()),
+            timestamp: UNKNOWN_TIMESTAMP,
+            headers: headers.collect(),
+        }
     }
 }
 
 /// The letters of all pipelines.
-pub(super) async fn read(paths: &[PathBuf], left_out: &mut LeftOut) -> Result<Vec<Letter>, Failure> {
+pub(super) async fn read(
+    paths: &[PathBuf],
+    left_out: &mut LeftOut,
+) -> Result<Vec<Letter>, Failure> {
     let (mut files, mut letters) = (BTreeSet::new(), Vec::new());
     for path in paths {
-        find(path, &mut files).map_err(|error| incomplete(format!("cannot read {}: {error}", path.display())))?;
+        find(path, &mut files)
+            .map_err(|error| incomplete(format!("cannot read {}: {error}", path.display())))?;
     }
     for file in files.iter().filter(|path| path.is_file()) {
         for (number, record) in (1..).zip(records(file).await.map_err(incomplete)?.0) {
             let at = format!("letter {number} of {}", file.display());
-            match record.ok().flatten().and_then(|line| serde_json::from_slice::<Letter>(&line).ok()) {
-                Some(letter) if !letter.refusals.is_empty() && (letter.value.is_some() || letter.value_base64.is_some()) => {
+            match record
+                .ok()
+                .flatten()
+                .and_then(|line| serde_json::from_slice::<Letter>(&line).ok())
+            {
+                Some(letter)
+                    if !letter.refusals.is_empty()
+                        && (letter.value.is_some() || letter.value_base64.is_some()) =>
+                {
                     letters.push(Letter { at, ..letter })
                 }
                 _ => left_out.add(&Reason::NoLetter, &at),
@@ -115,7 +145,11 @@ fn find(path: &Path, found: &mut BTreeSet<PathBuf>) -> std::io::Result<()> {
         for entry in path.read_dir()? {
             let name = entry?.file_name();
             let shown = name.to_string_lossy();
-            if !shown.starts_with(['.', '_', '#']) && !["~", ".bak", ".orig", ".tmp"].iter().any(|end| shown.ends_with(end)) {
+            if !shown.starts_with(['.', '_', '#'])
+                && !["~", ".bak", ".orig", ".tmp"]
+                    .iter()
+                    .any(|end| shown.ends_with(end))
+            {
                 find(&path.join(name), found)?;
             }
         }
@@ -124,11 +158,30 @@ fn find(path: &Path, found: &mut BTreeSet<PathBuf>) -> std::io::Result<()> {
 }
 
 async fn records(file: &Path) -> Result<Sample, SourceError> {
-    let literal = |letter: char| if "*?[]{}".contains(letter) { format!("[{letter}]") } else { letter.into() };
-    let name: String = file.file_name().unwrap_or_default().to_string_lossy().chars().map(literal).collect();
-    let config: SourceConfig = serde_json::from_value(json!({ "file": { "path": name, "format": "json", "detect": true } }))
-        .map_err(|error| SourceError::stop(crate::error::code::INTERNAL, error.to_string()))?;
-    let (mut source, mut all) = (config.kind().open(file.parent().unwrap_or(file), 1, &SourceState::default())?, Sample::default());
+    let literal = |letter: char| {
+        if "*?[]{}".contains(letter) {
+            format!("[{letter}]")
+        } else {
+            letter.into()
+        }
+    };
+    let name: String = file
+        .file_name()
+        .unwrap_or_default()
+        .to_string_lossy()
+        .chars()
+        .map(literal)
+        .collect();
+    let config: SourceConfig = serde_json::from_value(
+        json!({ "file": { "path": name, "format": "json", "detect": true } }),
+    )
+    .map_err(|error| SourceError::stop(crate::error::code::INTERNAL, error.to_string()))?;
+    let (mut source, mut all) = (
+        config
+            .kind()
+            .open(file.parent().unwrap_or(file), 1, &SourceState::default())?,
+        Sample::default(),
+    );
     source.prepare().await?;
     for split in source.discover(&Positions::new()).await? {
         let mut reader = Some(source.open(&split, source.beginnings().get(&split)).await?);

@@ -44,15 +44,30 @@ struct Splits {
 impl<'a> Reading<'a> {
     pub(super) fn new(ends: &'a Configured, facts: Option<&PipelineFacts>) -> Self {
         let decisions = facts.map_or(&[][..], |facts| &facts.decisions);
-        let are_all = decisions.first().is_none_or(|first| first.base == Epoch::GENESIS);
-        let has_delivered = !are_all || decisions.iter().any(|decision| decision.state.is_some() || decision.prepared().next().is_some());
-        Self { ends, decided: sample::decided(facts), has_delivered, splits: None }
+        let are_all = decisions
+            .first()
+            .is_none_or(|first| first.base == Epoch::GENESIS);
+        let has_delivered = !are_all
+            || decisions
+                .iter()
+                .any(|decision| decision.state.is_some() || decision.prepared().next().is_some());
+        Self {
+            ends,
+            decided: sample::decided(facts),
+            has_delivered,
+            splits: None,
+        }
     }
 
-    /// For a letter that a rewind has gone back behind. That of a replay does not name its first split.
+    /// For a letter that a rewind has gone back behind. That of a replay does not name its first
+    /// split.
     pub(super) async fn after_rewind(&mut self, letter: &Letter, is_of_replay: bool) -> Again {
         let splits = self.splits().await;
-        if is_of_replay || splits.has_id(letter) || splits.has_name(letter) { Again::Yes } else { Again::Maybe }
+        if is_of_replay || splits.has_id(letter) || splits.has_name(letter) {
+            Again::Yes
+        } else {
+            Again::Maybe
+        }
     }
 
     /// For a letter that this ledger has not made.
@@ -70,8 +85,14 @@ impl<'a> Reading<'a> {
 
     async fn splits(&mut self) -> &Splits {
         if self.splits.is_none() {
-            let mut splits = Splits { ids: self.decided.keys().map(ToString::to_string).collect(), ..Splits::default() };
-            splits.are_all = matches!(tokio::time::timeout(sample::TIME_LIMIT, self.ask(&mut splits)).await, Ok(Ok(())));
+            let mut splits = Splits {
+                ids: self.decided.keys().map(ToString::to_string).collect(),
+                ..Splits::default()
+            };
+            splits.are_all = matches!(
+                tokio::time::timeout(sample::TIME_LIMIT, self.ask(&mut splits)).await,
+                Ok(Ok(()))
+            );
             self.splits = Some(splits);
         }
         self.splits.get_or_insert_default()
@@ -84,15 +105,32 @@ impl<'a> Reading<'a> {
         if splits.begin_at_first {
             // A file source can list its files without a header.
             let unread = Unread::of(&mut *source, &self.decided).await;
-            if unread.as_ref().is_err_and(|error| error.code == weir_sources::codes::NO_FILES) {
+            if unread
+                .as_ref()
+                .is_err_and(|error| error.code == weir_sources::codes::NO_FILES)
+            {
                 return Ok(());
             }
-            let all = Vec::from_iter(unread?.splits.into_iter().chain(self.decided.keys().filter(|_| self.has_delivered).cloned()));
-            splits.names.extend(all.iter().filter_map(|split| name(source.describe(split, None))));
+            let all = Vec::from_iter(
+                unread?
+                    .splits
+                    .into_iter()
+                    .chain(self.decided.keys().filter(|_| self.has_delivered).cloned()),
+            );
+            splits.names.extend(
+                all.iter()
+                    .filter_map(|split| name(source.describe(split, None))),
+            );
             splits.ids.extend(all.iter().map(ToString::to_string));
         } else {
             source.prepare().await?;
-            splits.ids.extend(Unread::of(&mut *source, &self.decided).await?.splits.iter().map(ToString::to_string));
+            splits.ids.extend(
+                Unread::of(&mut *source, &self.decided)
+                    .await?
+                    .splits
+                    .iter()
+                    .map(ToString::to_string),
+            );
         }
         Ok(())
     }
@@ -100,10 +138,17 @@ impl<'a> Reading<'a> {
 
 impl Splits {
     fn has_id(&self, letter: &Letter) -> bool {
-        letter.split.as_ref().is_some_and(|split| self.ids.contains(split))
+        letter
+            .split
+            .as_ref()
+            .is_some_and(|split| self.ids.contains(split))
     }
 
     fn has_name(&self, letter: &Letter) -> bool {
-        letter.place.as_ref().and_then(|place| Path::new(place).file_name()).is_some_and(|name| self.names.contains(name))
+        letter
+            .place
+            .as_ref()
+            .and_then(|place| Path::new(place).file_name())
+            .is_some_and(|name| self.names.contains(name))
     }
 }

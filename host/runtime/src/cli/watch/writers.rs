@@ -8,14 +8,20 @@ use std::path::PathBuf;
 
 /// One of the files that a process may still write to, and the id of that process.
 pub(in crate::cli) fn find(files: &[PathBuf]) -> Option<(PathBuf, u32)> {
-    let by_target: BTreeMap<PathBuf, &PathBuf> = files.iter().filter_map(|file| Some((file.canonicalize().ok()?, file))).collect();
+    let by_target: BTreeMap<PathBuf, &PathBuf> = files
+        .iter()
+        .filter_map(|file| Some((file.canonicalize().ok()?, file)))
+        .collect();
     fs::read_dir("/proc").ok()?.flatten().find_map(|process| {
         let id = process.file_name().to_str()?.parse().ok()?;
-        fs::read_dir(process.path().join("fd")).ok()?.flatten().find_map(|descriptor| {
-            let file = *by_target.get(&fs::read_link(descriptor.path()).ok()?)?;
-            // The permissions of the link itself show the mode of the descriptor.
-            let is_for_writing = descriptor.metadata().ok()?.permissions().mode() & 0o200 != 0;
-            is_for_writing.then(|| (file.clone(), id))
-        })
+        fs::read_dir(process.path().join("fd"))
+            .ok()?
+            .flatten()
+            .find_map(|descriptor| {
+                let file = *by_target.get(&fs::read_link(descriptor.path()).ok()?)?;
+                // The permissions of the link itself show the mode of the descriptor.
+                let is_for_writing = descriptor.metadata().ok()?.permissions().mode() & 0o200 != 0;
+                is_for_writing.then(|| (file.clone(), id))
+            })
     })
 }

@@ -101,7 +101,11 @@ pub(crate) enum Closing {
 
 #[derive(Deserialize, JsonSchema)]
 #[serde(untagged, deny_unknown_fields)]
-#[schemars(inline, title = "a format", description = "Write a format's name, or a mapping with `to` and `columns`.")]
+#[schemars(
+    inline,
+    title = "a format",
+    description = "Write a format's name, or a mapping with `to` and `columns`."
+)]
 pub(crate) enum Format {
     Name(FormatName),
     Full {
@@ -134,7 +138,11 @@ impl From<FormatName> for weir_records::Format {
 
 #[derive(JsonSchema)]
 #[serde(untagged, deny_unknown_fields)]
-#[schemars(inline, title = "a field", description = "Write a field's name, or a mapping with `field`, `zone` and `unit`.")]
+#[schemars(
+    inline,
+    title = "a field",
+    description = "Write a field's name, or a mapping with `field`, `zone` and `unit`."
+)]
 #[expect(dead_code, reason = "read key by key; the type is its schema")]
 pub(crate) enum EventTime {
     Field(String),
@@ -176,7 +184,12 @@ pub(crate) struct State {
 
 impl Default for State {
     fn default() -> Self {
-        Self { folder: String::new(), s3: None, memory: Size(1 << 30), abandon: String::new() }
+        Self {
+            folder: String::new(),
+            s3: None,
+            memory: Size(1 << 30),
+            abandon: String::new(),
+        }
     }
 }
 

@@ -17,11 +17,23 @@ fn find(file: &str, node: &Node, range: &Range<usize>) -> Option<Place> {
     let written = file.get(node.place.offset..)?.get(..node.place.length)?;
     let all = letters_before(text, text.text.len())?;
     // A block may begin with a quote too, so the number of letters tells the style.
-    let letters = [Some(plain_letters(written)), quoted_letters(written)].into_iter().flatten().find(|letters| letters.len() == all)?;
-    let first = letters.get(letters_before(text, range.start)?).or(letters.last())?;
-    let end = letters.get(letters_before(text, range.end)?.saturating_sub(1))?.end.max(first.end);
+    let letters = [Some(plain_letters(written)), quoted_letters(written)]
+        .into_iter()
+        .flatten()
+        .find(|letters| letters.len() == all)?;
+    let first = letters
+        .get(letters_before(text, range.start)?)
+        .or(letters.last())?;
+    let end = letters
+        .get(letters_before(text, range.end)?.saturating_sub(1))?
+        .end
+        .max(first.end);
     let before = written.get(..first.start)?;
-    let column = before.rsplit_once('\n').map_or(node.place.column + before.chars().count(), |(_, line)| 1 + line.chars().count());
+    let column = before
+        .rsplit_once('\n')
+        .map_or(node.place.column + before.chars().count(), |(_, line)| {
+            1 + line.chars().count()
+        });
     Some(Place {
         line: node.place.line + before.matches('\n').count(),
         column,
@@ -30,12 +42,16 @@ fn find(file: &str, node: &Node, range: &Range<usize>) -> Option<Place> {
     })
 }
 
-/// How many letters the file has before a byte of the string. A byte in a variable's value counts as
-/// the start of the variable.
+/// How many letters the file has before a byte of the string. A byte in a variable's value counts
+/// as the start of the variable.
 fn letters_before(text: &Text, offset: usize) -> Option<usize> {
     let count = |range: Range<usize>| Some(plain_letters(text.text.get(range)?).len());
     let (mut letters, mut from) = (0, 0);
-    for replaced in text.replaced.iter().take_while(|replaced| replaced.value.start <= offset) {
+    for replaced in text
+        .replaced
+        .iter()
+        .take_while(|replaced| replaced.value.start <= offset)
+    {
         letters += count(from..replaced.value.start)?;
         if offset < replaced.value.end {
             return Some(letters);
@@ -47,13 +63,19 @@ fn letters_before(text: &Text, offset: usize) -> Option<usize> {
 }
 
 fn plain_letters(written: &str) -> Vec<Range<usize>> {
-    written.char_indices().filter(|(_, letter)| !letter.is_whitespace()).map(|(at, letter)| at..at + letter.len_utf8()).collect()
+    written
+        .char_indices()
+        .filter(|(_, letter)| !letter.is_whitespace())
+        .map(|(at, letter)| at..at + letter.len_utf8())
+        .collect()
 }
 
 /// An escape counts as the character that it stands for (YAML 1.2.2, 5.7).
 fn quoted_letters(written: &str) -> Option<Vec<Range<usize>>> {
     let mut rest = written.char_indices();
-    let (_, quote) = rest.next().filter(|(_, first)| matches!(first, '"' | '\''))?;
+    let (_, quote) = rest
+        .next()
+        .filter(|(_, first)| matches!(first, '"' | '\''))?;
     let mut letters = Vec::new();
     loop {
         let (start, letter) = rest.next()?;
@@ -76,7 +98,9 @@ fn quoted_letters(written: &str) -> Option<Vec<Range<usize>>> {
 }
 
 fn from_hex(mut digits: impl Iterator<Item = (usize, char)>) -> Option<char> {
-    char::from_u32(digits.try_fold(0, |number, (_, digit)| Some(number * 16 + digit.to_digit(16)?))?)
+    char::from_u32(digits.try_fold(0, |number, (_, digit)| {
+        Some(number * 16 + digit.to_digit(16)?)
+    })?)
 }
 
 #[cfg(test)]
@@ -89,12 +113,17 @@ mod tests {
 
     #[test]
     fn a_word_is_found_in_every_style_of_string() {
-        let variables =
-            BTreeMap::from([("A", "a long\nvalue"), ("EMPTY", ""), ("B", "x now y")].map(|(k, v)| (k.to_owned(), v.to_owned())));
+        let variables = BTreeMap::from(
+            [("A", "a long\nvalue"), ("EMPTY", ""), ("B", "x now y")]
+                .map(|(k, v)| (k.to_owned(), v.to_owned())),
+        );
         for (file, expected) in [
             ("map: .é = now()", (1, 11, "now")),
             ("map: .a =\n  now()", (2, 3, "now")),
-            ("map: | # comment\n\n    \"a\"\n    # é\n      now()\nnext: 1", (5, 7, "now")),
+            (
+                "map: | # comment\n\n    \"a\"\n    # é\n      now()\nnext: 1",
+                (5, 7, "now"),
+            ),
             ("map: |\r\n  .a = 1\r\n  now()\r\n", (3, 3, "now")),
             ("map: |2\n    now()\n", (2, 5, "now")),
             ("map: >-\n  .a =\n  1 +\n\n  now()\n", (5, 3, "now")),
@@ -106,11 +135,25 @@ mod tests {
         ] {
             let mut errors = Vec::new();
             let mut root = yaml::parse(file, &mut errors).unwrap();
-            variables::resolve(&mut root, &variables, std::path::Path::new("."), &mut Vec::new(), &mut errors);
+            variables::resolve(
+                &mut root,
+                &variables,
+                std::path::Path::new("."),
+                &mut Vec::new(),
+                &mut errors,
+            );
             let node = root.get("map").unwrap();
             let start = node.text().unwrap().text.find("now").unwrap();
             let place = locate(file, node, &(start..start + 3));
-            assert_eq!((place.line, place.column, file.get(place.offset..place.offset + place.length).unwrap()), expected, "{file}");
+            assert_eq!(
+                (
+                    place.line,
+                    place.column,
+                    file.get(place.offset..place.offset + place.length).unwrap()
+                ),
+                expected,
+                "{file}"
+            );
         }
     }
 }

@@ -24,7 +24,10 @@ pub(super) enum Unusable {
 impl Unusable {
     pub(super) fn help(&self) -> &'static str {
         match self {
-            Self::Unreadable(_) => "name a file that Weir's user may read; a relative path starts at the folder of the configuration",
+            Self::Unreadable(_) => {
+                "name a file that Weir's user may read; a relative path starts at the folder of \
+                 the configuration"
+            }
             Self::NotRegular | Self::TooLarge => "name a file that holds only the secret",
             Self::NotText => "save it as UTF-8, without NUL characters",
         }
@@ -42,9 +45,16 @@ pub(super) fn read(file: &Path) -> Result<String, Unusable> {
         return Err(Unusable::TooLarge);
     }
     // UTF-16 without a byte order mark can be valid UTF-8, but it has NUL bytes.
-    let text = str::from_utf8(&bytes).ok().filter(|text| !text.contains('\0')).ok_or(Unusable::NotText)?;
+    let text = str::from_utf8(&bytes)
+        .ok()
+        .filter(|text| !text.contains('\0'))
+        .ok_or(Unusable::NotText)?;
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-    Ok(text.strip_suffix("\r\n").or_else(|| text.strip_suffix('\n')).unwrap_or(text).to_owned())
+    Ok(text
+        .strip_suffix("\r\n")
+        .or_else(|| text.strip_suffix('\n'))
+        .unwrap_or(text)
+        .to_owned())
 }
 
 #[cfg(test)]
@@ -61,8 +71,15 @@ mod tests {
 
     #[test]
     fn only_a_byte_order_mark_and_one_line_end_are_removed() {
-        let cases =
-            [("a", "a"), ("a\n", "a"), ("\u{feff}a\r\n", "a"), (" ä\t\n", " ä\t"), ("a\nb\n\n", "a\nb\n"), ("a\r", "a\r"), ("", "")];
+        let cases = [
+            ("a", "a"),
+            ("a\n", "a"),
+            ("\u{feff}a\r\n", "a"),
+            (" ä\t\n", " ä\t"),
+            ("a\nb\n\n", "a\nb\n"),
+            ("a\r", "a\r"),
+            ("", ""),
+        ];
         for (contents, secret) in cases {
             assert_eq!(read_back(contents).unwrap(), secret);
         }
@@ -71,7 +88,10 @@ mod tests {
     #[test]
     fn a_secret_is_text_of_at_most_64_kib() {
         assert_eq!(read_back("x".repeat(65_536)).unwrap().len(), 65_536);
-        assert!(matches!(read_back("x".repeat(65_537)), Err(Unusable::TooLarge)));
+        assert!(matches!(
+            read_back("x".repeat(65_537)),
+            Err(Unusable::TooLarge)
+        ));
         for contents in [&b"\xff\xfea\0"[..], b"a\0b\0", b"caf\xe9"] {
             assert!(matches!(read_back(contents), Err(Unusable::NotText)));
         }

@@ -49,22 +49,40 @@ async fn after_invokes(trial: &mut Trial, invokes: usize) -> Checked<Claim> {
 pub(super) async fn sweep(trial: &mut Trial, left: &[Claim]) -> Checked {
     let mut committer = trial.committer().await?;
     for claim in left {
-        trial.abort(&mut committer, claim, "its writer died, and no decision names it").await?;
+        trial
+            .abort(
+                &mut committer,
+                claim,
+                "its writer died, and no decision names it",
+            )
+            .await?;
     }
     trial.wait_for_requests().await;
     for claim in left {
-        trial.abort(&mut committer, claim, "it was aborted before, and its writer is long gone").await?;
+        trial
+            .abort(
+                &mut committer,
+                claim,
+                "it was aborted before, and its writer is long gone",
+            )
+            .await?;
     }
     committer.end().await?;
-    trial.shows_exactly("after the transactions of dead writers were aborted").await?;
+    trial
+        .shows_exactly("after the transactions of dead writers were aborted")
+        .await?;
     trial.prepare_and_commit_in_new_instances().await
 }
 
-pub(super) async fn a_call_that_is_cut_off_before_the_decision_leaves_nothing_either(trial: &mut Trial) -> Checked {
+pub(super) async fn a_call_that_is_cut_off_before_the_decision_leaves_nothing_either(
+    trial: &mut Trial,
+) -> Checked {
     before_the_decision(trial, Mishap::Death).await
 }
 
-pub(super) async fn a_dropped_answer_before_the_decision_loses_and_doubles_nothing(trial: &mut Trial) -> Checked {
+pub(super) async fn a_dropped_answer_before_the_decision_loses_and_doubles_nothing(
+    trial: &mut Trial,
+) -> Checked {
     before_the_decision(trial, Mishap::DroppedAnswer).await
 }
 
@@ -95,24 +113,33 @@ pub(super) async fn a_prepared_transaction_outlives_every_instance(trial: &mut T
     trial.prepare_and_commit_in_new_instances().await
 }
 
-pub(super) async fn a_commit_whose_answer_was_lost_is_settled_by_another_instance(trial: &mut Trial) -> Checked {
+pub(super) async fn a_commit_whose_answer_was_lost_is_settled_by_another_instance(
+    trial: &mut Trial,
+) -> Checked {
     let large = trial.affordable(trial::BATCHES).await?.min(LARGE_RECORDS);
     let mut interrupter = Interrupter::new(trial, Mishap::Death).await?;
     let writes = interrupter.at_each_point(Scene::Commit).await?;
-    // A commit that writes nothing has no parts, and one that writes for each record has shown them.
+    // A commit that writes nothing has no parts, and one that writes for each record has shown
+    // them.
     if (1..trial::BATCHES * RECORDS).contains(&writes) {
-        interrupter.at_new_points(Scene::LargeCommit(large), writes).await?;
+        interrupter
+            .at_new_points(Scene::LargeCommit(large), writes)
+            .await?;
     }
     interrupter.end().await.map(drop)
 }
 
-pub(super) async fn a_commit_whose_answer_was_dropped_succeeds_when_it_is_retried(trial: &mut Trial) -> Checked {
+pub(super) async fn a_commit_whose_answer_was_dropped_succeeds_when_it_is_retried(
+    trial: &mut Trial,
+) -> Checked {
     let mut interrupter = Interrupter::new(trial, Mishap::DroppedAnswer).await?;
     interrupter.at_each_point(Scene::Commit).await?;
     interrupter.end().await.map(drop)
 }
 
-pub(super) async fn an_abort_after_an_interrupted_commit_is_a_conflict_or_leaves_nothing(trial: &mut Trial) -> Checked {
+pub(super) async fn an_abort_after_an_interrupted_commit_is_a_conflict_or_leaves_nothing(
+    trial: &mut Trial,
+) -> Checked {
     trial.needs_transactions()?;
     trial.needs_a_view()?;
     let mut interrupter = Interrupter::new(trial, Mishap::Death).await?;

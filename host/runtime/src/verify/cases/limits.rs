@@ -21,8 +21,9 @@ const LONG_BATCHES: u32 = 24;
 const WARM_UP_PARTS: u32 = 4;
 /// Parts between two measurements.
 const PARTS: u32 = 32;
-/// The lengths of the rounds that a plugin gets to show flat memory. A collector may start only after many small batches,
-/// but a leak grows in every round. They double, so that a buffer that doubles grows in each, too.
+/// The lengths of the rounds that a plugin gets to show flat memory. A collector may start only
+/// after many small batches, but a leak grows in every round. They double, so that a buffer that
+/// doubles grows in each, too.
 const ROUNDS: [u32; 4] = [1, 2, 4, 8];
 /// Growth beyond this size ends a case after its second round.
 const GARBAGE_BYTES: usize = 32 * 1024 * 1024;
@@ -30,7 +31,12 @@ const GARBAGE_BYTES: usize = 32 * 1024 * 1024;
 const NOISE_BYTES: usize = 2 * 1024 * 1024;
 
 pub(super) async fn memory_does_not_grow_with_the_number_of_epochs(trial: &mut Trial) -> Checked {
-    let records = batch_records(trial, (WARM_UP_EPOCHS + EPOCHS) * BATCHES, "memory over many large epochs").await?;
+    let records = batch_records(
+        trial,
+        (WARM_UP_EPOCHS + EPOCHS) * BATCHES,
+        "memory over many large epochs",
+    )
+    .await?;
     let mut writer = trial.writer().await?;
     let mut committer = trial.committer().await?;
     for _ in 0..WARM_UP_EPOCHS {
@@ -51,7 +57,12 @@ pub(super) async fn memory_does_not_grow_with_the_number_of_epochs(trial: &mut T
 }
 
 /// Commits one epoch, and returns its size in bytes.
-async fn epoch(trial: &mut Trial, writer: &mut Subject, committer: &mut Subject, records: u32) -> Checked<usize> {
+async fn epoch(
+    trial: &mut Trial,
+    writer: &mut Subject,
+    committer: &mut Subject,
+    records: u32,
+) -> Checked<usize> {
     let batches = trial.batches(BATCHES, records);
     let mut ready = trial.prepare_these(writer, &batches).await?;
     trial.commit(committer, &mut ready).await?;
@@ -59,7 +70,12 @@ async fn epoch(trial: &mut Trial, writer: &mut Subject, committer: &mut Subject,
 }
 
 pub(super) async fn memory_does_not_grow_with_the_length_of_an_epoch(trial: &mut Trial) -> Checked {
-    let records = batch_records(trial, WARM_UP_BATCHES + LONG_BATCHES, "memory in one long epoch").await?;
+    let records = batch_records(
+        trial,
+        WARM_UP_BATCHES + LONG_BATCHES,
+        "memory in one long epoch",
+    )
+    .await?;
     let mut writer = trial.writer().await?;
     let claim = trial.claim()?;
     let warm_up = trial.batches(WARM_UP_BATCHES, records);
@@ -86,12 +102,19 @@ pub(super) async fn memory_does_not_grow_with_the_length_of_an_epoch(trial: &mut
 }
 
 pub(super) async fn a_sender_does_not_grow_with_the_number_of_parts(trial: &mut Trial) -> Checked {
-    let records = batch_records(trial, WARM_UP_PARTS + PARTS, "memory over many large parts").await?;
+    let records =
+        batch_records(trial, WARM_UP_PARTS + PARTS, "memory over many large parts").await?;
     let mut sender = trial.committer().await?;
     parts(trial, &mut sender, WARM_UP_PARTS, records).await?;
     let mut watch = Watch::new(&sender);
     loop {
-        let sent = parts(trial, &mut sender, PARTS * watch.next_round("the parts of one sender")?, records).await?;
+        let sent = parts(
+            trial,
+            &mut sender,
+            PARTS * watch.next_round("the parts of one sender")?,
+            records,
+        )
+        .await?;
         if watch.is_flat(&sender, sent) {
             return sender.end().await;
         }
@@ -99,7 +122,12 @@ pub(super) async fn a_sender_does_not_grow_with_the_number_of_parts(trial: &mut 
 }
 
 /// Sends so many parts, and returns their size in bytes.
-async fn parts(trial: &mut Trial, sender: &mut Subject, count: u32, records: u32) -> Checked<usize> {
+async fn parts(
+    trial: &mut Trial,
+    sender: &mut Subject,
+    count: u32,
+    records: u32,
+) -> Checked<usize> {
     let mut sent = 0;
     for _ in 0..count {
         let part = trial.part(records)?;
@@ -113,7 +141,13 @@ async fn parts(trial: &mut Trial, sender: &mut Subject, count: u32, records: u32
 async fn batch_records(trial: &mut Trial, batches: u32, what: &str) -> Checked<u32> {
     let records = trial.affordable(batches).await?;
     if records < Room::of(&trial.bench.profile).records {
-        trial.bench.skip(what, format!("the plugin waits for its target after each record, so each batch had only {records}"));
+        trial.bench.skip(
+            what,
+            format!(
+                "the plugin waits for its target after each record, so each batch had only \
+                 {records}"
+            ),
+        );
     }
     Ok(records)
 }
@@ -129,7 +163,12 @@ struct Watch {
 
 impl Watch {
     fn new(subject: &Subject) -> Self {
-        Self { first: subject.memory_bytes(), last: subject.memory_bytes(), written: 0, rounds: ROUNDS.iter() }
+        Self {
+            first: subject.memory_bytes(),
+            last: subject.memory_bytes(),
+            written: 0,
+            rounds: ROUNDS.iter(),
+        }
     }
 
     /// The length of the next round. Fails if the memory has grown in too many.
@@ -138,9 +177,19 @@ impl Watch {
         match self.rounds.next() {
             Some(length) if *length <= 2 || grown <= GARBAGE_BYTES => Ok(*length),
             _ => {
-                let looked_at = format!("the instance's memory over {} bytes in {over}", self.written);
-                let expected = format!("the {} bytes that it had before, or a growth that ends", self.first);
-                Err(Halt::found(looked_at, expected, format!("{grown} bytes more, and still growing")))
+                let looked_at = format!(
+                    "the instance's memory over {} bytes in {over}",
+                    self.written
+                );
+                let expected = format!(
+                    "the {} bytes that it had before, or a growth that ends",
+                    self.first
+                );
+                Err(Halt::found(
+                    looked_at,
+                    expected,
+                    format!("{grown} bytes more, and still growing"),
+                ))
             }
         }
     }
@@ -159,7 +208,11 @@ impl Watch {
             return Ok(());
         }
         let expected = format!("the {before} bytes that it had before, or little more");
-        Err(Halt::found("the instance's memory in the precommit of a long epoch", expected, format!("{} bytes more", self.last - before)))
+        Err(Halt::found(
+            "the instance's memory in the precommit of a long epoch",
+            expected,
+            format!("{} bytes more", self.last - before),
+        ))
     }
 }
 
@@ -171,13 +224,23 @@ pub(super) async fn every_call_ends_within_its_limit(trial: &mut Trial) -> Check
     }
     let limit = trial.bench.sink.limits.call;
     if let Some(call) = trial.bench.timed_out() {
-        let expected = format!("an answer within {}, and the plugin's own time-outs below that", humantime::format_duration(limit));
+        let expected = format!(
+            "an answer within {}, and the plugin's own time-outs below that",
+            humantime::format_duration(limit)
+        );
         return Err(Halt::found(call, expected, "none"));
     }
-    let slowest = trial.bench.slowest().into_iter().max_by_key(|(_, took)| *took);
+    let slowest = trial
+        .bench
+        .slowest()
+        .into_iter()
+        .max_by_key(|(_, took)| *took);
     if let Some((call, took)) = slowest {
         let took = Duration::from_millis(u64::try_from(took.as_millis()).unwrap_or(u64::MAX));
-        trial.note(format!("the slowest call was {call}, which took {}", humantime::format_duration(took)));
+        trial.note(format!(
+            "the slowest call was {call}, which took {}",
+            humantime::format_duration(took)
+        ));
     }
     Ok(())
 }

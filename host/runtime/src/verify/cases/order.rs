@@ -15,10 +15,26 @@ pub(super) async fn a_call_out_of_order_is_refused_or_harmless(trial: &mut Trial
     let calls: [&[(Step, usize)]; 6] = [
         &[(Step::Invoke, 0)],
         &[(Step::Precommit, 0)],
-        &[(Step::Begin, 0), (Step::Begin, 1), (Step::Invoke, 0), (Step::Invoke, 1)],
+        &[
+            (Step::Begin, 0),
+            (Step::Begin, 1),
+            (Step::Invoke, 0),
+            (Step::Invoke, 1),
+        ],
         &[(Step::Begin, 0), (Step::Invoke, 1), (Step::Precommit, 1)],
-        &[(Step::Begin, 0), (Step::Invoke, 0), (Step::Precommit, 0), (Step::Invoke, 0), (Step::Precommit, 0)],
-        &[(Step::Begin, 0), (Step::Precommit, 0), (Step::Precommit, 0), (Step::Begin, 0)],
+        &[
+            (Step::Begin, 0),
+            (Step::Invoke, 0),
+            (Step::Precommit, 0),
+            (Step::Invoke, 0),
+            (Step::Precommit, 0),
+        ],
+        &[
+            (Step::Begin, 0),
+            (Step::Precommit, 0),
+            (Step::Precommit, 0),
+            (Step::Begin, 0),
+        ],
     ];
     for calls in calls {
         let claims = [trial.claim()?, trial.claim()?];
@@ -47,7 +63,12 @@ enum Step {
 }
 
 impl Step {
-    async fn call(self, subject: &mut Subject, claim: &Claim, batch: Option<&weir_records::Batch>) -> Checked {
+    async fn call(
+        self,
+        subject: &mut Subject,
+        claim: &Claim,
+        batch: Option<&weir_records::Batch>,
+    ) -> Checked {
         match (self, batch) {
             (Step::Begin, _) => subject.begin(claim).await.in_time().map(drop),
             (Step::Invoke, Some(batch)) => subject.invoke(claim, batch).await.in_time().map(drop),
@@ -57,7 +78,9 @@ impl Step {
     }
 }
 
-pub(super) async fn a_call_to_an_instance_of_another_role_is_refused_or_harmless(trial: &mut Trial) -> Checked {
+pub(super) async fn a_call_to_an_instance_of_another_role_is_refused_or_harmless(
+    trial: &mut Trial,
+) -> Checked {
     trial.needs_transactions()?;
     let batches = trial.batches(1, RECORDS);
     for role in [Role::Committer, Role::Probe] {
@@ -68,20 +91,30 @@ pub(super) async fn a_call_to_an_instance_of_another_role_is_refused_or_harmless
         }
         subject.end().await?;
         trial.discard(&claim).await?;
-        trial.shows_exactly(&format!("after a {} was called as a writer", role.as_str())).await?;
+        trial
+            .shows_exactly(&format!("after a {} was called as a writer", role.as_str()))
+            .await?;
     }
     for role in [Role::Writer, Role::Probe] {
         let mut writer = trial.writer().await?;
         let mut ready = trial.prepare(&mut writer).await?;
         writer.end().await?;
         let mut subject = trial.open(role, Lane(0)).await?;
-        let answer = subject.commit(&ready.claim, &ready.handle).await?.in_time()?;
+        let answer = subject
+            .commit(&ready.claim, &ready.handle)
+            .await?
+            .in_time()?;
         if matches!(answer, Ok(Verdict::Committed | Verdict::AlreadyCommitted)) {
             // It was decided, so this is harmless if it is true.
             trial.tally(&mut ready);
         }
         subject.end().await?;
-        trial.shows_exactly(&format!("after a {} was called as a committer", role.as_str())).await?;
+        trial
+            .shows_exactly(&format!(
+                "after a {} was called as a committer",
+                role.as_str()
+            ))
+            .await?;
         let mut committer = trial.committer().await?;
         trial.commit(&mut committer, &mut ready).await?;
         committer.end().await?;

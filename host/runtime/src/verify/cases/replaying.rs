@@ -23,8 +23,17 @@ pub(super) async fn a_replay_with_other_cuts_shows_each_record_once(trial: &mut 
     let undecided = trial.prepare_these(&mut writer, &batches).await?;
     writer.end().await?;
     trial.discard(&undecided.claim).await?;
-    for (numbers, size, lane) in [(0..RECORDS, 5, 0), (0..RECORDS, 5, 0), (3..RECORDS + 3, 7, 1), (1..4, 1, 0)] {
-        let what = format!("after a replay of records {} to {} in batches of {size}", numbers.start, numbers.end - 1);
+    for (numbers, size, lane) in [
+        (0..RECORDS, 5, 0),
+        (0..RECORDS, 5, 0),
+        (3..RECORDS + 3, 7, 1),
+        (1..4, 1, 0),
+    ] {
+        let what = format!(
+            "after a replay of records {} to {} in batches of {size}",
+            numbers.start,
+            numbers.end - 1
+        );
         let batches = cut(trial, &split, numbers, size);
         committed(trial, Lane(lane), &batches).await?;
         trial.shows_exactly(&what).await?;
@@ -32,16 +41,29 @@ pub(super) async fn a_replay_with_other_cuts_shows_each_record_once(trial: &mut 
     Ok(())
 }
 
-pub(super) async fn records_of_two_splits_with_the_same_numbers_are_kept_apart(trial: &mut Trial) -> Checked {
+pub(super) async fn records_of_two_splits_with_the_same_numbers_are_kept_apart(
+    trial: &mut Trial,
+) -> Checked {
     trial.needs_replays()?;
     // Without a separator, record 10 of the first split has the id of record 0 of the second.
     let short = [trial.split("-1")?, trial.split("-11")?];
     let filler = "x".repeat(MAX_SPLIT_ID_BYTES - trial.split("a")?.as_str().len());
-    let long = [trial.split(&format!("{filler}a"))?, trial.split(&format!("{filler}b"))?];
-    for (splits, what) in [(short, "two splits"), (long, "two splits whose long names differ only at their end")] {
-        let batches: Vec<Batch> = splits.iter().flat_map(|split| cut(trial, split, 0..RECORDS, 6)).collect();
+    let long = [
+        trial.split(&format!("{filler}a"))?,
+        trial.split(&format!("{filler}b"))?,
+    ];
+    for (splits, what) in [
+        (short, "two splits"),
+        (long, "two splits whose long names differ only at their end"),
+    ] {
+        let batches: Vec<Batch> = splits
+            .iter()
+            .flat_map(|split| cut(trial, split, 0..RECORDS, 6))
+            .collect();
         committed(trial, Lane(0), &batches).await?;
-        trial.shows_exactly(&format!("after a commit of the same numbers in {what}")).await?;
+        trial
+            .shows_exactly(&format!("after a commit of the same numbers in {what}"))
+            .await?;
     }
     Ok(())
 }
@@ -54,11 +76,14 @@ pub(super) async fn equal_records_with_other_numbers_are_kept_apart(trial: &mut 
     let split = trial.split("")?;
     let value = [trial.bench.samples.record(&split, 0)];
     // The last number is the first one again in 32 bits.
-    let batches = [0, 1, 1 << 32].map(|number| trial.bench.samples.batch_of(&split, number, &value, None));
+    let batches =
+        [0, 1, 1 << 32].map(|number| trial.bench.samples.batch_of(&split, number, &value, None));
     committed(trial, Lane(0), &batches).await
 }
 
-pub(super) async fn a_replay_after_an_interrupted_write_shows_each_record_once(trial: &mut Trial) -> Checked {
+pub(super) async fn a_replay_after_an_interrupted_write_shows_each_record_once(
+    trial: &mut Trial,
+) -> Checked {
     trial.needs_replays()?;
     let mut left = Vec::new();
     for mishap in [Mishap::Death, Mishap::DroppedAnswer] {
@@ -68,7 +93,9 @@ pub(super) async fn a_replay_after_an_interrupted_write_shows_each_record_once(t
     }
     sweep(trial, &left).await?;
     trial.replay().await?;
-    trial.shows_exactly("after the interrupted transactions were replayed").await
+    trial
+        .shows_exactly("after the interrupted transactions were replayed")
+        .await
 }
 
 /// The records with these numbers, in batches of at most `size`.

@@ -13,8 +13,16 @@ pub(super) const AWKWARD: [(&str, u64, &str); 6] = [
     ("backslashes", 2, r"C:\new\t\"),
     ("letters beyond ASCII", 3, "Größe 大号"),
     ("letters of four bytes", 4, "box 📦"),
-    ("a number that no 64-bit float holds", (1 << 53) + 1, "anvil"),
-    ("the largest signed 64-bit number", i64::MAX.unsigned_abs(), "anvil"),
+    (
+        "a number that no 64-bit float holds",
+        (1 << 53) + 1,
+        "anvil",
+    ),
+    (
+        "the largest signed 64-bit number",
+        i64::MAX.unsigned_abs(),
+        "anvil",
+    ),
 ];
 
 pub(super) async fn awkward_values_arrive_unchanged(trial: &mut Trial) -> Checked {
@@ -24,21 +32,39 @@ pub(super) async fn awkward_values_arrive_unchanged(trial: &mut Trial) -> Checke
     }
     if !bench.samples.are_generated() {
         let why = "the config has its own records; add such values under `input`";
-        bench.skip("quotes, backslashes, letters beyond ASCII and 64-bit numbers", why);
+        bench.skip(
+            "quotes, backslashes, letters beyond ASCII and 64-bit numbers",
+            why,
+        );
         return Halt::not_applicable(why);
     }
     for (what, id, product) in AWKWARD {
         let record = Bytes::from(record(bench.samples.input().format, id, product));
-        let (batches, written) = (trial.batches_of(&[record]), format!("the suite wrote a record with {what}"));
-        let fate = trial.offer(&batches).await.map_err(|halt| halt.after(&written))?.fate;
+        let (batches, written) = (
+            trial.batches_of(&[record]),
+            format!("the suite wrote a record with {what}"),
+        );
+        let fate = trial
+            .offer(&batches)
+            .await
+            .map_err(|halt| halt.after(&written))?
+            .fate;
         if let Fate::Stopped(message) = fate {
-            let expected = "success; if the target's types cannot hold the value, a rejection or the error bad-data";
-            return Err(Halt::found("the answer to that record", expected, format!("the error refused: {message}")).after(&written));
+            let expected = "success; if the target's types cannot hold the value, a rejection or \
+                            the error bad-data";
+            return Err(Halt::found(
+                "the answer to that record",
+                expected,
+                format!("the error refused: {message}"),
+            )
+            .after(&written));
         }
         if fate.objection().is_some() {
             bench.skip(format!("a record with {what}"), "the plugin rejected it");
         }
-        trial.shows_exactly(&format!("after a record with {what}")).await?;
+        trial
+            .shows_exactly(&format!("after a record with {what}"))
+            .await?;
     }
     Ok(())
 }
@@ -49,9 +75,14 @@ fn record(format: Format, id: u64, product: &str) -> String {
     match format {
         Format::Json => {
             let product = serde_json::Value::from(product);
-            format!(r#"{{"id":{id},"customer":"c00001","product":{product},"quantity":1,"price":1.25,"created":"{created}"}}"#)
+            format!(
+                r#"{{"id":{id},"customer":"c00001","product":{product},"quantity":1,"price":1.25,"created":"{created}"}}"#
+            )
         }
-        Format::Csv if product.contains('"') => format!("{id},c00001,\"{}\",1,1.25,{created}", product.replace('"', "\"\"")),
+        Format::Csv if product.contains('"') => format!(
+            "{id},c00001,\"{}\",1,1.25,{created}",
+            product.replace('"', "\"\"")
+        ),
         Format::Csv => format!("{id},c00001,{product},1,1.25,{created}"),
         Format::Lines | Format::Opaque => format!("record {id} with {product}"),
     }

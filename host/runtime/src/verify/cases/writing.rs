@@ -12,19 +12,27 @@ use crate::verify::subject::Subject;
 use crate::verify::trial::{RECORDS, Ready, Trial};
 
 /// A pipeline's longest name: it makes labels of 64 characters, which is the most.
-pub(crate) const LONGEST_NAME: &str = "a-pipeline-whose-name-is-as-long-as-the-name-of-a-pipeline-is-o";
+pub(crate) const LONGEST_NAME: &str =
+    "a-pipeline-whose-name-is-as-long-as-the-name-of-a-pipeline-is-o";
 /// Batches in the case of many.
 const MANY: u32 = 200;
 /// Epochs in the case of pipelined ones.
 const EPOCHS: usize = 5;
 
-pub(super) async fn an_epoch_of_several_batches_is_prepared_with_the_right_count(trial: &mut Trial) -> Checked {
+pub(super) async fn an_epoch_of_several_batches_is_prepared_with_the_right_count(
+    trial: &mut Trial,
+) -> Checked {
     let batches = trial.batches(4, RECORDS);
     let (mut writer, claim) = (trial.writer().await?, trial.claim()?);
     let taken = writer.write(&claim, &batches).await?;
     if let Some(reason) = trial.bench.rejection.get().filter(|_| taken == 0) {
-        let expected = "some that the target takes; otherwise the suite tests nothing, so give it other `input` or `types`";
-        return Err(Halt::found("the records of an epoch", expected, format!("all are rejected: {reason}")));
+        let expected = "some that the target takes; otherwise the suite tests nothing, so give it \
+                        other `input` or `types`";
+        return Err(Halt::found(
+            "the records of an epoch",
+            expected,
+            format!("all are rejected: {reason}"),
+        ));
     }
     let ready = writer.prepared(&claim, taken).await?;
     writer.end().await?;
@@ -41,7 +49,9 @@ pub(super) async fn many_small_batches_make_one_epoch(trial: &mut Trial) -> Chec
     written(trial, &batches).await
 }
 
-pub(super) async fn the_largest_batch_that_the_profile_allows_is_taken(trial: &mut Trial) -> Checked {
+pub(super) async fn the_largest_batch_that_the_profile_allows_is_taken(
+    trial: &mut Trial,
+) -> Checked {
     let room = Room::of(&trial.bench.profile);
     let batches = trial.batches(2, room.records);
     written(trial, &batches).await
@@ -51,7 +61,10 @@ pub(super) async fn records_with_and_without_line_feeds_are_taken(trial: &mut Tr
     if trial.bench.samples.input().format == Format::Opaque {
         return Halt::not_applicable("opaque records come without line feeds only");
     }
-    let batches = [trial.batch(RECORDS, Framing::LineFeed), trial.batch(RECORDS, Framing::Bare)];
+    let batches = [
+        trial.batch(RECORDS, Framing::LineFeed),
+        trial.batch(RECORDS, Framing::Bare),
+    ];
     written(trial, &batches).await
 }
 
@@ -68,17 +81,27 @@ async fn written(trial: &mut Trial, batches: &[Batch]) -> Checked {
 pub(super) async fn empty_and_null_values_are_taken_or_rejected(trial: &mut Trial) -> Checked {
     let batch = with_empty_and_null(trial)?;
     if Room::of(&trial.bench.profile).records < batch.count {
-        let why = format!("the profile allows fewer than {} records in a batch", batch.count);
+        let why = format!(
+            "the profile allows fewer than {} records in a batch",
+            batch.count
+        );
         trial.bench.skip("empty and null values", &why);
         return Halt::not_applicable(why);
     }
     let mut writer = trial.writer().await?;
     let claim = trial.claim()?;
-    writer.begin(&claim).await.ok("success: no transaction is open, and the label is new")?;
+    writer
+        .begin(&claim)
+        .await
+        .ok("success: no transaction is open, and the label is new")?;
     let said = writer.invoke(&claim, &batch).await;
-    let taken = said.answer.as_ref().map_or(0, |rejected| u64::from(batch.count).saturating_sub(rejected.len() as u64));
+    let taken = said.answer.as_ref().map_or(0, |rejected| {
+        u64::from(batch.count).saturating_sub(rejected.len() as u64)
+    });
     let expected = "success, with a rejection for each invalid record, or the error bad-data";
-    let answer = said.is(expected, |answer| matches!(answer, Ok(_) | Err(Kind::BadData)))?;
+    let answer = said.is(expected, |answer| {
+        matches!(answer, Ok(_) | Err(Kind::BadData))
+    })?;
     let ready = match answer {
         Ok(_) => writer.prepared(&claim, taken).await,
         Err(_) => {
@@ -97,27 +120,49 @@ pub(super) async fn empty_and_null_values_are_taken_or_rejected(trial: &mut Tria
 pub(super) fn with_empty_and_null(trial: &mut Trial) -> Checked<Batch> {
     let samples = trial.bench.samples.record(&trial.split("")?, 0);
     // An empty value is invalid JSON or CSV. A null value can occur in any format.
-    let has_empty = matches!(trial.bench.samples.input().format, Format::Opaque | Format::Lines);
-    let odd = if has_empty { Bytes::new() } else { samples.clone() };
+    let has_empty = matches!(
+        trial.bench.samples.input().format,
+        Format::Opaque | Format::Lines
+    );
+    let odd = if has_empty {
+        Bytes::new()
+    } else {
+        samples.clone()
+    };
     let records = [samples.clone(), odd, samples.clone(), Bytes::new()];
     let absent: Arc<[u32]> = Arc::from([3]);
     let first = trial.take_numbers(records.len() as u64);
-    Ok(trial.bench.samples.batch_of(&trial.split("")?, first, &records, Some(absent)))
+    Ok(trial
+        .bench
+        .samples
+        .batch_of(&trial.split("")?, first, &records, Some(absent)))
 }
 
 async fn refused(trial: &mut Trial, writer: Subject, claim: &weir_ledger::Claim) -> Checked {
     writer.end().await?;
     let mut committer = trial.committer().await?;
-    trial.abort(&mut committer, claim, "the transaction was refused and no decision names it").await?;
+    trial
+        .abort(
+            &mut committer,
+            claim,
+            "the transaction was refused and no decision names it",
+        )
+        .await?;
     committer.end().await
 }
 
 pub(super) async fn two_lanes_write_at_the_same_time(trial: &mut Trial) -> Checked {
-    let mut writers = [trial.open(Role::Writer, Lane(0)).await?, trial.open(Role::Writer, Lane(1)).await?];
+    let mut writers = [
+        trial.open(Role::Writer, Lane(0)).await?,
+        trial.open(Role::Writer, Lane(1)).await?,
+    ];
     let claims = trial.claims_of_all_lanes()?;
     let mut taken = [0_u64; 2];
     for (writer, claim) in writers.iter_mut().zip(&claims) {
-        writer.begin(claim).await.ok("success, also while another lane has a transaction open")?;
+        writer
+            .begin(claim)
+            .await
+            .ok("success, also while another lane has a transaction open")?;
     }
     for _ in 0..3 {
         for ((writer, claim), taken) in writers.iter_mut().zip(&claims).zip(&mut taken) {
@@ -136,7 +181,9 @@ pub(super) async fn two_lanes_write_at_the_same_time(trial: &mut Trial) -> Check
     commit_all(trial, prepared).await
 }
 
-pub(super) async fn an_epoch_is_written_while_the_one_before_waits_for_its_commit(trial: &mut Trial) -> Checked {
+pub(super) async fn an_epoch_is_written_while_the_one_before_waits_for_its_commit(
+    trial: &mut Trial,
+) -> Checked {
     let mut writer = trial.writer().await?;
     let mut committer = trial.committer().await?;
     let mut before: Option<Ready> = None;
@@ -159,7 +206,13 @@ pub(super) async fn a_label_of_64_characters_is_taken(trial: &mut Trial) -> Chec
     writer.end().await?;
     let mut committer = trial.committer().await?;
     trial.commit(&mut committer, &mut ready).await?;
-    trial.abort(&mut committer, &unused.claim, "it is prepared, and no decision names it").await?;
+    trial
+        .abort(
+            &mut committer,
+            &unused.claim,
+            "it is prepared, and no decision names it",
+        )
+        .await?;
     committer.end().await
 }
 

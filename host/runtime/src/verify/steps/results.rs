@@ -37,7 +37,15 @@ impl fmt::Display for Applied {
 }
 
 pub(super) fn shown(record: &Record) -> String {
-    record.as_ref().map_or_else(|| "null".to_owned(), |value| format!("`{}`", clean_line(&String::from_utf8_lossy(value), SHOWN_BYTES)))
+    record.as_ref().map_or_else(
+        || "null".to_owned(),
+        |value| {
+            format!(
+                "`{}`",
+                clean_line(&String::from_utf8_lossy(value), SHOWN_BYTES)
+            )
+        },
+    )
 }
 
 /// How many of the records a host would put into one batch. The first always fits.
@@ -46,19 +54,34 @@ pub(super) fn fitting<'a>(records: impl Iterator<Item = &'a Record>) -> usize {
         *bytes += record.as_ref().map_or(0, Bytes::len);
         Some(*bytes)
     });
-    sums.take_while(|bytes| *bytes <= MAX_BATCH_BYTES).count().max(1)
+    sums.take_while(|bytes| *bytes <= MAX_BATCH_BYTES)
+        .count()
+        .max(1)
 }
 
 /// Makes one call.
 pub(super) async fn call(step: &mut OpenStep, records: &[Record]) -> Checked<Vec<Applied>> {
     let column = records.iter().map(Option::as_deref).collect();
     let passed = step.call(&column).await.map_err(|error| {
-        Halt::failed(format!("apply to a batch of {}", records.len()), "a valid answer, which may reject records", &error)
+        Halt::failed(
+            format!("apply to a batch of {}", records.len()),
+            "a valid answer, which may reject records",
+            &error,
+        )
     })?;
-    let mut results: Vec<_> = records.iter().map(|input| Applied { input: input.clone(), output: Vec::new(), rejection: None }).collect();
+    let mut results: Vec<_> = records
+        .iter()
+        .map(|input| Applied {
+            input: input.clone(),
+            output: Vec::new(),
+            rejection: None,
+        })
+        .collect();
     for (value, origin) in passed.values.values().zip(&passed.origins) {
         if let Some(result) = results.get_mut(*origin as usize) {
-            result.output.push(value.map(|value| passed.values.bytes.slice_ref(value)));
+            result
+                .output
+                .push(value.map(|value| passed.values.bytes.slice_ref(value)));
         }
     }
     for rejection in passed.rejected {
@@ -70,7 +93,11 @@ pub(super) async fn call(step: &mut OpenStep, records: &[Record]) -> Checked<Vec
 }
 
 /// Applies the step to all records, in batches of at most `size`.
-pub(super) async fn apply(step: &mut OpenStep, mut records: &[Record], size: usize) -> Checked<Vec<Applied>> {
+pub(super) async fn apply(
+    step: &mut OpenStep,
+    mut records: &[Record],
+    size: usize,
+) -> Checked<Vec<Applied>> {
     let mut results = Vec::new();
     while let Some((batch, rest)) = records.split_at_checked(fitting(records.iter().take(size))) {
         results.extend(call(step, batch).await?);
@@ -79,14 +106,26 @@ pub(super) async fn apply(step: &mut OpenStep, mut records: &[Record], size: usi
     Ok(results)
 }
 
-/// Applies the step to the inputs of `expected`, and requires those results. `how` is for the report.
-pub(super) async fn gives(step: &mut OpenStep, expected: &[Applied], size: usize, how: &str) -> Checked {
+/// Applies the step to the inputs of `expected`, and requires those results. `how` is for the
+/// report.
+pub(super) async fn gives(
+    step: &mut OpenStep,
+    expected: &[Applied],
+    size: usize,
+    how: &str,
+) -> Checked {
     let records: Vec<Record> = expected.iter().map(|result| result.input.clone()).collect();
     let found = apply(step, &records, size).await?;
-    match expected.iter().zip(found).find(|(expected, found)| *expected != found) {
-        Some((expected, found)) => {
-            Err(Halt::found(format!("apply to {}, {how}", shown(&found.input)), expected.to_string(), found.to_string()))
-        }
+    match expected
+        .iter()
+        .zip(found)
+        .find(|(expected, found)| *expected != found)
+    {
+        Some((expected, found)) => Err(Halt::found(
+            format!("apply to {}, {how}", shown(&found.input)),
+            expected.to_string(),
+            found.to_string(),
+        )),
         None => Ok(()),
     }
 }

@@ -1,4 +1,5 @@
-//! Values of each type, in JSON: ordinary ones that every target takes, and those of the table suite.
+//! Values of each type, in JSON: ordinary ones that every target takes, and those of the table
+//! suite.
 
 use data_encoding::{BASE64, HEXUPPER};
 use weir_formats::time::Unit;
@@ -19,17 +20,28 @@ pub(crate) struct Edge {
 }
 
 pub(crate) fn edges() -> impl Iterator<Item = Edge> {
-    SUITE.lines().filter(|line| !line.starts_with('#')).filter_map(|line| {
-        let mut cells = line.split(" | ");
-        let (kind, value, outcome) = (cells.next()?.parse().ok()?, cells.next()?, cells.next()?);
-        Some(Edge { kind, value: value.to_owned(), is_valid: outcome.starts_with("equal") })
-    })
+    SUITE
+        .lines()
+        .filter(|line| !line.starts_with('#'))
+        .filter_map(|line| {
+            let mut cells = line.split(" | ");
+            let (kind, value, outcome) =
+                (cells.next()?.parse().ok()?, cells.next()?, cells.next()?);
+            Some(Edge {
+                kind,
+                value: value.to_owned(),
+                is_valid: outcome.starts_with("equal"),
+            })
+        })
 }
 
 /// The column that the suite adds for values of a type, such as `verify_decimal_6_2`.
 pub(crate) fn column_for(kind: &Type) -> Column {
     let spelled = kind.to_string();
-    let words: Vec<&str> = spelled.split(|letter: char| !letter.is_ascii_alphanumeric()).filter(|word| !word.is_empty()).collect();
+    let words: Vec<&str> = spelled
+        .split(|letter: char| !letter.is_ascii_alphanumeric())
+        .filter(|word| !word.is_empty())
+        .collect();
     Column::new(&format!("verify_{}", words.join("_")), kind.clone())
 }
 
@@ -39,13 +51,21 @@ pub(crate) fn new_column() -> Column {
 }
 
 pub(super) fn added_columns() -> impl Iterator<Item = Column> {
-    edges().map(|edge| column_for(&edge.kind)).chain([new_column()])
+    edges()
+        .map(|edge| column_for(&edge.kind))
+        .chain([new_column()])
 }
 
 /// Whether each number below 2^31 gives another ordinary value.
 pub(crate) fn tells_rows_apart(kind: &Type) -> bool {
     match kind {
-        Type::Int | Type::Long | Type::AnyDecimal | Type::String | Type::Bytes | Type::HexBytes | Type::Uuid => true,
+        Type::Int
+        | Type::Long
+        | Type::AnyDecimal
+        | Type::String
+        | Type::Bytes
+        | Type::HexBytes
+        | Type::Uuid => true,
         Type::Decimal(digits, scale) => digits - scale >= 10,
         _ => false,
     }
@@ -62,8 +82,14 @@ fn of_type(kind: &Type, number: u64) -> String {
         Type::Int | Type::Long => number.to_string(),
         Type::Float | Type::Double => format!("{}.25", number % SMALL),
         Type::Decimal(digits, scale) => {
-            let whole = 10_u64.checked_pow((digits - scale).into()).map_or(number, |limit| number % limit);
-            if *scale == 0 { format!(r#""{whole}""#) } else { format!(r#""{whole}.{}""#, number % 10) }
+            let whole = 10_u64
+                .checked_pow((digits - scale).into())
+                .map_or(number, |limit| number % limit);
+            if *scale == 0 {
+                format!(r#""{whole}""#)
+            } else {
+                format!(r#""{whole}.{}""#, number % 10)
+            }
         }
         Type::AnyDecimal => format!(r#""{number}.5""#),
         Type::String => format!(r#""v{number}""#),
@@ -76,14 +102,26 @@ fn of_type(kind: &Type, number: u64) -> String {
         Type::List(inner) => format!("[{}]", of_type(inner, number)),
         Type::Map(inner) => format!(r#"{{"a":{}}}"#, of_type(inner, number)),
         Type::Struct(fields) => {
-            let member = |(name, kind): &(String, Type)| format!("{}:{}", serde_json::Value::from(name.as_str()), of_type(kind, number));
-            format!("{{{}}}", fields.iter().map(member).collect::<Vec<_>>().join(","))
+            let member = |(name, kind): &(String, Type)| {
+                format!(
+                    "{}:{}",
+                    serde_json::Value::from(name.as_str()),
+                    of_type(kind, number)
+                )
+            };
+            format!(
+                "{{{}}}",
+                fields.iter().map(member).collect::<Vec<_>>().join(",")
+            )
         }
     }
 }
 
 fn spelled_time(clock: Clock, number: u64) -> String {
-    let (day, time) = (format!("2024-01-{:02}", number % 31 + 1), format!("12:{:02}:{:02}", number / 60 % 60, number % 60));
+    let (day, time) = (
+        format!("2024-01-{:02}", number % 31 + 1),
+        format!("12:{:02}:{:02}", number / 60 % 60, number % 60),
+    );
     match clock {
         Clock::Date => format!(r#""{day}""#),
         Clock::TimeOfDay => format!(r#""{time}""#),
@@ -116,14 +154,21 @@ mod tests {
 
     #[test]
     fn each_line_of_the_table_suite_is_read() {
-        assert_eq!(edges().count(), SUITE.lines().filter(|line| !line.starts_with('#')).count());
+        assert_eq!(
+            edges().count(),
+            SUITE.lines().filter(|line| !line.starts_with('#')).count()
+        );
     }
 
     #[test]
     fn ordinary_values_are_json_and_differ_from_their_neighbours() {
         for Edge { kind, .. } in edges() {
             let (one, next) = (of_type(&kind, 9_998), of_type(&kind, 9_999));
-            assert_eq!(json::check(one.as_bytes(), json::Depth::Any), Ok(()), "{one}");
+            assert_eq!(
+                json::check(one.as_bytes(), json::Depth::Any),
+                Ok(()),
+                "{one}"
+            );
             assert_ne!(one, next, "{kind}");
         }
     }

@@ -54,24 +54,39 @@ impl Trial {
     /// These records under the next numbers, in as few batches as the profile allows.
     pub(crate) fn batches_of(&mut self, records: &[Bytes]) -> Vec<Batch> {
         let room = Room::of(&self.bench.profile);
-        let largest = records.iter().map(Bytes::len).max().unwrap_or_default().max(1);
+        let largest = records
+            .iter()
+            .map(Bytes::len)
+            .max()
+            .unwrap_or_default()
+            .max(1);
         let chunks = records.chunks((room.bytes / largest).clamp(1, room.records.max(1) as usize));
         let batch = |records: &[Bytes]| {
             let first = self.take_numbers(records.len() as u64);
-            self.bench.samples.batch_of(&self.split, first, records, None)
+            self.bench
+                .samples
+                .batch_of(&self.split, first, records, None)
         };
         chunks.map(batch).collect()
     }
 
     /// One epoch of these batches, in new instances.
     pub(crate) async fn offer(&mut self, batches: &[Batch]) -> Checked<Offered> {
-        if self.bench.plugin.is_deferred() { self.offer_parts(batches).await } else { self.offer_transaction(batches).await }
+        if self.bench.plugin.is_deferred() {
+            self.offer_parts(batches).await
+        } else {
+            self.offer_transaction(batches).await
+        }
     }
 
     /// Like `offer`, for records that the plugin must take.
     pub(crate) async fn apply(&mut self, batches: &[Batch]) -> Checked {
         match self.offer(batches).await?.fate.objection() {
-            Some(reason) => Err(Halt::found("the answer to ordinary records", "success: they fit their types", reason)),
+            Some(reason) => Err(Halt::found(
+                "the answer to ordinary records",
+                "success: they fit their types",
+                reason,
+            )),
             None => Ok(()),
         }
     }
@@ -87,23 +102,48 @@ impl Trial {
         }
         let reached_target = sender.activity().writes > 0;
         sender.end().await?;
-        Ok(Offered { fate, reached_target })
+        Ok(Offered {
+            fate,
+            reached_target,
+        })
     }
 
     /// As in a host, `begin` sees a new schema only after the plugin has asked for that.
     async fn offer_transaction(&mut self, batches: &[Batch]) -> Checked<Offered> {
         let (mut filled, mut ended) = self.attempt(batches, Vec::new()).await?;
-        if ended.as_ref().is_err_and(|failed| failed.answer.as_ref().is_err_and(needs_columns)) {
-            (filled, ended) = self.attempt(batches, batches.iter().filter_map(|batch| batch.schema.clone()).collect()).await?;
+        if ended
+            .as_ref()
+            .is_err_and(|failed| failed.answer.as_ref().is_err_and(needs_columns))
+        {
+            (filled, ended) = self
+                .attempt(
+                    batches,
+                    batches
+                        .iter()
+                        .filter_map(|batch| batch.schema.clone())
+                        .collect(),
+                )
+                .await?;
         }
         let reached_target = filled.taken > 0 || filled.writes > 0;
-        let fate = ended.map_or_else(|failed| fate_of(*failed), |()| Ok(Fate::Committed(filled.rejected)))?;
-        Ok(Offered { fate, reached_target })
+        let fate = ended.map_or_else(
+            |failed| fate_of(*failed),
+            |()| Ok(Fate::Committed(filled.rejected)),
+        )?;
+        Ok(Offered {
+            fate,
+            reached_target,
+        })
     }
 
     /// Commits a transaction, or aborts it after an error.
-    async fn attempt(&mut self, batches: &[Batch], awaited: Vec<Arc<Schema>>) -> Checked<(Filled, Result<(), Box<Said<()>>>)> {
-        let (mut writer, claim, mut filled) = (self.writer().await?, self.claim()?, Filled::default());
+    async fn attempt(
+        &mut self,
+        batches: &[Batch],
+        awaited: Vec<Arc<Schema>>,
+    ) -> Checked<(Filled, Result<(), Box<Said<()>>>)> {
+        let (mut writer, claim, mut filled) =
+            (self.writer().await?, self.claim()?, Filled::default());
         writer.announce(awaited);
         let prepared = fill(&mut writer, &claim, batches, &mut filled).await;
         writer.end().await?;
@@ -117,16 +157,26 @@ impl Trial {
         };
         if let Some(counted) = records.filter(|counted| *counted != filled.taken) {
             let expected = format!("{}: that is the number sent and not rejected", filled.taken);
-            return Err(Halt::found("the number of records that precommit reports", expected, counted.to_string()));
+            return Err(Halt::found(
+                "the number of records that precommit reports",
+                expected,
+                counted.to_string(),
+            ));
         }
         let mut committer = self.committer().await?;
-        self.commit(&mut committer, &mut Ready::new(&claim, handle)).await?;
+        self.commit(&mut committer, &mut Ready::new(&claim, handle))
+            .await?;
         committer.end().await?;
         Ok((filled, Ok(())))
     }
 }
 
-async fn fill(writer: &mut Subject, claim: &Claim, batches: &[Batch], filled: &mut Filled) -> Result<Prepared, Box<Said<()>>> {
+async fn fill(
+    writer: &mut Subject,
+    claim: &Claim,
+    batches: &[Batch],
+    filled: &mut Filled,
+) -> Result<Prepared, Box<Said<()>>> {
     writer.begin(claim).await.or_failed()?;
     writer.plan(None);
     for batch in batches {
@@ -134,15 +184,27 @@ async fn fill(writer: &mut Subject, claim: &Claim, batches: &[Batch], filled: &m
         filled.writes = writer.activity().writes;
         let rejected = said.or_failed()?;
         filled.taken += u64::from(batch.count) - rejected.len() as u64;
-        filled.rejected.extend(rejected.into_iter().map(|rejection| (batch.number(rejection.index), rejection.reason)));
+        filled.rejected.extend(
+            rejected
+                .into_iter()
+                .map(|rejection| (batch.number(rejection.index), rejection.reason)),
+        );
     }
     writer.precommit(claim).await.or_failed()
 }
 
 fn fate_of(failed: Said<()>) -> Checked<Fate> {
-    let message = failed.answer.as_ref().err().map(|error| error.message().to_owned()).unwrap_or_default();
-    let expected = "success; if the target cannot take a record, its rejection or the error bad-data";
-    match failed.is(expected, |answer| matches!(answer, Err(Kind::BadData | Kind::Refused)))? {
+    let message = failed
+        .answer
+        .as_ref()
+        .err()
+        .map(|error| error.message().to_owned())
+        .unwrap_or_default();
+    let expected =
+        "success; if the target cannot take a record, its rejection or the error bad-data";
+    match failed.is(expected, |answer| {
+        matches!(answer, Err(Kind::BadData | Kind::Refused))
+    })? {
         Err(Kind::BadData) => Ok(Fate::BadData(message)),
         _ => Ok(Fate::Stopped(message)),
     }

@@ -24,14 +24,25 @@ pub(crate) struct Part {
 impl Part {
     /// A version 8 UUID, like the keys of a host.
     pub(crate) fn key(&self) -> String {
-        let digits = |shift: u32, count: u32| (self.number >> shift) & ((1_u128 << (4 * count)) - 1);
-        format!("{:08x}-{:04x}-8{:03x}-a{:03x}-{:012x}", digits(96, 8), digits(80, 4), digits(64, 3), digits(48, 3), digits(0, 12))
+        let digits =
+            |shift: u32, count: u32| (self.number >> shift) & ((1_u128 << (4 * count)) - 1);
+        format!(
+            "{:08x}-{:04x}-8{:03x}-a{:03x}-{:012x}",
+            digits(96, 8),
+            digits(80, 4),
+            digits(64, 3),
+            digits(48, 3),
+            digits(0, 12)
+        )
     }
 
     /// The same records under two more keys. One differs only in its first digit, and one only in
     /// its last.
     pub(crate) fn under_similar_keys(&self) -> [Self; 2] {
-        [1_u128 << 127, 1].map(|bit| Self { number: self.number ^ bit, ..self.clone() })
+        [1_u128 << 127, 1].map(|bit| Self {
+            number: self.number ^ bit,
+            ..self.clone()
+        })
     }
 
     pub(crate) fn records(&self) -> u32 {
@@ -59,15 +70,27 @@ impl Trial {
             });
         }
         let mut parts = Vec::new();
-        while let Some(runs) = cutter.take_full().map_err(|error| bug(&error.to_string()))?.or_else(|| cutter.take_rest()) {
-            parts.push(Part { number: u128::from_be_bytes(random()?), runs, made: clock::now(), sent_before: None });
+        while let Some(runs) = cutter
+            .take_full()
+            .map_err(|error| bug(&error.to_string()))?
+            .or_else(|| cutter.take_rest())
+        {
+            parts.push(Part {
+                number: u128::from_be_bytes(random()?),
+                runs,
+                made: clock::now(),
+                sent_before: None,
+            });
         }
         Ok(parts)
     }
 
     /// A part with as many of these records as fit.
     pub(crate) fn part_of(&self, batches: Vec<Batch>) -> Checked<Part> {
-        self.parts_of(batches)?.into_iter().next().ok_or_else(|| bug("a part without records"))
+        self.parts_of(batches)?
+            .into_iter()
+            .next()
+            .ok_or_else(|| bug("a part without records"))
     }
 
     /// A part of the next records, or of fewer if they do not fit.
@@ -105,9 +128,20 @@ mod tests {
 
     #[test]
     fn a_key_is_a_uuid_and_similar_keys_differ_at_its_ends() {
-        let part = Part { number: 0x0123_4567_89ab_cdef_0123_4567_89ab_cdef, runs: Vec::new(), made: clock::now(), sent_before: None };
+        let part = Part {
+            number: 0x0123_4567_89ab_cdef_0123_4567_89ab_cdef,
+            runs: Vec::new(),
+            made: clock::now(),
+            sent_before: None,
+        };
         assert_eq!(part.key(), "01234567-89ab-8def-a123-456789abcdef");
         let similar = part.under_similar_keys().map(|part| part.key());
-        assert_eq!(similar, ["81234567-89ab-8def-a123-456789abcdef", "01234567-89ab-8def-a123-456789abcdee"]);
+        assert_eq!(
+            similar,
+            [
+                "81234567-89ab-8def-a123-456789abcdef",
+                "01234567-89ab-8def-a123-456789abcdee"
+            ]
+        );
     }
 }

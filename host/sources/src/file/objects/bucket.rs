@@ -33,14 +33,29 @@ type Tables = BTreeMap<String, &'static str>;
 
 impl Bucket {
     /// `bucket` has no path.
-    pub(super) fn new(bucket: weir_s3::Bucket, transport: S3Transport, pattern: &str, selection: Selection) -> Self {
+    pub(super) fn new(
+        bucket: weir_s3::Bucket,
+        transport: S3Transport,
+        pattern: &str,
+        selection: Selection,
+    ) -> Self {
         let (root, pattern) = (format!("{bucket}/"), pattern.to_owned());
-        Self { client: Client::new(bucket), transport, root, pattern, selection, outer_tables: OnceLock::new() }
+        Self {
+            client: Client::new(bucket),
+            transport,
+            root,
+            pattern,
+            selection,
+            outer_tables: OnceLock::new(),
+        }
     }
 
     /// The pattern up to its first wildcard.
     fn prefix(&self) -> &str {
-        self.pattern.split(['*', '?', '[']).next().unwrap_or_default()
+        self.pattern
+            .split(['*', '?', '['])
+            .next()
+            .unwrap_or_default()
     }
 
     /// A name that ends with a slash stands for a folder.
@@ -49,20 +64,35 @@ impl Bucket {
     }
 
     fn entry(&self, Listed { name, etag, size }: Listed) -> Entry {
-        Entry { name: format!("{}{name}", self.root), tag: etag, size }
+        Entry {
+            name: format!("{}{name}", self.root),
+            tag: etag,
+            size,
+        }
     }
 
     fn first_page(&self, prefix: &str) -> Result<Vec<Listed>, weir_s3::Error> {
-        Ok(self.client.run(&self.transport, Call::list_details(prefix, None))?.objects)
+        Ok(self
+            .client
+            .run(&self.transport, Call::list_details(prefix, None))?
+            .objects)
     }
 
     /// A login may lack the right to list the folders above its own.
     fn find_outer_tables(&self) -> Result<Tables, SourceError> {
         let (prefix, mut found) = (self.prefix(), Tables::new());
-        let folders = prefix.match_indices('/').filter_map(|(at, _)| prefix.get(..=at));
-        for (folder, (_, log, _)) in [""].into_iter().chain(folders).flat_map(|folder| tables::LOGS.map(|log| (folder, log))) {
+        let folders = prefix
+            .match_indices('/')
+            .filter_map(|(at, _)| prefix.get(..=at));
+        for (folder, (_, log, _)) in [""]
+            .into_iter()
+            .chain(folders)
+            .flat_map(|folder| tables::LOGS.map(|log| (folder, log)))
+        {
             match self.first_page(&format!("{folder}{log}/")) {
-                Ok(page) => page.iter().for_each(|object| note_table(&object.name, &mut found)),
+                Ok(page) => page
+                    .iter()
+                    .for_each(|object| note_table(&object.name, &mut found)),
                 Err(error) if error.kind == ErrorKind::Refused => {}
                 Err(error) => return Err(failed(error)),
             }
@@ -83,7 +113,9 @@ impl Store for Bucket {
     fn list(&self) -> Result<Vec<Entry>, SourceError> {
         let (mut entries, mut tables) = (Vec::new(), Tables::new());
         let listed = self.client.each_page(self.prefix(), |token| {
-            let page = self.client.run(&self.transport, Call::list_details(self.prefix(), token))?;
+            let page = self
+                .client
+                .run(&self.transport, Call::list_details(self.prefix(), token))?;
             for object in page.objects {
                 note_table(&object.name, &mut tables);
                 entries.extend(self.takes(&object.name).then(|| self.entry(object)));
@@ -93,7 +125,9 @@ impl Store for Bucket {
         listed.map_err(failed)?;
         let outer = match self.outer_tables.get() {
             Some(known) => known,
-            None => self.find_outer_tables().map(|found| self.outer_tables.get_or_init(|| found))?,
+            None => self
+                .find_outer_tables()
+                .map(|found| self.outer_tables.get_or_init(|| found))?,
         };
         entries.sort_unstable_by(|one, other| one.name.cmp(&other.name));
         entries.dedup_by(|one, other| one.name == other.name);
@@ -108,28 +142,56 @@ impl Store for Bucket {
     }
 
     fn selects(&self, name: &str) -> bool {
-        name.strip_prefix(&self.root).is_some_and(|key| self.takes(key))
+        name.strip_prefix(&self.root)
+            .is_some_and(|key| self.takes(key))
     }
 
     fn find(&self, name: &str) -> Result<Option<Entry>, SourceError> {
-        let Some(key) = name.strip_prefix(&self.root) else { return Ok(None) };
-        Ok(self.first_page(key).map_err(failed)?.into_iter().find(|object| object.name == key).map(|object| self.entry(object)))
+        let Some(key) = name.strip_prefix(&self.root) else {
+            return Ok(None);
+        };
+        Ok(self
+            .first_page(key)
+            .map_err(failed)?
+            .into_iter()
+            .find(|object| object.name == key)
+            .map(|object| self.entry(object)))
     }
 
-    fn read(&self, Entry { name, tag, .. }: &Entry, range: Range<u64>) -> Result<Bytes, SourceError> {
-        let (key, length) = (name.strip_prefix(&self.root).ok_or_else(|| store::gone(name))?, range.end - range.start);
-        let get = || self.client.run(&self.transport, Call::get_range(key, tag, range.clone())).map_err(failed);
+    fn read(
+        &self,
+        Entry { name, tag, .. }: &Entry,
+        range: Range<u64>,
+    ) -> Result<Bytes, SourceError> {
+        let (key, length) = (
+            name.strip_prefix(&self.root)
+                .ok_or_else(|| store::gone(name))?,
+            range.end - range.start,
+        );
+        let get = || {
+            self.client
+                .run(&self.transport, Call::get_range(key, tag, range.clone()))
+                .map_err(failed)
+        };
         let is_short = |piece: &Piece| matches!(piece, Piece::Found(object) if (object.body.len() as u64) < length);
         // A proxy can pass a broken download off as whole.
         match get().and_then(|piece| if is_short(&piece) { get() } else { Ok(piece) })? {
-            Piece::Found(object) if object.etag.trim_matches('"') != tag => Err(store::changed(name)),
+            Piece::Found(object) if object.etag.trim_matches('"') != tag => {
+                Err(store::changed(name))
+            }
             Piece::Found(object) if object.body.len() as u64 == length => Ok(object.body.into()),
             Piece::Found(object) => {
                 let got = object.body.len();
                 let message = format!(
-                    "the store gave {got} bytes of {name} for a range of {length}. If that persists, remove the object's `Content-Encoding`, and any proxy that changes answers"
+                    "the store gave {got} bytes of {name} for a range of {length}. If that \
+                     persists, remove the object's `Content-Encoding`, and any proxy that changes \
+                     answers"
                 );
-                Err(failed(if (got as u64) < length { weir_s3::Error::unavailable(message) } else { weir_s3::Error::refused(message) }))
+                Err(failed(if (got as u64) < length {
+                    weir_s3::Error::unavailable(message)
+                } else {
+                    weir_s3::Error::refused(message)
+                }))
             }
             Piece::Replaced => Err(store::changed(name)),
             Piece::Missing => Err(store::gone(name)),
@@ -144,5 +206,13 @@ fn note_table(key: &str, tables: &mut Tables) {
 
 fn failed(error: weir_s3::Error) -> SourceError {
     let retry = error.kind == ErrorKind::Unavailable;
-    SourceError { code: if retry { codes::STORE_UNAVAILABLE } else { codes::STORE_REFUSED }, message: error.message, retry }
+    SourceError {
+        code: if retry {
+            codes::STORE_UNAVAILABLE
+        } else {
+            codes::STORE_REFUSED
+        },
+        message: error.message,
+        retry,
+    }
 }

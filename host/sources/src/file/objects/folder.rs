@@ -29,18 +29,36 @@ pub(crate) struct Folder {
 impl Folder {
     pub(crate) fn new(config: &FileSourceConfig, folder: &Path) -> Result<Self, SourceError> {
         let base = std::path::absolute(folder).map_err(|error| unreadable(folder, &error))?;
-        Ok(Self { base, patterns: config.path.to_string(), selection: Selection::new(config, folder)?, follows: config.follow })
+        Ok(Self {
+            base,
+            patterns: config.path.to_string(),
+            selection: Selection::new(config, folder)?,
+            follows: config.follow,
+        })
     }
 
     fn name(&self, path: &Path) -> Result<String, SourceError> {
         let name = PathBuf::from_iter(path.strip_prefix(&self.base).unwrap_or(path).components());
-        name.into_os_string().into_string().map_err(|_| unreadable(path, &io::Error::new(ErrorKind::InvalidInput, "its name is not UTF-8")))
+        name.into_os_string().into_string().map_err(|_| {
+            unreadable(
+                path,
+                &io::Error::new(ErrorKind::InvalidInput, "its name is not UTF-8"),
+            )
+        })
     }
 
     /// `seen` has the folders that are no tables.
     fn refuse_table<'a>(file: &'a Path, seen: &mut BTreeSet<&'a Path>) -> Result<(), SourceError> {
-        for folder in file.ancestors().skip(1).take_while(|folder| seen.insert(folder)) {
-            let logs = tables::LOGS.iter().filter_map(|(_, log, _)| disk::entries(&folder.join(log)).ok()).flatten().flatten();
+        for folder in file
+            .ancestors()
+            .skip(1)
+            .take_while(|folder| seen.insert(folder))
+        {
+            let logs = tables::LOGS
+                .iter()
+                .filter_map(|(_, log, _)| disk::entries(&folder.join(log)).ok())
+                .flatten()
+                .flatten();
             for path in logs.map(|entry| entry.path()) {
                 if let Some((table, format)) = tables::of_log_file(&path.to_string_lossy()) {
                     return Err(tables::refusal(&file.to_string_lossy(), table, format));
@@ -66,7 +84,11 @@ impl Store for Folder {
             return Err(unreadable(path, error));
         }
         let (mut entries, mut seen) = (Vec::new(), BTreeSet::new());
-        for path in listed.paths.keys().filter(|path| self.selection.takes(path)) {
+        for path in listed
+            .paths
+            .keys()
+            .filter(|path| self.selection.takes(path))
+        {
             match disk::metadata(path) {
                 Ok(found) if found.is_file() => {
                     Self::refuse_table(path, &mut seen)?;
@@ -77,7 +99,10 @@ impl Store for Folder {
                     let path = path.display();
                     return Err(stop(
                         codes::NOT_A_FILE,
-                        format!("{path} is no regular file. For the files in a folder, write `{path}/**/*`"),
+                        format!(
+                            "{path} is no regular file. For the files in a folder, write \
+                             `{path}/**/*`"
+                        ),
                     ));
                 }
                 Err(error) if error.kind() == ErrorKind::NotFound && !path.is_symlink() => {}
@@ -101,9 +126,17 @@ impl Store for Folder {
 
     fn read(&self, wanted: &Entry, range: Range<u64>) -> Result<Bytes, SourceError> {
         let name = &wanted.name;
-        let failed =
-            |error: io::Error| if error.kind() == ErrorKind::NotFound { store::gone(name) } else { unreadable(Path::new(name), &error) };
-        let (file, mut bytes) = (disk::open(&self.base.join(name)).map_err(failed)?, vec![0; (range.end - range.start) as usize]);
+        let failed = |error: io::Error| {
+            if error.kind() == ErrorKind::NotFound {
+                store::gone(name)
+            } else {
+                unreadable(Path::new(name), &error)
+            }
+        };
+        let (file, mut bytes) = (
+            disk::open(&self.base.join(name)).map_err(failed)?,
+            vec![0; (range.end - range.start) as usize],
+        );
         let read = file.read_exact_at(&mut bytes, range.start);
         // The tag comes after the read, so that it vouches for the bytes.
         if entry(name.clone(), &file.metadata().map_err(failed)?) != *wanted {
@@ -112,13 +145,20 @@ impl Store for Folder {
         read.map(|()| bytes.into()).map_err(failed)
     }
 
-    /// Only Parquet is followed, and its writer ends it with a mark. A reader reports a lasting error.
+    /// Only Parquet is followed, and its writer ends it with a mark. A reader reports a lasting
+    /// error.
     fn is_whole(&self, entry: &Entry) -> bool {
         let ending = || self.read(entry, entry.size - parquet::MARK_BYTES..entry.size);
-        !self.follows || entry.size >= parquet::SMALLEST_BYTES && ending().map_or_else(|error| !error.retry, |end| parquet::is_mark(&end))
+        !self.follows
+            || entry.size >= parquet::SMALLEST_BYTES
+                && ending().map_or_else(|error| !error.retry, |end| parquet::is_mark(&end))
     }
 }
 
 fn entry(name: String, found: &Metadata) -> Entry {
-    Entry { name, tag: format!("{}-{}.{}", found.ino(), found.mtime(), found.mtime_nsec()), size: found.len() }
+    Entry {
+        name,
+        tag: format!("{}-{}.{}", found.ino(), found.mtime(), found.mtime_nsec()),
+        size: found.len(),
+    }
 }

@@ -1,4 +1,5 @@
-//! The keys of an `s3` source: those of the S3 client, and those of the file source that do not concern logs.
+//! The keys of an `s3` source: those of the S3 client, and those of the file source that do not
+//! concern logs.
 
 use std::borrow::Cow;
 use std::path::Path;
@@ -18,7 +19,14 @@ use crate::file::config::contradictions::wrong;
 use crate::file::scan::Selection;
 use crate::{Contradiction, SourceKind, SourceState, codes};
 
-const OF_CLIENT: [&str; 6] = ["url", "region", "endpoint", "bucket_in_host", "credentials", "expected_owner"];
+const OF_CLIENT: [&str; 6] = [
+    "url",
+    "region",
+    "endpoint",
+    "bucket_in_host",
+    "credentials",
+    "expected_owner",
+];
 const ONLY_FOR_FILES: [&str; 3] = ["path", "identity", "complete_after"];
 /// Each poll lists all objects, and stores charge for that.
 const POLL: &str = "10s";
@@ -36,21 +44,46 @@ pub struct S3SourceConfig {
 impl S3SourceConfig {
     /// Whether it would read this object of a bucket.
     pub fn would_read(&self, other: &weir_s3::Bucket, name: &str) -> bool {
-        let (Ok(own), Ok(key)) = (self.client.check(), other.key(name)) else { return false };
+        let (Ok(own), Ok(key)) = (self.client.check(), other.key(name)) else {
+            return false;
+        };
         let (server, others) = (own.server(), other.server());
-        let is_same_server = server == others || server.port == others.port && server.is_loopback() && others.is_loopback();
-        own.name() == other.name() && is_same_server && self.files.would_read(Path::new("/"), &Path::new("/").join(key))
+        let is_same_server = server == others
+            || server.port == others.port && server.is_loopback() && others.is_loopback();
+        own.name() == other.name()
+            && is_same_server
+            && self
+                .files
+                .would_read(Path::new("/"), &Path::new("/").join(key))
     }
 
-    pub(in crate::file) fn store(&self, folder: &Path) -> Result<impl super::Store + use<>, SourceError> {
+    pub(in crate::file) fn store(
+        &self,
+        folder: &Path,
+    ) -> Result<impl super::Store + use<>, SourceError> {
         let refused = |message: String| SourceError::stop(codes::STORE_REFUSED, message);
-        let bucket = self.client.check().map_err(|bad| refused(bad.to_string()))?.in_folder(folder);
+        let bucket = self
+            .client
+            .check()
+            .map_err(|bad| refused(bad.to_string()))?
+            .in_folder(folder);
         let transport = self.transport(folder).map_err(refused)?;
-        Ok(Bucket::new(bucket, transport, &self.files.path.to_string(), Selection::new(&self.files, Path::new("/"))?))
+        Ok(Bucket::new(
+            bucket,
+            transport,
+            &self.files.path.to_string(),
+            Selection::new(&self.files, Path::new("/"))?,
+        ))
     }
 
     fn transport(&self, folder: &Path) -> Result<S3Transport, String> {
-        S3Transport::new(self.ca_file.as_ref().map(|file| folder.join(file)).as_deref()).map_err(|error| error.to_string())
+        S3Transport::new(
+            self.ca_file
+                .as_ref()
+                .map(|file| folder.join(file))
+                .as_deref(),
+        )
+        .map_err(|error| error.to_string())
     }
 }
 
@@ -58,23 +91,46 @@ impl<'de> Deserialize<'de> for S3SourceConfig {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         let mut keys = Map::deserialize(from)?;
         let mut client = Map::from_iter(OF_CLIENT.iter().filter_map(|key| keys.remove_entry(*key)));
-        let url = client.get("url").and_then(Value::as_str).unwrap_or_default().to_owned();
-        let start = url.match_indices('/').nth(2).map_or(url.len(), |(at, _)| at);
+        let url = client
+            .get("url")
+            .and_then(Value::as_str)
+            .unwrap_or_default()
+            .to_owned();
+        let start = url
+            .match_indices('/')
+            .nth(2)
+            .map_or(url.len(), |(at, _)| at);
         let (bucket, pattern) = url.split_at_checked(start).unwrap_or_default();
         let pattern = pattern.strip_prefix('/').unwrap_or_default();
         keys.insert(
             "path".to_owned(),
-            json!(if pattern.is_empty() || pattern.ends_with('/') { format!("{pattern}**/*") } else { pattern.to_owned() }),
+            json!(if pattern.is_empty() || pattern.ends_with('/') {
+                format!("{pattern}**/*")
+            } else {
+                pattern.to_owned()
+            }),
         );
         client.insert("url".to_owned(), json!(bucket));
         keys.entry("poll").or_insert(json!(POLL));
-        let ca_file = keys.remove("ca_file").and_then(|file| file.as_str().map(str::to_owned));
-        let mut files = FileSourceConfig::deserialize(Value::Object(keys)).map_err(D::Error::custom)?;
+        let ca_file = keys
+            .remove("ca_file")
+            .and_then(|file| file.as_str().map(str::to_owned));
+        let mut files =
+            FileSourceConfig::deserialize(Value::Object(keys)).map_err(D::Error::custom)?;
         // Messages name an object by its URL, and users copy that.
         for excluded in &mut files.exclude.0 {
-            *excluded = excluded.strip_prefix(bucket).filter(|rest| rest.starts_with('/')).unwrap_or(excluded).to_owned();
+            *excluded = excluded
+                .strip_prefix(bucket)
+                .filter(|rest| rest.starts_with('/'))
+                .unwrap_or(excluded)
+                .to_owned();
         }
-        Ok(Self { client: weir_s3::Config::deserialize(Value::Object(client)).map_err(D::Error::custom)?, ca_file, files })
+        Ok(Self {
+            client: weir_s3::Config::deserialize(Value::Object(client))
+                .map_err(D::Error::custom)?,
+            ca_file,
+            files,
+        })
     }
 }
 
@@ -84,12 +140,20 @@ impl JsonSchema for S3SourceConfig {
     }
 
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        let properties = |schema: Schema| schema.get("properties").and_then(Value::as_object).cloned().unwrap_or_default();
+        let properties = |schema: Schema| {
+            schema
+                .get("properties")
+                .and_then(Value::as_object)
+                .cloned()
+                .unwrap_or_default()
+        };
         let mut keys = properties(weir_s3::Config::json_schema(generator));
         keys.retain(|key, _| OF_CLIENT.contains(&key.as_str()));
         keys.insert("ca_file".to_owned(), json!({ "type": "string" }));
         keys.extend(
-            properties(FileSourceConfig::json_schema(generator)).into_iter().filter(|(key, _)| !ONLY_FOR_FILES.contains(&key.as_str())),
+            properties(FileSourceConfig::json_schema(generator))
+                .into_iter()
+                .filter(|(key, _)| !ONLY_FOR_FILES.contains(&key.as_str())),
         );
         let differences = json!({
             "url": {
@@ -102,8 +166,17 @@ impl JsonSchema for S3SourceConfig {
             "poll": { "description": "For `follow`: the pause between two listings.", "default": POLL },
             "abandon": { "description": "The URLs of vanished objects whose unread records you accept as lost." },
         });
-        for (name, key) in keys.iter_mut().filter_map(|(name, key)| Some((name, key.as_object_mut()?))) {
-            key.extend(differences.get(name).and_then(Value::as_object).cloned().unwrap_or_default());
+        for (name, key) in keys
+            .iter_mut()
+            .filter_map(|(name, key)| Some((name, key.as_object_mut()?)))
+        {
+            key.extend(
+                differences
+                    .get(name)
+                    .and_then(Value::as_object)
+                    .cloned()
+                    .unwrap_or_default(),
+            );
         }
         let description = "Reads the objects that match a pattern, in name order.";
         schemars::json_schema!({ "description": description, "type": "object", "properties": keys, "required": ["url", "credentials"], "additionalProperties": false })
@@ -111,8 +184,16 @@ impl JsonSchema for S3SourceConfig {
 }
 
 impl SourceKind for S3SourceConfig {
-    fn open(&self, folder: &Path, _lanes: u32, _state: &SourceState) -> Result<Box<dyn Source>, SourceError> {
-        Ok(Box::new(ObjectSource::new(self.files.clone(), self.store(folder)?)))
+    fn open(
+        &self,
+        folder: &Path,
+        _lanes: u32,
+        _state: &SourceState,
+    ) -> Result<Box<dyn Source>, SourceError> {
+        Ok(Box::new(ObjectSource::new(
+            self.files.clone(),
+            self.store(folder)?,
+        )))
     }
 
     fn format(&self) -> Format {
@@ -124,10 +205,18 @@ impl SourceKind for S3SourceConfig {
             return wrong(bad.key, bad.problem, bad.remedy);
         }
         if let Some(Err(why)) = self.ca_file.is_some().then(|| self.transport(folder)) {
-            return wrong("ca_file", why, "name a PEM file with the authorities to trust");
+            return wrong(
+                "ca_file",
+                why,
+                "name a PEM file with the authorities to trust",
+            );
         }
         match Selection::new(&self.files, Path::new("/")) {
-            Err(error) => wrong("url", "`url` or `exclude` has an invalid pattern".to_owned(), error.code.remedy),
+            Err(error) => wrong(
+                "url",
+                "`url` or `exclude` has an invalid pattern".to_owned(),
+                error.code.remedy,
+            ),
             Ok(_) => self.files.wrong_key(),
         }
     }
@@ -137,12 +226,19 @@ impl SourceKind for S3SourceConfig {
     }
 
     fn missing_order(&self, lanes: u32) -> Option<String> {
-        (!self.files.ordered && lanes > 1)
-            .then(|| "several lanes read objects in no fixed order; add `ordered: true` to the source".to_owned())
+        (!self.files.ordered && lanes > 1).then(|| {
+            "several lanes read objects in no fixed order; add `ordered: true` to the source"
+                .to_owned()
+        })
     }
 
     fn warnings(&self) -> Vec<String> {
-        self.client.check().iter().flat_map(weir_s3::Bucket::warnings).chain(self.files.warnings()).collect()
+        self.client
+            .check()
+            .iter()
+            .flat_map(weir_s3::Bucket::warnings)
+            .chain(self.files.warnings())
+            .collect()
     }
 
     fn rewrites_values(&self) -> bool {

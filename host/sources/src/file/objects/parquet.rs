@@ -1,5 +1,5 @@
-//! Turns the rows of a Parquet file into JSON lines. The `parquet` crate decodes the `footer` and the `pages`. The
-//! `plan` says how the `columns` make up `rows`.
+//! Turns the rows of a Parquet file into JSON lines. The `parquet` crate decodes the `footer` and
+//! the `pages`. The `plan` says how the `columns` make up `rows`.
 
 mod columns;
 mod footer;
@@ -44,8 +44,13 @@ impl ParquetReader {
         has_schema: bool,
     ) -> Result<Self, SourceError> {
         let name = contents.entry.name.clone();
-        let rows = guarded(&name, || Rows::open(contents, split, &bytes, first, max_record, has_schema))?;
-        Ok(Self { rows: Some(Box::new(rows)), reading: None })
+        let rows = guarded(&name, || {
+            Rows::open(contents, split, &bytes, first, max_record, has_schema)
+        })?;
+        Ok(Self {
+            rows: Some(Box::new(rows)),
+            reading: None,
+        })
     }
 
     pub(super) async fn read(&mut self, limits: BatchLimits) -> Result<Read, SourceError> {
@@ -56,7 +61,9 @@ impl ParquetReader {
                 (rows, read)
             }));
         }
-        let Some(reading) = &mut self.reading else { return Ok(Read::End) };
+        let Some(reading) = &mut self.reading else {
+            return Ok(Read::End);
+        };
         let (rows, read) = reading.await.map_err(|error| cut_off(&error))?;
         (self.rows, self.reading) = (Some(rows), None);
         read
@@ -64,7 +71,10 @@ impl ParquetReader {
 }
 
 fn refusal(name: &str, why: impl Display) -> SourceError {
-    stop(codes::BAD_PARQUET, format!("{name} cannot be read as Parquet: {why}"))
+    stop(
+        codes::BAD_PARQUET,
+        format!("{name} cannot be read as Parquet: {why}"),
+    )
 }
 
 /// The crate panics at some damaged files. That becomes an error, and prints nothing.

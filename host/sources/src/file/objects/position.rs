@@ -29,20 +29,45 @@ pub(super) struct Part {
 }
 
 pub(super) fn hash(text: &str) -> u128 {
-    Sha256::digest(text).first_chunk().map_or(0, |bytes| u128::from_be_bytes(*bytes))
+    Sha256::digest(text)
+        .first_chunk()
+        .map_or(0, |bytes| u128::from_be_bytes(*bytes))
 }
 
 impl Part {
     /// They do not depend on the lanes, so that no decision must come before the first read.
-    pub(super) fn all(entry: &Entry, edition: u32, config: &FileSourceConfig) -> impl ExactSizeIterator<Item = Self> + use<> {
-        let count = if config.format == FileFormat::Parquet { (entry.size / PART_BYTES).clamp(1, MAX_PARTS) as u16 } else { 1 };
+    pub(super) fn all(
+        entry: &Entry,
+        edition: u32,
+        config: &FileSourceConfig,
+    ) -> impl ExactSizeIterator<Item = Self> + use<> {
+        let count = if config.format == FileFormat::Parquet {
+            (entry.size / PART_BYTES).clamp(1, MAX_PARTS) as u16
+        } else {
+            1
+        };
         let name = hash(&entry.name);
-        (0..count).map(move |number| Self { name, edition, number, count })
+        (0..count).map(move |number| Self {
+            name,
+            edition,
+            number,
+            count,
+        })
     }
 
     /// Encloses the splits of one name.
     pub(super) fn of_name(name: u128) -> RangeInclusive<Self> {
-        Self { name, edition: 0, number: 0, count: 0 }..=Self { name, edition: u32::MAX, number: u16::MAX, count: u16::MAX }
+        Self {
+            name,
+            edition: 0,
+            number: 0,
+            count: 0,
+        }..=Self {
+            name,
+            edition: u32::MAX,
+            number: u16::MAX,
+            count: u16::MAX,
+        }
     }
 
     pub(super) fn of(split: &SplitId) -> Result<Self, SourceError> {
@@ -51,21 +76,41 @@ impl Part {
             let (edition, share) = rest.split_once('@').unwrap_or((rest, "0/1"));
             let (number, count) = share.split_once('/')?;
             let (name, edition) = (u128::from_str_radix(name, 16).ok()?, edition.parse().ok()?);
-            Some(Self { name, edition, number: number.parse().ok()?, count: count.parse().ok().filter(|count| *count > 0)? })
+            Some(Self {
+                name,
+                edition,
+                number: number.parse().ok()?,
+                count: count.parse().ok().filter(|count| *count > 0)?,
+            })
         };
         parse().ok_or_else(|| foreign(split))
     }
 
     pub(super) fn id(self) -> Result<SplitId, SourceError> {
-        let Self { name, edition, number, count } = self;
-        let share = if count > 1 { format!("@{number}/{count}") } else { String::new() };
-        format!("object:{name:032x}:{edition}{share}").try_into().map_err(|error| stop(codes::BAD_POSITION, format!("{error}")))
+        let Self {
+            name,
+            edition,
+            number,
+            count,
+        } = self;
+        let share = if count > 1 {
+            format!("@{number}/{count}")
+        } else {
+            String::new()
+        };
+        format!("object:{name:032x}:{edition}{share}")
+            .try_into()
+            .map_err(|error| stop(codes::BAD_POSITION, format!("{error}")))
     }
 
     /// It has the row groups that begin within these bytes.
     pub(super) fn bytes(self, size: u64) -> Range<u64> {
         let start = |number: u16| size / u64::from(self.count) * u64::from(number);
-        start(self.number)..if self.number + 1 == self.count { u64::MAX } else { start(self.number + 1) }
+        start(self.number)..if self.number + 1 == self.count {
+            u64::MAX
+        } else {
+            start(self.number + 1)
+        }
     }
 }
 
@@ -101,21 +146,60 @@ pub(super) struct TextPlace {
 impl ObjectPlace {
     /// The same place in this content.
     pub(super) fn within(self, entry: &Entry) -> Self {
-        Self { object: entry.name.clone(), tag: entry.tag.clone(), size: entry.size, ..self }
+        Self {
+            object: entry.name.clone(),
+            tag: entry.tag.clone(),
+            size: entry.size,
+            ..self
+        }
     }
 
     pub(super) fn entry(&self) -> Entry {
-        Entry { name: self.object.clone(), tag: self.tag.clone(), size: self.size }
+        Entry {
+            name: self.object.clone(),
+            tag: self.tag.clone(),
+            size: self.size,
+        }
     }
 
     /// The reader of text takes each stream for a compressed file, whose size it does not know.
     pub(super) fn in_text(&self) -> Place {
-        let TextPlace { offset, line, held, within, unterminated } = self.text.unwrap_or_default();
-        Place { offset, line, held, within, unterminated, record: self.record, ..Place::beginning(self.object.clone(), 0, None, true) }
+        let TextPlace {
+            offset,
+            line,
+            held,
+            within,
+            unterminated,
+        } = self.text.unwrap_or_default();
+        Place {
+            offset,
+            line,
+            held,
+            within,
+            unterminated,
+            record: self.record,
+            ..Place::beginning(self.object.clone(), 0, None, true)
+        }
     }
 
-    pub(super) fn follow(&mut self, &Place { offset, line, held, within, unterminated, .. }: &Place) {
-        self.text = Some(TextPlace { offset, line, held, within, unterminated });
+    pub(super) fn follow(
+        &mut self,
+        &Place {
+            offset,
+            line,
+            held,
+            within,
+            unterminated,
+            ..
+        }: &Place,
+    ) {
+        self.text = Some(TextPlace {
+            offset,
+            line,
+            held,
+            within,
+            unterminated,
+        });
     }
 
     pub(super) fn encode(&self) -> Position {
@@ -129,5 +213,11 @@ impl ObjectPlace {
 }
 
 fn foreign(split: &SplitId) -> SourceError {
-    stop(codes::BAD_POSITION, format!("split {split} is not from a bucket, from Parquet, or from a file source with `metadata`"))
+    stop(
+        codes::BAD_POSITION,
+        format!(
+            "split {split} is not from a bucket, from Parquet, or from a file source with \
+             `metadata`"
+        ),
+    )
 }

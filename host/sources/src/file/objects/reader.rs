@@ -6,7 +6,10 @@ use std::sync::{Arc, Mutex};
 
 use async_trait::async_trait;
 use weir_protocol::{Position, SplitId};
-use weir_records::source::{BatchLimits, MAX_BATCH_BYTES, MAX_BATCH_RECORDS, MAX_RECORD_BYTES, Read, SourceError, SplitReader};
+use weir_records::source::{
+    BatchLimits, MAX_BATCH_BYTES, MAX_BATCH_RECORDS, MAX_RECORD_BYTES, Read, SourceError,
+    SplitReader,
+};
 
 use super::catalog::Mark;
 use super::fields::Fields;
@@ -41,8 +44,14 @@ impl Opener {
     /// The first row of the first object that has one. This call blocks.
     pub(super) fn first_header(&self, listing: &[Entry]) -> Result<Option<FirstRow>, SourceError> {
         let config = &self.settings.config;
-        for contents in listing.iter().map(|entry| Contents { store: self.store.clone(), entry: entry.clone() }) {
-            match contents.beginning().and_then(|blocks| header::of(blocks, contents.name(), config, false)) {
+        for contents in listing.iter().map(|entry| Contents {
+            store: self.store.clone(),
+            entry: entry.clone(),
+        }) {
+            match contents
+                .beginning()
+                .and_then(|blocks| header::of(blocks, contents.name(), config, false))
+            {
                 Ok(Some(found)) => {
                     if let Some(doubt) = header::doubt(&found.names, config) {
                         self.warn_once(format!("{}: {doubt}", contents.entry.name));
@@ -51,7 +60,9 @@ impl Opener {
                     return Ok(Some((found.names, columns)));
                 }
                 // It may have been delivered long ago. Otherwise its reader reports it.
-                Err(error) if [codes::ARCHIVED, codes::OBJECT_GONE].contains(&error.code) && listing.last() != Some(&contents.entry) => {}
+                Err(error)
+                    if [codes::ARCHIVED, codes::OBJECT_GONE].contains(&error.code)
+                        && listing.last() != Some(&contents.entry) => {}
                 Ok(None) => {}
                 Err(error) => return Err(error),
             }
@@ -59,14 +70,37 @@ impl Opener {
         Ok(None)
     }
 
-    pub(super) async fn open(&self, part: Part, place: ObjectPlace) -> Result<ObjectReader, SourceError> {
+    pub(super) async fn open(
+        &self,
+        part: Part,
+        place: ObjectPlace,
+    ) -> Result<ObjectReader, SourceError> {
         let (opener, split, from) = (self.clone(), part.id()?, place.clone());
-        let records = if place.done { None } else { Some(blocking(move || opener.records(part, split, &from)).await?) };
-        Ok(ObjectReader { records, fields: Fields::of(self, &place.object), place })
+        let records = if place.done {
+            None
+        } else {
+            Some(blocking(move || opener.records(part, split, &from)).await?)
+        };
+        Ok(ObjectReader {
+            records,
+            fields: Fields::of(self, &place.object),
+            place,
+        })
     }
 
-    fn records(&self, part: Part, split: SplitId, from: &ObjectPlace) -> Result<Records, SourceError> {
-        let (contents, config) = (Contents { store: self.store.clone(), entry: from.entry() }, &self.settings.config);
+    fn records(
+        &self,
+        part: Part,
+        split: SplitId,
+        from: &ObjectPlace,
+    ) -> Result<Records, SourceError> {
+        let (contents, config) = (
+            Contents {
+                store: self.store.clone(),
+                entry: from.entry(),
+            },
+            &self.settings.config,
+        );
         if config.format == FileFormat::Parquet {
             let has_schema = self.has_schemas.load(Ordering::Relaxed);
             return Ok(Records::Parquet(ParquetReader::open(
@@ -78,19 +112,46 @@ impl Opener {
                 has_schema,
             )?));
         }
-        let (place, warnings) = (from.in_text(), Box::new(Warnings { split, warned: self.warned.clone() }));
+        let (place, warnings) = (
+            from.in_text(),
+            Box::new(Warnings {
+                split,
+                warned: self.warned.clone(),
+            }),
+        );
         let blocks = contents.text_from(place.offset)?;
-        Ok(Records::Text(Box::new(FileReader::of_stream(self.settings.clone(), warnings, place, blocks, || contents.beginning())?)))
+        Ok(Records::Text(Box::new(FileReader::of_stream(
+            self.settings.clone(),
+            warnings,
+            place,
+            blocks,
+            || contents.beginning(),
+        )?)))
     }
 
-    /// The places behind the marked records in another content. `None` if that has other records there.
-    pub(super) async fn find_again(&self, entry: &Entry, marks: &[(Part, Mark)]) -> Result<Option<Vec<(Part, ObjectPlace)>>, SourceError> {
+    /// The places behind the marked records in another content. `None` if that has other records
+    /// there.
+    pub(super) async fn find_again(
+        &self,
+        entry: &Entry,
+        marks: &[(Part, Mark)],
+    ) -> Result<Option<Vec<(Part, ObjectPlace)>>, SourceError> {
         let mut places = Vec::new();
         for (part, mark) in marks {
-            let mut reader = self.open(*part, ObjectPlace::default().within(entry)).await?;
+            let mut reader = self
+                .open(*part, ObjectPlace::default().within(entry))
+                .await?;
             while !reader.place.done && reader.place.record < mark.record + u64::from(mark.done) {
-                let records = (mark.record - reader.place.record).clamp(1, MAX_BATCH_RECORDS.into()) as u32;
-                reader.read_plain(&BatchLimits { bytes: MAX_BATCH_BYTES, record_bytes: MAX_RECORD_BYTES, records, ends: false }).await?;
+                let records =
+                    (mark.record - reader.place.record).clamp(1, MAX_BATCH_RECORDS.into()) as u32;
+                reader
+                    .read_plain(&BatchLimits {
+                        bytes: MAX_BATCH_BYTES,
+                        record_bytes: MAX_RECORD_BYTES,
+                        records,
+                        ends: false,
+                    })
+                    .await?;
             }
             if (reader.place.record, reader.place.sum) != (mark.record, mark.sum) {
                 return Ok(None);
@@ -132,7 +193,10 @@ impl ObjectReader {
     /// Without the fields of the path.
     async fn read_plain(&mut self, limits: &BatchLimits) -> Result<Read, SourceError> {
         let read = match &mut self.records {
-            Some(Records::Text(reader)) => reader.read(limits).await.inspect(|_| self.place.follow(reader.place()))?,
+            Some(Records::Text(reader)) => reader
+                .read(limits)
+                .await
+                .inspect(|_| self.place.follow(reader.place()))?,
             Some(Records::Parquet(reader)) => reader.read(*limits).await?,
             None => Read::End,
         };
@@ -155,7 +219,14 @@ impl ObjectReader {
 #[async_trait]
 impl SplitReader for ObjectReader {
     async fn read(&mut self, limits: &BatchLimits) -> Result<Read, SourceError> {
-        let read = self.read_plain(&self.fields.as_ref().map_or(*limits, |fields| fields.leave_room(limits))).await?;
+        let read = self
+            .read_plain(
+                &self
+                    .fields
+                    .as_ref()
+                    .map_or(*limits, |fields| fields.leave_room(limits)),
+            )
+            .await?;
         Ok(match &mut self.fields {
             Some(fields) => fields.add(read),
             None => read,

@@ -52,12 +52,19 @@ pub(crate) trait Store: Send + Sync {
 }
 
 pub(super) fn gone(name: &str) -> SourceError {
-    stop(codes::OBJECT_GONE, format!("`{name}` is gone, and Weir has not delivered all of it"))
+    stop(
+        codes::OBJECT_GONE,
+        format!("`{name}` is gone, and Weir has not delivered all of it"),
+    )
 }
 
 /// The next generation compares the new content with its positions.
 pub(super) fn changed(name: &str) -> SourceError {
-    SourceError { code: codes::STORE_UNAVAILABLE, message: format!("{name} was replaced while Weir read it"), retry: true }
+    SourceError {
+        code: codes::STORE_UNAVAILABLE,
+        message: format!("{name} was replaced while Weir read it"),
+        retry: true,
+    }
 }
 
 #[derive(Clone)]
@@ -74,7 +81,11 @@ impl Contents {
     /// The range ends with the content at the latest.
     pub(crate) fn read(&self, range: Range<u64>) -> Result<Bytes, SourceError> {
         let range = range.start..range.end.min(self.entry.size);
-        if range.is_empty() { Ok(Bytes::new()) } else { self.store.read(&self.entry, range) }
+        if range.is_empty() {
+            Ok(Bytes::new())
+        } else {
+            self.store.read(&self.entry, range)
+        }
     }
 
     /// Its decompressed bytes from an offset on.
@@ -89,9 +100,19 @@ impl Contents {
 
     fn text(&self, offset: u64, step: u64) -> Result<Blocks, SourceError> {
         let compression = Compression::of(self.name());
-        let next = if compression == Compression::None { offset } else { 0 };
-        let stream = Stream { contents: self.clone(), next, step, held: Bytes::new() };
-        Blocks::of_stream(stream, compression, offset - next).map_err(|error| failed(self.name(), &error))
+        let next = if compression == Compression::None {
+            offset
+        } else {
+            0
+        };
+        let stream = Stream {
+            contents: self.clone(),
+            next,
+            step,
+            held: Bytes::new(),
+        };
+        Blocks::of_stream(stream, compression, offset - next)
+            .map_err(|error| failed(self.name(), &error))
     }
 }
 
@@ -105,7 +126,10 @@ struct Stream {
 impl io::Read for Stream {
     fn read(&mut self, space: &mut [u8]) -> io::Result<usize> {
         if self.held.is_empty() {
-            self.held = self.contents.read(self.next..self.next + self.step).map_err(io::Error::other)?;
+            self.held = self
+                .contents
+                .read(self.next..self.next + self.step)
+                .map_err(io::Error::other)?;
             self.next += self.held.len() as u64;
         }
         (&mut self.held).reader().read(space)

@@ -10,7 +10,9 @@ use flate2::read::MultiGzDecoder;
 
 use super::buffer::{BLOCK_BYTES, Buffer};
 use crate::file::errors::is_of_store;
-use crate::file::identity::{MAX_HEAD_BYTES, MAX_TAIL_BYTES, read_at_most, read_cached_at, read_full_at, short_hash};
+use crate::file::identity::{
+    MAX_HEAD_BYTES, MAX_TAIL_BYTES, read_at_most, read_cached_at, read_full_at, short_hash,
+};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Compression {
@@ -22,7 +24,10 @@ pub(crate) enum Compression {
 impl Compression {
     /// Detects the compression from the file extension.
     pub(crate) fn of(path: &Path) -> Self {
-        let is = |ending| path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case(ending));
+        let is = |ending| {
+            path.extension()
+                .is_some_and(|extension| extension.eq_ignore_ascii_case(ending))
+        };
         match () {
             () if is("gz") => Self::Gzip,
             () if is("zst") => Self::Zstd,
@@ -58,7 +63,8 @@ pub(crate) struct Blocks {
     pub(super) end: Option<u64>,
     /// The last bytes before `next`, as they were read.
     recent: Vec<u8>,
-    /// The first bytes at `next`. They show that the file was replaced while `recent` is still empty.
+    /// The first bytes at `next`. They show that the file was replaced while `recent` is still
+    /// empty.
     pub(super) ahead: Vec<u8>,
 }
 
@@ -77,21 +83,35 @@ pub(crate) enum Fetched {
 }
 
 impl Blocks {
-    /// Opens a file at its beginning. Clones of a compressed file share its cursor, so only the newest
-    /// of their blocks may be read.
-    pub(crate) fn open(mut file: File, compression: Compression, end: Option<u64>) -> io::Result<Self> {
+    /// Opens a file at its beginning. Clones of a compressed file share its cursor, so only the
+    /// newest of their blocks may be read.
+    pub(crate) fn open(
+        mut file: File,
+        compression: Compression,
+        end: Option<u64>,
+    ) -> io::Result<Self> {
         if compression == Compression::None {
             return Ok(Self::new(Input::Plain(file), end));
         }
         file.rewind()?;
-        Ok(Self { end, ..Self::of_stream(file, compression, 0)? })
+        Ok(Self {
+            end,
+            ..Self::of_stream(file, compression, 0)?
+        })
     }
 
     /// Stands `skipped` bytes into the decompressed stream.
-    pub(crate) fn of_stream(stream: impl Read + Send + Sync + 'static, compression: Compression, skipped: u64) -> io::Result<Self> {
+    pub(crate) fn of_stream(
+        stream: impl Read + Send + Sync + 'static,
+        compression: Compression,
+        skipped: u64,
+    ) -> io::Result<Self> {
         let mut stream: Box<dyn Read + Send + Sync> = match compression {
             Compression::None => Box::new(stream),
-            Compression::Gzip => Box::new(MultiGzDecoder::new(BufReader::with_capacity(128 * 1024, stream))),
+            Compression::Gzip => Box::new(MultiGzDecoder::new(BufReader::with_capacity(
+                128 * 1024,
+                stream,
+            ))),
             Compression::Zstd => Box::new(zstd::stream::read::Decoder::new(stream)?),
         };
         skip(&mut stream, skipped, 0)?;
@@ -99,14 +119,28 @@ impl Blocks {
     }
 
     fn new(input: Input, end: Option<u64>) -> Self {
-        Self { input, buffer: Buffer::default(), block_bytes: BLOCK_BYTES, next: 0, end, recent: Vec::new(), ahead: Vec::new() }
+        Self {
+            input,
+            buffer: Buffer::default(),
+            block_bytes: BLOCK_BYTES,
+            next: 0,
+            end,
+            recent: Vec::new(),
+            ahead: Vec::new(),
+        }
     }
 
     /// The first bytes.
     pub(super) fn head(mut self) -> io::Result<Vec<u8>> {
         match self.fetch()? {
             Fetched::Broken(error) if is_of_store(&error) => Err(error),
-            _ => Ok(self.buffer.window().iter().take(MAX_HEAD_BYTES).copied().collect()),
+            _ => Ok(self
+                .buffer
+                .window()
+                .iter()
+                .take(MAX_HEAD_BYTES)
+                .copied()
+                .collect()),
         }
     }
 
@@ -114,7 +148,9 @@ impl Blocks {
     /// changed.
     pub(super) fn go_to(&mut self, offset: u64, tail: &str, tail_bytes: usize) -> io::Result<bool> {
         let before = match &mut self.input {
-            Input::Plain(file) => read_at_most(file, offset.saturating_sub(tail_bytes as u64), tail_bytes)?,
+            Input::Plain(file) => {
+                read_at_most(file, offset.saturating_sub(tail_bytes as u64), tail_bytes)?
+            }
             Input::Stream(decoder) => skip(decoder, offset, tail_bytes)?,
         };
         if before.len() != tail_bytes || short_hash(&before) != tail {
@@ -141,7 +177,12 @@ impl Blocks {
         let room = self.room();
         match &mut self.input {
             Input::Plain(_) => self.fetch_plain(room, read_full_at),
-            Input::Stream(decoder) => Ok(Self::fetched(&mut self.buffer, &mut self.next, room, decoder)),
+            Input::Stream(decoder) => Ok(Self::fetched(
+                &mut self.buffer,
+                &mut self.next,
+                room,
+                decoder,
+            )),
         }
     }
 
@@ -149,7 +190,9 @@ impl Blocks {
     /// impossible.
     pub(super) fn fetch_cached(&mut self) -> Option<Fetched> {
         match &self.input {
-            Input::Plain(_) => self.fetch_inside_bound().or_else(|| self.fetch_plain(self.room(), read_cached_at).ok()),
+            Input::Plain(_) => self
+                .fetch_inside_bound()
+                .or_else(|| self.fetch_plain(self.room(), read_cached_at).ok()),
             Input::Stream(_) => None,
         }
     }
@@ -158,13 +201,17 @@ impl Blocks {
     /// size does not matter there, and the check after the read alone proves that the bytes belong
     /// to this file. Returns `None` and changes nothing after any surprise.
     fn fetch_inside_bound(&mut self) -> Option<Fetched> {
-        let Input::Plain(file) = &self.input else { return None };
+        let Input::Plain(file) = &self.input else {
+            return None;
+        };
         let (next, room) = (self.next, self.room());
         if self.end?.saturating_sub(next) <= room as u64 {
             return None;
         }
         let read = |space: &mut [u8]| {
-            if read_cached_at(file, next, space)? < room || !follows(file, next, &self.recent, read_cached_at)? {
+            if read_cached_at(file, next, space)? < room
+                || !follows(file, next, &self.recent, read_cached_at)?
+            {
                 return Err(io::Error::from(io::ErrorKind::InvalidData));
             }
             remember(&mut self.recent, space);
@@ -176,24 +223,42 @@ impl Blocks {
 
     fn room(&self) -> usize {
         let held = self.buffer.window().len();
-        if held < self.block_bytes { self.block_bytes - held } else { held }
+        if held < self.block_bytes {
+            self.block_bytes - held
+        } else {
+            held
+        }
     }
 
     fn fetch_plain(&mut self, room: usize, read_at: ReadAt) -> io::Result<Fetched> {
-        let Input::Plain(file) = &self.input else { return Ok(Fetched::Nothing { size: 0, links: 0 }) };
-        let (end, sample) =
-            if self.recent.is_empty() { (self.next + self.ahead.len() as u64, &self.ahead) } else { (self.next, &self.recent) };
+        let Input::Plain(file) = &self.input else {
+            return Ok(Fetched::Nothing { size: 0, links: 0 });
+        };
+        let (end, sample) = if self.recent.is_empty() {
+            (self.next + self.ahead.len() as u64, &self.ahead)
+        } else {
+            (self.next, &self.recent)
+        };
         // The size comes first, so that the sample vouches for it.
         let meta = file.metadata()?;
         let size = meta.len();
         if !follows(file, end, sample, read_at)? || size < self.next {
             return Ok(Fetched::Replaced { size, unread: 0 });
         }
-        let there = self.end.unwrap_or(u64::MAX).min(size).saturating_sub(self.next);
+        let there = self
+            .end
+            .unwrap_or(u64::MAX)
+            .min(size)
+            .saturating_sub(self.next);
         let more = room.min(usize::try_from(there).unwrap_or(usize::MAX));
         let next = self.next;
         let held = self.buffer.window().len();
-        let bytes = if more > 0 { self.buffer.fill(next, more, |space| read_at(file, next, space))? } else { 0 };
+        let bytes = if more > 0 {
+            self.buffer
+                .fill(next, more, |space| read_at(file, next, space))?
+        } else {
+            0
+        };
         // Check again. If the file was overwritten during the read, the new bytes are invalid and
         // the old ones are lost.
         match follows(file, end, sample, read_at) {
@@ -208,11 +273,26 @@ impl Blocks {
             }
         }
         self.next += bytes as u64;
-        remember(&mut self.recent, self.buffer.window().get(held..).unwrap_or_default());
-        Ok(if bytes > 0 { Fetched::More { size } } else { Fetched::Nothing { size, links: meta.nlink() } })
+        remember(
+            &mut self.recent,
+            self.buffer.window().get(held..).unwrap_or_default(),
+        );
+        Ok(if bytes > 0 {
+            Fetched::More { size }
+        } else {
+            Fetched::Nothing {
+                size,
+                links: meta.nlink(),
+            }
+        })
     }
 
-    fn fetched(buffer: &mut Buffer, next: &mut u64, room: usize, decoder: &mut impl Read) -> Fetched {
+    fn fetched(
+        buffer: &mut Buffer,
+        next: &mut u64,
+        room: usize,
+        decoder: &mut impl Read,
+    ) -> Fetched {
         let read = buffer.fill(*next, room, |space| {
             let mut got = 0;
             while let Some(rest) = space.get_mut(got..).filter(|rest| !rest.is_empty()) {
@@ -261,7 +341,9 @@ fn skip(decoder: &mut impl Read, offset: u64, tail_bytes: usize) -> io::Result<V
 
 /// Appends `bytes` to `recent`, and keeps only the last `MAX_TAIL_BYTES`.
 pub(crate) fn remember(recent: &mut Vec<u8>, bytes: &[u8]) {
-    let news = bytes.get(bytes.len().saturating_sub(MAX_TAIL_BYTES)..).unwrap_or(bytes);
+    let news = bytes
+        .get(bytes.len().saturating_sub(MAX_TAIL_BYTES)..)
+        .unwrap_or(bytes);
     let keep = MAX_TAIL_BYTES - news.len();
     recent.drain(..recent.len().saturating_sub(keep));
     recent.extend_from_slice(news);
@@ -271,7 +353,11 @@ pub(crate) fn remember(recent: &mut Vec<u8>, bytes: &[u8]) {
 pub(crate) fn is_broken(error: &io::Error) -> bool {
     use io::ErrorKind::{InvalidData, InvalidInput, Other, UnexpectedEof};
     // zstd's own errors have no OS error code.
-    error.raw_os_error().is_none() && matches!(error.kind(), InvalidData | InvalidInput | Other | UnexpectedEof)
+    error.raw_os_error().is_none()
+        && matches!(
+            error.kind(),
+            InvalidData | InvalidInput | Other | UnexpectedEof
+        )
 }
 
 #[cfg(test)]
@@ -285,8 +371,13 @@ mod tests {
             let path = tempfile::NamedTempFile::new().unwrap().into_temp_path();
             std::fs::write(&path, vec![b'a'; 4 * BLOCK_BYTES]).unwrap();
             let end = Some(4 * BLOCK_BYTES as u64);
-            let mut blocks = Blocks::open(File::open(&path).unwrap(), Compression::None, end).unwrap();
-            let mut fetch = || blocks.fetch_cached().unwrap_or_else(|| blocks.fetch().unwrap());
+            let mut blocks =
+                Blocks::open(File::open(&path).unwrap(), Compression::None, end).unwrap();
+            let mut fetch = || {
+                blocks
+                    .fetch_cached()
+                    .unwrap_or_else(|| blocks.fetch().unwrap())
+            };
             assert!(matches!(fetch(), Fetched::More { .. }));
             std::fs::write(&path, new).unwrap();
             assert!(matches!(fetch(), Fetched::Replaced { .. }));

@@ -10,21 +10,37 @@ use crate::file::place::Place;
 /// The smallest size of one read, and the maximum of unconsumed bytes unless one record is longer.
 pub(super) const BLOCK_BYTES: usize = 256 * 1024;
 
-/// With fewer unread bytes, the fresh memory of a larger block costs more than its fewer calls save.
+/// With fewer unread bytes, the fresh memory of a larger block costs more than its fewer calls
+/// save.
 const LONG_READ_BYTES: u64 = 8 * 1024 * 1024;
 
 /// The size of the next read. Each batch has a fixed cost, so a long read takes blocks of a whole
 /// batch. That needs records that fill the batch: the rest of a block is counted and moved again.
 pub(super) fn block_bytes(limits: &CutLimits, place: &Place) -> usize {
-    let unread = if place.compressed { u64::MAX } else { place.seen.saturating_sub(place.offset) };
-    let record_bytes = place.offset.saturating_sub(place.first_byte()).checked_div(place.record).unwrap_or(0);
+    let unread = if place.compressed {
+        u64::MAX
+    } else {
+        place.seen.saturating_sub(place.offset)
+    };
+    let record_bytes = place
+        .offset
+        .saturating_sub(place.first_byte())
+        .checked_div(place.record)
+        .unwrap_or(0);
     let is_worth_it = match limits.bytes {
         ..=BLOCK_BYTES => false,
         // Only a sink whose calls are costly asks for such batches.
         bytes if bytes > MAX_BATCH_BYTES => unread > BLOCK_BYTES as u64,
-        bytes => unread > LONG_READ_BYTES && record_bytes.saturating_mul(limits.records.into()) >= bytes as u64,
+        bytes => {
+            unread > LONG_READ_BYTES
+                && record_bytes.saturating_mul(limits.records.into()) >= bytes as u64
+        }
     };
-    if is_worth_it { limits.bytes } else { BLOCK_BYTES }
+    if is_worth_it {
+        limits.bytes
+    } else {
+        BLOCK_BYTES
+    }
 }
 
 const CACHE_LINE_BYTES: usize = 64;
@@ -63,9 +79,17 @@ impl Buffer {
 
     /// Appends at most `more` bytes from the file offset `offset`. `read` returns the number of
     /// bytes that it wrote. An error leaves the window unchanged.
-    pub(super) fn fill<E>(&mut self, offset: u64, more: usize, read: impl FnOnce(&mut [u8]) -> Result<usize, E>) -> Result<usize, E> {
+    pub(super) fn fill<E>(
+        &mut self,
+        offset: u64,
+        more: usize,
+        read: impl FnOnce(&mut [u8]) -> Result<usize, E>,
+    ) -> Result<usize, E> {
         let carried = self.window().len();
-        let (mut block, start) = self.space(carried + more + CACHE_LINE_BYTES, offset.wrapping_sub(carried as u64));
+        let (mut block, start) = self.space(
+            carried + more + CACHE_LINE_BYTES,
+            offset.wrapping_sub(carried as u64),
+        );
         let free = start + carried;
         let got = read(block.get_mut(free..free + more).unwrap_or_default());
         self.block = block.freeze();
@@ -131,10 +155,24 @@ mod tests {
             (4 * MIB, 1000, 100, 2 * MIB, 4 * MIB),
             (4 * MIB, 65_536, 100, 1000, BLOCK_BYTES),
         ] {
-            let limits = CutLimits { bytes, records, record_bytes: bytes, longest: bytes, ends: false };
+            let limits = CutLimits {
+                bytes,
+                records,
+                record_bytes: bytes,
+                longest: bytes,
+                ends: false,
+            };
             let (record, offset) = (10, 10 * record_bytes);
-            let place = Place { record, offset, ..Place::beginning(String::new(), offset + unread as u64, None, false) };
-            assert_eq!(block_bytes(&limits, &place), expected, "{limits:?}, {place:?}");
+            let place = Place {
+                record,
+                offset,
+                ..Place::beginning(String::new(), offset + unread as u64, None, false)
+            };
+            assert_eq!(
+                block_bytes(&limits, &place),
+                expected,
+                "{limits:?}, {place:?}"
+            );
         }
     }
 
@@ -145,8 +183,14 @@ mod tests {
         let mut batch = None;
         for round in 0..5000 {
             let filled = buffer.fill(read as u64, 97, |space| {
-                assert!(!(1..32).contains(&(space.as_ptr().addr().wrapping_sub(read) % 4096)), "round {round}");
-                space.iter_mut().zip(read..).for_each(|(place, offset)| *place = byte(offset));
+                assert!(
+                    !(1..32).contains(&(space.as_ptr().addr().wrapping_sub(read) % 4096)),
+                    "round {round}"
+                );
+                space
+                    .iter_mut()
+                    .zip(read..)
+                    .for_each(|(place, offset)| *place = byte(offset));
                 Ok::<_, ()>(space.len())
             });
             read += filled.unwrap_or_default();

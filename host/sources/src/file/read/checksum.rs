@@ -1,4 +1,5 @@
-//! The checksum of all bytes that a split has passed. It proves that a correction has left them alone.
+//! The checksum of all bytes that a split has passed. It proves that a correction has left them
+//! alone.
 
 use std::fs::File;
 use std::io;
@@ -16,7 +17,11 @@ pub(crate) fn add(sum: u32, bytes: &[u8]) -> u32 {
 }
 
 /// `None` if the file ends too early. In a compressed file, the range must begin at 0.
-pub(crate) fn of(file: &File, compression: Compression, range: Range<u64>) -> io::Result<Option<u32>> {
+pub(crate) fn of(
+    file: &File,
+    compression: Compression,
+    range: Range<u64>,
+) -> io::Result<Option<u32>> {
     let mut blocks = match compression {
         Compression::None => None,
         _ => Some(Blocks::open(file.try_clone()?, compression, None)?),

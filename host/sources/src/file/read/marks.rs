@@ -20,19 +20,32 @@ impl Marks {
     /// Recomputes the marks of an uncompressed file that was read up to `offset`.
     pub(super) fn read(file: &File, start: u64, offset: u64) -> io::Result<Self> {
         let hash = |power: Option<u64>| {
-            let Some(end) = power.map(|power| start + power) else { return Ok(None) };
+            let Some(end) = power.map(|power| start + power) else {
+                return Ok(None);
+            };
             let bytes = before(start, end);
             read_at_most(file, end - bytes as u64, bytes).map(|found| Some(short_hash(&found)))
         };
-        let newest = offset.saturating_sub(start).checked_ilog2().map(|log| 1 << log);
+        let newest = offset
+            .saturating_sub(start)
+            .checked_ilog2()
+            .map(|log| 1 << log);
         let mark = newest.filter(|power| *power > 1).map(|power| power / 2);
-        Ok(Self { start, mark: hash(mark)?, next: hash(newest)? })
+        Ok(Self {
+            start,
+            mark: hash(mark)?,
+            next: hash(newest)?,
+        })
     }
 
     /// Takes the mark stored in the position. Recomputing it would require decompressing the file
     /// again.
     pub(super) fn noted(place: &Place) -> Self {
-        Self { start: place.start, mark: place.mark.clone(), next: None }
+        Self {
+            start: place.start,
+            mark: place.mark.clone(),
+            next: None,
+        }
     }
 
     /// Advances over `bytes`, which start at `offset`. `recent` holds the bytes before them.
@@ -41,12 +54,22 @@ impl Marks {
         let to = from + bytes.len() as u64;
         // Only the two largest count.
         let newest = to.checked_ilog2().map_or(0, |log| 1_u64 << log);
-        let mut power = from.checked_ilog2().map_or(1, |log| 2 << log).max(newest / 2);
+        let mut power = from
+            .checked_ilog2()
+            .map_or(1, |log| 2 << log)
+            .max(newest / 2);
         while power <= to {
             let mut window = recent.to_vec();
-            remember(&mut window, bytes.get(..(power - from) as usize).unwrap_or(bytes));
+            remember(
+                &mut window,
+                bytes.get(..(power - from) as usize).unwrap_or(bytes),
+            );
             self.mark = self.next.take();
-            self.next = Some(short_hash(window.get(window.len().saturating_sub(before(0, power))..).unwrap_or_default()));
+            self.next = Some(short_hash(
+                window
+                    .get(window.len().saturating_sub(before(0, power))..)
+                    .unwrap_or_default(),
+            ));
             power *= 2;
         }
     }

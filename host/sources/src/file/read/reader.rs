@@ -5,9 +5,14 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use bytes::Bytes;
 use tokio::task::JoinHandle;
-use weir_formats::cut::{Bad, Cut, CutLimits, Cutter, Encoding, Ending, HeaderFound, LateEnd, Problem, ProblemKind, Records, Window};
+use weir_formats::cut::{
+    Bad, Cut, CutLimits, Cutter, Encoding, Ending, HeaderFound, LateEnd, Problem, ProblemKind,
+    Records, Window,
+};
 use weir_protocol::Position;
-use weir_records::source::{BatchLimits, MAX_UNDECODABLE_BYTES, Read, SourceError, SplitReader, Undecodable};
+use weir_records::source::{
+    BatchLimits, MAX_UNDECODABLE_BYTES, Read, SourceError, SplitReader, Undecodable,
+};
 use weir_records::{Batch, Framing};
 
 use super::blocks::{Blocks, Fetched, is_broken, remember};
@@ -72,17 +77,42 @@ enum Exhausted {
 
 impl FileReader {
     /// Without `file`, the split was read to its end before, and its file is gone.
-    pub(super) fn new(settings: Arc<Settings>, tracker: Box<dyn Progress>, cutter: Cutter, place: Place, file: Option<OpenFile>) -> Self {
-        let (tail, bound) = file.as_ref().map(|(blocks, ..)| (blocks.recent().to_vec(), blocks.end)).unwrap_or_default();
+    pub(super) fn new(
+        settings: Arc<Settings>,
+        tracker: Box<dyn Progress>,
+        cutter: Cutter,
+        place: Place,
+        file: Option<OpenFile>,
+    ) -> Self {
+        let (tail, bound) = file
+            .as_ref()
+            .map(|(blocks, ..)| (blocks.recent().to_vec(), blocks.end))
+            .unwrap_or_default();
         let (blocks, marks, wants_header) = match file {
-            Some((blocks, marks, wants_header)) => (Input::Here(Box::new(blocks)), marks, wants_header),
+            Some((blocks, marks, wants_header)) => {
+                (Input::Here(Box::new(blocks)), marks, wants_header)
+            }
             None => (Input::Gone, Marks::default(), false),
         };
         let grows = settings.config.follow && !place.compressed;
-        Self { tracker, settings, blocks, cutter, place, tail, marks, grows, is_complete: false, bound, wants_header, exhausted: None }
+        Self {
+            tracker,
+            settings,
+            blocks,
+            cutter,
+            place,
+            tail,
+            marks,
+            grows,
+            is_complete: false,
+            bound,
+            wants_header,
+            exhausted: None,
+        }
     }
 
-    /// Reads a stream. `beginning` gives it again from its first byte, if `blocks` stand at a later one. This call blocks.
+    /// Reads a stream. `beginning` gives it again from its first byte, if `blocks` stand at a later
+    /// one. This call blocks.
     pub(crate) fn of_stream(
         mut settings: Arc<Settings>,
         tracker: Box<dyn Progress>,
@@ -91,12 +121,25 @@ impl FileReader {
         beginning: impl Fn() -> Result<Blocks, SourceError>,
     ) -> Result<Self, SourceError> {
         let (config, has_begun) = (&settings.config, place.offset > 0);
-        let header = if has_begun && config.is_csv() { header::of(beginning()?, place.path(), config, false)? } else { None };
-        let head = (has_begun && config.format == FileFormat::Json)
-            .then(|| beginning()?.head().map_err(|error| errors::failed(place.path(), &error)));
+        let header = if has_begun && config.is_csv() {
+            header::of(beginning()?, place.path(), config, false)?
+        } else {
+            None
+        };
+        let head = (has_begun && config.format == FileFormat::Json).then(|| {
+            beginning()?
+                .head()
+                .map_err(|error| errors::failed(place.path(), &error))
+        });
         let wants_header = !has_begun && config.is_csv();
         let cutter = open::resume(&mut settings, header, head.transpose()?, place.path())?;
-        Ok(Self::new(settings, tracker, cutter, place, Some((blocks, Marks::default(), wants_header))))
+        Ok(Self::new(
+            settings,
+            tracker,
+            cutter,
+            place,
+            Some((blocks, Marks::default(), wants_header)),
+        ))
     }
 
     pub(crate) fn place(&self) -> &Place {
@@ -118,7 +161,11 @@ impl FileReader {
         loop {
             if self.bound.is_some_and(|bound| self.place.offset >= bound) {
                 // More rows follow this range, so the held rows are records.
-                let held = if self.tracker.range().to.is_some() { self.place.held } else { 0 };
+                let held = if self.tracker.range().to.is_some() {
+                    self.place.held
+                } else {
+                    0
+                };
                 let batch = self.hand_out(self.cutter.held_rows(held, &limits));
                 return Ok(batch.map_or_else(|| self.end(), Read::Batch));
             }
@@ -132,7 +179,10 @@ impl FileReader {
             let blocks = self.blocks().await?;
             blocks.block_bytes = block_bytes;
             let held = blocks.buffer.window().len();
-            if self.exhausted.is_none() && (starved || held < limits.bytes.min(block_bytes)) && !self.at_bound() {
+            if self.exhausted.is_none()
+                && (starved || held < limits.bytes.min(block_bytes))
+                && !self.at_bound()
+            {
                 self.fetch().await?;
             }
             if !self.skip_late_line_feed()? {
@@ -142,7 +192,9 @@ impl FileReader {
                 starved = !self.skip_rest();
             } else {
                 match self.cut(&limits)? {
-                    Front::Undecodable(bad, error) => return Ok(Read::Undecodable(self.hand_out_undecodable(&bad, error))),
+                    Front::Undecodable(bad, error) => {
+                        return Ok(Read::Undecodable(self.hand_out_undecodable(&bad, error)));
+                    }
                     Front::Records(cut) => {
                         starved = cut.taken == 0;
                         if let Some(batch) = self.hand_out(cut) {
@@ -176,9 +228,10 @@ impl FileReader {
         self.finish_fetch().await?;
         match &mut self.blocks {
             Input::Here(blocks) => Ok(blocks),
-            Input::Fetching(_) | Input::Gone => {
-                Err(SourceError::stop(codes::UNREADABLE, format!("{}: reading has already ended", self.place.path)))
-            }
+            Input::Fetching(_) | Input::Gone => Err(SourceError::stop(
+                codes::UNREADABLE,
+                format!("{}: reading has already ended", self.place.path),
+            )),
         }
     }
 
@@ -200,7 +253,9 @@ impl FileReader {
 
     /// Waits for the running fetch. If this call is cancelled, the next call resumes the wait.
     async fn finish_fetch(&mut self) -> Result<(), SourceError> {
-        let Input::Fetching(job) = &mut self.blocks else { return Ok(()) };
+        let Input::Fetching(job) = &mut self.blocks else {
+            return Ok(());
+        };
         let (blocks, fetched) = job.await.map_err(|error| cut_off(&error))?;
         self.blocks = Input::Here(blocks);
         self.apply_fetch(fetched)
@@ -209,7 +264,14 @@ impl FileReader {
     /// Applies the result of a fetch.
     fn apply_fetch(&mut self, fetched: std::io::Result<Fetched>) -> Result<(), SourceError> {
         let unreadable = |error| {
-            SourceError::io(codes::UNREADABLE, &format!("cannot read {} after byte {}", self.place.path, self.place.offset), &error)
+            SourceError::io(
+                codes::UNREADABLE,
+                &format!(
+                    "cannot read {} after byte {}",
+                    self.place.path, self.place.offset
+                ),
+                &error,
+            )
         };
         match fetched.map_err(unreadable)? {
             Fetched::More { size } => self.saw(size),
@@ -221,8 +283,12 @@ impl FileReader {
                 self.saw(unread);
                 self.exhausted = Some(Exhausted::Replaced { size });
             }
-            Fetched::Broken(error) if is_of_store(&error) => return Err(errors::unreadable(self.place.path(), &error)),
-            Fetched::Broken(error) if is_broken(&error) => return Err(explain::broken(&self.place, &error)),
+            Fetched::Broken(error) if is_of_store(&error) => {
+                return Err(errors::unreadable(self.place.path(), &error));
+            }
+            Fetched::Broken(error) if is_broken(&error) => {
+                return Err(explain::broken(&self.place, &error));
+            }
             Fetched::Broken(error) => return Err(unreadable(error)),
         }
         Ok(())
@@ -248,12 +314,15 @@ impl FileReader {
     }
 
     fn window(&self) -> &[u8] {
-        self.here().map(|blocks| blocks.buffer.window()).unwrap_or_default()
+        self.here()
+            .map(|blocks| blocks.buffer.window())
+            .unwrap_or_default()
     }
 
     /// Whether all bytes before the bound have been fetched.
     fn at_bound(&self) -> bool {
-        self.here().is_some_and(|blocks| blocks.end.is_some_and(|end| blocks.next() >= end))
+        self.here()
+            .is_some_and(|blocks| blocks.end.is_some_and(|end| blocks.next() >= end))
     }
 
     /// Lets the reader finish a record that crosses the bound, because the file has grown or its
@@ -262,7 +331,12 @@ impl FileReader {
     fn cross_bound(&mut self) -> Result<(), SourceError> {
         if let Some(to) = self.tracker.range().to {
             let what = "no longer has a record boundary at the end of one of its ranges";
-            return Err(unread(codes::CHANGED, what, &self.place, self.place.offset..to));
+            return Err(unread(
+                codes::CHANGED,
+                what,
+                &self.place,
+                self.place.offset..to,
+            ));
         }
         if let Input::Here(blocks) = &mut self.blocks {
             blocks.end = None;
@@ -283,7 +357,10 @@ impl FileReader {
         if self.window().is_empty() {
             return Ok(true);
         }
-        let length = match self.cutter.late_end(self.window(), self.grows && !self.is_complete) {
+        let length = match self
+            .cutter
+            .late_end(self.window(), self.grows && !self.is_complete)
+        {
             LateEnd::Here(length) => length,
             LateEnd::Open => return Ok(false),
             LateEnd::Other if self.settings.config.abandons(self.tracker.split()) => {
@@ -295,7 +372,8 @@ impl FileReader {
             // The line was accepted after an idle time, because of `complete_after` or the JSON
             // format.
             LateEnd::Other if self.grows => {
-                let (file, byte, split) = (&self.place.path, self.place.offset, self.tracker.split());
+                let (file, byte, split) =
+                    (&self.place.path, self.place.offset, self.tracker.split());
                 tracing::warn!(%file, byte, %split, "a line grew after Weir had accepted it as complete; the new part is read as a separate line");
                 self.place.unterminated = false;
                 return Ok(true);
@@ -312,7 +390,8 @@ impl FileReader {
     fn is_last(&self) -> bool {
         let bound = self.bound.unwrap_or_default();
         let whole = self.here().is_some_and(|blocks| blocks.next() >= bound);
-        (!self.grows && whole || self.is_complete) && matches!(self.exhausted, Some(Exhausted::End { .. }))
+        (!self.grows && whole || self.is_complete)
+            && matches!(self.exhausted, Some(Exhausted::End { .. }))
     }
 
     /// Cuts records from the window, up to the first undecodable one.
@@ -321,26 +400,55 @@ impl FileReader {
         if first && !self.check_beginning(last)? {
             return Ok(Front::Records(Cut::default()));
         }
-        let Input::Here(blocks) = &self.blocks else { return Ok(Front::Records(Cut::default())) };
-        let window = Window { bytes: blocks.buffer.window(), first, last, held: self.place.held };
-        let explained = |problem| explain::problem(&problem, &self.place, window.bytes, &self.settings);
+        let Input::Here(blocks) = &self.blocks else {
+            return Ok(Front::Records(Cut::default()));
+        };
+        let window = Window {
+            bytes: blocks.buffer.window(),
+            first,
+            last,
+            held: self.place.held,
+        };
+        let explained =
+            |problem| explain::problem(&problem, &self.place, window.bytes, &self.settings);
         let problem = match self.cutter.cut(window, limits) {
             Ok(cut) => return Ok(Front::Records(cut)),
             // A record that exceeds the batch size is sent alone.
-            Err(Problem { kind: ProblemKind::TooLong { .. }, .. }) if limits.longest > limits.record_bytes => {
-                return self.cut(&CutLimits { bytes: limits.longest, record_bytes: limits.longest, records: 1, ..*limits });
+            Err(Problem {
+                kind: ProblemKind::TooLong { .. },
+                ..
+            }) if limits.longest > limits.record_bytes => {
+                return self.cut(&CutLimits {
+                    bytes: limits.longest,
+                    record_bytes: limits.longest,
+                    records: 1,
+                    ..*limits
+                });
             }
             Err(problem) if self.cutter.is_list() => return Err(explained(problem)),
             Err(problem) => problem,
         };
-        let bad = self.cutter.bad_record(window, &problem, limits.record_bytes.min(limits.bytes).min(MAX_UNDECODABLE_BYTES));
+        let bad = self.cutter.bad_record(
+            window,
+            &problem,
+            limits
+                .record_bytes
+                .min(limits.bytes)
+                .min(MAX_UNDECODABLE_BYTES),
+        );
         if bad.start == 0 && self.place.held > 0 {
-            return Ok(Front::Records(self.cutter.held_rows(self.place.held, limits)));
+            return Ok(Front::Records(
+                self.cutter.held_rows(self.place.held, limits),
+            ));
         }
         if bad.start == 0 {
             return Ok(Front::Undecodable(bad, explained(problem)));
         }
-        let before = Window { bytes: window.bytes.get(..bad.start).unwrap_or_default(), last: false, ..window };
+        let before = Window {
+            bytes: window.bytes.get(..bad.start).unwrap_or_default(),
+            last: false,
+            ..window
+        };
         match self.cutter.cut(before, limits) {
             Ok(cut) if cut.taken > 0 => Ok(Front::Records(cut)),
             Ok(_) => Err(explained(problem)),
@@ -362,8 +470,14 @@ impl FileReader {
                 }
             }
             FileFormat::Json => {
-                let Some(encoding) = Encoding::of(window).or(last.then_some(Encoding::Utf8)) else { return Ok(false) };
-                let Some(is_list) = sniff::is_list(window, &self.settings.config).or(last.then_some(false)) else { return Ok(false) };
+                let Some(encoding) = Encoding::of(window).or(last.then_some(Encoding::Utf8)) else {
+                    return Ok(false);
+                };
+                let Some(is_list) =
+                    sniff::is_list(window, &self.settings.config).or(last.then_some(false))
+                else {
+                    return Ok(false);
+                };
                 if is_list {
                     self.cutter.set_encoding(encoding);
                     self.cutter.set_list(self.settings.config.items_path());
@@ -378,7 +492,11 @@ impl FileReader {
                 if sniff::is_one_list(&text) && self.tracker.first_time("one list".to_owned()) {
                     tracing::warn!(file = %path.display(), "the first line is a JSON list, which Weir reads as one record. For one record per element, set `detect: true`");
                 }
-                if is_seen && !config.validate && !sniff::begins_with_json(&text) && self.tracker.first_time("no JSON".to_owned()) {
+                if is_seen
+                    && !config.validate
+                    && !sniff::begins_with_json(&text)
+                    && self.tracker.first_time("no JSON".to_owned())
+                {
                     tracing::warn!(file = %path.display(), "the first line is not a JSON value. Lines go to the sinks unchanged; set `validate: true` to stop at invalid lines");
                 }
                 self.cutter.set_encoding(encoding);
@@ -392,8 +510,10 @@ impl FileReader {
     /// Takes an undecodable record. Copies its few bytes, so that they do not keep a large block
     /// alive.
     fn hand_out_undecodable(&mut self, bad: &Bad, error: SourceError) -> Undecodable {
-        let lines = memchr::memchr_iter(b'\n', self.window().get(..bad.end).unwrap_or_default()).count() as u64;
-        let bytes = Bytes::copy_from_slice(self.window().get(bad.content.clone()).unwrap_or_default());
+        let lines = memchr::memchr_iter(b'\n', self.window().get(..bad.end).unwrap_or_default())
+            .count() as u64;
+        let bytes =
+            Bytes::copy_from_slice(self.window().get(bad.content.clone()).unwrap_or_default());
         self.take(bad.end, lines, Records::default());
         let record = self.place.record;
         self.place.record += 1;
@@ -401,7 +521,15 @@ impl FileReader {
         self.place.within = bad.ending == Ending::Later;
         self.note_place();
         let header = self.settings.own_header();
-        Undecodable { split: self.tracker.split().clone(), record, bytes, is_cut: bad.is_cut, envelope: Default::default(), header, error }
+        Undecodable {
+            split: self.tracker.split().clone(),
+            record,
+            bytes,
+            is_cut: bad.is_cut,
+            envelope: Default::default(),
+            header,
+            error,
+        }
     }
 
     /// Skips the rest of an oversized record. Returns false if no bytes were available.
@@ -429,8 +557,18 @@ impl FileReader {
         let first = self.place.record;
         self.place.record += u64::from(cut.count);
         self.note_place();
-        let batch = Batch::new(self.tracker.split().clone(), first, cut.count, Framing::LineFeed, bytes, cut.ends.map(Arc::from));
-        Some(Batch { header: self.settings.own_header(), ..batch })
+        let batch = Batch::new(
+            self.tracker.split().clone(),
+            first,
+            cut.count,
+            Framing::LineFeed,
+            bytes,
+            cut.ends.map(Arc::from),
+        );
+        Some(Batch {
+            header: self.settings.own_header(),
+            ..batch
+        })
     }
 
     /// Warns if quotes in a TSV file enclose both a line feed and a tab. That is valid, but more
@@ -440,7 +578,9 @@ impl FileReader {
             return;
         }
         let starts = [&0].into_iter().chain(ends);
-        let mut rows = starts.zip(ends).filter_map(|(start, end)| records.get(*start as usize..*end as usize - 1));
+        let mut rows = starts
+            .zip(ends)
+            .filter_map(|(start, end)| records.get(*start as usize..*end as usize - 1));
         if let Some(at) = rows.position(|row| row.contains(&b'\t') && row.contains(&b'\n'))
             && self.tracker.first_time("joined rows".to_owned())
         {
@@ -454,7 +594,9 @@ impl FileReader {
 
     /// Consumes bytes and advances the position.
     fn take(&mut self, length: usize, lines: u64, records: Records) -> Bytes {
-        let Input::Here(blocks) = &mut self.blocks else { return Bytes::new() };
+        let Input::Here(blocks) = &mut self.blocks else {
+            return Bytes::new();
+        };
         let taken = blocks.buffer.window().get(..length).unwrap_or_default();
         self.marks.pass(self.place.offset, &self.tail, taken);
         remember(&mut self.tail, taken);
@@ -486,13 +628,21 @@ impl FileReader {
                     return Ok(self.end());
                 }
                 let what = "was removed before its last line was complete";
-                Err(unread(codes::LOST_FILE, what, &self.place, self.place.offset..self.place.seen))
+                Err(unread(
+                    codes::LOST_FILE,
+                    what,
+                    &self.place,
+                    self.place.offset..self.place.seen,
+                ))
             }
             Some(Exhausted::End { .. }) | None if self.grows => Ok(self.pause()),
             Some(Exhausted::End { .. }) | None => match self.bound {
-                Some(bound) if self.place.offset < bound => {
-                    Err(unread(codes::TRUNCATED, "became smaller while it was read", &self.place, self.place.offset..bound))
-                }
+                Some(bound) if self.place.offset < bound => Err(unread(
+                    codes::TRUNCATED,
+                    "became smaller while it was read",
+                    &self.place,
+                    self.place.offset..bound,
+                )),
                 Some(_) | None => Ok(self.end()),
             },
         }
@@ -501,13 +651,21 @@ impl FileReader {
     /// Handles a truncated or overwritten file. Records already returned are safe. The unread data
     /// may be in a copy; the next scan finds the copy or reports the loss.
     fn after_replacement(&mut self, size: u64) -> Result<Read, SourceError> {
-        let seen = self.place.seen.max(self.place.offset + self.window().len() as u64);
+        let seen = self
+            .place
+            .seen
+            .max(self.place.offset + self.window().len() as u64);
         if self.grows {
             tracing::debug!(file = %self.place.path, split = %self.tracker.split(), read = self.place.offset, seen, size, "cut short or overwritten");
             self.blocks = Input::Gone;
             return Ok(Read::End);
         }
-        Err(unread(codes::TRUNCATED, "was cut short or overwritten while it was read", &self.place, self.place.offset..seen))
+        Err(unread(
+            codes::TRUNCATED,
+            "was cut short or overwritten while it was read",
+            &self.place,
+            self.place.offset..seen,
+        ))
     }
 
     fn end(&mut self) -> Read {
@@ -534,7 +692,12 @@ impl FileReader {
             let ended = self.exhausted.is_some();
             let last = ended && !self.grows;
             self.blocks().await?;
-            match header::find(self.place.path(), self.window(), last, &self.settings.config)? {
+            match header::find(
+                self.place.path(),
+                self.window(),
+                last,
+                &self.settings.config,
+            )? {
                 HeaderFound::Header(found) => {
                     self.settings = header::adopt(&found, &self.settings, self.place.path())?;
                     self.cutter = self.settings.config.cutter(self.settings.header.len());
@@ -555,7 +718,10 @@ impl FileReader {
 #[async_trait]
 impl SplitReader for FileReader {
     async fn read(&mut self, limits: &BatchLimits) -> Result<Read, SourceError> {
-        let longest = limits.record_bytes.max(limits.bytes).min(self.settings.config.max_record());
+        let longest = limits
+            .record_bytes
+            .max(limits.bytes)
+            .min(self.settings.config.max_record());
         let limits = CutLimits {
             bytes: limits.bytes,
             records: limits.records.max(1),

@@ -34,12 +34,21 @@ struct Decoded {
 
 impl Contents {
     pub(super) fn plain(file: File, size: u64) -> Self {
-        Self { file, length: size, decoded: None }
+        Self {
+            file,
+            length: size,
+            decoded: None,
+        }
     }
 
     /// Decompresses all of a compressed file, and records the bytes before each offset in `ends`.
     /// An error of kind `InvalidData` or `UnexpectedEof` means corrupt data.
-    pub(super) fn new(file: File, size: u64, compression: Compression, ends: &BTreeSet<u64>) -> io::Result<Self> {
+    pub(super) fn new(
+        file: File,
+        size: u64,
+        compression: Compression,
+        ends: &BTreeSet<u64>,
+    ) -> io::Result<Self> {
         if compression == Compression::None {
             return Ok(Self::plain(file, size));
         }
@@ -54,14 +63,21 @@ impl Contents {
                 Fetched::Broken(error) => return Err(error),
             }
             let bytes = blocks.buffer.window();
-            let nuls = if decoded.first.is_empty() { bytes.iter().take_while(|byte| **byte == 0).count() } else { 0 };
+            let nuls = if decoded.first.is_empty() {
+                bytes.iter().take_while(|byte| **byte == 0).count()
+            } else {
+                0
+            };
             decoded.nuls += nuls as u64;
             let room = MAX_HEAD_BYTES.saturating_sub(decoded.first.len());
             decoded.first.extend(bytes.iter().skip(nuls).take(room));
             let next = length + bytes.len() as u64;
             for end in ends.range(length + 1..=next) {
                 let mut window = recent.clone();
-                remember(&mut window, bytes.get(..(end - length) as usize).unwrap_or(bytes));
+                remember(
+                    &mut window,
+                    bytes.get(..(end - length) as usize).unwrap_or(bytes),
+                );
                 decoded.before.insert(*end, window);
             }
             remember(&mut recent, bytes);
@@ -69,7 +85,11 @@ impl Contents {
             let all = bytes.len();
             blocks.buffer.skip(all);
         }
-        Ok(Self { file, length, decoded: Some(decoded) })
+        Ok(Self {
+            file,
+            length,
+            decoded: Some(decoded),
+        })
     }
 
     /// Its first bytes, from `start` on.
@@ -97,25 +117,37 @@ impl Contents {
         match &self.decoded {
             Some(decoded) => {
                 let noted = decoded.before.get(&end);
-                Ok(noted.and_then(|noted| noted.get(noted.len().checked_sub(bytes)?..)).map(<[u8]>::to_vec))
+                Ok(noted
+                    .and_then(|noted| noted.get(noted.len().checked_sub(bytes)?..))
+                    .map(<[u8]>::to_vec))
             }
-            None => read_at_most(&self.file, end - bytes as u64, bytes).map(|found| (found.len() == bytes).then_some(found)),
+            None => read_at_most(&self.file, end - bytes as u64, bytes)
+                .map(|found| (found.len() == bytes).then_some(found)),
         }
     }
 
     /// Compares the contents with the hashes of a split's position.
     pub(super) fn proof(&self, id: &FileId, place: &Place) -> io::Result<Proof> {
         let begins = if place.has_old_head() {
-            id.head.begins(&read_at_most(&self.file, 0, MAX_HEAD_BYTES)?)
+            id.head
+                .begins(&read_at_most(&self.file, 0, MAX_HEAD_BYTES)?)
         } else {
-            place.head.as_ref().unwrap_or(&id.head).begins(&self.first(place.start)?)
+            place
+                .head
+                .as_ref()
+                .unwrap_or(&id.head)
+                .begins(&self.first(place.start)?)
         };
         if !begins {
             return Ok(Proof::default());
         }
-        let tail = self.before(place.offset, place.tail_bytes())?.is_some_and(|bytes| short_hash(&bytes) == place.tail);
+        let tail = self
+            .before(place.offset, place.tail_bytes())?
+            .is_some_and(|bytes| short_hash(&bytes) == place.tail);
         let mark = match (place.mark_end(), &place.mark) {
-            (Some(end), Some(mark)) => self.before(end, before(place.start, end))?.is_some_and(|bytes| short_hash(&bytes) == *mark),
+            (Some(end), Some(mark)) => self
+                .before(end, before(place.start, end))?
+                .is_some_and(|bytes| short_hash(&bytes) == *mark),
             _ => false,
         };
         Ok(Proof { begins, tail, mark })
@@ -124,7 +156,10 @@ impl Contents {
     /// Whether this file is a prefix of `other`. Compares only the first bytes, the last bytes and
     /// some in the middle.
     pub(super) fn is_beginning_of(&self, other: &Self) -> io::Result<bool> {
-        if self.length > other.length || self.first(0)? != read_at_most(&other.file, 0, MAX_HEAD_BYTES.min(self.length as usize))? {
+        if self.length > other.length
+            || self.first(0)?
+                != read_at_most(&other.file, 0, MAX_HEAD_BYTES.min(self.length as usize))?
+        {
             return Ok(false);
         }
         for end in [self.length / 2, self.length] {

@@ -26,9 +26,13 @@ impl Reconciler<'_> {
     pub(super) fn classify_compressed(&mut self, at: usize) -> Result<Treatment, SourceError> {
         let scanner = self.scan.scanner;
         let read = Ok(Treatment::Read { after: 0, start: 0 });
-        let Some(found) = self.scan.found.get(at) else { return read };
+        let Some(found) = self.scan.found.get(at) else {
+            return read;
+        };
         if found.is_twin {
-            if !scanner.config.follow && scanner.first_time(format!("twin {}", found.path.display())) {
+            if !scanner.config.follow
+                && scanner.first_time(format!("twin {}", found.path.display()))
+            {
                 tracing::warn!(file = %found.path.display(), "the compressed file is left out as long as its plain file is there");
             }
             return Ok(Treatment::Later);
@@ -36,17 +40,29 @@ impl Reconciler<'_> {
         if !scanner.config.follow {
             self.warn_doubt(at);
             if found.stamp.size == 0 {
-                return Err(broken(&found.path, &io::Error::new(ErrorKind::UnexpectedEof, "it is empty")));
+                return Err(broken(
+                    &found.path,
+                    &io::Error::new(ErrorKind::UnexpectedEof, "it is empty"),
+                ));
             }
             return read;
         }
-        if let Some(found) = self.scan.found.get_mut(at).filter(|found| found.contents.is_none()) {
+        if let Some(found) = self
+            .scan
+            .found
+            .get_mut(at)
+            .filter(|found| found.contents.is_none())
+        {
             let size = found.stamp.size;
             match found.open(&BTreeSet::new()) {
                 // It was completed after the matching, so it may be a known file.
-                Ok(()) if found.waits || found.stamp.size != size => return Ok(Treatment::Rotating),
+                Ok(()) if found.waits || found.stamp.size != size => {
+                    return Ok(Treatment::Rotating);
+                }
                 Ok(()) => {}
-                Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Treatment::Rotating),
+                Err(error) if error.kind() == ErrorKind::NotFound => {
+                    return Ok(Treatment::Rotating);
+                }
                 Err(error) if is_broken(&error) => {}
                 Err(error) => {
                     warn_unreadable(scanner, &found.path, &error);
@@ -54,7 +70,12 @@ impl Reconciler<'_> {
                 }
             }
         }
-        if let Some(contents) = self.scan.found.get(at).and_then(|found| found.contents.as_ref()) {
+        if let Some(contents) = self
+            .scan
+            .found
+            .get(at)
+            .and_then(|found| found.contents.as_ref())
+        {
             if contents.length == 0 {
                 return Ok(Treatment::Old);
             }
@@ -68,15 +89,24 @@ impl Reconciler<'_> {
         if self.still_waits(at, scanner.state.timeouts.packed, Stamp::ne) {
             return Ok(Treatment::Later);
         }
-        let Some(found) = self.scan.found.get(at) else { return read };
+        let Some(found) = self.scan.found.get(at) else {
+            return read;
+        };
         // A split whose file is missing may need this one.
         let relative = |group: &KnownFile| {
-            group.matched.is_none() && !group.is_gone() && group.last().is_some_and(|part| family(part.place.path()) == family(&found.path))
+            group.matched.is_none()
+                && !group.is_gone()
+                && group
+                    .last()
+                    .is_some_and(|part| family(part.place.path()) == family(&found.path))
         };
         if self.scan.known.iter().any(relative) {
             return Err(broken(
                 &found.path,
-                &io::Error::new(ErrorKind::UnexpectedEof, "it ends too early, and has not changed for a while"),
+                &io::Error::new(
+                    ErrorKind::UnexpectedEof,
+                    "it ends too early, and has not changed for a while",
+                ),
             ));
         }
         if scanner.first_time(format!("broken {}", found.path.display())) {
@@ -85,11 +115,23 @@ impl Reconciler<'_> {
         Ok(Treatment::Later)
     }
 
-    /// Whether the file has been unchanged for less than `patience`. `has_changed` compares an earlier stamp with the present one.
-    pub(super) fn still_waits(&mut self, at: usize, patience: Duration, has_changed: impl Fn(&Stamp, &Stamp) -> bool) -> bool {
+    /// Whether the file has been unchanged for less than `patience`. `has_changed` compares an
+    /// earlier stamp with the present one.
+    pub(super) fn still_waits(
+        &mut self,
+        at: usize,
+        patience: Duration,
+        has_changed: impl Fn(&Stamp, &Stamp) -> bool,
+    ) -> bool {
         let now = self.scan.now;
-        let Some(found) = self.scan.found.get(at) else { return false };
-        let entry = self.catalog.waiting.entry(found.path.clone()).or_insert((found.stamp, now));
+        let Some(found) = self.scan.found.get(at) else {
+            return false;
+        };
+        let entry = self
+            .catalog
+            .waiting
+            .entry(found.path.clone())
+            .or_insert((found.stamp, now));
         if has_changed(&entry.0, &found.stamp) {
             *entry = (found.stamp, now);
         }
@@ -100,12 +142,29 @@ impl Reconciler<'_> {
         !left.is_zero()
     }
 
-    /// Whether the file's compressed copy has a split. A scan can have found only the copy, while the
-    /// file was being renamed.
+    /// Whether the file's compressed copy has a split. A scan can have found only the copy, while
+    /// the file was being renamed.
     pub(super) fn has_packed_split(&self, at: usize) -> bool {
-        let Some(found) = self.scan.found.get(at).filter(|_| self.scan.scanner.config.follow) else { return false };
-        let group = self.tables.packed.get(&found.path).and_then(|packed| self.scan.known.get(self.scan.found.get(*packed)?.owner?));
-        let proof = || found.contents.as_ref()?.proof(&group?.id, &group?.last()?.place).ok();
+        let Some(found) = self
+            .scan
+            .found
+            .get(at)
+            .filter(|_| self.scan.scanner.config.follow)
+        else {
+            return false;
+        };
+        let group = self
+            .tables
+            .packed
+            .get(&found.path)
+            .and_then(|packed| self.scan.known.get(self.scan.found.get(*packed)?.owner?));
+        let proof = || {
+            found
+                .contents
+                .as_ref()?
+                .proof(&group?.id, &group?.last()?.place)
+                .ok()
+        };
         proof().is_some_and(|proof| proof.begins && proof.tail)
     }
 
@@ -113,20 +172,48 @@ impl Reconciler<'_> {
     /// the copy; a backup does not.
     pub(super) fn classify_copy(&mut self, at: usize) -> Result<Option<Treatment>, SourceError> {
         let scanner = self.scan.scanner;
-        let Some(found) = self.scan.found.get(at).filter(|found| is_derived(&found.path)) else { return Ok(None) };
+        let Some(found) = self
+            .scan
+            .found
+            .get(at)
+            .filter(|found| is_derived(&found.path))
+        else {
+            return Ok(None);
+        };
         let size = found.stamp.size;
-        let originals = self.tables.names.get(&OsString::from(family(&found.path))).into_iter().flatten();
-        let mut originals = originals.filter_map(|at| Some((*at, self.scan.found.get(*at)?))).filter(|(_, other)| !other.is_compressed());
+        let originals = self
+            .tables
+            .names
+            .get(&OsString::from(family(&found.path)))
+            .into_iter()
+            .flatten();
+        let mut originals = originals
+            .filter_map(|at| Some((*at, self.scan.found.get(*at)?)))
+            .filter(|(_, other)| !other.is_compressed());
         // One that was too small may have grown since.
-        let original = originals.clone().find(|(_, other)| other.stamp.size >= size).or_else(|| originals.next());
+        let original = originals
+            .clone()
+            .find(|(_, other)| other.stamp.size >= size)
+            .or_else(|| originals.next());
         // A copy is made after its original.
-        let is_younger = |(_, original): &(usize, &FoundFile)| found.stamp.born.is_none() || found.stamp.born > original.stamp.born;
-        let (Some((number, original)), Some(copy)) = (original.filter(is_younger), &found.contents) else { return Ok(None) };
+        let is_younger = |(_, original): &(usize, &FoundFile)| {
+            found.stamp.born.is_none() || found.stamp.born > original.stamp.born
+        };
+        let (Some((number, original)), Some(copy)) = (original.filter(is_younger), &found.contents)
+        else {
+            return Ok(None);
+        };
         let whole = match original.reopen() {
             Ok((file, stamp)) => Contents::plain(file, stamp.size),
-            Err(error) => return Ok((error.kind() == ErrorKind::NotFound).then_some(Treatment::Rotating)),
+            Err(error) => {
+                return Ok((error.kind() == ErrorKind::NotFound).then_some(Treatment::Rotating));
+            }
         };
-        if original.is_postponed || !copy.is_beginning_of(&whole).map_err(|error| unreadable(&found.path, &error))? {
+        if original.is_postponed
+            || !copy
+                .is_beginning_of(&whole)
+                .map_err(|error| unreadable(&found.path, &error))?
+        {
             let was_emptied = original.is_postponed || !self.scan.has_only_grown(number);
             return Ok(was_emptied.then_some(Treatment::Rotating));
         }
@@ -135,11 +222,20 @@ impl Reconciler<'_> {
         let is_copy = match scanner.config.identity {
             Identity::File => return Ok(None),
             Identity::Content => true,
-            Identity::Auto if self.still_waits(at, scanner.state.timeouts.copied, Stamp::ne) => return Ok(Some(Treatment::Later)),
+            Identity::Auto if self.still_waits(at, scanner.state.timeouts.copied, Stamp::ne) => {
+                return Ok(Some(Treatment::Later));
+            }
             Identity::Auto => size >= COPY_BYTES && has_birth,
         };
-        let done = if is_copy { "it is not read" } else { "it is read as a new file" };
+        let done = if is_copy {
+            "it is not read"
+        } else {
+            "it is read as a new file"
+        };
         tracing::warn!(%file, "the file is identical to the beginning of {from}; {done}. Set `identity: content` to skip such files, or `identity: file` to read them");
-        Ok(is_copy.then_some(Treatment::Read { after: size, start: 0 }))
+        Ok(is_copy.then_some(Treatment::Read {
+            after: size,
+            start: 0,
+        }))
     }
 }

@@ -32,13 +32,24 @@ pub(crate) fn update(decided: &mut Decided, positions: &Positions) -> Result<(),
     let mut before = std::mem::take(decided).into_iter().peekable();
     let decode = |(split, position): (&SplitId, &Position)| {
         while before.next_if(|(known, _)| known < split).is_some() {}
-        if let Some(same) = before.next_if(|(known, place)| known == split && place.encoded == *position) {
+        if let Some(same) =
+            before.next_if(|(known, place)| known == split && place.encoded == *position)
+        {
             return Ok(same);
         }
         SplitName::of(split)?;
-        Ok((split.clone(), DecidedPlace { encoded: position.clone(), place: Arc::new(Place::decode(split, position)?) }))
+        Ok((
+            split.clone(),
+            DecidedPlace {
+                encoded: position.clone(),
+                place: Arc::new(Place::decode(split, position)?),
+            },
+        ))
     };
-    *decided = positions.iter().map(decode).collect::<Result<_, SourceError>>()?;
+    *decided = positions
+        .iter()
+        .map(decode)
+        .collect::<Result<_, SourceError>>()?;
     Ok(())
 }
 
@@ -93,7 +104,12 @@ impl Scanner {
             self.nothing_matches()?;
         }
         scan.match_all(&catalog.stamps)?;
-        let newest = scan.found.iter().map(|found| found.stamp.changed).max().unwrap_or_default();
+        let newest = scan
+            .found
+            .iter()
+            .map(|found| found.stamp.changed)
+            .max()
+            .unwrap_or_default();
         let is_whole = scan.listed.problems.is_empty();
         let mut reconciler = Reconciler::new(scan, decided, &mut catalog);
         reconciler.corrected_files()?;
@@ -109,15 +125,25 @@ impl Scanner {
             self.history().end_scan(newest, reconciler.oldest_open);
         }
         let mut discovery = reconciler.end();
-        discovery.splits.retain(|split| catalog.listings.get(split).is_some_and(|listing| self.has_more(split, listing, decided)));
+        discovery.splits.retain(|split| {
+            catalog
+                .listings
+                .get(split)
+                .is_some_and(|listing| self.has_more(split, listing, decided))
+        });
         Ok(discovery)
     }
 
     fn nothing_matches(&self) -> Result<(), SourceError> {
         let shown = self.shown();
-        let hint = pattern::doubt(&shown).map(|doubt| format!(": {doubt}")).unwrap_or_default();
+        let hint = pattern::doubt(&shown)
+            .map(|doubt| format!(": {doubt}"))
+            .unwrap_or_default();
         if !self.config.follow {
-            return Err(stop(codes::NO_FILES, format!("no file matches {shown}{hint}")));
+            return Err(stop(
+                codes::NO_FILES,
+                format!("no file matches {shown}{hint}"),
+            ));
         }
         if self.first_time("nothing matches".to_owned()) {
             tracing::warn!("nothing matches {shown} yet; waiting for files{hint}");
@@ -131,12 +157,26 @@ impl Scanner {
             return true;
         }
         let Some(current) = self.current(split, decided) else {
-            return listing.compressed || listing.size > self.farthest_ever(split).map_or(0, |place| place.first_byte());
+            return listing.compressed
+                || listing.size
+                    > self
+                        .farthest_ever(split)
+                        .map_or(0, |place| place.first_byte());
         };
-        let is_read = |place: &Place| place.compressed && place.whole && place.seen >= listing.size && place.offset <= current.offset;
+        let is_read = |place: &Place| {
+            place.compressed
+                && place.whole
+                && place.seen >= listing.size
+                && place.offset <= current.offset
+        };
         match (listing.compressed, listing.length) {
             (true, Some(length)) => length > current.offset,
-            (true, None) => !is_read(&current) && !self.farthest_ever(split).is_some_and(|place| is_read(&place)),
+            (true, None) => {
+                !is_read(&current)
+                    && !self
+                        .farthest_ever(split)
+                        .is_some_and(|place| is_read(&place))
+            }
             (false, _) => listing.size > current.offset,
         }
     }
@@ -145,14 +185,28 @@ impl Scanner {
     pub(super) fn current(&self, split: &SplitId, decided: &Decided) -> Option<Place> {
         let decided = decided.get(split).map(|decided| &*decided.place);
         let progress = lock(&self.progress);
-        progress.get(split).filter(|read| decided.is_none_or(|decided| read.progress() >= decided.progress())).or(decided).cloned()
+        progress
+            .get(split)
+            .filter(|read| decided.is_none_or(|decided| read.progress() >= decided.progress()))
+            .or(decided)
+            .cloned()
     }
 }
 
 impl Listing {
     pub(super) fn new(name: &SplitName, found: &FoundFile) -> Self {
         let compressed = found.is_compressed();
-        let size = if compressed { found.stamp.size } else { name.range.clamp(found.stamp.size) };
-        Self { path: found.path.clone(), size, length: found.length().filter(|_| compressed), compressed, vanished: false }
+        let size = if compressed {
+            found.stamp.size
+        } else {
+            name.range.clamp(found.stamp.size)
+        };
+        Self {
+            path: found.path.clone(),
+            size,
+            length: found.length().filter(|_| compressed),
+            compressed,
+            vanished: false,
+        }
     }
 }

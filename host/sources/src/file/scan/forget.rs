@@ -29,11 +29,16 @@ impl Scanner {
             let files = catalog.stamps.len();
             tracing::warn!(
                 files,
-                "the pipeline stores a position for each existing file, and has room for about 45,000; remove files that it has finished reading"
+                "the pipeline stores a position for each existing file, and has room for about \
+                 45,000; remove files that it has finished reading"
             );
         }
         let mut history = self.history();
-        let there: BTreeSet<u64> = catalog.stamps.values().map(|(stamp, ..)| stamp.inode).collect();
+        let there: BTreeSet<u64> = catalog
+            .stamps
+            .values()
+            .map(|(stamp, ..)| stamp.inode)
+            .collect();
         let mut files: BTreeMap<&FileId, Vec<(&SplitId, &SplitState)>> = BTreeMap::new();
         let mut newest: BTreeMap<u64, u32> = BTreeMap::new();
         for (split, state) in &history.files {
@@ -43,23 +48,48 @@ impl Scanner {
             files.entry(id).or_default().push((split, state));
         }
         // The split id must not be reused for another file with the same inode.
-        let may_return = |id: &FileId| there.contains(&id.inode) && newest.get(&id.inode) == Some(&id.incarnation);
+        let may_return = |id: &FileId| {
+            there.contains(&id.inode) && newest.get(&id.inode) == Some(&id.incarnation)
+        };
         let is_done = |(split, state): &(&SplitId, &SplitState)| {
-            let place = decided.get(*split).and_then(|position| Place::decode(split, position).ok());
+            let place = decided
+                .get(*split)
+                .and_then(|position| Place::decode(split, position).ok());
             let all_read = |place: Place| {
-                place.read_to_the_end() && place.offset >= state.place.offset && (place.compressed || place.offset >= state.place.seen)
+                place.read_to_the_end()
+                    && place.offset >= state.place.offset
+                    && (place.compressed || place.offset >= state.place.seen)
             };
             state.place.gone && place.is_some_and(all_read)
         };
-        let gone = files.into_iter().filter(|(id, parts)| !may_return(id) && parts.iter().all(is_done));
-        let changed =
-            |parts: &[(&SplitId, &SplitState)]| parts.iter().filter_map(|(_, state)| state.place.changed).max().unwrap_or_default();
-        let mut gone: Vec<(u64, Vec<SplitId>)> =
-            gone.map(|(_, parts)| (changed(&parts), parts.into_iter().map(|(split, _)| split.clone()).collect())).collect();
+        let gone = files
+            .into_iter()
+            .filter(|(id, parts)| !may_return(id) && parts.iter().all(is_done));
+        let changed = |parts: &[(&SplitId, &SplitState)]| {
+            parts
+                .iter()
+                .filter_map(|(_, state)| state.place.changed)
+                .max()
+                .unwrap_or_default()
+        };
+        let mut gone: Vec<(u64, Vec<SplitId>)> = gone
+            .map(|(_, parts)| {
+                (
+                    changed(&parts),
+                    parts.into_iter().map(|(split, _)| split.clone()).collect(),
+                )
+            })
+            .collect();
         gone.sort_unstable();
         let too_many = gone.len().saturating_sub(MAX_GONE);
-        let old = history.looked.unwrap_or_default().saturating_sub(REMEMBERED_NANOS);
-        let forgotten = gone.into_iter().enumerate().filter(|(number, (changed, _))| *number < too_many || *changed < old);
+        let old = history
+            .looked
+            .unwrap_or_default()
+            .saturating_sub(REMEMBERED_NANOS);
+        let forgotten = gone
+            .into_iter()
+            .enumerate()
+            .filter(|(number, (changed, _))| *number < too_many || *changed < old);
         let forgotten: BTreeSet<SplitId> = forgotten.flat_map(|(_, (_, splits))| splits).collect();
         history.offered.clone_from(&forgotten);
         forgotten

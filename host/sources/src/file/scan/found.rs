@@ -84,7 +84,10 @@ impl FoundFile {
 
     /// The decompressed size, if the scan has opened the file.
     pub(super) fn length(&self) -> Option<u64> {
-        self.contents.as_ref().map(|contents| contents.length).or(self.closed_length)
+        self.contents
+            .as_ref()
+            .map(|contents| contents.length)
+            .or(self.closed_length)
     }
 
     /// Opens the file. Fails with `NotFound` if it has moved, also if another one has its name.
@@ -92,7 +95,11 @@ impl FoundFile {
         let file = disk::open(&self.path)?;
         let meta = file.metadata()?;
         let stamp = Stamp::of(&meta);
-        if meta.is_file() && stamp.is_same_file(&self.stamp) { Ok((file, stamp)) } else { Err(ErrorKind::NotFound.into()) }
+        if meta.is_file() && stamp.is_same_file(&self.stamp) {
+            Ok((file, stamp))
+        } else {
+            Err(ErrorKind::NotFound.into())
+        }
     }
 
     /// Keeps the file open for this scan. `ends` are the offsets at which a compressed file is
@@ -100,7 +107,12 @@ impl FoundFile {
     pub(super) fn open(&mut self, ends: &BTreeSet<u64>) -> io::Result<()> {
         let (file, stamp) = self.reopen()?;
         self.stamp = stamp;
-        self.contents = Some(Contents::new(file, self.stamp.size, self.compression, ends)?);
+        self.contents = Some(Contents::new(
+            file,
+            self.stamp.size,
+            self.compression,
+            ends,
+        )?);
         Ok(())
     }
 
@@ -139,20 +151,38 @@ pub(super) fn named(scanner: &Scanner, listed: &Listed) -> Result<Collected, Sou
                 }
             }
             Ok(meta) => {
-                let what = if meta.is_dir() { "a folder" } else { "not a regular file" };
-                if !follow || scanner.selection.patterns.iter().any(|pattern| pattern.is_one_path() && pattern.names(path)) {
-                    return Err(stop(codes::NOT_A_FILE, format!("{} is {what}", path.display())));
+                let what = if meta.is_dir() {
+                    "a folder"
+                } else {
+                    "not a regular file"
+                };
+                if !follow
+                    || scanner
+                        .selection
+                        .patterns
+                        .iter()
+                        .any(|pattern| pattern.is_one_path() && pattern.names(path))
+                {
+                    return Err(stop(
+                        codes::NOT_A_FILE,
+                        format!("{} is {what}", path.display()),
+                    ));
                 }
                 if scanner.first_time(format!("kind {}", path.display())) {
                     tracing::warn!(path = %path.display(), "left out: it is {what}");
                 }
             }
-            Err(error) if error.kind() == ErrorKind::NotFound && follow => saw_rotation |= !path.is_symlink(),
+            Err(error) if error.kind() == ErrorKind::NotFound && follow => {
+                saw_rotation |= !path.is_symlink()
+            }
             Err(error) if follow => warn_unreadable(scanner, path, &error),
             Err(error) => return Err(unreadable(path, &error)),
         }
     }
-    Ok(Collected { found, saw_rotation })
+    Ok(Collected {
+        found,
+        saw_rotation,
+    })
 }
 
 /// Search criteria for files outside the patterns.
@@ -168,10 +198,21 @@ impl Wanted {
     /// The paths and inodes that are wanted from a folder and its direct subfolders.
     fn entries(&self, folder: &Path) -> BTreeSet<(PathBuf, u64)> {
         let entries = entries(folder);
-        let below = entries.iter().filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir())).take(MAX_FOLDERS_BELOW);
-        let below: Vec<DirEntry> = below.flat_map(|entry| self::entries(&entry.path())).collect();
-        let all = entries.iter().chain(&below).map(|entry| (entry.path(), entry.ino()));
-        all.filter(|(path, inode)| self.inodes.contains(inode) || self.families.contains(&family(path))).collect()
+        let below = entries
+            .iter()
+            .filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()))
+            .take(MAX_FOLDERS_BELOW);
+        let below: Vec<DirEntry> = below
+            .flat_map(|entry| self::entries(&entry.path()))
+            .collect();
+        let all = entries
+            .iter()
+            .chain(&below)
+            .map(|entry| (entry.path(), entry.ino()));
+        all.filter(|(path, inode)| {
+            self.inodes.contains(inode) || self.families.contains(&family(path))
+        })
+        .collect()
     }
 
     /// Adds the folder of a path and the folders of its link targets, even if the link dangles.
@@ -198,7 +239,10 @@ pub(super) fn links(path: &Path) -> impl Iterator<Item = PathBuf> {
 
 /// Searches the wanted folders and their direct subfolders for files that are not in `named`.
 pub(super) fn beside(wanted: &Wanted, named: &[FoundFile]) -> Collected {
-    let mut files: HashSet<(u64, u64)> = named.iter().map(|file| (file.device, file.stamp.inode)).collect();
+    let mut files: HashSet<(u64, u64)> = named
+        .iter()
+        .map(|file| (file.device, file.stamp.inode))
+        .collect();
     let (mut found, mut saw_rotation) = (Vec::new(), false);
     for (folder, location) in &wanted.folders {
         let (entries, mut is_doubted) = (wanted.entries(folder), false);
@@ -206,19 +250,29 @@ pub(super) fn beside(wanted: &Wanted, named: &[FoundFile]) -> Collected {
             // Opening a pipe would block until it has a writer.
             let meta = disk::metadata(path);
             is_doubted |= !meta.as_ref().is_ok_and(|meta| meta.ino() == *inode);
-            if let Some(meta) = meta.ok().filter(|meta| meta.is_file() && files.insert((meta.dev(), meta.ino()))) {
+            if let Some(meta) = meta
+                .ok()
+                .filter(|meta| meta.is_file() && files.insert((meta.dev(), meta.ino())))
+            {
                 found.push(FoundFile::new(path.clone(), &meta, *location, 1));
             }
         }
         // Links and some file systems always list other inodes, so only a second listing tells.
         saw_rotation |= is_doubted && !entries.is_subset(&wanted.entries(folder));
     }
-    Collected { found, saw_rotation }
+    Collected {
+        found,
+        saw_rotation,
+    }
 }
 
 /// Lists what can be read of a folder.
 fn entries(folder: &Path) -> Vec<DirEntry> {
-    disk::entries(folder).into_iter().flatten().map_while(Result::ok).collect()
+    disk::entries(folder)
+        .into_iter()
+        .flatten()
+        .map_while(Result::ok)
+        .collect()
 }
 
 /// Warns once that a followed file is unreadable. Each scan retries it.

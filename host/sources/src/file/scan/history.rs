@@ -62,7 +62,13 @@ pub(super) struct SplitState {
 
 impl SplitState {
     pub(super) fn new(name: SplitName, place: Arc<Place>, now: Instant) -> Self {
-        Self { name: place.locate(name), place, idle_since: now, partial_line: None, length: None }
+        Self {
+            name: place.locate(name),
+            place,
+            idle_since: now,
+            partial_line: None,
+            length: None,
+        }
     }
 
     /// Records a size of the uncompressed file.
@@ -77,11 +83,17 @@ impl SplitState {
     /// is read to its end.
     fn bytes_after(&self, read: Option<&Place>) -> u64 {
         let (file, range) = (&self.place, self.name.range);
-        let offset = read.map_or(range.from.max(file.start).max(file.after), |read| read.offset);
+        let offset = read.map_or(range.from.max(file.start).max(file.after), |read| {
+            read.offset
+        });
         if file.whole && offset >= file.offset {
             return 0;
         }
-        if file.compressed { file.seen } else { range.clamp(file.seen).saturating_sub(offset) }
+        if file.compressed {
+            file.seen
+        } else {
+            range.clamp(file.seen).saturating_sub(offset)
+        }
     }
 }
 
@@ -109,7 +121,8 @@ impl History {
     /// Merges the decided positions.
     pub(super) fn learn(&mut self, decided: &Decided, now: Instant) {
         let files = &mut self.files;
-        self.offered.retain(|split| decided.contains_key(split) || files.remove(split).is_none());
+        self.offered
+            .retain(|split| decided.contains_key(split) || files.remove(split).is_none());
         for (split, DecidedPlace { place, .. }) in decided {
             match self.files.get_mut(split) {
                 // Another host may have read further.
@@ -119,8 +132,11 @@ impl History {
                 }
                 Some(_) => {}
                 None => {
-                    let Ok(name) = split.as_str().parse() else { continue };
-                    self.files.insert(split.clone(), SplitState::new(name, place.clone(), now));
+                    let Ok(name) = split.as_str().parse() else {
+                        continue;
+                    };
+                    self.files
+                        .insert(split.clone(), SplitState::new(name, place.clone(), now));
                 }
             }
         }
@@ -130,25 +146,48 @@ impl History {
     fn recall(&mut self, sighting: Sighting, now: Instant) {
         let is_newer = self.looked < sighting.looked;
         for (split, place) in sighting.files {
-            let Ok(name) = split.as_str().parse() else { continue };
+            let Ok(name) = split.as_str().parse() else {
+                continue;
+            };
             let known = self.files.get(&split).map(|state| state.place.progress());
-            if known.is_none_or(|known| known < place.progress() || known == place.progress() && is_newer) {
-                self.files.insert(split, SplitState::new(name, place.into(), now));
+            if known.is_none_or(|known| {
+                known < place.progress() || known == place.progress() && is_newer
+            }) {
+                self.files
+                    .insert(split, SplitState::new(name, place.into(), now));
             }
         }
         if is_newer {
             sighting.gone.iter().for_each(|split| self.mark_gone(split));
             self.looked = sighting.looked;
-            self.partial = sighting.partial.into_iter().map(|partial| (partial.inode, partial)).collect();
+            self.partial = sighting
+                .partial
+                .into_iter()
+                .map(|partial| (partial.inode, partial))
+                .collect();
         }
     }
 
     /// Records that a scan found the split's file.
-    pub(super) fn found(&mut self, split: &SplitId, name: &SplitName, listing: &Listing, stamp: Stamp, now: Instant) {
+    pub(super) fn found(
+        &mut self,
+        split: &SplitId,
+        name: &SplitName,
+        listing: &Listing,
+        stamp: Stamp,
+        now: Instant,
+    ) {
         let (size, path) = (listing.size, listing.path.to_string_lossy());
-        let Some(state) = self.files.get_mut(split) else { return };
-        let is_same =
-            |place: &Place| place.changed == Some(stamp.changed) && place.path == path && place.seen == size && !place.gone && place.v > 1;
+        let Some(state) = self.files.get_mut(split) else {
+            return;
+        };
+        let is_same = |place: &Place| {
+            place.changed == Some(stamp.changed)
+                && place.path == path
+                && place.seen == size
+                && !place.gone
+                && place.v > 1
+        };
         if is_same(&state.place) && listing.length.is_none() {
             return;
         }
@@ -159,7 +198,9 @@ impl History {
         place.born = stamp.born;
         place.changed = Some(stamp.changed);
         place.gone = false;
-        state.length = listing.length.or(state.length.filter(|_| listing.compressed && place.seen == size));
+        state.length = listing.length.or(state
+            .length
+            .filter(|_| listing.compressed && place.seen == size));
         if listing.compressed {
             place.whole = match listing.length {
                 Some(length) => place.offset >= length,
@@ -205,22 +246,34 @@ impl Scanner {
         history.learn(decided, now);
         match sighting.map(Sighting::decode) {
             Some(Some(sighting)) => history.recall(sighting, now),
-            Some(None) => tracing::warn!("cannot read the file observations that another version of Weir saved; continuing without them"),
+            Some(None) => tracing::warn!(
+                "cannot read the file observations that another version of Weir saved; continuing \
+                 without them"
+            ),
             None => {}
         }
     }
 
     pub(crate) fn sighting(&self, decided: &Decided) -> Option<Vec<u8>> {
         let history = self.history();
-        history.looked.and_then(|_| Sighting::of(&history, decided).encode())
+        history
+            .looked
+            .and_then(|_| Sighting::of(&history, decided).encode())
     }
 
     /// The bytes that this generation still has to read. Unknown before the first scan.
     pub(crate) fn unread_bytes(&self, decided: &Decided) -> Option<u64> {
         let (history, read) = (self.history(), lock(&self.progress));
-        let position = |split| read.get(split).or_else(|| decided.get(split).map(|decided| &*decided.place));
+        let position = |split| {
+            read.get(split)
+                .or_else(|| decided.get(split).map(|decided| &*decided.place))
+        };
         let present = history.files.iter().filter(|(_, state)| !state.place.gone);
-        history.has_scanned.then(|| present.map(|(split, state)| state.bytes_after(position(split))).sum())
+        history.has_scanned.then(|| {
+            present
+                .map(|(split, state)| state.bytes_after(position(split)))
+                .sum()
+        })
     }
 }
 

@@ -63,14 +63,18 @@ impl<'a> Reconciler<'a> {
     /// Goes through the files that were read or found before.
     pub(super) fn known_files(&mut self) -> Result<(), SourceError> {
         for number in 0..self.scan.known.len() {
-            let Some(group) = self.scan.known.get(number) else { continue };
+            let Some(group) = self.scan.known.get(number) else {
+                continue;
+            };
             let Some((at, rank)) = group.matched else {
                 if !group.is_hidden {
                     self.missing(number)?;
                 }
                 continue;
             };
-            let Some(found) = self.scan.found.get(at) else { continue };
+            let Some(found) = self.scan.found.get(at) else {
+                continue;
+            };
             let there = found.length().unwrap_or(found.stamp.size);
             tracing::trace!(file = %found.path.display(), split = %group.id, ?rank, "found");
             let was_held = found.stamp.inode != group.inode() && self.scan.scanner.holds(&group.id);
@@ -95,20 +99,38 @@ impl<'a> Reconciler<'a> {
     /// Warns that a file is shorter than the part already read. Either the reader got more through
     /// its open file, or a power cut lost the rest.
     fn warn_read_already(&self, number: usize, at: usize) {
-        let (Some(group), Some(found)) = (self.scan.known.get(number), self.scan.found.get(at)) else { return };
+        let (Some(group), Some(found)) = (self.scan.known.get(number), self.scan.found.get(at))
+        else {
+            return;
+        };
         let (file, scanner) = (found.path.display(), self.scan.scanner);
-        if let Some(part) = group.last().filter(|part| scanner.first_time(format!("shorter {}", part.split))) {
+        if let Some(part) = group
+            .last()
+            .filter(|part| scanner.first_time(format!("shorter {}", part.split)))
+        {
             tracing::warn!(%file, split = %part.split, read = part.place.offset, "the file is shorter than the part that was read before its rotation; it is not read again");
         }
     }
 
     /// Lists a file once more, so that its reader reads any new data and closes it.
     fn let_go(&mut self, number: usize) {
-        let Some(group) = self.scan.known.get(number) else { return };
+        let Some(group) = self.scan.known.get(number) else {
+            return;
+        };
         for part in &group.parts {
-            if let Some(listing) = self.catalog.listings.get_mut(&part.split).filter(|listing| !listing.vanished) {
+            if let Some(listing) = self
+                .catalog
+                .listings
+                .get_mut(&part.split)
+                .filter(|listing| !listing.vanished)
+            {
                 listing.vanished = true;
-                self.order.push((ReadOrder::Rotated { changed: part.place.changed.unwrap_or_default() }, vec![part.split.clone()]));
+                self.order.push((
+                    ReadOrder::Rotated {
+                        changed: part.place.changed.unwrap_or_default(),
+                    },
+                    vec![part.split.clone()],
+                ));
             }
         }
     }
@@ -121,11 +143,20 @@ impl<'a> Reconciler<'a> {
             if let Some((group, (_, rank))) = group.and_then(|group| Some((group, group.matched?)))
                 && rank != Rank::EndLost
             {
-                self.catalog.stamps.insert(found.path.clone(), (found.stamp, group.id.clone(), rank));
+                self.catalog
+                    .stamps
+                    .insert(found.path.clone(), (found.stamp, group.id.clone(), rank));
             }
         }
         self.order.sort();
-        Discovery { splits: self.order.into_iter().flat_map(|(_, splits)| splits).collect(), wait: self.wait }
+        Discovery {
+            splits: self
+                .order
+                .into_iter()
+                .flat_map(|(_, splits)| splits)
+                .collect(),
+            wait: self.wait,
+        }
     }
 
     /// Requests another scan after at most `time`.
@@ -136,9 +167,14 @@ impl<'a> Reconciler<'a> {
     /// Lists a known file that the scan found.
     pub(super) fn found(&mut self, number: usize, at: usize) -> Result<(), SourceError> {
         let scanner = self.scan.scanner;
-        let (Some(group), Some(found)) = (self.scan.known.get(number), self.scan.found.get(at)) else { return Ok(()) };
+        let (Some(group), Some(found)) = (self.scan.known.get(number), self.scan.found.get(at))
+        else {
+            return Ok(());
+        };
         self.catalog.missing.remove(&group.id);
-        let Some(last) = group.last() else { return Ok(()) };
+        let Some(last) = group.last() else {
+            return Ok(());
+        };
         if scanner.excludes(&found.path) && scanner.excludes(last.place.path()) {
             return Ok(());
         }
@@ -152,37 +188,64 @@ impl<'a> Reconciler<'a> {
         }
         let was_renamed = last.place.path().file_name() != found.path.file_name();
         // `app.log.1` sorts after `app.log`, but is older.
-        let has_successor = || live_log(&found.path).is_some_and(|log| self.scan.listed.paths.contains_key(&log));
+        let has_successor =
+            || live_log(&found.path).is_some_and(|log| self.scan.listed.paths.contains_key(&log));
         let is_rotated = was_renamed || scanner.config.ordered && has_successor();
         let order = match found.location {
             Location::Named if !is_rotated => ReadOrder::InOrder { found: at },
-            _ => ReadOrder::Rotated { changed: found.stamp.changed },
+            _ => ReadOrder::Rotated {
+                changed: found.stamp.changed,
+            },
         };
         for part in &group.parts {
             let listing = Listing::new(&part.name, found);
-            scanner.history().found(&part.split, &part.name, &listing, found.stamp, self.scan.now);
+            scanner.history().found(
+                &part.split,
+                &part.name,
+                &listing,
+                found.stamp,
+                self.scan.now,
+            );
             match self.catalog.listings.get_mut(&part.split) {
                 Some(listed) if scanner.config.follow => *listed = listing,
                 // A bounded source reads a file up to its size when it was first found.
-                Some(listed) => *listed = Listing { size: listed.size, ..listing },
+                Some(listed) => {
+                    *listed = Listing {
+                        size: listed.size,
+                        ..listing
+                    }
+                }
                 None => {
                     self.catalog.listings.insert(part.split.clone(), listing);
                 }
             }
             if part.name.range != ByteRange::WHOLE && !self.decided.contains_key(&part.split) {
-                let begins = ranges::beginning(&found.path, part.name.range).map_err(|error| unreadable(&found.path, &error))?;
-                self.catalog.beginnings.insert(part.split.clone(), begins.encode());
+                let begins = ranges::beginning(&found.path, part.name.range)
+                    .map_err(|error| unreadable(&found.path, &error))?;
+                self.catalog
+                    .beginnings
+                    .insert(part.split.clone(), begins.encode());
             }
         }
-        self.order.push((order, group.parts.iter().map(|part| part.split.clone()).collect()));
+        self.order.push((
+            order,
+            group.parts.iter().map(|part| part.split.clone()).collect(),
+        ));
         self.note_ending(number, at);
         Ok(())
     }
 
     /// The position at which reading of a part continues.
     fn current(&self, part: &Part) -> Place {
-        let current = self.scan.scanner.current(&part.split, self.decided).unwrap_or_else(|| part.place.at_beginning());
-        Place { path: part.place.path.clone(), ..current }
+        let current = self
+            .scan
+            .scanner
+            .current(&part.split, self.decided)
+            .unwrap_or_else(|| part.place.at_beginning());
+        Place {
+            path: part.place.path.clone(),
+            ..current
+        }
     }
 
     /// The bytes of a part that were seen but not read.
@@ -196,7 +259,10 @@ impl<'a> Reconciler<'a> {
     }
 
     pub(super) fn has_unread(&self, number: usize) -> bool {
-        self.scan.known.get(number).is_some_and(|group| group.parts.iter().any(|part| self.unread(part).is_some()))
+        self.scan
+            .known
+            .get(number)
+            .is_some_and(|group| group.parts.iter().any(|part| self.unread(part).is_some()))
     }
 
     /// Whether `abandon` lists the split. Warns once.
@@ -209,14 +275,29 @@ impl<'a> Reconciler<'a> {
         abandoned
     }
 
-    /// Whether a file was rewritten, without `follow`, before any of it was decided. This is for one that
-    /// `corrections` has not taken, such as an emptied file. It becomes a new split.
+    /// Whether a file was rewritten, without `follow`, before any of it was decided. This is for
+    /// one that `corrections` has not taken, such as an emptied file. It becomes a new split.
     fn is_mended(&self, number: usize) -> bool {
-        let Some(group) = self.scan.known.get(number).filter(|group| !self.scan.scanner.config.follow && group.parts.len() == 1) else {
+        let Some(group) = self
+            .scan
+            .known
+            .get(number)
+            .filter(|group| !self.scan.scanner.config.follow && group.parts.len() == 1)
+        else {
             return false;
         };
-        let Some(part) = group.last().filter(|part| !self.decided.contains_key(&part.split)) else { return false };
-        let is_mended = group.was_cut || self.scan.found.iter().any(|found| found.owner.is_none() && found.path == part.place.path());
+        let Some(part) = group
+            .last()
+            .filter(|part| !self.decided.contains_key(&part.split))
+        else {
+            return false;
+        };
+        let is_mended = group.was_cut
+            || self
+                .scan
+                .found
+                .iter()
+                .any(|found| found.owner.is_none() && found.path == part.place.path());
         if is_mended {
             tracing::warn!(file = %part.place.path, split = %part.split, "the file was changed before any of its records were delivered; it is read from its beginning");
         }
@@ -226,9 +307,21 @@ impl<'a> Reconciler<'a> {
     /// Whether it is too early to report the file as missing. Meanwhile, files with its name or
     /// inode are not read.
     fn waits_for(&mut self, number: usize) -> bool {
-        let Some(group) = self.scan.known.get(number) else { return false };
-        let since = *self.catalog.missing.entry(group.id.clone()).or_insert(self.scan.now);
-        let left = self.scan.scanner.state.timeouts.missing.saturating_sub(self.scan.now.duration_since(since));
+        let Some(group) = self.scan.known.get(number) else {
+            return false;
+        };
+        let since = *self
+            .catalog
+            .missing
+            .entry(group.id.clone())
+            .or_insert(self.scan.now);
+        let left = self
+            .scan
+            .scanner
+            .state
+            .timeouts
+            .missing
+            .saturating_sub(self.scan.now.duration_since(since));
         // The file may be in a folder that could not be listed.
         if left.is_zero() && self.scan.listed.problems.is_empty() {
             return false;
@@ -244,7 +337,9 @@ impl<'a> Reconciler<'a> {
     /// Handles a known file that the scan did not find.
     fn missing(&mut self, number: usize) -> Result<(), SourceError> {
         let scanner = self.scan.scanner;
-        let Some(group) = self.scan.known.get(number) else { return Ok(()) };
+        let Some(group) = self.scan.known.get(number) else {
+            return Ok(());
+        };
         let (was_gone, was_cut, id) = (group.is_gone(), group.was_cut, group.id.clone());
         let has_unread = self.has_unread(number);
         let was_held = scanner.holds(&id);
@@ -254,28 +349,42 @@ impl<'a> Reconciler<'a> {
         if self.reads_through_handle(number, 0) {
             return Ok(());
         }
-        let Some(group) = self.scan.known.get(number) else { return Ok(()) };
+        let Some(group) = self.scan.known.get(number) else {
+            return Ok(());
+        };
         let grew = group.parts.iter().any(|part| part.place.grew);
         if has_unread && self.is_mended(number) {
             // No decision names the split, so it can be forgotten.
-            scanner.history().files.retain(|_, state| state.name.file != id);
+            scanner
+                .history()
+                .files
+                .retain(|_, state| state.name.file != id);
             return Ok(());
         }
         if (self.scan.saw_rotation || (has_unread || grew) && !was_held) && self.waits_for(number) {
             return Ok(());
         }
-        let Some(group) = self.scan.known.get(number) else { return Ok(()) };
+        let Some(group) = self.scan.known.get(number) else {
+            return Ok(());
+        };
         for part in &group.parts {
-            let Some(unread) = self.unread(part) else { continue };
+            let Some(unread) = self.unread(part) else {
+                continue;
+            };
             if self.is_abandoned(part) {
                 continue;
             }
             let (code, what) = match was_cut {
                 true => (codes::TRUNCATED, "was cut short or overwritten in place"),
-                false if group.parts.len() > 1 => {
-                    (codes::LOST_FILE, "was read in ranges and is missing; if it was compressed, decompress it in the same folder")
-                }
-                false => (codes::LOST_FILE, "is missing, and was not found under another name in its folder"),
+                false if group.parts.len() > 1 => (
+                    codes::LOST_FILE,
+                    "was read in ranges and is missing; if it was compressed, decompress it in \
+                     the same folder",
+                ),
+                false => (
+                    codes::LOST_FILE,
+                    "is missing, and was not found under another name in its folder",
+                ),
             };
             let error = match self.catalog.edited.get(&id) {
                 Some(records) => errors::edited(code, &part.place, *records),
@@ -295,7 +404,10 @@ impl<'a> Reconciler<'a> {
                 tracing::warn!(%file, %split, read, "the file was growing and is now gone; it may have had more data after this byte");
             }
         }
-        group.parts.iter().for_each(|part| scanner.history().mark_gone(&part.split));
+        group
+            .parts
+            .iter()
+            .for_each(|part| scanner.history().mark_gone(&part.split));
         self.catalog.missing.remove(&id);
         if scanner.config.follow {
             self.let_go(number);
@@ -307,7 +419,9 @@ impl<'a> Reconciler<'a> {
     fn shrunk(&mut self, number: usize, at: usize) -> Result<(), SourceError> {
         let size = self.scan.found.get(at).map_or(0, |found| found.stamp.size);
         let follow = self.scan.scanner.config.follow;
-        let Some(group) = self.scan.known.get(number) else { return Ok(()) };
+        let Some(group) = self.scan.known.get(number) else {
+            return Ok(());
+        };
         for part in &group.parts {
             let lost = part.name.range.clamp(size).max(part.name.range.from)..part.place.seen;
             let is_decided = follow || self.decided.contains_key(&part.split);
@@ -315,8 +429,15 @@ impl<'a> Reconciler<'a> {
             if !is_open || self.is_abandoned(part) {
                 continue;
             }
-            let error = named(&part.split, errors::unread(codes::TRUNCATED, "was cut short", &self.current(part), lost));
-            return if self.waits_for(number) { Ok(()) } else { Err(error) };
+            let error = named(
+                &part.split,
+                errors::unread(codes::TRUNCATED, "was cut short", &self.current(part), lost),
+            );
+            return if self.waits_for(number) {
+                Ok(())
+            } else {
+                Err(error)
+            };
         }
         self.found(number, at)
     }
@@ -324,9 +445,14 @@ impl<'a> Reconciler<'a> {
     /// Handles a file that was truncated while no host ran, for example by a power cut. Its
     /// remaining data was already read.
     fn end_lost(&mut self, number: usize, at: usize) -> Result<(), SourceError> {
-        let (Some(group), Some(found)) = (self.scan.known.get(number), self.scan.found.get(at)) else { return Ok(()) };
+        let (Some(group), Some(found)) = (self.scan.known.get(number), self.scan.found.get(at))
+        else {
+            return Ok(());
+        };
         let size = found.stamp.size;
-        let Some(part) = group.last() else { return Ok(()) };
+        let Some(part) = group.last() else {
+            return Ok(());
+        };
         let start = part.place.start;
         tracing::warn!(
             file = %found.path.display(), split = %part.split, read = part.place.offset, size,
@@ -349,16 +475,40 @@ impl<'a> Reconciler<'a> {
     /// Rewinds in a file that has lost read data but still contains all decided data. The lost data
     /// counts as never seen. Returns false if decided data is missing too.
     fn goes_back(&mut self, number: usize, at: usize) -> Result<bool, SourceError> {
-        let (Some(group), Some(found)) = (self.scan.known.get(number), self.scan.found.get(at)) else { return Ok(false) };
-        let Some(part) = group.last().filter(|part| group.parts.len() == 1 && part.place.after == 0) else { return Ok(false) };
+        let (Some(group), Some(found)) = (self.scan.known.get(number), self.scan.found.get(at))
+        else {
+            return Ok(false);
+        };
+        let Some(part) = group
+            .last()
+            .filter(|part| group.parts.len() == 1 && part.place.after == 0)
+        else {
+            return Ok(false);
+        };
         let current = self.current(part);
-        let sample = |(file, _)| Contents::new(file, found.stamp.size, found.compression, &[current.offset].into());
-        let Ok(contents) = found.reopen().and_then(sample) else { return Ok(false) };
-        let proof = contents.proof(&group.id, &current).map_err(|error| unreadable(&found.path, &error))?;
+        let sample = |(file, _)| {
+            Contents::new(
+                file,
+                found.stamp.size,
+                found.compression,
+                &[current.offset].into(),
+            )
+        };
+        let Ok(contents) = found.reopen().and_then(sample) else {
+            return Ok(false);
+        };
+        let proof = contents
+            .proof(&group.id, &current)
+            .map_err(|error| unreadable(&found.path, &error))?;
         if !proof.begins || !proof.tail || current.offset > contents.length {
             return Ok(false);
         }
-        let place = Place { seen: contents.length, grew: true, gone: false, ..current };
+        let place = Place {
+            seen: contents.length,
+            grew: true,
+            gone: false,
+            ..current
+        };
         tracing::warn!(
             file = %found.path.display(), split = %part.split, read = part.place.offset, size = contents.length,
             "the file has lost data that was read but not yet delivered; reading restarts after the delivered data"
@@ -375,18 +525,35 @@ impl<'a> Reconciler<'a> {
     fn reads_through_handle(&mut self, number: usize, there: u64) -> bool {
         let scanner = self.scan.scanner;
         let now = self.scan.now;
-        let Some(group) = self.scan.known.get(number) else { return false };
-        let Some(part) = group.last() else { return false };
+        let Some(group) = self.scan.known.get(number) else {
+            return false;
+        };
+        let Some(part) = group.last() else {
+            return false;
+        };
         let mut history = scanner.history();
-        let decided = self.decided.get(&part.split).map_or(0, |decided| decided.place.offset);
+        let decided = self
+            .decided
+            .get(&part.split)
+            .map_or(0, |decided| decided.place.offset);
         // The remaining bytes may be a last line that will never be completed.
-        let partial_line = history.files.get(&part.split).and_then(|state| state.partial_line);
-        let Some(held) = history.held.get_mut(&group.id) else { return false };
+        let partial_line = history
+            .files
+            .get(&part.split)
+            .and_then(|state| state.partial_line);
+        let Some(held) = history.held.get_mut(&group.id) else {
+            return false;
+        };
         let size = held.refresh(now);
-        let is_busy = decided < size && partial_line != Some(decided) || now.duration_since(held.grew) < scanner.state.timeouts.quiet;
+        let is_busy = decided < size && partial_line != Some(decided)
+            || now.duration_since(held.grew) < scanner.state.timeouts.quiet;
         let is_intact = || {
-            let file = held.file.try_clone().map(|file| Contents::plain(file, size));
-            file.and_then(|contents| contents.proof(&group.id, &part.place)).is_ok_and(|proof| proof.begins && proof.tail)
+            let file = held
+                .file
+                .try_clone()
+                .map(|file| Contents::plain(file, size));
+            file.and_then(|contents| contents.proof(&group.id, &part.place))
+                .is_ok_and(|proof| proof.begins && proof.tail)
         };
         if group.was_cut || size < part.place.offset || size < there || !is_busy || !is_intact() {
             history.held.remove(&group.id);
@@ -395,19 +562,35 @@ impl<'a> Reconciler<'a> {
         if let Some(state) = history.files.get_mut(&part.split) {
             state.saw(size, now);
         }
-        if there == 0 && now.duration_since(*self.catalog.missing.entry(group.id.clone()).or_insert(now)) >= scanner.state.timeouts.missing
+        if there == 0
+            && now.duration_since(*self.catalog.missing.entry(group.id.clone()).or_insert(now))
+                >= scanner.state.timeouts.missing
         {
             // From now on, a file with the same name or beginning is a different file.
-            group.parts.iter().for_each(|part| history.mark_gone(&part.split));
+            group
+                .parts
+                .iter()
+                .for_each(|part| history.mark_gone(&part.split));
         }
         drop(history);
         if let Some(listing) = self.catalog.listings.get_mut(&part.split) {
             (listing.size, listing.vanished, listing.compressed) = (size, false, false);
         } else {
-            let listing = Listing { path: part.place.path().to_owned(), size, length: None, compressed: false, vanished: false };
+            let listing = Listing {
+                path: part.place.path().to_owned(),
+                size,
+                length: None,
+                compressed: false,
+                vanished: false,
+            };
             self.catalog.listings.insert(part.split.clone(), listing);
         }
-        self.order.push((ReadOrder::Rotated { changed: part.place.changed.unwrap_or_default() }, vec![part.split.clone()]));
+        self.order.push((
+            ReadOrder::Rotated {
+                changed: part.place.changed.unwrap_or_default(),
+            },
+            vec![part.split.clone()],
+        ));
         true
     }
 
@@ -419,29 +602,61 @@ impl<'a> Reconciler<'a> {
         }
         let mut newest: Vec<(u64, usize, usize)> = Vec::new();
         for (number, group) in self.scan.known.iter().enumerate() {
-            let Some((at, Rank::Itself | Rank::Beside)) = group.matched else { continue };
-            if let Some(found) = self.scan.found.get(at).filter(|found| !found.is_compressed()) {
+            let Some((at, Rank::Itself | Rank::Beside)) = group.matched else {
+                continue;
+            };
+            if let Some(found) = self
+                .scan
+                .found
+                .get(at)
+                .filter(|found| !found.is_compressed())
+            {
                 newest.push((found.stamp.changed, at, number));
             }
         }
         newest.sort_unstable_by(|one, other| other.cmp(one));
         let mut history = scanner.history();
-        let matched: BTreeSet<_> = newest.iter().filter_map(|(_, _, number)| Some(&self.scan.known.get(*number)?.id)).collect();
-        let room = scanner.state.timeouts.held.saturating_sub(history.held.keys().filter(|id| !matched.contains(id)).count());
+        let matched: BTreeSet<_> = newest
+            .iter()
+            .filter_map(|(_, _, number)| Some(&self.scan.known.get(*number)?.id))
+            .collect();
+        let room = scanner.state.timeouts.held.saturating_sub(
+            history
+                .held
+                .keys()
+                .filter(|id| !matched.contains(id))
+                .count(),
+        );
         for (_, _, number) in newest.iter().skip(room) {
             if let Some(group) = self.scan.known.get(*number) {
                 history.held.remove(&group.id);
             }
         }
         for (_, at, number) in newest.into_iter().take(room) {
-            let (Some(found), Some(group)) = (self.scan.found.get_mut(at), self.scan.known.get(number)) else { continue };
+            let (Some(found), Some(group)) =
+                (self.scan.found.get_mut(at), self.scan.known.get(number))
+            else {
+                continue;
+            };
             let size = found.stamp.size;
             if let Some(held) = history.held.get_mut(&group.id) {
                 held.refresh(self.scan.now);
                 continue;
             }
-            if let Some(file) = found.contents.take().map(|contents| contents.file).or_else(|| Some(found.reopen().ok()?.0)) {
-                history.held.insert(group.id.clone(), HeldFile { file, size, grew: self.scan.now });
+            if let Some(file) = found
+                .contents
+                .take()
+                .map(|contents| contents.file)
+                .or_else(|| Some(found.reopen().ok()?.0))
+            {
+                history.held.insert(
+                    group.id.clone(),
+                    HeldFile {
+                        file,
+                        size,
+                        grew: self.scan.now,
+                    },
+                );
             }
         }
     }
@@ -449,5 +664,8 @@ impl<'a> Reconciler<'a> {
 
 /// Adds the split id to an error, because the user needs it for `abandon`.
 pub(super) fn named(split: &SplitId, error: SourceError) -> SourceError {
-    SourceError { message: format!("{} (split {split})", error.message), ..error }
+    SourceError {
+        message: format!("{} (split {split})", error.message),
+        ..error
+    }
 }

@@ -62,7 +62,9 @@ impl KnownFile {
     }
 
     pub(super) fn inode(&self) -> u64 {
-        self.last().and_then(|part| part.place.inode).unwrap_or(self.id.inode)
+        self.last()
+            .and_then(|part| part.place.inode)
+            .unwrap_or(self.id.inode)
     }
 
     pub(super) fn is_gone(&self) -> bool {
@@ -94,33 +96,74 @@ impl<'a> Scan<'a> {
         if let Some((path, error)) = listed.problems.first() {
             warn_unreadable(scanner, path, error);
         }
-        let found::Collected { found, saw_rotation } = found::named(scanner, &listed)?;
+        let found::Collected {
+            found,
+            saw_rotation,
+        } = found::named(scanner, &listed)?;
         let (known, is_first) = {
             let history = scanner.history();
             let mut files: BTreeMap<&FileId, Vec<Part>> = BTreeMap::new();
             for (split, state) in &history.files {
-                let part = Part { split: split.clone(), name: state.name.clone(), place: state.place.clone() };
-                files.entry(&state.name.file).or_insert_with(|| Vec::with_capacity(1)).push(part);
+                let part = Part {
+                    split: split.clone(),
+                    name: state.name.clone(),
+                    place: state.place.clone(),
+                };
+                files
+                    .entry(&state.name.file)
+                    .or_insert_with(|| Vec::with_capacity(1))
+                    .push(part);
             }
             let group = |(id, mut parts): (&FileId, Vec<Part>)| {
-                parts.sort_by_key(|part| (part.name.range.from, part.name.range.to.unwrap_or(u64::MAX)));
-                KnownFile { id: id.clone(), parts, matched: None, was_cut: false, is_hidden: false }
+                parts.sort_by_key(|part| {
+                    (part.name.range.from, part.name.range.to.unwrap_or(u64::MAX))
+                });
+                KnownFile {
+                    id: id.clone(),
+                    parts,
+                    matched: None,
+                    was_cut: false,
+                    is_hidden: false,
+                }
             };
-            (files.into_iter().map(group).collect::<Vec<_>>(), !history.has_scanned)
+            (
+                files.into_iter().map(group).collect::<Vec<_>>(),
+                !history.has_scanned,
+            )
         };
         for group in &known {
             if !ranges::are_complete(group.parts.iter().map(|part| part.name.range)) {
-                return Err(stop(codes::BAD_POSITION, format!("the ledger does not hold positions of all ranges of {}", group.id)));
+                return Err(stop(
+                    codes::BAD_POSITION,
+                    format!(
+                        "the ledger does not hold positions of all ranges of {}",
+                        group.id
+                    ),
+                ));
             }
         }
         let now = scanner.state.timeouts.now();
-        Ok(Self { scanner, now, is_first, known, found, listed, saw_rotation, births: BTreeMap::new(), kept_open: VecDeque::new() })
+        Ok(Self {
+            scanner,
+            now,
+            is_first,
+            known,
+            found,
+            listed,
+            saw_rotation,
+            births: BTreeMap::new(),
+            kept_open: VecDeque::new(),
+        })
     }
 
     /// Keeps only one known file, in order to open its split, and the found files that may be it.
     pub(super) fn only(&mut self, id: &FileId, before: &Stamps) {
         self.known.retain(|group| group.id == *id);
-        self.found.retain(|found| before.get(&found.path).is_none_or(|(stamp, other, _)| other == id || stamp.inode != found.stamp.inode));
+        self.found.retain(|found| {
+            before
+                .get(&found.path)
+                .is_none_or(|(stamp, other, _)| other == id || stamp.inode != found.stamp.inode)
+        });
     }
 
     /// Matches found files to known files. `before` holds the results of the previous scan.
@@ -141,9 +184,20 @@ impl<'a> Scan<'a> {
     /// A file that is unchanged since the previous scan keeps its match.
     fn match_unchanged(&mut self, before: &Stamps, from: usize) {
         for (at, found) in self.found.iter_mut().enumerate().skip(from) {
-            let Some((_, id, rank)) = before.get(&found.path).filter(|(stamp, ..)| *stamp == found.stamp) else { continue };
-            let Ok(number) = self.known.binary_search_by(|group| group.id.cmp(id)) else { continue };
-            if let Some(group) = self.known.get_mut(number).filter(|group| group.matched.is_none()) {
+            let Some((_, id, rank)) = before
+                .get(&found.path)
+                .filter(|(stamp, ..)| *stamp == found.stamp)
+            else {
+                continue;
+            };
+            let Ok(number) = self.known.binary_search_by(|group| group.id.cmp(id)) else {
+                continue;
+            };
+            if let Some(group) = self
+                .known
+                .get_mut(number)
+                .filter(|group| group.matched.is_none())
+            {
                 group.matched = Some((at, *rank));
                 found.owner = Some(number);
             }
@@ -159,16 +213,37 @@ impl<'a> Scan<'a> {
     }
 
     /// Matches files by inode, which is the strongest evidence.
-    fn match_own(&mut self, inodes: &HashMap<u64, Vec<usize>>, from: usize) -> Result<(), SourceError> {
+    fn match_own(
+        &mut self,
+        inodes: &HashMap<u64, Vec<usize>>,
+        from: usize,
+    ) -> Result<(), SourceError> {
         for at in from..self.found.len() {
-            let Some(found) = self.found.get_mut(at).filter(|found| found.owner.is_none()) else { continue };
-            let known = inodes.get(&found.stamp.inode).into_iter().flatten().copied();
-            found.candidates = known.filter(|number| self.known.get(*number).is_some_and(|group| group.matched.is_none())).collect();
+            let Some(found) = self.found.get_mut(at).filter(|found| found.owner.is_none()) else {
+                continue;
+            };
+            let known = inodes
+                .get(&found.stamp.inode)
+                .into_iter()
+                .flatten()
+                .copied();
+            found.candidates = known
+                .filter(|number| {
+                    self.known
+                        .get(*number)
+                        .is_some_and(|group| group.matched.is_none())
+                })
+                .collect();
             if found.candidates.is_empty() || found.stamp.size == 0 {
                 continue;
             }
-            let sure = self.verdicts(at, false)?.into_iter().filter(|(_, verdict)| verdict.is.is_some_and(|rank| rank >= Rank::Beside));
-            if let Some((number, verdict)) = sure.max_by_key(|(number, verdict)| (verdict.is, self.proven(*number))) {
+            let sure = self
+                .verdicts(at, false)?
+                .into_iter()
+                .filter(|(_, verdict)| verdict.is.is_some_and(|rank| rank >= Rank::Beside));
+            if let Some((number, verdict)) =
+                sure.max_by_key(|(number, verdict)| (verdict.is, self.proven(*number)))
+            {
                 self.match_one(at, number, verdict);
             }
         }
@@ -191,8 +266,13 @@ impl<'a> Scan<'a> {
             wanted.add_folders(part.place.path(), &self.listed.folders);
         }
         if follow {
-            let written_out =
-                self.scanner.selection.patterns.iter().filter(|pattern| pattern.is_one_path()).map(|pattern| PathBuf::from(&pattern.text));
+            let written_out = self
+                .scanner
+                .selection
+                .patterns
+                .iter()
+                .filter(|pattern| pattern.is_one_path())
+                .map(|pattern| PathBuf::from(&pattern.text));
             for path in written_out.chain(self.listed.paths.keys().cloned()) {
                 for path in links(&path) {
                     wanted.families.insert(family(&path));
@@ -220,8 +300,12 @@ impl<'a> Scan<'a> {
         let index = Index::of(&self.known, &self.found);
         let mut pairs = Vec::new();
         for at in 0..self.found.len() {
-            let is_open = |found: &&mut FoundFile| found.owner.is_none() && found.stamp.size > 0 && !found.waits;
-            let Some(found) = self.found.get_mut(at).filter(is_open) else { continue };
+            let is_open = |found: &&mut FoundFile| {
+                found.owner.is_none() && found.stamp.size > 0 && !found.waits
+            };
+            let Some(found) = self.found.get_mut(at).filter(is_open) else {
+                continue;
+            };
             let mut candidates: BTreeSet<usize> = found.candidates.iter().copied().collect();
             candidates.extend(index.candidates(found, &self.known));
             let before = found.candidates.len();
@@ -233,17 +317,31 @@ impl<'a> Scan<'a> {
             if found.candidates.len() > before && found.is_compressed() {
                 found.contents = None;
             }
-            pairs.extend(self.verdicts(at, false)?.into_iter().map(|(number, verdict)| (at, number, verdict)));
+            pairs.extend(
+                self.verdicts(at, false)?
+                    .into_iter()
+                    .map(|(number, verdict)| (at, number, verdict)),
+            );
         }
         self.match_pairs(pairs);
         self.mark_cut();
         // For a truncated file, accept a partial copy too.
         let mut pairs = Vec::new();
         for at in 0..self.found.len() {
-            let Some(found) = self.found.get(at).filter(|found| found.owner.is_none()) else { continue };
-            let is_cut = |number: &usize| self.known.get(*number).is_some_and(|group| group.matched.is_none() && group.was_cut);
+            let Some(found) = self.found.get(at).filter(|found| found.owner.is_none()) else {
+                continue;
+            };
+            let is_cut = |number: &usize| {
+                self.known
+                    .get(*number)
+                    .is_some_and(|group| group.matched.is_none() && group.was_cut)
+            };
             if found.candidates.iter().any(is_cut) && !found.waits {
-                pairs.extend(self.verdicts(at, true)?.into_iter().map(|(number, verdict)| (at, number, verdict)));
+                pairs.extend(
+                    self.verdicts(at, true)?
+                        .into_iter()
+                        .map(|(number, verdict)| (at, number, verdict)),
+                );
             }
         }
         self.match_pairs(pairs);
@@ -253,7 +351,12 @@ impl<'a> Scan<'a> {
     /// Ignores a compressed file while its uncompressed original exists. The compressed file may be
     /// incomplete, and the original is better evidence.
     fn pass_over_packed_twins(&mut self) {
-        let plain: BTreeSet<PathBuf> = self.found.iter().filter(|found| !found.is_compressed()).map(|found| found.path.clone()).collect();
+        let plain: BTreeSet<PathBuf> = self
+            .found
+            .iter()
+            .filter(|found| !found.is_compressed())
+            .map(|found| found.path.clone())
+            .collect();
         for found in self.found.iter_mut().filter(|found| found.owner.is_none()) {
             found.is_twin = found.plain_path().is_some_and(|path| plain.contains(&path));
             found.waits |= found.is_twin;
@@ -262,10 +365,20 @@ impl<'a> Scan<'a> {
 
     /// Marks the known files whose inode exists but is empty or has different contents.
     fn mark_cut(&mut self) {
-        let there: HashMap<u64, &FoundFile> = self.found.iter().map(|found| (found.stamp.inode, found)).collect();
-        for group in self.known.iter_mut().filter(|group| group.matched.is_none()) {
+        let there: HashMap<u64, &FoundFile> = self
+            .found
+            .iter()
+            .map(|found| (found.stamp.inode, found))
+            .collect();
+        for group in self
+            .known
+            .iter_mut()
+            .filter(|group| group.matched.is_none())
+        {
             let born = group.last().and_then(|part| part.place.born);
-            let Some(found) = there.get(&group.inode()) else { continue };
+            let Some(found) = there.get(&group.inode()) else {
+                continue;
+            };
             if found.stamp.born.is_none() || born.is_none() || found.stamp.born == born {
                 group.is_hidden = found.waits && !found.is_twin;
                 group.was_cut |= !group.is_hidden;
@@ -276,12 +389,25 @@ impl<'a> Scan<'a> {
     /// Takes the most certain matches first, one file per split.
     fn match_pairs(&mut self, mut pairs: Vec<(usize, usize, Verdict)>) {
         let key = |(at, number, verdict): &(usize, usize, Verdict)| {
-            let place = self.known.get(*number).and_then(KnownFile::last).map(|part| &part.place);
+            let place = self
+                .known
+                .get(*number)
+                .and_then(KnownFile::last)
+                .map(|part| &part.place);
             let found = self.found.get(*at);
-            let same_path = place.zip(found).is_some_and(|(place, found)| place.path() == found.path);
-            let apart =
-                place.and_then(|place| place.changed).zip(found).map_or(u64::MAX, |(then, found)| then.abs_diff(found.stamp.changed));
-            (std::cmp::Reverse(verdict.is), !same_path, std::cmp::Reverse(self.proven(*number)), apart)
+            let same_path = place
+                .zip(found)
+                .is_some_and(|(place, found)| place.path() == found.path);
+            let apart = place
+                .and_then(|place| place.changed)
+                .zip(found)
+                .map_or(u64::MAX, |(then, found)| then.abs_diff(found.stamp.changed));
+            (
+                std::cmp::Reverse(verdict.is),
+                !same_path,
+                std::cmp::Reverse(self.proven(*number)),
+                apart,
+            )
         };
         pairs.sort_by_cached_key(key);
         for (at, number, verdict) in pairs {
@@ -293,7 +419,10 @@ impl<'a> Scan<'a> {
     }
 
     fn match_one(&mut self, at: usize, number: usize, verdict: Verdict) {
-        let (Some(found), Some(group)) = (self.found.get_mut(at), self.known.get_mut(number)) else { return };
+        let (Some(found), Some(group)) = (self.found.get_mut(at), self.known.get_mut(number))
+        else {
+            return;
+        };
         if found.owner.is_some() || group.matched.is_some() {
             return;
         }
@@ -308,28 +437,65 @@ impl<'a> Scan<'a> {
 
     /// How many bytes of a file are known.
     fn proven(&self, number: usize) -> u64 {
-        self.known.get(number).and_then(KnownFile::last).map_or(0, |part| part.place.offset)
+        self.known
+            .get(number)
+            .and_then(KnownFile::last)
+            .map_or(0, |part| part.place.offset)
     }
 
     /// Compares a found file with each of its candidates.
-    fn verdicts(&mut self, at: usize, cut_short: bool) -> Result<Vec<(usize, Verdict)>, SourceError> {
-        let Some(found) = self.found.get_mut(at) else { return Ok(Vec::new()) };
-        let open = |number: &&usize| self.known.get(**number).is_some_and(|group| group.matched.is_none());
-        let known: Vec<(usize, &KnownFile)> =
-            found.candidates.iter().filter(open).filter_map(|number| Some((*number, self.known.get(*number)?))).collect();
+    fn verdicts(
+        &mut self,
+        at: usize,
+        cut_short: bool,
+    ) -> Result<Vec<(usize, Verdict)>, SourceError> {
+        let Some(found) = self.found.get_mut(at) else {
+            return Ok(Vec::new());
+        };
+        let open = |number: &&usize| {
+            self.known
+                .get(**number)
+                .is_some_and(|group| group.matched.is_none())
+        };
+        let known: Vec<(usize, &KnownFile)> = found
+            .candidates
+            .iter()
+            .filter(open)
+            .filter_map(|number| Some((*number, self.known.get(*number)?)))
+            .collect();
         let births = &mut self.births;
         let device = found.device;
-        let knows_birth = *births.entry(device).or_insert_with(|| knows_birth(&found.path));
-        if !found.is_compressed() && known.iter().any(|(_, group)| group.last().is_some_and(|part| part.place.compressed)) {
+        let knows_birth = *births
+            .entry(device)
+            .or_insert_with(|| knows_birth(&found.path));
+        if !found.is_compressed()
+            && known
+                .iter()
+                .any(|(_, group)| group.last().is_some_and(|part| part.place.compressed))
+        {
             // It may have been renamed.
-            let first = found.reopen().and_then(|(file, _)| read_at_most(&file, 0, 4));
-            found.compression = first.map_or(Compression::None, |first| Compression::by_content(&first));
+            let first = found
+                .reopen()
+                .and_then(|(file, _)| read_at_most(&file, 0, 4));
+            found.compression =
+                first.map_or(Compression::None, |first| Compression::by_content(&first));
         }
         if let Some(number) = unchanged_compressed(found, &known) {
-            return Ok(vec![(number, Verdict { is: Some(Rank::Itself), was: false, doubt: None })]);
+            return Ok(vec![(
+                number,
+                Verdict {
+                    is: Some(Rank::Itself),
+                    was: false,
+                    doubt: None,
+                },
+            )]);
         }
         if found.contents.is_none() {
-            let ends = known.iter().flat_map(|(_, group)| &group.parts).flat_map(|part| asked(&part.place)).collect();
+            let ends = known
+                .iter()
+                .flat_map(|(_, group)| &group.parts)
+                .flat_map(|part| asked(&part.place))
+                .collect();
             match found.open(&ends) {
                 Ok(()) => {}
                 Err(error) if is_broken(&error) && found.is_compressed() => {
@@ -348,13 +514,23 @@ impl<'a> Scan<'a> {
                 Err(error) => return Err(unreadable(&found.path, &error)),
             }
         }
-        let Some(contents) = &found.contents else { return Ok(Vec::new()) };
+        let Some(contents) = &found.contents else {
+            return Ok(Vec::new());
+        };
         let mut verdicts = Vec::new();
         for (number, group) in known {
-            let leads_to: Vec<PathBuf> = group.last().map(|part| links(part.place.path()).skip(1).collect()).unwrap_or_default();
+            let leads_to: Vec<PathBuf> = group
+                .last()
+                .map(|part| links(part.place.path()).skip(1).collect())
+                .unwrap_or_default();
             let identity = self.scanner.config.identity;
-            let context =
-                Context { identity, first_scan: self.is_first, cut_short: cut_short && group.was_cut, knows_birth, leads_to: &leads_to };
+            let context = Context {
+                identity,
+                first_scan: self.is_first,
+                cut_short: cut_short && group.was_cut,
+                knows_birth,
+                leads_to: &leads_to,
+            };
             let seen = Seen {
                 path: &found.path,
                 inode: found.stamp.inode,
@@ -365,21 +541,30 @@ impl<'a> Scan<'a> {
                 location: found.location,
                 names: found.names,
             };
-            let verdict = of_all_parts(group, &seen, contents, &context).map_err(|error| unreadable(&found.path, &error))?;
+            let verdict = of_all_parts(group, &seen, contents, &context)
+                .map_err(|error| unreadable(&found.path, &error))?;
             verdicts.push((number, verdict));
         }
         self.put_aside(at);
         Ok(verdicts)
     }
 
-    /// Call this after each use of a file's contents. It closes the oldest file above the limit. A step
-    /// that needs that file opens it again.
+    /// Call this after each use of a file's contents. It closes the oldest file above the limit. A
+    /// step that needs that file opens it again.
     pub(super) fn put_aside(&mut self, at: usize) {
-        if self.found.get(at).is_some_and(|found| found.contents.is_some()) && !self.kept_open.contains(&at) {
+        if self
+            .found
+            .get(at)
+            .is_some_and(|found| found.contents.is_some())
+            && !self.kept_open.contains(&at)
+        {
             self.kept_open.push_back(at);
         }
         if self.kept_open.len() > MAX_OPEN_FILES
-            && let Some(oldest) = self.kept_open.pop_front().and_then(|oldest| self.found.get_mut(oldest))
+            && let Some(oldest) = self
+                .kept_open
+                .pop_front()
+                .and_then(|oldest| self.found.get_mut(oldest))
         {
             oldest.close();
         }
@@ -387,15 +572,26 @@ impl<'a> Scan<'a> {
 }
 
 /// Compares a found file with all ranges of a known file.
-fn of_all_parts(group: &KnownFile, seen: &Seen<'_>, contents: &Contents, context: &Context<'_>) -> io::Result<Verdict> {
+fn of_all_parts(
+    group: &KnownFile,
+    seen: &Seen<'_>,
+    contents: &Contents,
+    context: &Context<'_>,
+) -> io::Result<Verdict> {
     // A compressed file can only be read from its beginning, so it matches a file with several
     // ranges only if all of them are fully read.
     if seen.compressed && group.parts.len() > 1 {
-        let last = group.last().filter(|_| group.parts.iter().all(|part| part.place.read_to_the_end()));
-        return last.map_or(Ok(Verdict::default()), |part| of_part(part, seen, contents, context));
+        let last = group
+            .last()
+            .filter(|_| group.parts.iter().all(|part| part.place.read_to_the_end()));
+        return last.map_or(Ok(Verdict::default()), |part| {
+            of_part(part, seen, contents, context)
+        });
     }
     let mut parts = group.parts.iter();
-    let Some(first) = parts.next() else { return Ok(Verdict::default()) };
+    let Some(first) = parts.next() else {
+        return Ok(Verdict::default());
+    };
     let mut verdict = of_part(first, seen, contents, context)?;
     for part in parts {
         verdict = verdict.worse(of_part(part, seen, contents, context)?);
@@ -403,23 +599,53 @@ fn of_all_parts(group: &KnownFile, seen: &Seen<'_>, contents: &Contents, context
     Ok(verdict)
 }
 
-fn of_part(part: &Part, seen: &Seen<'_>, contents: &Contents, context: &Context<'_>) -> io::Result<Verdict> {
+fn of_part(
+    part: &Part,
+    seen: &Seen<'_>,
+    contents: &Contents,
+    context: &Context<'_>,
+) -> io::Result<Verdict> {
     let Part { name, place, .. } = part;
-    if place.is_unread() && name.range.from > 0 && !ranges::begins_a_record(&contents.file, name.range.from)? {
-        return Ok(Verdict { was: seen.inode == name.file.inode, ..Verdict::default() });
+    if place.is_unread()
+        && name.range.from > 0
+        && !ranges::begins_a_record(&contents.file, name.range.from)?
+    {
+        return Ok(Verdict {
+            was: seen.inode == name.file.inode,
+            ..Verdict::default()
+        });
     }
-    Ok(rank(&name.file, place, seen, contents.proof(&name.file, place)?, context))
+    Ok(rank(
+        &name.file,
+        place,
+        seen,
+        contents.proof(&name.file, place)?,
+        context,
+    ))
 }
 
 /// Recognizes an unchanged compressed file without decompressing it.
 fn unchanged_compressed(found: &FoundFile, known: &[(usize, &KnownFile)]) -> Option<usize> {
-    let Stamp { inode, size, changed, born } = found.stamp;
+    let Stamp {
+        inode,
+        size,
+        changed,
+        born,
+    } = found.stamp;
     let is_it = |group: &KnownFile| {
         let place = group.last().map(|part| &part.place);
-        let same = |place: &&Arc<Place>| place.compressed && place.seen == size && place.changed == Some(changed) && place.born == born;
+        let same = |place: &&Arc<Place>| {
+            place.compressed
+                && place.seen == size
+                && place.changed == Some(changed)
+                && place.born == born
+        };
         group.inode() == inode && place.filter(same).is_some()
     };
-    known.iter().find(|(_, group)| is_it(group)).map(|(number, _)| *number)
+    known
+        .iter()
+        .find(|(_, group)| is_it(group))
+        .map(|(number, _)| *number)
 }
 
 /// Overlayfs copies a file up on the first write, which changes its creation time.
@@ -445,19 +671,43 @@ struct Index {
 impl Index {
     fn of(known: &[KnownFile], found: &[FoundFile]) -> Self {
         // Most known files can be long gone, so only the names that are there get an entry.
-        let names = found.iter().filter(|found| found.owner.is_none()).filter_map(|found| found.path.file_name());
-        let mut index = Self { names: names.map(|name| (name.to_owned(), Vec::new())).collect(), ..Self::default() };
-        for (number, group) in known.iter().enumerate().filter(|(_, group)| group.matched.is_none()) {
-            let Some(place) = group.last().map(|part| &part.place) else { continue };
-            if let Some(namesakes) = place.path().file_name().and_then(|name| index.names.get_mut(name)) {
+        let names = found
+            .iter()
+            .filter(|found| found.owner.is_none())
+            .filter_map(|found| found.path.file_name());
+        let mut index = Self {
+            names: names.map(|name| (name.to_owned(), Vec::new())).collect(),
+            ..Self::default()
+        };
+        for (number, group) in known
+            .iter()
+            .enumerate()
+            .filter(|(_, group)| group.matched.is_none())
+        {
+            let Some(place) = group.last().map(|part| &part.place) else {
+                continue;
+            };
+            if let Some(namesakes) = place
+                .path()
+                .file_name()
+                .and_then(|name| index.names.get_mut(name))
+            {
                 namesakes.push(number);
             }
             if let Some(changed) = place.changed {
-                index.seconds.entry(changed / 1_000_000_000).or_default().push(number);
+                index
+                    .seconds
+                    .entry(changed / 1_000_000_000)
+                    .or_default()
+                    .push(number);
             }
             if !group.is_gone() {
                 for path in links(place.path()) {
-                    index.families.entry(family(&path)).or_default().push(number);
+                    index
+                        .families
+                        .entry(family(&path))
+                        .or_default()
+                        .push(number);
                 }
             }
         }
@@ -469,13 +719,20 @@ impl Index {
         let name = found.path.file_name().and_then(|name| self.names.get(name));
         let seconds = (second..=second + 2).filter_map(|second| self.seconds.get(&second));
         let mut all = Vec::new();
-        for some in name.into_iter().chain(self.families.get(&family(&found.path))).chain(seconds) {
+        for some in name
+            .into_iter()
+            .chain(self.families.get(&family(&found.path)))
+            .chain(seconds)
+        {
             if some.len() <= MAX_CANDIDATES {
                 all.extend(some);
                 continue;
             }
             let apart = |number: &usize| {
-                let changed = known.get(*number).and_then(KnownFile::last).and_then(|part| part.place.changed);
+                let changed = known
+                    .get(*number)
+                    .and_then(KnownFile::last)
+                    .and_then(|part| part.place.changed);
                 changed.map_or(u64::MAX, |changed| changed.abs_diff(found.stamp.changed))
             };
             let mut nearest = some.clone();

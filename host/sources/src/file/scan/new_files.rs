@@ -24,7 +24,9 @@ use super::sighting::Partial;
 use crate::codes;
 use crate::file::config::{FileFormat, Identity};
 use crate::file::errors::unreadable;
-use crate::file::identity::{ByteRange, FileId, Head, MAX_HEAD_BYTES, SplitName, read_at_most, short_hash};
+use crate::file::identity::{
+    ByteRange, FileId, Head, MAX_HEAD_BYTES, SplitName, read_at_most, short_hash,
+};
 use crate::file::place::{Place, before};
 use crate::file::read::Compression;
 
@@ -48,16 +50,29 @@ pub(super) struct Tables {
 
 impl Tables {
     pub(super) fn of(scan: &Scan<'_>) -> Self {
-        let mut tables = Self { absent: Absent::of(&scan.known), ..Self::default() };
+        let mut tables = Self {
+            absent: Absent::of(&scan.known),
+            ..Self::default()
+        };
         for (number, group) in scan.known.iter().enumerate() {
-            tables.inodes.entry(group.id.inode).or_default().push(number);
+            tables
+                .inodes
+                .entry(group.id.inode)
+                .or_default()
+                .push(number);
         }
         for (at, found) in scan.found.iter().enumerate() {
             if let Some(name) = found.path.file_name() {
                 tables.names.entry(name.to_owned()).or_default().push(at);
             }
-            tables.packed.extend(found.plain_path().map(|path| (path, at)));
-            tables.bytes += if found.location == Location::Named { found.stamp.size } else { 0 };
+            tables
+                .packed
+                .extend(found.plain_path().map(|path| (path, at)));
+            tables.bytes += if found.location == Location::Named {
+                found.stamp.size
+            } else {
+                0
+            };
         }
         tables
     }
@@ -86,25 +101,49 @@ impl Reconciler<'_> {
         self.tables = Tables::of(&self.scan);
         let mut older = Vec::new();
         for at in 0..self.scan.found.len() {
-            let Some(found) = self.scan.found.get(at).filter(|found| found.owner.is_none()) else { continue };
+            let Some(found) = self
+                .scan
+                .found
+                .get(at)
+                .filter(|found| found.owner.is_none())
+            else {
+                continue;
+            };
             let file = found.disk_id();
             let treatment = self.classify(at)?;
             if let Some(found) = self.scan.found.get(at) {
-                let (file, changed, size) = (found.path.display(), found.stamp.changed, found.stamp.size);
+                let (file, changed, size) =
+                    (found.path.display(), found.stamp.changed, found.stamp.size);
                 tracing::debug!(%file, changed, size, judged = ?treatment, "found a file that belongs to no known split");
             }
             match treatment {
                 Treatment::Read { after, start } => self.begin(at, after, start)?,
                 Treatment::Later => {
-                    let Some(found) = self.scan.found.get(at) else { continue };
+                    let Some(found) = self.scan.found.get(at) else {
+                        continue;
+                    };
                     self.oldest_open = self.oldest_open.min(found.stamp.changed);
-                    let (inode, size, path) = (found.stamp.inode, found.stamp.size, found.path.display().to_string());
+                    let (inode, size, path) = (
+                        found.stamp.inode,
+                        found.stamp.size,
+                        found.path.display().to_string(),
+                    );
                     if !found.is_twin {
-                        self.scan.scanner.history().partial.entry(inode).or_insert(Partial { inode, size, path });
+                        self.scan
+                            .scanner
+                            .history()
+                            .partial
+                            .entry(inode)
+                            .or_insert(Partial { inode, size, path });
                     }
                 }
                 Treatment::Old if !self.scan.saw_rotation => {
-                    let Some(found) = self.scan.found.get(at).filter(|found| !found.is_twin && found.location != Location::Beyond) else {
+                    let Some(found) = self
+                        .scan
+                        .found
+                        .get(at)
+                        .filter(|found| !found.is_twin && found.location != Location::Beyond)
+                    else {
                         continue;
                     };
                     if self.catalog.passed_over.insert(file) && found.location == Location::Named {
@@ -131,26 +170,44 @@ impl Reconciler<'_> {
     fn classify(&mut self, at: usize) -> Result<Treatment, SourceError> {
         let scanner = self.scan.scanner;
         let follow = scanner.config.follow;
-        let Some(found) = self.scan.found.get(at).filter(|found| !found.is_postponed) else { return Ok(Treatment::Rotating) };
+        let Some(found) = self.scan.found.get(at).filter(|found| !found.is_postponed) else {
+            return Ok(Treatment::Rotating);
+        };
         let (looked, was_partial) = {
             let history = scanner.history();
-            (history.looked, history.partial.contains_key(&found.stamp.inode))
+            (
+                history.looked,
+                history.partial.contains_key(&found.stamp.inode),
+            )
         };
         let is_recent = looked.is_some_and(|looked| found.stamp.changed >= looked);
         let was_passed = self.catalog.passed_over.contains(&found.disk_id());
         if found.location != Location::Named {
             // The file may have been created and rotated between two scans.
-            let is_rotated = follow && found.location == Location::Beside && is_derived(&found.path) && !scanner.excludes(&found.path);
+            let is_rotated = follow
+                && found.location == Location::Beside
+                && is_derived(&found.path)
+                && !scanner.excludes(&found.path);
             if !is_rotated || was_passed || !is_recent && !was_partial {
                 let came_after_listing = follow && scanner.includes(&found.path);
-                return Ok(if came_after_listing { Treatment::Rotating } else { Treatment::Old });
+                return Ok(if came_after_listing {
+                    Treatment::Rotating
+                } else {
+                    Treatment::Old
+                });
             }
         }
         if self.withheld.0.contains(&found.path) || self.withheld.1.contains(&found.stamp.inode) {
             return Ok(Treatment::Later);
         }
         if found.is_compressed() {
-            let is_wanted = || scanner.selection.patterns.iter().any(|pattern| pattern.wants_compressed() && pattern.names(&found.path));
+            let is_wanted = || {
+                scanner
+                    .selection
+                    .patterns
+                    .iter()
+                    .any(|pattern| pattern.wants_compressed() && pattern.names(&found.path))
+            };
             if follow && (was_passed || !is_recent && !is_wanted()) {
                 return Ok(Treatment::Old);
             }
@@ -170,26 +227,42 @@ impl Reconciler<'_> {
             return Ok(known);
         }
         self.warn_doubt(at);
-        let Some(found) = self.scan.found.get(at) else { return Ok(Treatment::Later) };
-        let was_known = |number: &usize| self.scan.known.get(*number).is_some_and(|group| group.inode() == found.stamp.inode);
+        let Some(found) = self.scan.found.get(at) else {
+            return Ok(Treatment::Later);
+        };
+        let was_known = |number: &usize| {
+            self.scan
+                .known
+                .get(*number)
+                .is_some_and(|group| group.inode() == found.stamp.inode)
+        };
         let mut start = 0;
         if (follow || found.candidates.iter().any(was_known))
             && let Some(contents) = &found.contents
         {
-            start = leading_nuls(&contents.file, contents.length).map_err(|error| unreadable(&found.path, &error))?;
+            start = leading_nuls(&contents.file, contents.length)
+                .map_err(|error| unreadable(&found.path, &error))?;
             if start == contents.length {
                 return Ok(Treatment::Later);
             }
         }
-        let goes_on = found.doubt.is_some_and(|(doubt, _)| doubt == Doubt::OlderState) && scanner.config.identity == Identity::Content;
-        Ok(Treatment::Read { after: if goes_on { found.stamp.size } else { 0 }, start })
+        let goes_on = found
+            .doubt
+            .is_some_and(|(doubt, _)| doubt == Doubt::OlderState)
+            && scanner.config.identity == Identity::Content;
+        Ok(Treatment::Read {
+            after: if goes_on { found.stamp.size } else { 0 },
+            start,
+        })
     }
 
     /// Opens a file unless the matching already did. Returns false if it is gone or currently
     /// unreadable.
     fn open(&mut self, at: usize) -> Result<bool, SourceError> {
         let scanner = self.scan.scanner;
-        let Some(found) = self.scan.found.get_mut(at).filter(|found| !found.waits) else { return Ok(false) };
+        let Some(found) = self.scan.found.get_mut(at).filter(|found| !found.waits) else {
+            return Ok(false);
+        };
         if found.contents.is_some() {
             return Ok(true);
         }
@@ -209,9 +282,21 @@ impl Reconciler<'_> {
 
     /// Logs the choice made for a file that resembles a known file without a certain match.
     pub(super) fn warn_doubt(&self, at: usize) {
-        let Some(found) = self.scan.found.get(at) else { return };
-        let Some((doubt, number)) = found.doubt else { return };
-        let Some(part) = self.scan.known.get(number).filter(|group| group.matched.is_none()).and_then(KnownFile::last) else { return };
+        let Some(found) = self.scan.found.get(at) else {
+            return;
+        };
+        let Some((doubt, number)) = found.doubt else {
+            return;
+        };
+        let Some(part) = self
+            .scan
+            .known
+            .get(number)
+            .filter(|group| group.matched.is_none())
+            .and_then(KnownFile::last)
+        else {
+            return;
+        };
         let (file, split) = (found.path.display(), &part.split);
         let content = "If it is the old one, set `identity: content`";
         match doubt {
@@ -237,7 +322,12 @@ impl Reconciler<'_> {
     }
 
     /// Starts a new split at `after`. The earlier bytes were read as another split.
-    pub(super) fn begin_after(&mut self, at: usize, after: u64, start: u64) -> Result<(), SourceError> {
+    pub(super) fn begin_after(
+        &mut self,
+        at: usize,
+        after: u64,
+        start: u64,
+    ) -> Result<(), SourceError> {
         if self.open(at)? {
             self.begin(at, after, start)?;
             self.scan.put_aside(at);
@@ -248,49 +338,126 @@ impl Reconciler<'_> {
     /// Creates the splits of a new file.
     fn begin(&mut self, at: usize, after: u64, start: u64) -> Result<(), SourceError> {
         let scanner = self.scan.scanner;
-        let Some(head) = self.head(at, start)? else { return Ok(()) };
-        let Some(found) = self.scan.found.get(at) else { return Ok(()) };
+        let Some(head) = self.head(at, start)? else {
+            return Ok(());
+        };
+        let Some(found) = self.scan.found.get(at) else {
+            return Ok(());
+        };
         // If the file was emptied meanwhile, its head and its size belong to different contents.
-        if found.contents.as_ref().is_some_and(|contents| contents.file.metadata().is_ok_and(|now| now.len() < found.stamp.size)) {
+        if found.contents.as_ref().is_some_and(|contents| {
+            contents
+                .file
+                .metadata()
+                .is_ok_and(|now| now.len() < found.stamp.size)
+        }) {
             self.scan.postpone(at);
             return Ok(());
         }
         let inode = found.stamp.inode;
-        let namesakes = self.tables.inodes.get(&inode).into_iter().flatten().filter_map(|number| self.scan.known.get(*number));
+        let namesakes = self
+            .tables
+            .inodes
+            .get(&inode)
+            .into_iter()
+            .flatten()
+            .filter_map(|number| self.scan.known.get(*number));
         let namesakes = namesakes.filter(|group| group.id.head == head);
-        let free = namesakes.map(|group| group.id.incarnation.saturating_add(1)).max().unwrap_or(0);
+        let free = namesakes
+            .map(|group| group.id.incarnation.saturating_add(1))
+            .max()
+            .unwrap_or(0);
         let seconds = found.stamp.born.unwrap_or(found.stamp.changed) / 1_000_000_000;
-        let id = FileId { inode, head, incarnation: free.max(u32::try_from(seconds).unwrap_or(u32::MAX)) };
+        let id = FileId {
+            inode,
+            head,
+            incarnation: free.max(u32::try_from(seconds).unwrap_or(u32::MAX)),
+        };
         let mut ranges = vec![ByteRange::WHOLE];
         let io = |error| unreadable(&found.path, &error);
-        if let Some(contents) = found.contents.as_ref().filter(|_| scanner.may_cut() && !found.is_compressed() && after == 0) {
+        if let Some(contents) = found
+            .contents
+            .as_ref()
+            .filter(|_| scanner.may_cut() && !found.is_compressed() && after == 0)
+        {
             let cut_from = self.tables.bytes / (u64::from(scanner.lanes) * FILES_A_LANE);
-            if found.stamp.size >= cut_from && ranges::has_lines(&contents.first(0).map_err(io)?, &scanner.config) {
-                ranges = ranges::cut(&contents.file, found.stamp.size, scanner.lanes, scanner.config.max_record()).map_err(io)?;
+            if found.stamp.size >= cut_from
+                && ranges::has_lines(&contents.first(0).map_err(io)?, &scanner.config)
+            {
+                ranges = ranges::cut(
+                    &contents.file,
+                    found.stamp.size,
+                    scanner.lanes,
+                    scanner.config.max_record(),
+                )
+                .map_err(io)?;
             }
         }
-        let waited = self.catalog.waiting.get(&found.path).filter(|(stamp, _)| (stamp.inode, stamp.size) == (inode, found.stamp.size));
+        let waited = self
+            .catalog
+            .waiting
+            .get(&found.path)
+            .filter(|(stamp, _)| (stamp.inode, stamp.size) == (inode, found.stamp.size));
         let idle_since = waited.map_or(self.scan.now, |(_, since)| *since);
         let mut parts = Vec::new();
         for range in ranges {
-            let name = SplitName { file: id.clone(), range };
-            let split = SplitId::try_from(name.to_string())
-                .map_err(|error| SourceError::stop(codes::UNREADABLE, format!("{}: {error}", found.path.display())))?;
-            let size = if found.is_compressed() { found.stamp.size } else { range.clamp(found.stamp.size) };
-            let beginning = Place::beginning(found.path.display().to_string(), size, found.stamp.born, found.is_compressed());
-            let mut place = Place { changed: Some(found.stamp.changed), start, after, begins: range.from, ..beginning };
+            let name = SplitName {
+                file: id.clone(),
+                range,
+            };
+            let split = SplitId::try_from(name.to_string()).map_err(|error| {
+                SourceError::stop(
+                    codes::UNREADABLE,
+                    format!("{}: {error}", found.path.display()),
+                )
+            })?;
+            let size = if found.is_compressed() {
+                found.stamp.size
+            } else {
+                range.clamp(found.stamp.size)
+            };
+            let beginning = Place::beginning(
+                found.path.display().to_string(),
+                size,
+                found.stamp.born,
+                found.is_compressed(),
+            );
+            let mut place = Place {
+                changed: Some(found.stamp.changed),
+                start,
+                after,
+                begins: range.from,
+                ..beginning
+            };
             place.offset = place.first_byte();
-            if let Some(contents) = found.contents.as_ref().filter(|_| place.offset > start && !place.compressed) {
+            if let Some(contents) = found
+                .contents
+                .as_ref()
+                .filter(|_| place.offset > start && !place.compressed)
+            {
                 let bytes = before(start, place.offset);
-                place.tail = short_hash(&read_at_most(&contents.file, place.offset - bytes as u64, bytes).map_err(io)?);
+                place.tail = short_hash(
+                    &read_at_most(&contents.file, place.offset - bytes as u64, bytes)
+                        .map_err(io)?,
+                );
             }
             let state = SplitState::new(name.clone(), place.clone().into(), idle_since);
             scanner.history().files.insert(split.clone(), state);
-            parts.push(Part { split, name, place: place.into() });
+            parts.push(Part {
+                split,
+                name,
+                place: place.into(),
+            });
         }
         let number = self.scan.known.len();
         self.tables.inodes.entry(inode).or_default().push(number);
-        self.scan.known.push(KnownFile { id, parts, matched: Some((at, Rank::Itself)), was_cut: false, is_hidden: false });
+        self.scan.known.push(KnownFile {
+            id,
+            parts,
+            matched: Some((at, Rank::Itself)),
+            was_cut: false,
+            is_hidden: false,
+        });
         if let Some(found) = self.scan.found.get_mut(at) {
             found.owner = Some(number);
             found.doubt = None;
@@ -301,7 +468,9 @@ impl Reconciler<'_> {
     /// The head of a new file. `None`: a followed file has no complete line yet.
     fn head(&mut self, at: usize, start: u64) -> Result<Option<Head>, SourceError> {
         let scanner = self.scan.scanner;
-        let Some(found) = self.scan.found.get(at) else { return Ok(None) };
+        let Some(found) = self.scan.found.get(at) else {
+            return Ok(None);
+        };
         let io = |error| unreadable(&found.path, &error);
         if found.compression != Compression::None {
             if let Some(contents) = &found.contents {
@@ -310,9 +479,13 @@ impl Reconciler<'_> {
             let (file, _) = found.reopen().map_err(io)?;
             let raw = read_at_most(&file, 0, MAX_HEAD_BYTES).map_err(io)?;
             // A decompression error is reported when the file is read.
-            return Ok(Some(packed_head(file, found.compression).unwrap_or_else(|_| Head::of_whole(&raw))));
+            return Ok(Some(
+                packed_head(file, found.compression).unwrap_or_else(|_| Head::of_whole(&raw)),
+            ));
         }
-        let Some(contents) = &found.contents else { return Ok(None) };
+        let Some(contents) = &found.contents else {
+            return Ok(None);
+        };
         let first = contents.first(start).map_err(io)?;
         let head = Head::first_line(&first);
         if head.is_some() || !scanner.config.follow {
@@ -320,16 +493,32 @@ impl Reconciler<'_> {
         }
         let path = found.path.clone();
         let rested = self.note_partial(at, first.len() as u64);
-        Ok(scanner.is_complete(&first, &path, rested).then(|| Head::of_whole(&first)))
+        Ok(scanner
+            .is_complete(&first, &path, rested)
+            .then(|| Head::of_whole(&first)))
     }
 
     /// Records a file that has no complete line yet, and returns how long it has been unchanged.
     fn note_partial(&mut self, at: usize, size: u64) -> Duration {
         let now = self.scan.now;
-        let Some(found) = self.scan.found.get(at) else { return Duration::ZERO };
-        let partial = Partial { inode: found.stamp.inode, size, path: found.path.display().to_string() };
-        self.scan.scanner.history().partial.insert(partial.inode, partial);
-        let entry = self.catalog.waiting.entry(found.path.clone()).or_insert((found.stamp, now));
+        let Some(found) = self.scan.found.get(at) else {
+            return Duration::ZERO;
+        };
+        let partial = Partial {
+            inode: found.stamp.inode,
+            size,
+            path: found.path.display().to_string(),
+        };
+        self.scan
+            .scanner
+            .history()
+            .partial
+            .insert(partial.inode, partial);
+        let entry = self
+            .catalog
+            .waiting
+            .entry(found.path.clone())
+            .or_insert((found.stamp, now));
         if (entry.0.inode, entry.0.size) != (found.stamp.inode, found.stamp.size) {
             *entry = (found.stamp, now);
         }
@@ -344,7 +533,9 @@ impl Reconciler<'_> {
             return;
         }
         let found = || self.scan.found.iter();
-        let there: HashMap<u64, bool> = found().map(|found| (found.stamp.inode, found.owner.is_none())).collect();
+        let there: HashMap<u64, bool> = found()
+            .map(|found| (found.stamp.inode, found.owner.is_none()))
+            .collect();
         let mut lost = Vec::new();
         scanner.history().partial.retain(|inode, partial| {
             let found = there.get(inode);
@@ -356,12 +547,20 @@ impl Reconciler<'_> {
             }
             found.is_some_and(|has_no_split| *has_no_split)
         });
-        let is_packed = |path: &str| found().any(|found| found.is_compressed() && family(&found.path) == family(Path::new(path)));
-        for Partial { path, size, .. } in lost.into_iter().filter(|partial| !is_packed(&partial.path)) {
+        let is_packed = |path: &str| {
+            found().any(|found| {
+                found.is_compressed() && family(&found.path) == family(Path::new(path))
+            })
+        };
+        for Partial { path, size, .. } in
+            lost.into_iter().filter(|partial| !is_packed(&partial.path))
+        {
             tracing::warn!(file = %path, bytes = size, "the file disappeared before it was read: it had no line feed yet, or had just been found");
         }
         let paths: HashSet<&Path> = found().map(|found| &*found.path).collect();
-        self.catalog.waiting.retain(|path, _| paths.contains(&**path));
+        self.catalog
+            .waiting
+            .retain(|path, _| paths.contains(&**path));
     }
 }
 
@@ -375,12 +574,15 @@ impl Scanner {
         }
         let is_closed = || {
             let line = line.trim_ascii();
-            matches!(line.first(), Some(b'{' | b'[')) && serde_json::from_slice::<serde::de::IgnoredAny>(line).is_ok()
+            matches!(line.first(), Some(b'{' | b'['))
+                && serde_json::from_slice::<serde::de::IgnoredAny>(line).is_ok()
         };
         if self.config.format == FileFormat::Json && rested >= timeouts.closed && is_closed() {
             return true;
         }
-        if rested >= timeouts.unfinished && self.first_time(format!("unfinished {}", path.display())) {
+        if rested >= timeouts.unfinished
+            && self.first_time(format!("unfinished {}", path.display()))
+        {
             tracing::warn!(file = %path.display(), "the last line has no line feed yet, so Weir waits for one. Set `complete_after` to accept such a line after an idle time");
         }
         false

@@ -15,14 +15,21 @@ use glob::{MatchOptions, Pattern, PatternError};
 use crate::file::disk;
 
 /// Wildcards do not match hidden files.
-const MATCHING: MatchOptions = MatchOptions { case_sensitive: true, require_literal_separator: true, require_literal_leading_dot: true };
+const MATCHING: MatchOptions = MatchOptions {
+    case_sensitive: true,
+    require_literal_separator: true,
+    require_literal_leading_dot: true,
+};
 
 /// Returns a warning about characters that the user probably did not mean literally.
 pub(crate) fn doubt(text: &str) -> Option<&'static str> {
     if text.contains(['“', '”', '„', '‘', '’', '«', '»']) {
-        return Some("typographic quotes are part of the name; write straight ones around the pattern");
+        return Some(
+            "typographic quotes are part of the name; write straight ones around the pattern",
+        );
     }
-    text.contains(['{', '~', '$']).then_some("braces, `~` and `$` are not expanded; for several patterns, give `path` a list")
+    text.contains(['{', '~', '$'])
+        .then_some("braces, `~` and `$` are not expanded; for several patterns, give `path` a list")
 }
 
 /// An absolute pattern, split into path components. `**` matches any number of folders.
@@ -46,13 +53,19 @@ pub(crate) struct Listed {
 
 impl FilePattern {
     pub(super) fn new(text: String) -> Result<Self, PatternError> {
-        let parts = text.split('/').filter(|part| !part.is_empty()).map(Pattern::new).collect::<Result<_, _>>()?;
+        let parts = text
+            .split('/')
+            .filter(|part| !part.is_empty())
+            .map(Pattern::new)
+            .collect::<Result<_, _>>()?;
         Ok(Self { text, parts })
     }
 
     /// Whether the pattern has no wildcards.
     pub(super) fn is_one_path(&self) -> bool {
-        self.parts.iter().all(|part| only_name(part.as_str()).is_some())
+        self.parts
+            .iter()
+            .all(|part| only_name(part.as_str()).is_some())
     }
 
     /// Whether the pattern matches only compressed files.
@@ -63,19 +76,32 @@ impl FilePattern {
 
     /// Whether the pattern matches the path. Does no I/O.
     pub(super) fn names(&self, path: &Path) -> bool {
-        let names: Vec<_> = path.iter().filter(|name| *name != "/").map(|name| name.to_string_lossy()).collect();
+        let names: Vec<_> = path
+            .iter()
+            .filter(|name| *name != "/")
+            .map(|name| name.to_string_lossy())
+            .collect();
         // A path's components leave out `.`.
-        names_match(&Vec::from_iter(self.parts.iter().filter(|part| part.as_str() != ".")), &names)
+        names_match(
+            &Vec::from_iter(self.parts.iter().filter(|part| part.as_str() != ".")),
+            &names,
+        )
     }
 
     /// Whether one of its components has this name's first character, and matches it.
     pub(super) fn spells_out(&self, name: &str) -> bool {
-        self.parts.iter().any(|part| part.as_str().chars().next() == name.chars().next() && part.matches(name))
+        self.parts
+            .iter()
+            .any(|part| part.as_str().chars().next() == name.chars().next() && part.matches(name))
     }
 
     /// The number of components of a matching path after the pattern's literal prefix; at least 1.
     fn open_names(&self, path: &Path) -> usize {
-        let fixed = self.parts.iter().take_while(|part| only_name(part.as_str()).is_some()).count();
+        let fixed = self
+            .parts
+            .iter()
+            .take_while(|part| only_name(part.as_str()).is_some())
+            .count();
         path.iter().count().saturating_sub(1 + fixed).max(1)
     }
 
@@ -102,16 +128,24 @@ impl FilePattern {
             }
             let mut below = rest;
             if part.as_str() == "**" {
-                let Some(folder) = there(path.metadata(), &path, listed) else { continue };
+                let Some(folder) = there(path.metadata(), &path, listed) else {
+                    continue;
+                };
                 if !walked.insert((rest.len(), folder.dev(), folder.ino())) {
                     continue;
                 }
                 below = parts;
                 left.push((path.clone(), rest));
             }
-            let entries = there(disk::entries(&path).and_then(Iterator::collect::<io::Result<Vec<_>>>), &path, listed);
+            let entries = there(
+                disk::entries(&path).and_then(Iterator::collect::<io::Result<Vec<_>>>),
+                &path,
+                listed,
+            );
             for entry in entries.into_iter().flatten() {
-                if part.matches_with(&entry.file_name().to_string_lossy(), MATCHING) && (below.is_empty() || is_folder(&entry)) {
+                if part.matches_with(&entry.file_name().to_string_lossy(), MATCHING)
+                    && (below.is_empty() || is_folder(&entry))
+                {
                     left.push((entry.path(), below));
                 }
             }
@@ -120,25 +154,36 @@ impl FilePattern {
 }
 
 fn names_match(parts: &[&Pattern], names: &[std::borrow::Cow<'_, str>]) -> bool {
-    let Some((part, rest)) = parts.split_first() else { return names.is_empty() };
+    let Some((part, rest)) = parts.split_first() else {
+        return names.is_empty();
+    };
     if part.as_str() == "**" {
-        return (0..=names.len()).any(|skipped| names_match(rest, names.get(skipped..).unwrap_or_default()));
+        return (0..=names.len())
+            .any(|skipped| names_match(rest, names.get(skipped..).unwrap_or_default()));
     }
-    names.split_first().is_some_and(|(name, others)| part.matches_with(name, MATCHING) && names_match(rest, others))
+    names.split_first().is_some_and(|(name, others)| {
+        part.matches_with(name, MATCHING) && names_match(rest, others)
+    })
 }
 
 /// The literal name of a pattern component without wildcards. `[x]` escapes the special character
 /// x.
 pub(super) fn only_name(part: &str) -> Option<String> {
     let replaced = |by: fn(char) -> String| {
-        ['?', '*', '[', ']'].into_iter().fold(part.to_owned(), |text, special| text.replace(&format!("[{special}]"), &by(special)))
+        ['?', '*', '[', ']']
+            .into_iter()
+            .fold(part.to_owned(), |text, special| {
+                text.replace(&format!("[{special}]"), &by(special))
+            })
     };
     let is_one = !replaced(|_| String::new()).contains(['?', '*', '[']);
     is_one.then(|| replaced(String::from))
 }
 
 fn is_folder(entry: &DirEntry) -> bool {
-    entry.file_type().is_ok_and(|kind| kind.is_dir() || (kind.is_symlink() && entry.path().is_dir()))
+    entry
+        .file_type()
+        .is_ok_and(|kind| kind.is_dir() || (kind.is_symlink() && entry.path().is_dir()))
 }
 
 /// Returns `None` if the path is missing or cannot be listed. The second case is recorded in
@@ -146,7 +191,9 @@ fn is_folder(entry: &DirEntry) -> bool {
 fn there<T>(found: io::Result<T>, path: &Path, listed: &mut Listed) -> Option<T> {
     match found {
         Ok(found) => Some(found),
-        Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => None,
+        Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {
+            None
+        }
         Err(error) => {
             listed.problems.push((path.to_owned(), error));
             None

@@ -19,26 +19,38 @@ pub(crate) const MIN_RANGE_BYTES: u64 = 16 * 1024 * 1024;
 /// How many bytes are searched at a time for the end of a record.
 const SEARCHED_BYTES: usize = 64 * 1024;
 
-/// Whether each line feed ends a record in a file that begins with these bytes. In UTF-16, a line feed
-/// is two bytes, and each of them also occurs in other characters.
+/// Whether each line feed ends a record in a file that begins with these bytes. In UTF-16, a line
+/// feed is two bytes, and each of them also occurs in other characters.
 pub(super) fn has_lines(first: &[u8], config: &FileSourceConfig) -> bool {
-    (config.format == FileFormat::Lines || Encoding::of(first) == Some(Encoding::Utf8)) && sniff::is_list(first, config) != Some(true)
+    (config.format == FileFormat::Lines || Encoding::of(first) == Some(Encoding::Utf8))
+        && sniff::is_list(first, config) != Some(true)
 }
 
 /// Splits a file of `size` bytes into at most `ranges` ranges. Omits a boundary if no record ends
 /// within `record_bytes` of it.
-pub(super) fn cut(file: &File, size: u64, ranges: u32, record_bytes: usize) -> io::Result<Vec<ByteRange>> {
+pub(super) fn cut(
+    file: &File,
+    size: u64,
+    ranges: u32,
+    record_bytes: usize,
+) -> io::Result<Vec<ByteRange>> {
     let ranges = u64::from(ranges).min(size / MIN_RANGE_BYTES).max(1);
     let mut bounds = vec![0];
     for number in 1..ranges {
         let aimed = size / ranges * number;
         let last = bounds.last().copied().unwrap_or_default();
-        if let Some(bound) = record_end(file, aimed.max(last), record_bytes)?.filter(|bound| *bound > last && *bound < size) {
+        if let Some(bound) = record_end(file, aimed.max(last), record_bytes)?
+            .filter(|bound| *bound > last && *bound < size)
+        {
             bounds.push(bound);
         }
     }
     let ends = bounds.iter().skip(1).copied().map(Some).chain([None]);
-    Ok(bounds.iter().zip(ends).map(|(from, to)| ByteRange { from: *from, to }).collect())
+    Ok(bounds
+        .iter()
+        .zip(ends)
+        .map(|(from, to)| ByteRange { from: *from, to })
+        .collect())
 }
 
 /// The offset after the first line feed at or after `from`.
@@ -68,9 +80,23 @@ pub(super) fn beginning(path: &Path, range: ByteRange) -> io::Result<Place> {
     let file = File::open(path)?;
     let stamp = Stamp::of(&file.metadata()?);
     let tail_bytes = before(0, range.from);
-    let tail = short_hash(&read_at_most(&file, range.from - tail_bytes as u64, tail_bytes)?);
-    let begins = Place::beginning(path.display().to_string(), range.clamp(stamp.size), stamp.born, false);
-    Ok(Place { offset: range.from, begins: range.from, tail, ..begins })
+    let tail = short_hash(&read_at_most(
+        &file,
+        range.from - tail_bytes as u64,
+        tail_bytes,
+    )?);
+    let begins = Place::beginning(
+        path.display().to_string(),
+        range.clamp(stamp.size),
+        stamp.born,
+        false,
+    );
+    Ok(Place {
+        offset: range.from,
+        begins: range.from,
+        tail,
+        ..begins
+    })
 }
 
 /// Whether the ranges, given in ascending order, cover the whole file without gaps or overlaps. A
@@ -102,10 +128,19 @@ mod tests {
 
     #[test]
     fn a_name_is_read_as_it_is_written() {
-        for text in ["file:7:3:0123456789abcdef", "file:7:3:0123456789abcdef:2@0-100", "file:7:3:0123456789abcdef@100-"] {
+        for text in [
+            "file:7:3:0123456789abcdef",
+            "file:7:3:0123456789abcdef:2@0-100",
+            "file:7:3:0123456789abcdef@100-",
+        ] {
             assert_eq!(text.parse::<SplitName>().unwrap().to_string(), text);
         }
-        for text in ["file:7:3:0123456789abcdef@", "file:7:3:0123456789abcdef@1", "file:7:3:0123456789abcdef@x-2", "kafka:0"] {
+        for text in [
+            "file:7:3:0123456789abcdef@",
+            "file:7:3:0123456789abcdef@1",
+            "file:7:3:0123456789abcdef@x-2",
+            "kafka:0",
+        ] {
             assert!(text.parse::<SplitName>().is_err(), "{text}");
         }
     }
@@ -113,7 +148,11 @@ mod tests {
     #[test]
     fn ranges_are_complete_from_the_first_byte_to_the_end() {
         assert!(are_complete([range(0, None)]));
-        assert!(are_complete([range(0, Some(5)), range(5, Some(9)), range(9, None)]));
+        assert!(are_complete([
+            range(0, Some(5)),
+            range(5, Some(9)),
+            range(9, None)
+        ]));
         assert!(!are_complete([range(0, Some(5)), range(6, None)]));
         assert!(!are_complete([range(5, None)]));
         assert!(!are_complete([range(0, Some(5))]));
@@ -132,7 +171,10 @@ mod tests {
         let file = tempfile::tempfile().unwrap();
         let size = 4 * MIN_RANGE_BYTES;
         file.set_len(size).unwrap(); // not one line feed
-        assert_eq!(cut(&file, size, 4, 1024 * 1024).unwrap(), [ByteRange::WHOLE]);
+        assert_eq!(
+            cut(&file, size, 4, 1024 * 1024).unwrap(),
+            [ByteRange::WHOLE]
+        );
     }
 
     proptest! {

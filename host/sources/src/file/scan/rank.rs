@@ -123,24 +123,49 @@ pub(super) struct Verdict {
 
 impl Verdict {
     fn is(rank: Rank) -> Self {
-        Self { is: Some(rank), ..Self::default() }
+        Self {
+            is: Some(rank),
+            ..Self::default()
+        }
     }
 
     fn doubt(doubt: Doubt) -> Self {
-        Self { doubt: Some(doubt), ..Self::default() }
+        Self {
+            doubt: Some(doubt),
+            ..Self::default()
+        }
     }
 
     /// All ranges of a file move together, so the least certain verdict applies to all.
     pub(super) fn worse(self, other: Self) -> Self {
-        Self { is: self.is.min(other.is), was: self.was || other.was, doubt: self.doubt.or(other.doubt) }
+        Self {
+            is: self.is.min(other.is),
+            was: self.was || other.was,
+            doubt: self.doubt.or(other.doubt),
+        }
     }
 }
 
 /// Compares a found file with the split that was read up to `place`.
-pub(super) fn rank(id: &FileId, place: &Place, seen: &Seen<'_>, proof: Proof, context: &Context<'_>) -> Verdict {
-    let pair = Pair { id, place, seen, context };
+pub(super) fn rank(
+    id: &FileId,
+    place: &Place,
+    seen: &Seen<'_>,
+    proof: Proof,
+    context: &Context<'_>,
+) -> Verdict {
+    let pair = Pair {
+        id,
+        place,
+        seen,
+        context,
+    };
     // For an unread file, the only evidence is that it has not become shorter.
-    let known = if place.is_unread() && !place.compressed { place.seen } else { place.offset };
+    let known = if place.is_unread() && !place.compressed {
+        place.seen
+    } else {
+        place.offset
+    };
     if proof.begins && proof.tail && seen.length >= known {
         return pair.holds();
     }
@@ -149,9 +174,15 @@ pub(super) fn rank(id: &FileId, place: &Place, seen: &Seen<'_>, proof: Proof, co
     if let Some(verdict) = is_shorter.then(|| pair.is_shorter()).flatten() {
         return verdict;
     }
-    let is_alike = begins_alike && (pair.is_namesake() || pair.is_related() && is_derived(seen.path)) && !place.gone;
+    let is_alike = begins_alike
+        && (pair.is_namesake() || pair.is_related() && is_derived(seen.path))
+        && !place.gone;
     let doubt = is_alike.then_some(Doubt::Edited);
-    Verdict { is: None, was: pair.is_own(), doubt }
+    Verdict {
+        is: None,
+        was: pair.is_own(),
+        doubt,
+    }
 }
 
 struct Pair<'a> {
@@ -164,7 +195,12 @@ struct Pair<'a> {
 impl Pair<'_> {
     /// The verdict for a file that contains all the data read.
     fn holds(&self) -> Verdict {
-        let Self { place, seen, context, .. } = self;
+        let Self {
+            place,
+            seen,
+            context,
+            ..
+        } = self;
         let equal = seen.length == place.offset;
         let newer = place.changed.is_some_and(|then| seen.changed > then);
         if self.is_own() {
@@ -174,8 +210,12 @@ impl Pair<'_> {
                 Location::Beside => Rank::Beside,
                 Location::Beyond => Rank::Beyond,
             };
-            let rewritten = equal && newer && !place.grew && !place.is_unread() && !place.compressed;
-            return Verdict { doubt: rewritten.then_some(Doubt::Rewritten), ..Verdict::is(rank) };
+            let rewritten =
+                equal && newer && !place.grew && !place.is_unread() && !place.compressed;
+            return Verdict {
+                doubt: rewritten.then_some(Doubt::Rewritten),
+                ..Verdict::is(rank)
+            };
         }
         let (namesake, same_times) = (self.is_namesake(), self.has_same_times());
         let is_enough = place.offset.saturating_sub(place.start) >= ENOUGH_BYTES || place.grew;
@@ -183,7 +223,10 @@ impl Pair<'_> {
         if copies_count && namesake && same_times {
             return Verdict::is(Rank::Restored);
         }
-        if copies_count && same_times && (self.is_related() || seen.location == Location::Named && is_enough) {
+        if copies_count
+            && same_times
+            && (self.is_related() || seen.location == Location::Named && is_enough)
+        {
             return Verdict::is(Rank::Kept);
         }
         let older = place.changed.is_some_and(|then| seen.changed < then);
@@ -199,7 +242,9 @@ impl Pair<'_> {
         let doubt = match equal {
             true if place.grew || place.is_unread() => return Verdict::is(Rank::Successor),
             true => Doubt::SameWords,
-            false if is_enough || seen.inode != self.inode() => return Verdict::is(Rank::Successor),
+            false if is_enough || seen.inode != self.inode() => {
+                return Verdict::is(Rank::Successor);
+            }
             false => Doubt::SameBanner,
         };
         match context.identity {
@@ -210,7 +255,12 @@ impl Pair<'_> {
 
     /// The verdict for a file that contains only a prefix of the data read.
     fn is_shorter(&self) -> Option<Verdict> {
-        let Self { place, seen, context, .. } = self;
+        let Self {
+            place,
+            seen,
+            context,
+            ..
+        } = self;
         if self.is_own() {
             return context.first_scan.then_some(Verdict::is(Rank::EndLost));
         }
@@ -228,20 +278,34 @@ impl Pair<'_> {
 
     /// Whether this is the original inode, rather than a reuse of its number.
     fn is_own(&self) -> bool {
-        let Self { place, seen, context, .. } = self;
+        let Self {
+            place,
+            seen,
+            context,
+            ..
+        } = self;
         if seen.inode != self.inode() || seen.compressed != place.compressed {
             return false;
         }
         match (place.born, seen.born) {
             (Some(then), Some(now)) if context.knows_birth => then == now,
-            _ => same_end(seen.path, place.path(), seen.names) || self.has_same_times() || seen.length > place.offset,
+            _ => {
+                same_end(seen.path, place.path(), seen.names)
+                    || self.has_same_times()
+                    || seen.length > place.offset
+            }
         }
     }
 
     fn has_same_times(&self) -> bool {
         let now = self.seen.changed;
         match self.place.changed {
-            Some(then) => now == then || now.is_multiple_of(1_000_000_000) && then >= now && then - now < TIMES_KEPT_WITHIN_NANOS,
+            Some(then) => {
+                now == then
+                    || now.is_multiple_of(1_000_000_000)
+                        && then >= now
+                        && then - now < TIMES_KEPT_WITHIN_NANOS
+            }
             // Version 1 did not store the time.
             None => same_end(self.seen.path, self.place.path(), self.seen.names),
         }
@@ -249,12 +313,18 @@ impl Pair<'_> {
 
     /// Whether the file matches the pattern under the same name as the split's file.
     fn is_namesake(&self) -> bool {
-        self.seen.location == Location::Named && same_end(self.seen.path, self.place.path(), self.seen.names)
+        self.seen.location == Location::Named
+            && same_end(self.seen.path, self.place.path(), self.seen.names)
     }
 
     fn is_related(&self) -> bool {
         let found = family(self.seen.path);
-        family(self.place.path()) == found || self.context.leads_to.iter().any(|path| family(path) == found)
+        family(self.place.path()) == found
+            || self
+                .context
+                .leads_to
+                .iter()
+                .any(|path| family(path) == found)
     }
 }
 
@@ -263,36 +333,79 @@ impl Pair<'_> {
 mod tests {
     use super::*;
 
-    const HOLDS: Proof = Proof { begins: true, tail: true, mark: true };
-    const SHORTER: Proof = Proof { begins: true, tail: false, mark: true };
-    const OTHER: Proof = Proof { begins: false, tail: false, mark: false };
+    const HOLDS: Proof = Proof {
+        begins: true,
+        tail: true,
+        mark: true,
+    };
+    const SHORTER: Proof = Proof {
+        begins: true,
+        tail: false,
+        mark: true,
+    };
+    const OTHER: Proof = Proof {
+        begins: false,
+        tail: false,
+        mark: false,
+    };
 
     /// The file `app.log` with inode 7, made and changed at second 10, of which 1000 bytes were
     /// read.
     fn place() -> Place {
-        let beginning = Place::beginning("/in/app.log".to_owned(), 1000, Some(10_000_000_001), false);
-        Place { offset: 1000, record: 9, changed: Some(10_000_000_005), ..beginning }
+        let beginning =
+            Place::beginning("/in/app.log".to_owned(), 1000, Some(10_000_000_001), false);
+        Place {
+            offset: 1000,
+            record: 9,
+            changed: Some(10_000_000_005),
+            ..beginning
+        }
     }
 
     fn seen(path: &str) -> Seen<'_> {
         let (born, changed) = (Some(10_000_000_001), 10_000_000_005);
-        Seen { path: Path::new(path), inode: 7, born, changed, length: 1000, compressed: false, location: Location::Named, names: 1 }
+        Seen {
+            path: Path::new(path),
+            inode: 7,
+            born,
+            changed,
+            length: 1000,
+            compressed: false,
+            location: Location::Named,
+            names: 1,
+        }
     }
 
     /// A file that was made later.
     fn copy(path: &str) -> Seen<'_> {
-        Seen { inode: 8, born: Some(20_000_000_001), ..seen(path) }
+        Seen {
+            inode: 8,
+            born: Some(20_000_000_001),
+            ..seen(path)
+        }
     }
 
     const NEWER: u64 = 20_000_000_001;
     const OLDER: u64 = 5_000_000_001;
 
     fn context() -> Context<'static> {
-        Context { identity: Identity::Auto, first_scan: false, cut_short: false, knows_birth: true, leads_to: &[] }
+        Context {
+            identity: Identity::Auto,
+            first_scan: false,
+            cut_short: false,
+            knows_birth: true,
+            leads_to: &[],
+        }
     }
 
     fn ask(place: &Place, seen: &Seen<'_>, proof: Proof, context: &Context<'_>) -> Verdict {
-        rank(&"file:7:3:0123456789abcdef".parse().unwrap(), place, seen, proof, context)
+        rank(
+            &"file:7:3:0123456789abcdef".parse().unwrap(),
+            place,
+            seen,
+            proof,
+            context,
+        )
     }
 
     #[track_caller]
@@ -305,10 +418,30 @@ mod tests {
         for changed in [10_000_000_005, NEWER, OLDER] {
             for length in [1000, 2000] {
                 for path in ["/in/app.log", "/in/app.log.1", "/in/other"] {
-                    let found = Seen { changed, length, ..seen(path) };
+                    let found = Seen {
+                        changed,
+                        length,
+                        ..seen(path)
+                    };
                     is(&place(), &found, HOLDS, Some(Rank::Itself));
-                    is(&place(), &Seen { location: Location::Beside, ..found }, HOLDS, Some(Rank::Beside));
-                    is(&place(), &Seen { location: Location::Beyond, ..found }, HOLDS, Some(Rank::Beyond));
+                    is(
+                        &place(),
+                        &Seen {
+                            location: Location::Beside,
+                            ..found
+                        },
+                        HOLDS,
+                        Some(Rank::Beside),
+                    );
+                    is(
+                        &place(),
+                        &Seen {
+                            location: Location::Beyond,
+                            ..found
+                        },
+                        HOLDS,
+                        Some(Rank::Beyond),
+                    );
                 }
             }
         }
@@ -316,18 +449,64 @@ mod tests {
 
     #[test]
     fn an_inode_that_is_used_again_is_another_file() {
-        let again = Seen { born: Some(NEWER), changed: NEWER, ..seen("/in/new") };
+        let again = Seen {
+            born: Some(NEWER),
+            changed: NEWER,
+            ..seen("/in/new")
+        };
         is(&place(), &again, HOLDS, None);
         assert!(!ask(&place(), &again, OTHER, &context()).was);
         // Without creation times, a match needs the same name, the same modification time or more
         // bytes.
-        let hidden = Seen { born: None, ..again };
+        let hidden = Seen {
+            born: None,
+            ..again
+        };
         is(&place(), &hidden, HOLDS, None);
-        is(&place(), &Seen { length: 1001, ..hidden }, HOLDS, Some(Rank::Itself));
-        is(&place(), &Seen { path: Path::new("/in/app.log"), ..hidden }, HOLDS, Some(Rank::Itself));
-        is(&place(), &Seen { changed: 10_000_000_005, ..hidden }, HOLDS, Some(Rank::Itself));
-        let overlay = Context { knows_birth: false, ..context() };
-        assert_eq!(ask(&place(), &Seen { born: Some(NEWER), ..seen("/in/app.log") }, HOLDS, &overlay).is, Some(Rank::Itself));
+        is(
+            &place(),
+            &Seen {
+                length: 1001,
+                ..hidden
+            },
+            HOLDS,
+            Some(Rank::Itself),
+        );
+        is(
+            &place(),
+            &Seen {
+                path: Path::new("/in/app.log"),
+                ..hidden
+            },
+            HOLDS,
+            Some(Rank::Itself),
+        );
+        is(
+            &place(),
+            &Seen {
+                changed: 10_000_000_005,
+                ..hidden
+            },
+            HOLDS,
+            Some(Rank::Itself),
+        );
+        let overlay = Context {
+            knows_birth: false,
+            ..context()
+        };
+        assert_eq!(
+            ask(
+                &place(),
+                &Seen {
+                    born: Some(NEWER),
+                    ..seen("/in/app.log")
+                },
+                HOLDS,
+                &overlay
+            )
+            .is,
+            Some(Rank::Itself)
+        );
     }
 
     #[test]
@@ -335,118 +514,429 @@ mod tests {
         for gone in [false, true] {
             let place = Place { gone, ..place() };
             is(&place, &copy("/in/app.log"), HOLDS, Some(Rank::Restored));
-            is(&place, &copy("/elsewhere/app.log"), HOLDS, Some(Rank::Restored));
-            is(&place, &Seen { changed: 10_000_000_000, ..copy("/in/app.log") }, HOLDS, Some(Rank::Restored));
-            is(&place, &Seen { changed: 9_000_000_000, ..copy("/in/app.log") }, HOLDS, Some(Rank::Restored));
+            is(
+                &place,
+                &copy("/elsewhere/app.log"),
+                HOLDS,
+                Some(Rank::Restored),
+            );
+            is(
+                &place,
+                &Seen {
+                    changed: 10_000_000_000,
+                    ..copy("/in/app.log")
+                },
+                HOLDS,
+                Some(Rank::Restored),
+            );
+            is(
+                &place,
+                &Seen {
+                    changed: 9_000_000_000,
+                    ..copy("/in/app.log")
+                },
+                HOLDS,
+                Some(Rank::Restored),
+            );
         }
-        is(&place(), &Seen { changed: 8_000_000_000, ..copy("/in/app.log") }, HOLDS, None);
-        is(&place(), &Seen { names: 2, ..copy("/elsewhere/app.log") }, HOLDS, Some(Rank::Kept));
-        is(&Place { changed: None, ..place() }, &Seen { changed: NEWER, ..copy("/in/app.log") }, HOLDS, Some(Rank::Restored));
+        is(
+            &place(),
+            &Seen {
+                changed: 8_000_000_000,
+                ..copy("/in/app.log")
+            },
+            HOLDS,
+            None,
+        );
+        is(
+            &place(),
+            &Seen {
+                names: 2,
+                ..copy("/elsewhere/app.log")
+            },
+            HOLDS,
+            Some(Rank::Kept),
+        );
+        is(
+            &Place {
+                changed: None,
+                ..place()
+            },
+            &Seen {
+                changed: NEWER,
+                ..copy("/in/app.log")
+            },
+            HOLDS,
+            Some(Rank::Restored),
+        );
     }
 
     #[test]
     fn what_rotation_made_keeps_the_times_or_comes_later() {
         for path in ["/in/app.log.1.gz", "/in/old/app.log-20261224"] {
-            let found = Seen { compressed: path.ends_with("gz"), location: Location::Beside, ..copy(path) };
+            let found = Seen {
+                compressed: path.ends_with("gz"),
+                location: Location::Beside,
+                ..copy(path)
+            };
             is(&place(), &found, HOLDS, Some(Rank::Kept));
-            is(&Place { gone: true, ..place() }, &found, HOLDS, Some(Rank::Kept));
-            is(&place(), &Seen { changed: NEWER, length: 1001, ..found }, HOLDS, Some(Rank::Rotated));
-            is(&place(), &Seen { changed: OLDER, ..found }, HOLDS, None);
-            is(&Place { gone: true, ..place() }, &Seen { changed: NEWER, ..found }, HOLDS, None);
+            is(
+                &Place {
+                    gone: true,
+                    ..place()
+                },
+                &found,
+                HOLDS,
+                Some(Rank::Kept),
+            );
+            is(
+                &place(),
+                &Seen {
+                    changed: NEWER,
+                    length: 1001,
+                    ..found
+                },
+                HOLDS,
+                Some(Rank::Rotated),
+            );
+            is(
+                &place(),
+                &Seen {
+                    changed: OLDER,
+                    ..found
+                },
+                HOLDS,
+                None,
+            );
+            is(
+                &Place {
+                    gone: true,
+                    ..place()
+                },
+                &Seen {
+                    changed: NEWER,
+                    ..found
+                },
+                HOLDS,
+                None,
+            );
             is(&place(), &found, OTHER, None);
         }
         // A file of another family must match the pattern, and enough bytes must be known.
         is(&place(), &copy("/in/other.log"), HOLDS, Some(Rank::Kept));
-        is(&place(), &Seen { location: Location::Beside, ..copy("/in/other.log") }, HOLDS, None);
-        let little = Place { offset: 100, seen: 100, ..place() };
+        is(
+            &place(),
+            &Seen {
+                location: Location::Beside,
+                ..copy("/in/other.log")
+            },
+            HOLDS,
+            None,
+        );
+        let little = Place {
+            offset: 100,
+            seen: 100,
+            ..place()
+        };
         is(&little, &copy("/in/other.log"), HOLDS, None);
-        is(&Place { grew: true, ..little }, &copy("/in/other.log"), HOLDS, Some(Rank::Kept));
+        is(
+            &Place {
+                grew: true,
+                ..little
+            },
+            &copy("/in/other.log"),
+            HOLDS,
+            Some(Rank::Kept),
+        );
     }
 
     #[test]
     fn what_a_link_leads_to_has_its_family() {
         let leads_to = [PathBuf::from("/pods/0.log")];
-        let context = Context { leads_to: &leads_to, ..context() };
-        let rotated = Seen { compressed: true, location: Location::Beside, ..copy("/pods/0.log.20261224-101010.gz") };
-        assert_eq!(ask(&place(), &rotated, HOLDS, &context).is, Some(Rank::Kept));
+        let context = Context {
+            leads_to: &leads_to,
+            ..context()
+        };
+        let rotated = Seen {
+            compressed: true,
+            location: Location::Beside,
+            ..copy("/pods/0.log.20261224-101010.gz")
+        };
+        assert_eq!(
+            ask(&place(), &rotated, HOLDS, &context).is,
+            Some(Rank::Kept)
+        );
     }
 
     #[test]
     fn a_newer_file_under_the_same_name_goes_on_if_it_is_surely_the_same() {
-        let newer = Seen { changed: NEWER, length: 1001, ..copy("/in/app.log") };
+        let newer = Seen {
+            changed: NEWER,
+            length: 1001,
+            ..copy("/in/app.log")
+        };
         is(&place(), &newer, HOLDS, Some(Rank::Successor));
-        is(&Place { gone: true, ..place() }, &newer, HOLDS, None);
-        is(&Place { grew: true, ..place() }, &Seen { length: 1000, ..newer }, HOLDS, Some(Rank::Successor));
-        let little = Place { offset: 100, seen: 100, ..place() };
+        is(
+            &Place {
+                gone: true,
+                ..place()
+            },
+            &newer,
+            HOLDS,
+            None,
+        );
+        is(
+            &Place {
+                grew: true,
+                ..place()
+            },
+            &Seen {
+                length: 1000,
+                ..newer
+            },
+            HOLDS,
+            Some(Rank::Successor),
+        );
+        let little = Place {
+            offset: 100,
+            seen: 100,
+            ..place()
+        };
         is(&little, &newer, HOLDS, Some(Rank::Successor));
         is(&little, &Seen { inode: 7, ..newer }, HOLDS, None);
     }
 
     #[test]
     fn a_shorter_file_is_known_by_its_mark() {
-        let shorter = Seen { length: 900, ..seen("/in/app.log") };
-        let first = Context { first_scan: true, ..context() };
-        assert_eq!(ask(&place(), &shorter, SHORTER, &first).is, Some(Rank::EndLost));
-        assert_eq!(ask(&place(), &shorter, SHORTER, &context()), Verdict { is: None, was: true, doubt: Some(Doubt::Edited) });
-        assert!(ask(&place(), &Seen { length: 0, ..shorter }, Proof::default(), &first).was);
-        let packed = Seen { length: 900, compressed: true, ..copy("/in/app.log.1.gz") };
+        let shorter = Seen {
+            length: 900,
+            ..seen("/in/app.log")
+        };
+        let first = Context {
+            first_scan: true,
+            ..context()
+        };
+        assert_eq!(
+            ask(&place(), &shorter, SHORTER, &first).is,
+            Some(Rank::EndLost)
+        );
+        assert_eq!(
+            ask(&place(), &shorter, SHORTER, &context()),
+            Verdict {
+                is: None,
+                was: true,
+                doubt: Some(Doubt::Edited)
+            }
+        );
+        assert!(
+            ask(
+                &place(),
+                &Seen {
+                    length: 0,
+                    ..shorter
+                },
+                Proof::default(),
+                &first
+            )
+            .was
+        );
+        let packed = Seen {
+            length: 900,
+            compressed: true,
+            ..copy("/in/app.log.1.gz")
+        };
         is(&place(), &packed, SHORTER, Some(Rank::ReadAlready));
-        let copied = Seen { compressed: false, ..packed };
+        let copied = Seen {
+            compressed: false,
+            ..packed
+        };
         is(&place(), &copied, SHORTER, None);
-        let cut = Context { cut_short: true, ..context() };
-        assert_eq!(ask(&place(), &copied, SHORTER, &cut).is, Some(Rank::ReadAlready));
+        let cut = Context {
+            cut_short: true,
+            ..context()
+        };
+        assert_eq!(
+            ask(&place(), &copied, SHORTER, &cut).is,
+            Some(Rank::ReadAlready)
+        );
     }
 
     #[test]
     fn a_copy_that_holds_all_is_surer_than_a_file_that_lost_what_was_not_read() {
-        let place = Place { seen: 2000, ..place() };
+        let place = Place {
+            seen: 2000,
+            ..place()
+        };
         is(&place, &seen("/in/app.log"), HOLDS, Some(Rank::Shrunk));
-        is(&place, &Seen { changed: NEWER, length: 2000, ..copy("/in/app.log.1") }, HOLDS, Some(Rank::Rotated));
+        is(
+            &place,
+            &Seen {
+                changed: NEWER,
+                length: 2000,
+                ..copy("/in/app.log.1")
+            },
+            HOLDS,
+            Some(Rank::Rotated),
+        );
         assert!(Rank::Rotated > Rank::Shrunk);
     }
 
     #[test]
     fn in_doubt_the_configuration_decides() {
-        let newer = Seen { changed: NEWER, ..copy("/in/app.log") };
-        let little = Place { offset: 100, seen: 100, ..place() };
-        let banner = Seen { length: 200, inode: 7, ..newer };
-        for (place, seen, doubt) in [(place(), newer, Doubt::SameWords), (little, banner, Doubt::SameBanner)] {
+        let newer = Seen {
+            changed: NEWER,
+            ..copy("/in/app.log")
+        };
+        let little = Place {
+            offset: 100,
+            seen: 100,
+            ..place()
+        };
+        let banner = Seen {
+            length: 200,
+            inode: 7,
+            ..newer
+        };
+        for (place, seen, doubt) in [
+            (place(), newer, Doubt::SameWords),
+            (little, banner, Doubt::SameBanner),
+        ] {
             for (identity, expected) in [
                 (Identity::Auto, Verdict::doubt(doubt)),
                 (Identity::Content, Verdict::is(Rank::Successor)),
                 (Identity::File, Verdict::default()),
             ] {
-                assert_eq!(ask(&place, &seen, HOLDS, &Context { identity, ..context() }), expected, "{doubt:?} {identity:?}");
+                assert_eq!(
+                    ask(
+                        &place,
+                        &seen,
+                        HOLDS,
+                        &Context {
+                            identity,
+                            ..context()
+                        }
+                    ),
+                    expected,
+                    "{doubt:?} {identity:?}"
+                );
             }
         }
-        let again = Seen { changed: NEWER, ..seen("/in/app.log") };
-        assert_eq!(ask(&place(), &again, HOLDS, &context()), Verdict { doubt: Some(Doubt::Rewritten), ..Verdict::is(Rank::Itself) });
-        assert_eq!(ask(&Place { grew: true, ..place() }, &again, HOLDS, &context()), Verdict::is(Rank::Itself));
-        let older = Seen { changed: OLDER, length: 500, ..copy("/in/app.log") };
-        assert_eq!(ask(&place(), &older, SHORTER, &context()), Verdict::doubt(Doubt::OlderState));
-        let edited = Seen { changed: NEWER, ..copy("/in/app.log") };
-        assert_eq!(ask(&place(), &edited, SHORTER, &context()), Verdict::doubt(Doubt::Edited));
-        let rotated = Seen { changed: NEWER, location: Location::Beside, ..copy("/in/app.log.1") };
-        assert_eq!(ask(&place(), &rotated, SHORTER, &context()), Verdict::doubt(Doubt::Edited));
+        let again = Seen {
+            changed: NEWER,
+            ..seen("/in/app.log")
+        };
+        assert_eq!(
+            ask(&place(), &again, HOLDS, &context()),
+            Verdict {
+                doubt: Some(Doubt::Rewritten),
+                ..Verdict::is(Rank::Itself)
+            }
+        );
+        assert_eq!(
+            ask(
+                &Place {
+                    grew: true,
+                    ..place()
+                },
+                &again,
+                HOLDS,
+                &context()
+            ),
+            Verdict::is(Rank::Itself)
+        );
+        let older = Seen {
+            changed: OLDER,
+            length: 500,
+            ..copy("/in/app.log")
+        };
+        assert_eq!(
+            ask(&place(), &older, SHORTER, &context()),
+            Verdict::doubt(Doubt::OlderState)
+        );
+        let edited = Seen {
+            changed: NEWER,
+            ..copy("/in/app.log")
+        };
+        assert_eq!(
+            ask(&place(), &edited, SHORTER, &context()),
+            Verdict::doubt(Doubt::Edited)
+        );
+        let rotated = Seen {
+            changed: NEWER,
+            location: Location::Beside,
+            ..copy("/in/app.log.1")
+        };
+        assert_eq!(
+            ask(&place(), &rotated, SHORTER, &context()),
+            Verdict::doubt(Doubt::Edited)
+        );
     }
 
     #[test]
     fn with_identity_file_each_copy_is_new() {
-        let context = Context { identity: Identity::File, ..context() };
-        assert_eq!(ask(&place(), &copy("/in/app.log"), HOLDS, &context).is, None);
-        assert_eq!(ask(&place(), &copy("/in/app.log.1"), HOLDS, &context).is, Some(Rank::Rotated));
-        let packed = Seen { compressed: true, ..copy("/in/app.log.1.gz") };
+        let context = Context {
+            identity: Identity::File,
+            ..context()
+        };
+        assert_eq!(
+            ask(&place(), &copy("/in/app.log"), HOLDS, &context).is,
+            None
+        );
+        assert_eq!(
+            ask(&place(), &copy("/in/app.log.1"), HOLDS, &context).is,
+            Some(Rank::Rotated)
+        );
+        let packed = Seen {
+            compressed: true,
+            ..copy("/in/app.log.1.gz")
+        };
         assert_eq!(ask(&place(), &packed, HOLDS, &context).is, Some(Rank::Kept));
-        assert_eq!(ask(&place(), &seen("/in/app.log.1"), HOLDS, &context).is, Some(Rank::Itself));
+        assert_eq!(
+            ask(&place(), &seen("/in/app.log.1"), HOLDS, &context).is,
+            Some(Rank::Itself)
+        );
     }
 
     #[test]
     fn a_file_of_which_nothing_was_read_is_known_by_its_first_line_and_size() {
-        let unread = Place { offset: 0, record: 0, ..place() };
+        let unread = Place {
+            offset: 0,
+            record: 0,
+            ..place()
+        };
         is(&unread, &copy("/in/app.log"), HOLDS, Some(Rank::Restored));
-        is(&unread, &Seen { changed: NEWER, length: 1001, ..copy("/in/app.log.1") }, HOLDS, Some(Rank::Rotated));
-        is(&unread, &Seen { length: 999, ..copy("/in/app.log") }, HOLDS, None);
-        assert!(ask(&unread, &Seen { length: 999, ..seen("/in/app.log") }, HOLDS, &context()).was, "it was cut short");
+        is(
+            &unread,
+            &Seen {
+                changed: NEWER,
+                length: 1001,
+                ..copy("/in/app.log.1")
+            },
+            HOLDS,
+            Some(Rank::Rotated),
+        );
+        is(
+            &unread,
+            &Seen {
+                length: 999,
+                ..copy("/in/app.log")
+            },
+            HOLDS,
+            None,
+        );
+        assert!(
+            ask(
+                &unread,
+                &Seen {
+                    length: 999,
+                    ..seen("/in/app.log")
+                },
+                HOLDS,
+                &context()
+            )
+            .was,
+            "it was cut short"
+        );
     }
 
     #[test]

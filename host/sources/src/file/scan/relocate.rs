@@ -1,4 +1,5 @@
-//! Finds the delivered parts of a file after an edit, by their checksums. An edit in one range moves all later ones.
+//! Finds the delivered parts of a file after an edit, by their checksums. An edit in one range
+//! moves all later ones.
 
 use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, Seek as _, SeekFrom};
@@ -11,19 +12,31 @@ use crate::file::identity::{MAX_TAIL_BYTES, read_at_most, short_hash};
 use crate::file::place::{Place, before};
 use crate::file::read::{Compression, checksum, remember};
 
-/// Most places at which one part is read whole. Only a file of equal lines has many that look alike.
+/// Most places at which one part is read whole. Only a file of equal lines has many that look
+/// alike.
 const MAX_TRIES: usize = 16;
 
-/// The positions of a file's ranges in its new contents, in the same order. `None` if a delivered byte has changed.
-pub(super) fn relocate(contents: &Contents, compression: Compression, delivered: &[Place]) -> io::Result<Option<Vec<Place>>> {
+/// The positions of a file's ranges in its new contents, in the same order. `None` if a delivered
+/// byte has changed.
+pub(super) fn relocate(
+    contents: &Contents,
+    compression: Compression,
+    delivered: &[Place],
+) -> io::Result<Option<Vec<Place>>> {
     let growth = contents.length as i64 - delivered.last().map_or(0, |last| last.seen) as i64;
     let mut moved: Vec<Place> = Vec::new();
     let mut shift = 0;
     for (index, old) in delivered.iter().enumerate() {
         let begins = match moved.last() {
-            None => (checksum::of(&contents.file, compression, 0..old.offset)? == old.sum).then_some(0),
+            None => {
+                (checksum::of(&contents.file, compression, 0..old.offset)? == old.sum).then_some(0)
+            }
             Some(earlier) => {
-                let search = Search { file: &contents.file, old, lowest: earlier.offset };
+                let search = Search {
+                    file: &contents.file,
+                    old,
+                    lowest: earlier.offset,
+                };
                 let is_free = delivered.iter().skip(index).all(Place::is_unread);
                 match search.find(shift, growth)? {
                     None if old.is_unread() => search.choose(is_free)?,
@@ -31,14 +44,27 @@ pub(super) fn relocate(contents: &Contents, compression: Compression, delivered:
                 }
             }
         };
-        let Some(begins) = begins else { return Ok(None) };
+        let Some(begins) = begins else {
+            return Ok(None);
+        };
         shift = begins as i64 - old.begins as i64;
         if let Some(earlier) = moved.last_mut() {
             earlier.ends = Some(begins);
         }
         let offset = begins + (old.offset - old.begins);
-        let tail = if begins == 0 && !old.is_unread() { old.tail.clone() } else { tail(&contents.file, offset)? };
-        moved.push(Place { begins, offset, tail, ends: None, mark: old.mark.clone().filter(|_| begins == 0), ..old.clone() });
+        let tail = if begins == 0 && !old.is_unread() {
+            old.tail.clone()
+        } else {
+            tail(&contents.file, offset)?
+        };
+        moved.push(Place {
+            begins,
+            offset,
+            tail,
+            ends: None,
+            mark: old.mark.clone().filter(|_| begins == 0),
+            ..old.clone()
+        });
     }
     Ok(Some(moved))
 }
@@ -52,15 +78,25 @@ struct Search<'a> {
 }
 
 impl Search<'_> {
-    /// `shift` is that of the range before, and `growth` that of the whole file. Most edits give one of the two.
+    /// `shift` is that of the range before, and `growth` that of the whole file. Most edits give
+    /// one of the two.
     fn find(&self, shift: i64, growth: i64) -> io::Result<Option<u64>> {
-        for begins in [shift, growth].into_iter().filter_map(|shift| self.old.begins.checked_add_signed(shift)) {
+        for begins in [shift, growth]
+            .into_iter()
+            .filter_map(|shift| self.old.begins.checked_add_signed(shift))
+        {
             if self.begins_at(begins)? {
                 return Ok(Some(begins));
             }
         }
         let length = self.old.offset - self.old.begins;
-        let highest = 2 * self.old.begins.saturating_add_signed(shift).saturating_sub(self.lowest) + self.lowest + growth.max(0) as u64;
+        let highest = 2 * self
+            .old
+            .begins
+            .saturating_add_signed(shift)
+            .saturating_sub(self.lowest)
+            + self.lowest
+            + growth.max(0) as u64;
         let mut recent = last_bytes(self.file, self.lowest)?;
         let mut lines = BufReader::new(self.file);
         lines.seek(SeekFrom::Start(self.lowest))?;
@@ -68,7 +104,12 @@ impl Search<'_> {
         while end <= highest + length && tries < MAX_TRIES {
             // The hash before a short part also covers other bytes, which may have changed.
             let is_short = (1..MAX_TAIL_BYTES as u64).contains(&length);
-            let candidate = if is_short { Some(end) } else { end.checked_sub(length).filter(|_| short_hash(&recent) == self.old.tail) };
+            let candidate = if is_short {
+                Some(end)
+            } else {
+                end.checked_sub(length)
+                    .filter(|_| short_hash(&recent) == self.old.tail)
+            };
             if let Some(begins) = candidate {
                 if self.begins_at(begins)? {
                     return Ok(Some(begins));
@@ -92,12 +133,23 @@ impl Search<'_> {
         if self.old.is_unread() {
             return Ok(tail(self.file, begins)? == self.old.tail);
         }
-        Ok(checksum::of(self.file, Compression::None, begins..begins + (self.old.offset - self.old.begins))? == self.old.sum)
+        Ok(checksum::of(
+            self.file,
+            Compression::None,
+            begins..begins + (self.old.offset - self.old.begins),
+        )? == self.old.sum)
     }
 
-    /// A range without a delivered record can begin at any line. It stays near its place if no delivered part follows.
+    /// A range without a delivered record can begin at any line. It stays near its place if no
+    /// delivered part follows.
     fn choose(&self, is_free: bool) -> io::Result<Option<u64>> {
-        if is_free && let Some(begins) = ranges::record_end(self.file, self.old.begins.max(self.lowest), MAX_RECORD_BYTES)? {
+        if is_free
+            && let Some(begins) = ranges::record_end(
+                self.file,
+                self.old.begins.max(self.lowest),
+                MAX_RECORD_BYTES,
+            )?
+        {
             return Ok(Some(begins));
         }
         Ok(ranges::begins_a_record(self.file, self.lowest)?.then_some(self.lowest))

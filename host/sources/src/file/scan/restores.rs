@@ -1,7 +1,7 @@
 //! Keeps a file that is being restored from being read again.
 //!
-//! `cp -a` and `tar` write a file under its own name, and set its times last. Until then, a scan sees
-//! a new file with delivered lines. So a new file waits while it may still become a known one.
+//! `cp -a` and `tar` write a file under its own name, and set its times last. Until then, a scan
+//! sees a new file with delivered lines. So a new file waits while it may still become a known one.
 
 use std::collections::HashMap;
 use std::io;
@@ -18,7 +18,8 @@ use super::names::{is_derived, live_log};
 use crate::file::errors::unreadable;
 use crate::file::identity::Stamp;
 
-/// The wait restarts when the file has grown by this many bytes. A live log usually grows more slowly than a copy.
+/// The wait restarts when the file has grown by this many bytes. A live log usually grows more
+/// slowly than a copy.
 const COPIED_BYTES: u64 = 1024 * 1024;
 /// A file that has been unchanged for this long does not wait.
 const AT_REST: Duration = Duration::from_secs(60);
@@ -30,9 +31,17 @@ pub(super) struct Absent(HashMap<PathBuf, Vec<usize>>);
 impl Absent {
     pub(super) fn of(known: &[KnownFile]) -> Self {
         let mut absent = Self::default();
-        for (number, group) in known.iter().enumerate().filter(|(_, group)| group.matched.is_none()) {
+        for (number, group) in known
+            .iter()
+            .enumerate()
+            .filter(|(_, group)| group.matched.is_none())
+        {
             if let Some(part) = group.last() {
-                absent.0.entry(before_rotation(part.place.path())).or_default().push(number);
+                absent
+                    .0
+                    .entry(before_rotation(part.place.path()))
+                    .or_default()
+                    .push(number);
             }
         }
         absent
@@ -43,14 +52,31 @@ impl Reconciler<'_> {
     /// Whether a new file, which must be open, is left to a later scan.
     pub(super) fn awaits_restore(&mut self, at: usize) -> Result<bool, SourceError> {
         let scanner = self.scan.scanner;
-        let Some(found) = self.scan.found.get(at).filter(|found| scanner.config.follow && !is_at_rest(found.stamp)) else {
+        let Some(found) = self
+            .scan
+            .found
+            .get(at)
+            .filter(|found| scanner.config.follow && !is_at_rest(found.stamp))
+        else {
             return Ok(false);
         };
-        let Some(contents) = &found.contents else { return Ok(false) };
-        let absent = self.tables.absent.0.get(&before_rotation(&found.path)).into_iter().flatten();
+        let Some(contents) = &found.contents else {
+            return Ok(false);
+        };
+        let absent = self
+            .tables
+            .absent
+            .0
+            .get(&before_rotation(&found.path))
+            .into_iter()
+            .flatten();
         for group in absent.filter_map(|number| self.scan.known.get(*number)) {
-            if may_become(found, contents, group).map_err(|error| unreadable(&found.path, &error))? {
-                let has_moved_on = |then: &Stamp, now: &Stamp| !now.is_same_file(then) || now.size >= then.size + COPIED_BYTES;
+            if may_become(found, contents, group)
+                .map_err(|error| unreadable(&found.path, &error))?
+            {
+                let has_moved_on = |then: &Stamp, now: &Stamp| {
+                    !now.is_same_file(then) || now.size >= then.size + COPIED_BYTES
+                };
                 return Ok(self.still_waits(at, scanner.state.timeouts.restored, has_moved_on));
             }
         }
@@ -60,8 +86,14 @@ impl Reconciler<'_> {
 
 /// Whether the found file can be a copy of the known one, or the first part of such a copy.
 fn may_become(found: &FoundFile, contents: &Contents, group: &KnownFile) -> io::Result<bool> {
-    let Some(place) = group.last().map(|part| &part.place) else { return Ok(false) };
-    let length = if place.compressed { place.offset } else { place.offset.max(place.seen) };
+    let Some(place) = group.last().map(|part| &part.place) else {
+        return Ok(false);
+    };
+    let length = if place.compressed {
+        place.offset
+    } else {
+        place.offset.max(place.seen)
+    };
     if contents.length > length {
         return Ok(false);
     }
@@ -87,6 +119,9 @@ fn before_rotation(path: &Path) -> PathBuf {
 }
 
 fn is_at_rest(stamp: Stamp) -> bool {
-    let written = UNIX_EPOCH + Duration::from_nanos(stamp.changed.max(stamp.born.unwrap_or_default()));
-    SystemTime::now().duration_since(written).is_ok_and(|age| age >= AT_REST)
+    let written =
+        UNIX_EPOCH + Duration::from_nanos(stamp.changed.max(stamp.born.unwrap_or_default()));
+    SystemTime::now()
+        .duration_since(written)
+        .is_ok_and(|age| age >= AT_REST)
 }

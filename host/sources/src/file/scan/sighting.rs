@@ -42,13 +42,20 @@ impl Sighting {
     /// Collects the undecided state. Omits less important entries if space runs out; those files
     /// are then identified by their older metadata.
     pub(super) fn of(history: &History, decided: &Decided) -> Self {
-        let mut sighting =
-            Self { v: VERSION, looked: history.looked, partial: history.partial.values().cloned().collect(), ..Self::default() };
+        let mut sighting = Self {
+            v: VERSION,
+            looked: history.looked,
+            partial: history.partial.values().cloned().collect(),
+            ..Self::default()
+        };
         let mut room = MAX_SIGHTING_BYTES / 2;
         let mut lesser = Vec::new();
         for (split, state) in &history.files {
             match decided.get(split).map(|decided| &*decided.place) {
-                Some(place) if place.progress() >= state.place.progress() && place.seen >= state.place.seen => {
+                Some(place)
+                    if place.progress() >= state.place.progress()
+                        && place.seen >= state.place.seen =>
+                {
                     if state.place.gone && !place.gone {
                         sighting.gone.insert(split.clone());
                     } else if *state.place != *place && !state.place.gone {
@@ -57,7 +64,9 @@ impl Sighting {
                 }
                 Some(_) | None => {
                     room = room.saturating_sub(Self::bytes(split, &state.place));
-                    sighting.files.insert(split.clone(), Place::clone(&state.place));
+                    sighting
+                        .files
+                        .insert(split.clone(), Place::clone(&state.place));
                 }
             }
         }
@@ -77,12 +86,16 @@ impl Sighting {
     }
 
     pub(super) fn encode(&self) -> Option<Vec<u8>> {
-        serde_json::to_vec(self).ok().filter(|bytes| bytes.len() <= MAX_SIGHTING_BYTES)
+        serde_json::to_vec(self)
+            .ok()
+            .filter(|bytes| bytes.len() <= MAX_SIGHTING_BYTES)
     }
 
     /// Returns `None` for another version or invalid data. A sighting is only evidence, so the
     /// source continues without it.
     pub(super) fn decode(bytes: &[u8]) -> Option<Self> {
-        serde_json::from_slice(bytes).ok().filter(|sighting: &Self| sighting.v == VERSION)
+        serde_json::from_slice(bytes)
+            .ok()
+            .filter(|sighting: &Self| sighting.v == VERSION)
     }
 }

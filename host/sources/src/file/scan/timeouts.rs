@@ -14,7 +14,8 @@ pub(crate) struct Timeouts {
     pub(super) missing: Duration,
     /// A copy of a log counts as a backup if the original is not emptied within this time.
     pub(super) copied: Duration,
-    /// A file that may be a restored one counts as new if its copying makes no progress for this long.
+    /// A file that may be a restored one counts as new if its copying makes no progress for this
+    /// long.
     pub(super) restored: Duration,
     /// For this long, an incomplete compressed file is assumed to be still growing.
     pub(super) packed: Duration,
@@ -75,6 +76,7 @@ impl Timeouts {
 
     /// Moves the clock forward.
     pub(crate) fn advance(&self, time: Duration) {
-        self.moved.fetch_add(time.as_secs() * 1000, Ordering::Relaxed);
+        self.moved
+            .fetch_add(time.as_secs() * 1000, Ordering::Relaxed);
     }
 }

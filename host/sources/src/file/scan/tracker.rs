@@ -33,19 +33,39 @@ pub(crate) struct Tracker {
 
 impl Tracker {
     pub(crate) fn new(scanner: Arc<Scanner>, split: SplitId) -> Result<Self, SourceError> {
-        let known = scanner.history().files.get(&split).map(|state| state.name.clone());
-        Ok(Self { scanner, name: known.map_or_else(|| SplitName::of(&split), Ok)?, split })
+        let known = scanner
+            .history()
+            .files
+            .get(&split)
+            .map(|state| state.name.clone());
+        Ok(Self {
+            scanner,
+            name: known.map_or_else(|| SplitName::of(&split), Ok)?,
+            split,
+        })
     }
 
-    /// Repeats an attempt to open a followed file for as long as a scan would wait for it, because a
-    /// rotation can hide it for a moment. This call blocks.
-    pub(crate) fn patiently<T>(&self, attempt: impl Fn() -> Result<T, SourceError>) -> Result<T, SourceError> {
+    /// Repeats an attempt to open a followed file for as long as a scan would wait for it, because
+    /// a rotation can hide it for a moment. This call blocks.
+    pub(crate) fn patiently<T>(
+        &self,
+        attempt: impl Fn() -> Result<T, SourceError>,
+    ) -> Result<T, SourceError> {
         let timeouts = &self.scanner.state.timeouts;
-        let until = timeouts.now() + if self.scanner.config.follow { timeouts.missing } else { Duration::ZERO };
+        let until = timeouts.now()
+            + if self.scanner.config.follow {
+                timeouts.missing
+            } else {
+                Duration::ZERO
+            };
         loop {
             let is_last = timeouts.now() >= until;
             match attempt() {
-                Err(error) if !is_last && [codes::LOST_FILE, codes::CHANGED].contains(&error.code) => std::thread::sleep(RETRY_PAUSE),
+                Err(error)
+                    if !is_last && [codes::LOST_FILE, codes::CHANGED].contains(&error.code) =>
+                {
+                    std::thread::sleep(RETRY_PAUSE)
+                }
                 outcome => return outcome,
             }
         }
@@ -53,36 +73,84 @@ impl Tracker {
 
     /// Finds the file to read at `from`, or at its beginning for `None`. This call blocks.
     pub(crate) fn locate(&self, from: Option<&Place>) -> Result<Start, SourceError> {
-        let listing = lock(&self.scanner.catalog).listings.get(&self.split).cloned();
+        let listing = lock(&self.scanner.catalog)
+            .listings
+            .get(&self.split)
+            .cloned();
         let farthest = self.scanner.farthest_ever(&self.split);
         let done = from.filter(|from| is_done(from, farthest.as_deref()));
         let is_closed = done.is_some() && listing.as_ref().is_some_and(|listing| listing.vanished);
-        if !is_closed && let Some(file) = self.find(listing.as_ref(), farthest.as_deref().or(from), from)? {
-            return Ok(Start::File { file, size: listing.map(|listing| listing.size), farthest });
+        if !is_closed
+            && let Some(file) = self.find(listing.as_ref(), farthest.as_deref().or(from), from)?
+        {
+            return Ok(Start::File {
+                file,
+                size: listing.map(|listing| listing.size),
+                farthest,
+            });
         }
         if let Some(done) = done {
             return Ok(Start::Ended(done.clone().into()));
         }
         let from = from.cloned().unwrap_or_else(|| {
-            let path = listing.map(|listing| listing.path.display().to_string()).or_else(|| Some(farthest.as_ref()?.path.clone()));
-            Place { offset: self.name.range.from, ..Place::beginning(path.unwrap_or_else(|| self.split.to_string()), 0, None, false) }
+            let path = listing
+                .map(|listing| listing.path.display().to_string())
+                .or_else(|| Some(farthest.as_ref()?.path.clone()));
+            Place {
+                offset: self.name.range.from,
+                ..Place::beginning(
+                    path.unwrap_or_else(|| self.split.to_string()),
+                    0,
+                    None,
+                    false,
+                )
+            }
         });
-        let largest = farthest.filter(|place| !place.compressed).map_or(0, |place| place.seen).max(from.seen);
-        let (code, what) = match std::fs::metadata(&from.path).is_ok_and(|meta| Stamp::of(&meta).inode == self.name.file.inode) {
-            true => (codes::CHANGED, "no longer contains the data that was read from it"),
-            false => (codes::LOST_FILE, "is missing, and was not found under another name in its folder"),
+        let largest = farthest
+            .filter(|place| !place.compressed)
+            .map_or(0, |place| place.seen)
+            .max(from.seen);
+        let (code, what) = match std::fs::metadata(&from.path)
+            .is_ok_and(|meta| Stamp::of(&meta).inode == self.name.file.inode)
+        {
+            true => (
+                codes::CHANGED,
+                "no longer contains the data that was read from it",
+            ),
+            false => (
+                codes::LOST_FILE,
+                "is missing, and was not found under another name in its folder",
+            ),
         };
         Err(unread(code, what, &from, from.offset..largest))
     }
 
     /// Tries the listed path, then the held open file, then a new scan.
-    fn find(&self, listing: Option<&Listing>, known: Option<&Place>, from: Option<&Place>) -> Result<Option<SplitFile>, SourceError> {
+    fn find(
+        &self,
+        listing: Option<&Listing>,
+        known: Option<&Place>,
+        from: Option<&Place>,
+    ) -> Result<Option<SplitFile>, SourceError> {
         let id = &self.name.file;
         if let Some(known) = known {
-            let listed = listing.and_then(|at| Some((at.path.clone(), disk::open(&at.path).ok()?, Compression::of(&at.path))));
-            let held = std::iter::once_with(|| self.scanner.history().held.get(id)?.file.try_clone().ok()).flatten();
-            for (path, file, compression) in listed.into_iter().chain(held.map(|file| (known.path().into(), file, Compression::None))) {
-                let checked = self.check(path.clone(), file, compression, known, from).map_err(|error| unreadable(&path, &error))?;
+            let listed = listing.and_then(|at| {
+                Some((
+                    at.path.clone(),
+                    disk::open(&at.path).ok()?,
+                    Compression::of(&at.path),
+                ))
+            });
+            let held =
+                std::iter::once_with(|| self.scanner.history().held.get(id)?.file.try_clone().ok())
+                    .flatten();
+            for (path, file, compression) in listed
+                .into_iter()
+                .chain(held.map(|file| (known.path().into(), file, Compression::None)))
+            {
+                let checked = self
+                    .check(path.clone(), file, compression, known, from)
+                    .map_err(|error| unreadable(&path, &error))?;
                 if checked.is_some() {
                     return Ok(checked);
                 }
@@ -92,9 +160,20 @@ impl Tracker {
         let stamps = lock(&self.scanner.catalog).stamps.clone();
         scan.only(id, &stamps);
         scan.match_all(&stamps)?;
-        let Some(found) = scan.known.first().and_then(|known| scan.found.get(known.matched?.0)) else { return Ok(None) };
+        let Some(found) = scan
+            .known
+            .first()
+            .and_then(|known| scan.found.get(known.matched?.0))
+        else {
+            return Ok(None);
+        };
         match found.reopen() {
-            Ok((file, stamp)) => Ok(Some(SplitFile { path: found.path.clone(), file, stamp, compression: found.compression })),
+            Ok((file, stamp)) => Ok(Some(SplitFile {
+                path: found.path.clone(),
+                file,
+                stamp,
+                compression: found.compression,
+            })),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
             Err(error) => Err(unreadable(&found.path, &error)),
         }
@@ -102,15 +181,25 @@ impl Tracker {
 
     /// Checks that this is still the file that the scan found. An uncompressed file must also match
     /// at the farthest position, `known`, so that re-reading gives the same data.
-    fn check(&self, path: PathBuf, file: File, by_name: Compression, known: &Place, from: Option<&Place>) -> io::Result<Option<SplitFile>> {
+    fn check(
+        &self,
+        path: PathBuf,
+        file: File,
+        by_name: Compression,
+        known: &Place,
+        from: Option<&Place>,
+    ) -> io::Result<Option<SplitFile>> {
         let meta = file.metadata()?;
         let stamp = Stamp::of(&meta);
-        let is_own = stamp.inode == known.inode.unwrap_or(self.name.file.inode) && (known.born.is_none() || known.born == stamp.born);
+        let is_own = stamp.inode == known.inode.unwrap_or(self.name.file.inode)
+            && (known.born.is_none() || known.born == stamp.born);
         if !meta.is_file() || !is_own {
             return Ok(None);
         }
         let compression = match by_name {
-            Compression::None if known.compressed => Compression::by_content(&read_at_most(&file, 0, 4)?),
+            Compression::None if known.compressed => {
+                Compression::by_content(&read_at_most(&file, 0, 4)?)
+            }
             compression => compression,
         };
         if compression == Compression::None {
@@ -124,7 +213,12 @@ impl Tracker {
         } else if known.seen > stamp.size {
             return Ok(None);
         }
-        Ok(Some(SplitFile { path, file, stamp, compression }))
+        Ok(Some(SplitFile {
+            path,
+            file,
+            stamp,
+            compression,
+        }))
     }
 }
 
@@ -147,7 +241,13 @@ impl Progress for Tracker {
         }
         drop(progress);
         let mut history = self.scanner.history();
-        let Some(state) = history.files.get_mut(&self.split).filter(|state| state.place.progress() <= place.progress()) else { return };
+        let Some(state) = history
+            .files
+            .get_mut(&self.split)
+            .filter(|state| state.place.progress() <= place.progress())
+        else {
+            return;
+        };
         let known = Arc::make_mut(&mut state.place);
         known.offset = place.offset;
         known.record = place.record;
@@ -169,7 +269,13 @@ impl Progress for Tracker {
 
     /// Records the size that the reader saw for an uncompressed file.
     fn saw(&self, size: u64) {
-        if let Some(state) = self.scanner.history().files.get_mut(&self.split).filter(|state| !state.place.compressed) {
+        if let Some(state) = self
+            .scanner
+            .history()
+            .files
+            .get_mut(&self.split)
+            .filter(|state| !state.place.compressed)
+        {
             state.saw(size, self.scanner.state.timeouts.now());
         }
     }
@@ -184,15 +290,32 @@ impl Progress for Tracker {
     /// Whether the last line of a growing file, which begins at `place`, counts as complete. It
     /// must have been idle long enough, or have been accepted before.
     fn is_complete(&self, line: &[u8], place: &Place) -> bool {
-        let state = self.scanner.history().files.get(&self.split).map(|state| (state.place.offset, state.idle_since));
-        let was_taken = state.is_some_and(|(farthest, _)| farthest >= place.offset + line.len() as u64);
-        let idle = state.map_or(Duration::ZERO, |(_, since)| self.scanner.state.timeouts.now().saturating_duration_since(since));
+        let state = self
+            .scanner
+            .history()
+            .files
+            .get(&self.split)
+            .map(|state| (state.place.offset, state.idle_since));
+        let was_taken =
+            state.is_some_and(|(farthest, _)| farthest >= place.offset + line.len() as u64);
+        let idle = state.map_or(Duration::ZERO, |(_, since)| {
+            self.scanner
+                .state
+                .timeouts
+                .now()
+                .saturating_duration_since(since)
+        });
         was_taken || self.scanner.is_complete(line, place.path(), idle)
     }
 
     /// Whether the file is unlinked or missing, and is no longer kept open for late writes.
     fn has_left(&self, links: u64) -> bool {
-        !self.scanner.holds(&self.name.file) && (links == 0 || self.scanner.farthest_ever(&self.split).is_some_and(|place| place.gone))
+        !self.scanner.holds(&self.name.file)
+            && (links == 0
+                || self
+                    .scanner
+                    .farthest_ever(&self.split)
+                    .is_some_and(|place| place.gone))
     }
 
     /// Returns true only the first time for each key, so that a warning is logged once.
@@ -204,7 +327,9 @@ impl Progress for Tracker {
 /// Whether `from` is past all the data ever seen in the file.
 fn is_done(from: &Place, farthest: Option<&Place>) -> bool {
     let is_at_end = match farthest {
-        Some(farthest) if farthest.compressed => farthest.offset <= from.offset && (farthest.whole || from.whole),
+        Some(farthest) if farthest.compressed => {
+            farthest.offset <= from.offset && (farthest.whole || from.whole)
+        }
         Some(farthest) => farthest.offset <= from.offset && farthest.seen <= from.offset,
         None => from.read_to_the_end(),
     };

@@ -38,7 +38,15 @@ impl FileWatch {
         if let Err(error) = &watcher {
             tracing::debug!(%error, ?poll, "cannot watch for changes; polling instead");
         }
-        Self { changes, poll, signal: Mutex::new(Signal { answered: 0, last: Instant::now() }), _watcher: watcher.ok() }
+        Self {
+            changes,
+            poll,
+            signal: Mutex::new(Signal {
+                answered: 0,
+                last: Instant::now(),
+            }),
+            _watcher: watcher.ok(),
+        }
     }
 
     /// Waits for a change since the last call returned, or for the poll interval. Cancel-safe.
@@ -57,11 +65,17 @@ impl FileWatch {
             () = tokio::time::sleep_until(last + self.poll) => {}
         }
         let answered = *self.changes.borrow();
-        *lock(&self.signal) = Signal { answered, last: Instant::now() };
+        *lock(&self.signal) = Signal {
+            answered,
+            last: Instant::now(),
+        };
     }
 }
 
-fn start<'p>(patterns: impl Iterator<Item = &'p str>, changed: watch::Sender<u64>) -> notify::Result<RecommendedWatcher> {
+fn start<'p>(
+    patterns: impl Iterator<Item = &'p str>,
+    changed: watch::Sender<u64>,
+) -> notify::Result<RecommendedWatcher> {
     let mut watcher = notify::recommended_watcher(move |event: notify::Result<Event>| {
         if event.map_or(true, |event| matters(event.kind)) {
             changed.send_modify(|count| *count += 1);
@@ -81,7 +95,11 @@ fn matters(kind: EventKind) -> bool {
     match kind {
         EventKind::Access(AccessKind::Close(AccessMode::Write)) => true,
         EventKind::Access(_) => false,
-        EventKind::Any | EventKind::Create(_) | EventKind::Modify(_) | EventKind::Remove(_) | EventKind::Other => true,
+        EventKind::Any
+        | EventKind::Create(_)
+        | EventKind::Modify(_)
+        | EventKind::Remove(_)
+        | EventKind::Other => true,
     }
 }
 

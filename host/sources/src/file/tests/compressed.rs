@@ -24,7 +24,11 @@ const SUFFIXES: [&str; 2] = [".gz", ".zst"];
 async fn several_members_are_one_file() {
     for suffix in SUFFIXES {
         let mut folder = Folder::new(FileFormat::Lines);
-        let parts = [compress(suffix, b"1\n2"), compress(suffix, b""), compress(suffix, b"2\n3\n")];
+        let parts = [
+            compress(suffix, b"1\n2"),
+            compress(suffix, b""),
+            compress(suffix, b"2\n3\n"),
+        ];
         folder.write(&format!("in{suffix}"), parts.concat());
         assert_eq!(folder.read().await.unwrap(), ["1", "22", "3"], "{suffix}");
         assert!(folder.read().await.unwrap().is_empty(), "{suffix}");
@@ -35,8 +39,13 @@ async fn several_members_are_one_file() {
 async fn a_file_larger_than_many_blocks_comes_out_whole() {
     for suffix in SUFFIXES {
         let mut folder = Folder::new(FileFormat::Json);
-        let lines: Vec<String> = (0..400_000).map(|number| format!("{{\"n\":{number}}}")).collect();
-        folder.write(&format!("in{suffix}"), compress(suffix, lines.join("\n").as_bytes()));
+        let lines: Vec<String> = (0..400_000)
+            .map(|number| format!("{{\"n\":{number}}}"))
+            .collect();
+        folder.write(
+            &format!("in{suffix}"),
+            compress(suffix, lines.join("\n").as_bytes()),
+        );
         assert!(folder.read().await.unwrap() == lines, "{suffix}");
     }
 }
@@ -78,7 +87,10 @@ async fn a_damaged_file_is_a_coded_stop() {
         folder.write(&name, &bytes);
         assert_error(&folder.refused().await, codes::COMPRESSED_BROKEN, &[&name]);
         let mut folder = Folder::new(FileFormat::Lines);
-        folder.write(&name, [compress(suffix, b"1\n"), b"rubbish".to_vec()].concat());
+        folder.write(
+            &name,
+            [compress(suffix, b"1\n"), b"rubbish".to_vec()].concat(),
+        );
         assert_error(&folder.refused().await, codes::COMPRESSED_BROKEN, &[&name]);
     }
 }
@@ -96,7 +108,11 @@ async fn a_compressed_file_that_was_replaced_half_read_is_a_coded_stop() {
         reader.read(&folder.limits).await.unwrap();
         folder.known.insert(split, reader.position());
         folder.write(&name, compress(suffix, b"4\n5\n6\n7\n8\n9\n"));
-        assert_error(&folder.refused().await, codes::TRUNCATED, &[&name, "within the records that Weir has delivered (1)"]);
+        assert_error(
+            &folder.refused().await,
+            codes::TRUNCATED,
+            &[&name, "within the records that Weir has delivered (1)"],
+        );
     }
 }
 
@@ -111,7 +127,18 @@ async fn a_file_that_grew_goes_on() {
         assert_eq!(folder.read().await.unwrap(), ["3"], "{suffix}");
         folder.append(&name, compress(suffix, b""));
         assert!(folder.read().await.unwrap().is_empty(), "{suffix}");
-        assert!(folder.start().await.unwrap().source.discover(&folder.known).await.unwrap().is_empty(), "{suffix}");
+        assert!(
+            folder
+                .start()
+                .await
+                .unwrap()
+                .source
+                .discover(&folder.known)
+                .await
+                .unwrap()
+                .is_empty(),
+            "{suffix}"
+        );
         assert_eq!(folder.known.len(), 1);
     }
 }
@@ -129,7 +156,11 @@ async fn a_file_that_grew_and_holds_something_else_is_another() {
     folder.write("in.gz", [stored(&first), stored(b"2\n")].concat());
     folder.read().await.unwrap();
     folder.write("in.gz", [stored(&first), stored(b"3\n4\n")].concat());
-    assert_eq!(folder.read().await.unwrap().len(), 1002, "the new content is read");
+    assert_eq!(
+        folder.read().await.unwrap().len(),
+        1002,
+        "the new content is read"
+    );
 }
 
 #[tokio::test]

@@ -8,25 +8,43 @@ const LINE_BYTES: u64 = 16_000;
 
 async fn start(folder: &Folder) -> Run {
     let mut run = folder.start().await.unwrap();
-    run.source = FileSource::new(folder.config.clone(), folder.dir.path(), LANES as u32, folder.state.clone()).unwrap();
+    run.source = FileSource::new(
+        folder.config.clone(),
+        folder.dir.path(),
+        LANES as u32,
+        folder.state.clone(),
+    )
+    .unwrap();
     run.source.prepare().await.unwrap();
     run
 }
 
-/// Each range has delivered so many records, and has read on. Returns the file's lines, and those records.
+/// Each range has delivered so many records, and has read on. Returns the file's lines, and those
+/// records.
 async fn half_read(counts: [u32; 4]) -> (Folder, Vec<String>, Records) {
     let filler = "x".repeat(LINE_BYTES as usize);
-    let lines = Vec::from_iter((0..=LANES * MIN_RANGE_BYTES / LINE_BYTES).map(|number| format!("{filler} {number:08}")));
+    let lines = Vec::from_iter(
+        (0..=LANES * MIN_RANGE_BYTES / LINE_BYTES).map(|number| format!("{filler} {number:08}")),
+    );
     let (mut folder, mut delivered) = (Folder::new(FileFormat::Lines), Records::new());
     folder.write("in.txt", lines.join("\n") + "\n");
     let run = &mut start(&folder).await;
     let splits = run.source.discover(&folder.known).await.unwrap();
     folder.known = run.source.beginnings();
     for (split, count) in splits.iter().zip(counts) {
-        let mut reader = run.source.open(split, folder.known.get(split)).await.unwrap();
+        let mut reader = run
+            .source
+            .open(split, folder.known.get(split))
+            .await
+            .unwrap();
         while reader.next_record() < count.into() {
-            let limits = BatchLimits { records: count - reader.next_record() as u32, ..LIMITS };
-            let Read::Batch(batch) = reader.read(&limits).await.unwrap() else { break };
+            let limits = BatchLimits {
+                records: count - reader.next_record() as u32,
+                ..LIMITS
+            };
+            let Read::Batch(batch) = reader.read(&limits).await.unwrap() else {
+                break;
+            };
             collect(&batch, &mut delivered);
             folder.known.insert(split.clone(), reader.position());
         }
@@ -36,7 +54,8 @@ async fn half_read(counts: [u32; 4]) -> (Folder, Vec<String>, Records) {
     (folder, lines, delivered)
 }
 
-/// Reads the rest, also in a new process. All records together must be the file's lines, each with one id.
+/// Reads the rest, also in a new process. All records together must be the file's lines, each with
+/// one id.
 async fn finish(mut folder: Folder, lines: &[String], mut records: Records) {
     folder.write("new", lines.join("\n") + "\n");
     folder.rename("new", "in.txt");
@@ -47,15 +66,35 @@ async fn finish(mut folder: Folder, lines: &[String], mut records: Records) {
     let (mut found, mut lines) = (texts(&records), lines.to_vec());
     found.sort();
     lines.sort();
-    assert!(found == lines, "{} records for {} lines", found.len(), lines.len());
+    assert!(
+        found == lines,
+        "{} records for {} lines",
+        found.len(),
+        lines.len()
+    );
     folder.decide(&run);
     folder.state.restart();
-    assert!(start(&folder).await.read(&folder.known).await.unwrap().is_empty());
+    assert!(
+        start(&folder)
+            .await
+            .read(&folder.known)
+            .await
+            .unwrap()
+            .is_empty()
+    );
 }
 
 #[tokio::test]
 async fn it_goes_on_after_any_edit_of_its_undelivered_lines() {
-    for (seed, counts) in [[100, 200, 300, 1], [0, 0, 500, 0], [0, 0, 0, 0], [9999, 9999, 3, 9999]].into_iter().enumerate() {
+    for (seed, counts) in [
+        [100, 200, 300, 1],
+        [0, 0, 500, 0],
+        [0, 0, 0, 0],
+        [9999, 9999, 3, 9999],
+    ]
+    .into_iter()
+    .enumerate()
+    {
         let (folder, lines, delivered) = half_read(counts).await;
         let known = std::collections::BTreeSet::from_iter(texts(&delivered));
         let edit = |(number, line): (usize, String)| match (number * 7 + seed) % 11 {
@@ -65,7 +104,12 @@ async fn it_goes_on_after_any_edit_of_its_undelivered_lines() {
             2 => vec![format!("new {number}"), line + " longer"],
             _ => vec![line],
         };
-        finish(folder, &Vec::from_iter(lines.into_iter().enumerate().flat_map(edit)), delivered).await;
+        finish(
+            folder,
+            &Vec::from_iter(lines.into_iter().enumerate().flat_map(edit)),
+            delivered,
+        )
+        .await;
     }
 }
 
@@ -76,7 +120,12 @@ async fn ranges_keep_their_first_lines_and_may_lose_all_the_others() {
     finish(folder, &lines, delivered).await;
     let (folder, lines, delivered) = half_read([100, 0, 0, 100]).await;
     let known = std::collections::BTreeSet::from_iter(texts(&delivered));
-    finish(folder, &Vec::from_iter(lines.into_iter().filter(|line| known.contains(line))), delivered).await;
+    finish(
+        folder,
+        &Vec::from_iter(lines.into_iter().filter(|line| known.contains(line))),
+        delivered,
+    )
+    .await;
 }
 
 #[tokio::test]
@@ -87,5 +136,12 @@ async fn a_changed_byte_in_the_middle_of_a_delivered_part_stops_it() {
     lines[middle].replace_range(..1, "y");
     folder.write("in.txt", lines.join("\n") + "\n");
     let error = start(&folder).await.read(&folder.known).await.unwrap_err();
-    assert_error(&error, codes::TRUNCATED, &["has changed within the records that Weir has delivered (400)", "weir reset"]);
+    assert_error(
+        &error,
+        codes::TRUNCATED,
+        &[
+            "has changed within the records that Weir has delivered (400)",
+            "weir reset",
+        ],
+    );
 }

@@ -65,7 +65,16 @@ impl History {
         folder.write("in", "");
         let run = folder.start().await.unwrap();
         let (undecided, decided) = (Records::new(), Records::new());
-        Self { folder, run, undecided, decided, written: Vec::new(), part: String::new(), rotated: Vec::new(), rotations: 0 }
+        Self {
+            folder,
+            run,
+            undecided,
+            decided,
+            written: Vec::new(),
+            part: String::new(),
+            rotated: Vec::new(),
+            rotations: 0,
+        }
     }
 
     fn append(&mut self, lines: usize) {
@@ -81,10 +90,18 @@ impl History {
         for split in self.run.source.discover(&self.folder.known).await.unwrap() {
             let mut reader = match self.run.readers.remove(&split) {
                 Some(reader) => reader,
-                None => self.run.source.open(&split, self.run.positions.get(&split)).await.unwrap(),
+                None => self
+                    .run
+                    .source
+                    .open(&split, self.run.positions.get(&split))
+                    .await
+                    .unwrap(),
             };
             while left > 0 {
-                let read = timeout(PATIENCE, reader.read(&self.folder.limits)).await.unwrap().unwrap();
+                let read = timeout(PATIENCE, reader.read(&self.folder.limits))
+                    .await
+                    .unwrap()
+                    .unwrap();
                 self.run.positions.insert(split.clone(), reader.position());
                 match read {
                     Read::Batch(batch) => collect(&batch, &mut self.undecided),
@@ -104,7 +121,10 @@ impl History {
     fn decide(&mut self) {
         self.folder.decide(&self.run);
         for (name, record) in std::mem::take(&mut self.undecided) {
-            assert!(self.decided.insert(name, record).is_none(), "one name twice");
+            assert!(
+                self.decided.insert(name, record).is_none(),
+                "one name twice"
+            );
         }
     }
 
@@ -135,7 +155,12 @@ impl History {
             }
             Step::Truncate => {
                 self.settle().await;
-                fs::OpenOptions::new().write(true).open(self.folder.path("in")).unwrap().set_len(0).unwrap();
+                fs::OpenOptions::new()
+                    .write(true)
+                    .open(self.folder.path("in"))
+                    .unwrap()
+                    .set_len(0)
+                    .unwrap();
             }
             Step::RemoveOld => {
                 self.settle().await;
@@ -158,7 +183,11 @@ impl History {
         let read: Vec<String> = texts(&self.decided);
         let distinct: BTreeSet<&String> = read.iter().collect();
         assert_eq!(distinct.len(), read.len(), "a line twice: {read:?}");
-        assert_eq!(distinct, self.written.iter().collect(), "the lines that were written");
+        assert_eq!(
+            distinct,
+            self.written.iter().collect(),
+            "the lines that were written"
+        );
     }
 }
 

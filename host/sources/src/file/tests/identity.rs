@@ -27,14 +27,23 @@ impl Folder {
     /// As `gzip` does.
     fn pack(&self, name: &str) {
         let packed = format!("{name}.gz");
-        self.write(&packed, compressed::compress(".gz", &fs::read(self.path(name)).unwrap()));
+        self.write(
+            &packed,
+            compressed::compress(".gz", &fs::read(self.path(name)).unwrap()),
+        );
         self.copy_times(name, &packed);
         self.remove(name);
     }
 
     fn copy_times(&self, from: &str, to: &str) {
-        let times = FileTimes::new().set_modified(fs::metadata(self.path(from)).unwrap().modified().unwrap());
-        File::options().write(true).open(self.path(to)).unwrap().set_times(times).unwrap();
+        let times = FileTimes::new()
+            .set_modified(fs::metadata(self.path(from)).unwrap().modified().unwrap());
+        File::options()
+            .write(true)
+            .open(self.path(to))
+            .unwrap()
+            .set_times(times)
+            .unwrap();
     }
 
     /// As `cp -a` does.
@@ -105,11 +114,20 @@ async fn a_project_that_is_copied_elsewhere_goes_on_there() {
         for name in ["data/a.log", "data/b.log"] {
             let (from, to) = (folder.path(name), copy.path().join(name));
             fs::copy(&from, &to).unwrap();
-            let times = FileTimes::new().set_modified(fs::metadata(&from).unwrap().modified().unwrap());
-            File::options().write(true).open(&to).unwrap().set_times(times).unwrap();
+            let times =
+                FileTimes::new().set_modified(fs::metadata(&from).unwrap().modified().unwrap());
+            File::options()
+                .write(true)
+                .open(&to)
+                .unwrap()
+                .set_times(times)
+                .unwrap();
         }
         let old = std::mem::replace(&mut folder.dir, copy);
-        assert!(folder.day().await.is_empty(), "the old folder is still there");
+        assert!(
+            folder.day().await.is_empty(),
+            "the old folder is still there"
+        );
         drop(old);
         folder.append("data/a.log", "more\n");
         assert_eq!(folder.day().await, ["more"]);
@@ -117,8 +135,13 @@ async fn a_project_that_is_copied_elsewhere_goes_on_there() {
 }
 
 #[tokio::test]
-async fn a_file_that_is_written_again_with_the_same_words_is_read_again_unless_the_contents_decide() {
-    for (identity, expected) in [(Identity::Auto, 1), (Identity::File, 1), (Identity::Content, 0)] {
+async fn a_file_that_is_written_again_with_the_same_words_is_read_again_unless_the_contents_decide()
+{
+    for (identity, expected) in [
+        (Identity::Auto, 1),
+        (Identity::File, 1),
+        (Identity::Content, 0),
+    ] {
         let mut folder = Folder::new(FileFormat::Json);
         folder.config.identity = identity;
         folder.write("in.json", "{\"status\":\"ok\"}\n");
@@ -171,7 +194,11 @@ async fn what_was_seen_and_lost_is_missed_by_each_later_process_until_it_is_give
     folder.write("app.log", "4\n");
     for _ in 0..3 {
         let mut run = folder.start().await.unwrap();
-        assert_error(&run.read(&folder.known).await.unwrap_err(), codes::LOST_FILE, &["app.log ", "bytes 2 to 6", "record 1"]);
+        assert_error(
+            &run.read(&folder.known).await.unwrap_err(),
+            codes::LOST_FILE,
+            &["app.log ", "bytes 2 to 6", "record 1"],
+        );
         folder.forget(&run);
     }
     folder.config.abandon = folder.known.keys().map(ToString::to_string).collect();
@@ -185,7 +212,11 @@ async fn a_file_that_was_mended_after_a_stop_is_read_anew() {
         folder.state.timeouts = Timeouts::default();
         folder.write("in", b"{\"a\":1}\n{\"a\":\"\xff\xfe\"}\n{\"a\":3}\n");
         let mut run = folder.start().await.unwrap();
-        assert_error(&run.read(&folder.known).await.unwrap_err(), codes::BAD_UTF8, &["line 2"]);
+        assert_error(
+            &run.read(&folder.known).await.unwrap_err(),
+            codes::BAD_UTF8,
+            &["line 2"],
+        );
         folder.forget(&run);
         if !in_place {
             folder.write("new", "");
@@ -202,7 +233,10 @@ async fn a_log_that_is_moved_out_of_sight_is_read_while_its_program_writes_to_it
     let mut folder = log(Timeouts::default());
     let far = tempfile::tempdir_in(folder.dir.path().parent().unwrap()).unwrap();
     folder.write("app.log", "1\n");
-    let mut program = File::options().append(true).open(folder.path("app.log")).unwrap();
+    let mut program = File::options()
+        .append(true)
+        .open(folder.path("app.log"))
+        .unwrap();
     let mut run = folder.start().await.unwrap();
     run.read(&folder.known).await.unwrap();
     run.readers.clear();
@@ -240,10 +274,18 @@ async fn a_decided_stretch_is_read_again_from_a_file_that_was_brought_back() {
     assert!(folder.day().await.is_empty());
     folder.copy("backup", "in");
     // A repair may come before the first scan.
-    let mut source = FileSource::new(folder.config.clone(), folder.dir.path(), 1, folder.state.clone()).unwrap();
+    let mut source = FileSource::new(
+        folder.config.clone(),
+        folder.dir.path(),
+        1,
+        folder.state.clone(),
+    )
+    .unwrap();
     source.recall(&folder.known, None);
     let mut again = source.open(&split, Some(&from)).await.unwrap();
-    let Read::Batch(batch) = again.read(&folder.limits).await.unwrap() else { panic!("no batch") };
+    let Read::Batch(batch) = again.read(&folder.limits).await.unwrap() else {
+        panic!("no batch")
+    };
     assert_eq!(&batch.bytes[..], b"1\n");
     assert!(folder.day().await.is_empty(), "nothing twice");
 }
@@ -256,24 +298,33 @@ async fn positions_and_names_of_version_1_are_read_and_go_on() {
     folder.config.path = crate::file::config::Patterns(vec!["in-a".to_owned(), "*.gz".to_owned()]);
     folder.day().await;
     // The version 1 format: no creation time in the id, and none of the new fields.
-    let old = std::mem::take(&mut folder.known).into_iter().map(|(split, position)| {
-        let mut place = place(&position);
-        place["v"] = 1.into();
-        for new in ["changed", "mark", "grew", "start", "after", "inode", "head"] {
-            place.as_object_mut().unwrap().remove(new);
-        }
-        let name = split.as_str().rsplit_once(':').unwrap().0.to_owned();
-        let name = match place["path"].as_str().unwrap().ends_with("gz") {
-            false => name,
-            true => {
-                let path = place["path"].as_str().unwrap();
-                let bytes = fs::read(path).unwrap();
-                let inode = std::os::unix::fs::MetadataExt::ino(&fs::metadata(path).unwrap());
-                format!("file:{inode}:{}:{}", bytes.len(), crate::file::identity::short_hash(&bytes))
+    let old = std::mem::take(&mut folder.known)
+        .into_iter()
+        .map(|(split, position)| {
+            let mut place = place(&position);
+            place["v"] = 1.into();
+            for new in ["changed", "mark", "grew", "start", "after", "inode", "head"] {
+                place.as_object_mut().unwrap().remove(new);
             }
-        };
-        (SplitId::try_from(name).unwrap(), Position(place.to_string().into_bytes().into()))
-    });
+            let name = split.as_str().rsplit_once(':').unwrap().0.to_owned();
+            let name = match place["path"].as_str().unwrap().ends_with("gz") {
+                false => name,
+                true => {
+                    let path = place["path"].as_str().unwrap();
+                    let bytes = fs::read(path).unwrap();
+                    let inode = std::os::unix::fs::MetadataExt::ino(&fs::metadata(path).unwrap());
+                    format!(
+                        "file:{inode}:{}:{}",
+                        bytes.len(),
+                        crate::file::identity::short_hash(&bytes)
+                    )
+                }
+            };
+            (
+                SplitId::try_from(name).unwrap(),
+                Position(place.to_string().into_bytes().into()),
+            )
+        });
     folder.known = old.collect();
     folder.state.restart();
     assert!(folder.day().await.is_empty(), "nothing twice");
@@ -287,8 +338,14 @@ async fn what_is_long_gone_is_forgotten_and_its_name_is_not_used_again() {
     let mut folder = Folder::new(FileFormat::Csv);
     folder.write("in-stays", "id\n0\n");
     folder.write("in-old", "id\n1\n");
-    let times = FileTimes::new().set_modified(std::time::SystemTime::now() - Duration::from_secs(40 * 24 * 3600));
-    File::options().write(true).open(folder.path("in-old")).unwrap().set_times(times).unwrap();
+    let times = FileTimes::new()
+        .set_modified(std::time::SystemTime::now() - Duration::from_secs(40 * 24 * 3600));
+    File::options()
+        .write(true)
+        .open(folder.path("in-old"))
+        .unwrap()
+        .set_times(times)
+        .unwrap();
     folder.day().await;
     folder.remove("in-old");
     let mut run = folder.start().await.unwrap();
@@ -313,7 +370,9 @@ async fn only_twenty_thousand_removed_files_are_remembered() {
     let mut folder = Folder::new(FileFormat::Csv);
     folder.write("in-stays", "id\n0\n");
     let names: Vec<_> = (0..20_005).map(|number| format!("in-{number}")).collect();
-    names.iter().for_each(|name| folder.write(name, format!("id\n{name}\n")));
+    names
+        .iter()
+        .for_each(|name| folder.write(name, format!("id\n{name}\n")));
     folder.day().await;
     names.iter().for_each(|name| folder.remove(name));
     let mut run = folder.start().await.unwrap();

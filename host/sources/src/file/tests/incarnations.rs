@@ -10,9 +10,23 @@ fn ids(folder: &Folder) -> Vec<String> {
 async fn a_growing_file_has_the_same_id_before_it_is_decided() {
     let folder = Folder::followed(FileFormat::Lines);
     folder.write("in", "first line\n");
-    let before = folder.start().await.unwrap().source.discover(&folder.known).await.unwrap();
+    let before = folder
+        .start()
+        .await
+        .unwrap()
+        .source
+        .discover(&folder.known)
+        .await
+        .unwrap();
     folder.append("in", "more\n".repeat(1000));
-    let after = folder.start().await.unwrap().source.discover(&folder.known).await.unwrap();
+    let after = folder
+        .start()
+        .await
+        .unwrap()
+        .source
+        .discover(&folder.known)
+        .await
+        .unwrap();
     assert_eq!(before, after);
     assert!(before[0].as_str().starts_with("file:"));
 }
@@ -24,7 +38,10 @@ async fn a_followed_file_is_no_split_before_it_has_a_line() {
     let mut run = folder.start().await.unwrap();
     assert!(run.source.discover(&folder.known).await.unwrap().is_empty());
     folder.append("in", " but now\n");
-    assert_eq!(texts(&run.read(&folder.known).await.unwrap()), ["no end yet but now"]);
+    assert_eq!(
+        texts(&run.read(&folder.known).await.unwrap()),
+        ["no end yet but now"]
+    );
 }
 
 #[tokio::test]
@@ -44,7 +61,10 @@ async fn a_file_that_grew_goes_on_and_one_that_was_overwritten_begins_anew() {
     assert_eq!(folder.read().await.unwrap(), ["5", "6", "7", "8", "9"]);
     let (name, made) = first[0].rsplit_once(':').unwrap();
     let made: u64 = made.parse().unwrap();
-    assert_eq!(ids(&folder), [made, made + 1, made + 2].map(|number| format!("{name}:{number}")));
+    assert_eq!(
+        ids(&folder),
+        [made, made + 1, made + 2].map(|number| format!("{name}:{number}"))
+    );
     assert!(folder.read().await.unwrap().is_empty());
 }
 
@@ -54,8 +74,22 @@ async fn an_incarnation_has_the_same_id_after_a_restart_before_it_is_decided() {
     folder.write("in", "same\n1\n2\n");
     folder.read().await.unwrap();
     folder.write("in", "same\n3\n");
-    let one = folder.start().await.unwrap().source.discover(&folder.known).await.unwrap();
-    let two = folder.start().await.unwrap().source.discover(&folder.known).await.unwrap();
+    let one = folder
+        .start()
+        .await
+        .unwrap()
+        .source
+        .discover(&folder.known)
+        .await
+        .unwrap();
+    let two = folder
+        .start()
+        .await
+        .unwrap()
+        .source
+        .discover(&folder.known)
+        .await
+        .unwrap();
     assert_eq!(one, two);
     assert!(!folder.known.contains_key(&one[0]));
 }
@@ -84,7 +118,15 @@ async fn positions_are_the_same_bytes_for_the_same_place() {
     two.read(&folder.known).await.unwrap();
     assert_eq!(one.positions, two.positions);
     let position = place(one.positions.values().next().unwrap());
-    assert_eq!((&position["v"], &position["offset"], &position["record"], &position["seen"]), (&2.into(), &4.into(), &2.into(), &4.into()));
+    assert_eq!(
+        (
+            &position["v"],
+            &position["offset"],
+            &position["record"],
+            &position["seen"]
+        ),
+        (&2.into(), &4.into(), &2.into(), &4.into())
+    );
 }
 
 #[tokio::test]
@@ -99,19 +141,35 @@ async fn a_decided_stretch_can_be_read_again_and_is_refused_once_it_is_gone() {
     let from = reader.position();
     folder.read().await.unwrap();
     let mut later = folder.start().await.unwrap();
-    assert!(later.source.discover(&folder.known).await.unwrap().is_empty());
+    assert!(
+        later
+            .source
+            .discover(&folder.known)
+            .await
+            .unwrap()
+            .is_empty()
+    );
     let mut replay = later.source.open(&split, Some(&from)).await.unwrap();
-    let Read::Batch(batch) = replay.read(&folder.limits).await.unwrap() else { panic!("no batch") };
+    let Read::Batch(batch) = replay.read(&folder.limits).await.unwrap() else {
+        panic!("no batch")
+    };
     assert_eq!((&batch.bytes[..], batch.first), (&b"2\n"[..], 1));
     folder.write("in", "1\n2\n4\n");
-    let Err(error) = later.source.open(&split, Some(&from)).await else { panic!("opened") };
+    let Err(error) = later.source.open(&split, Some(&from)).await else {
+        panic!("opened")
+    };
     assert_error(&error, codes::CHANGED, &["/in "]);
     folder.remove("in");
-    let Err(error) = later.source.open(&split, Some(&from)).await else { panic!("opened") };
+    let Err(error) = later.source.open(&split, Some(&from)).await else {
+        panic!("opened")
+    };
     assert_error(&error, codes::LOST_FILE, &["/in "]);
     let end = folder.known[&split].clone();
     let mut ended = later.source.open(&split, Some(&end)).await.unwrap();
-    assert!(matches!(ended.read(&folder.limits).await.unwrap(), Read::End), "what was read to its end needs no file");
+    assert!(
+        matches!(ended.read(&folder.limits).await.unwrap(), Read::End),
+        "what was read to its end needs no file"
+    );
 }
 
 #[tokio::test]
@@ -121,7 +179,10 @@ async fn places_are_described_by_file_line_and_byte() {
     folder.read().await.unwrap();
     let run = folder.start().await.unwrap();
     let (split, position) = folder.known.first_key_value().unwrap();
-    assert_eq!(run.source.describe(split, Some(position)), format!("{}, line 3, byte 5", folder.path("in").display()));
+    assert_eq!(
+        run.source.describe(split, Some(position)),
+        format!("{}, line 3, byte 5", folder.path("in").display())
+    );
     assert_eq!(run.source.describe(split, None), split.to_string());
 }
 
@@ -135,9 +196,17 @@ async fn an_unread_file_is_missed_also_when_a_new_one_has_its_inode_and_its_head
         folder.remove("in-a");
         folder.write("in-b", "id\n2\n");
         let error = if found_again {
-            folder.start().await.unwrap().read(&folder.known).await.unwrap_err()
+            folder
+                .start()
+                .await
+                .unwrap()
+                .read(&folder.known)
+                .await
+                .unwrap_err()
         } else {
-            run.read_split(&split, &mut Records::new()).await.unwrap_err()
+            run.read_split(&split, &mut Records::new())
+                .await
+                .unwrap_err()
         };
         assert_error(&error, codes::LOST_FILE, &["/in-a ", "bytes 0 to 5"]);
     }

@@ -11,9 +11,12 @@ fn detecting(format: FileFormat) -> Folder {
 #[tokio::test]
 async fn each_header_tells_its_separator_also_when_reading_resumes() {
     let mut folder = detecting(FileFormat::Csv);
-    for (name, text) in
-        [("in-1", "a;b\n1;x,y\n"), ("in-2", "\"a\"\t\"b\"\n1\tx,y\n"), ("in-3", "sep=|\na|b\n1|x,y\n"), ("in-4", "a,b\n1,\"x,y\"\n")]
-    {
+    for (name, text) in [
+        ("in-1", "a;b\n1;x,y\n"),
+        ("in-2", "\"a\"\t\"b\"\n1\tx,y\n"),
+        ("in-3", "sep=|\na|b\n1|x,y\n"),
+        ("in-4", "a,b\n1,\"x,y\"\n"),
+    ] {
         folder.write(name, text);
     }
     assert_eq!(folder.read().await.unwrap(), ["1,\"x,y\""; 4]);
@@ -26,9 +29,12 @@ async fn a_doubtful_header_and_a_configured_layout_stay_as_they_are() {
     let (mut named, mut separated) = (detecting(FileFormat::Csv), detecting(FileFormat::Csv));
     named.config.columns = vec!["line".to_owned()];
     separated.config.separator = Some(serde_json::from_str("\",\"").unwrap());
-    for (mut folder, header) in
-        [(detecting(FileFormat::Csv), "a;b|c"), (Folder::new(FileFormat::Csv), "a;b"), (named, "a;b"), (separated, "a;b")]
-    {
+    for (mut folder, header) in [
+        (detecting(FileFormat::Csv), "a;b|c"),
+        (Folder::new(FileFormat::Csv), "a;b"),
+        (named, "a;b"),
+        (separated, "a;b"),
+    ] {
         folder.write("in", format!("{header}\n1;2\n"));
         assert_eq!(folder.read().await.unwrap(), ["1;2"], "{:?}", folder.config);
     }
@@ -60,7 +66,11 @@ async fn a_list_is_read_on_from_its_middle_and_must_be_closed() {
     folder.write("in", "[\n  { \"a\": 1 },\n  { \"a\":");
     assert_eq!(folder.read().await.unwrap(), ["{\"a\":1}"]);
     folder.config.follow = false;
-    assert_error(&folder.refused().await, codes::BAD_JSON, &["line 3", "the file ends before"]);
+    assert_error(
+        &folder.refused().await,
+        codes::BAD_JSON,
+        &["line 3", "the file ends before"],
+    );
     folder.append("in", " [2] }\n]\n");
     assert_eq!(folder.read().await.unwrap(), ["{\"a\":[2]}"]);
 }

@@ -137,11 +137,25 @@ fn live(seed: u64) -> Result<(), String> {
         *balance.entry(line).or_default() -= 1;
     }
     for (line, left) in balance.into_iter().filter(|(_, left)| *left != 0) {
-        let is_excused = if left > 0 { folder.is_excused(line) } else { folder.is_perhaps_doubled(line) };
-        if is_excused || folder.names_of(line).iter().any(|name| told.iter().any(|told| names(told, name))) {
+        let is_excused = if left > 0 {
+            folder.is_excused(line)
+        } else {
+            folder.is_perhaps_doubled(line)
+        };
+        if is_excused
+            || folder
+                .names_of(line)
+                .iter()
+                .any(|name| told.iter().any(|told| names(told, name)))
+        {
             continue;
         }
-        wrong.push(format!("{} {}: {line:?} of {:?}", if left > 0 { "lost" } else { "doubled" }, left.abs(), folder.names_of(line)));
+        wrong.push(format!(
+            "{} {}: {line:?} of {:?}",
+            if left > 0 { "lost" } else { "doubled" },
+            left.abs(),
+            folder.names_of(line)
+        ));
     }
     if wrong.is_empty() {
         return Ok(());
@@ -161,14 +175,21 @@ fn live(seed: u64) -> Result<(), String> {
 fn names(text: &str, name: &str) -> bool {
     text.split(&format!("/{name}")).skip(1).any(|after| {
         let mut after = after.chars();
-        let next = after.next().filter(|next| *next != '.').or_else(|| after.next());
+        let next = after
+            .next()
+            .filter(|next| *next != '.')
+            .or_else(|| after.next());
         next.is_none_or(|next| !next.is_ascii_alphanumeric())
     })
 }
 
 /// The seeds of the lives to play.
 pub(super) fn seeds(lives: u64) -> std::ops::Range<u64> {
-    let number = |name: &str, default| env::var(name).ok().map_or(default, |text| text.parse().unwrap());
+    let number = |name: &str, default| {
+        env::var(name)
+            .ok()
+            .map_or(default, |text| text.parse().unwrap())
+    };
     let first = number("WEIR_FIRST_LIFE", 0);
     first..first + number("WEIR_LIVES", lives)
 }
@@ -177,11 +198,20 @@ pub(super) fn seeds(lives: u64) -> std::ops::Range<u64> {
 fn each_line_of_a_log_folder_is_delivered_once_or_its_file_is_named() {
     let lives = seeds(LIVES).count();
     let wrong: Vec<String> = seeds(LIVES).filter_map(|seed| live(seed).err()).collect();
-    let (banners, wrong): (Vec<String>, Vec<String>) =
-        wrong.into_iter().partition(|told| told.contains(": 1 lines\nlost 1: \"log opened\""));
+    let (banners, wrong): (Vec<String>, Vec<String>) = wrong
+        .into_iter()
+        .partition(|told| told.contains(": 1 lines\nlost 1: \"log opened\""));
     let banners_allowed = 1 + lives / LIVES_A_LOST_BANNER;
-    assert!(banners.len() <= banners_allowed, "{} of {lives} lives lost a banner:\n{}", banners.len(), banners[0]);
-    let seeds: Vec<&str> = wrong.iter().filter_map(|told| told.lines().next()).collect();
+    assert!(
+        banners.len() <= banners_allowed,
+        "{} of {lives} lives lost a banner:\n{}",
+        banners.len(),
+        banners[0]
+    );
+    let seeds: Vec<&str> = wrong
+        .iter()
+        .filter_map(|told| told.lines().next())
+        .collect();
     assert!(
         wrong.is_empty(),
         "{} of {lives} lives went wrong: {}\n{}",

@@ -29,7 +29,15 @@ async fn read(names: &[&str], links: &[(&str, &str)], pattern: &str) -> Vec<Stri
 
 #[tokio::test]
 async fn a_pattern_names_files_as_it_says() {
-    let names = ["a", "b.log", ".c.log", "d/a.log", "d/e/a.log", "d/.f/a.log", "d/g.log/a.log"];
+    let names = [
+        "a",
+        "b.log",
+        ".c.log",
+        "d/a.log",
+        "d/e/a.log",
+        "d/.f/a.log",
+        "d/g.log/a.log",
+    ];
     for (pattern, expected) in [
         ("a", &["a"][..]),
         ("./d/../a", &["a"]),
@@ -48,15 +56,29 @@ async fn a_pattern_names_files_as_it_says() {
 #[tokio::test]
 async fn links_that_lead_back_up_are_walked_once() {
     let links = [("d/up", ".."), ("d/again", "../d"), ("d/self", "self")];
-    assert_eq!(read(&["a.log", "d/b.log"], &links, "**/*.log").await, ["a.log", "d/b.log"]);
-    assert_eq!(read(&["a.log", "d/b.log"], &links, "d/up/*.log").await, ["a.log"]);
+    assert_eq!(
+        read(&["a.log", "d/b.log"], &links, "**/*.log").await,
+        ["a.log", "d/b.log"]
+    );
+    assert_eq!(
+        read(&["a.log", "d/b.log"], &links, "d/up/*.log").await,
+        ["a.log"]
+    );
 }
 
 #[tokio::test]
 async fn names_need_not_be_utf_8() {
     let mut folder = Folder::new(FileFormat::Lines);
-    fs::write(folder.dir.path().join(OsStr::from_bytes(b"other-\xff")), "no\n").unwrap();
-    fs::write(folder.dir.path().join(OsStr::from_bytes(b"in-\xff")), "yes\n").unwrap();
+    fs::write(
+        folder.dir.path().join(OsStr::from_bytes(b"other-\xff")),
+        "no\n",
+    )
+    .unwrap();
+    fs::write(
+        folder.dir.path().join(OsStr::from_bytes(b"in-\xff")),
+        "yes\n",
+    )
+    .unwrap();
     let mut run = folder.start().await.unwrap();
     assert_eq!(texts(&run.read(&folder.known).await.unwrap()), ["yes"]);
     folder.decide(&run);

@@ -25,7 +25,9 @@ thread_local! {
 /// Lets the log folder of this thread's test take some steps, if it has one.
 pub(in crate::file) fn interrupt() {
     LOGS.with_borrow(|logs| {
-        let Some(mut logs) = logs.as_ref().map(|logs| logs.lock().unwrap()) else { return };
+        let Some(mut logs) = logs.as_ref().map(|logs| logs.lock().unwrap()) else {
+            return;
+        };
         let rarity = logs.rarity;
         if logs.chance.below(rarity) == 0 {
             logs.advance();
@@ -50,25 +52,56 @@ enum Step {
 
 /// The steps of a life with one of logrotate's ways, as in its options.
 fn script(chance: &mut Chance) -> VecDeque<Step> {
-    let habit = ["create", "compress", "delaycompress", "copytruncate", "olddir"][chance.below(5)];
-    let rotated = |number: usize| format!("{}in.{number}", if habit == "olddir" { "old/" } else { "" });
-    let first_packed = [("compress", 1), ("delaycompress", 2)].iter().find(|(name, _)| *name == habit).map_or(usize::MAX, |(_, at)| *at);
-    let copy = |from: String, to: String| [Step::Create(to.clone()), Step::Fill(from.clone(), to.clone()), Step::KeepTime(from, to)];
+    let habit = [
+        "create",
+        "compress",
+        "delaycompress",
+        "copytruncate",
+        "olddir",
+    ][chance.below(5)];
+    let rotated =
+        |number: usize| format!("{}in.{number}", if habit == "olddir" { "old/" } else { "" });
+    let first_packed = [("compress", 1), ("delaycompress", 2)]
+        .iter()
+        .find(|(name, _)| *name == habit)
+        .map_or(usize::MAX, |(_, at)| *at);
+    let copy = |from: String, to: String| {
+        [
+            Step::Create(to.clone()),
+            Step::Fill(from.clone(), to.clone()),
+            Step::KeepTime(from, to),
+        ]
+    };
     let mut steps = VecDeque::new();
     for before in 0..ROTATIONS {
         steps.extend((0..chance.below(4)).map(|_| Step::Write(1 + chance.below(7))));
         for number in (1..=before).rev() {
             let end = if number >= first_packed { ".gz" } else { "" };
-            steps.push_back(Step::Rename(rotated(number) + end, rotated(number + 1) + end));
+            steps.push_back(Step::Rename(
+                rotated(number) + end,
+                rotated(number + 1) + end,
+            ));
         }
         if habit == "copytruncate" {
-            steps.extend(copy("in".into(), rotated(1)).into_iter().chain([Step::Truncate]));
+            steps.extend(
+                copy("in".into(), rotated(1))
+                    .into_iter()
+                    .chain([Step::Truncate]),
+            );
             continue;
         }
-        steps.extend([Step::Rename("in".into(), rotated(1)), Step::Write(chance.below(2)), Step::Reopen]);
+        steps.extend([
+            Step::Rename("in".into(), rotated(1)),
+            Step::Write(chance.below(2)),
+            Step::Reopen,
+        ]);
         if first_packed <= before + 1 {
             let plain = rotated(first_packed);
-            steps.extend(copy(plain.clone(), format!("{plain}.gz")).into_iter().chain([Step::Remove(plain)]));
+            steps.extend(
+                copy(plain.clone(), format!("{plain}.gz"))
+                    .into_iter()
+                    .chain([Step::Remove(plain)]),
+            );
         }
     }
     steps
@@ -88,7 +121,8 @@ impl Logs {
     fn advance(&mut self) {
         for _ in 0..=self.chance.below(8) {
             if let Some(step) = self.steps.pop_front() {
-                self.take(&step).unwrap_or_else(|error| panic!("{step:?}: {error}"));
+                self.take(&step)
+                    .unwrap_or_else(|error| panic!("{step:?}: {error}"));
             }
         }
     }
@@ -99,18 +133,31 @@ impl Logs {
             Step::Write(0) => Ok(()),
             Step::Write(lines) => {
                 let first = self.written.len();
-                let new: Vec<_> =
-                    (first..first + lines).map(|line| format!("[{line},\"{}\"]", "x".repeat(self.chance.below(60)))).collect();
-                self.log.write_all(format!("{}\n", new.join("\n")).as_bytes())?;
+                let new: Vec<_> = (first..first + lines)
+                    .map(|line| format!("[{line},\"{}\"]", "x".repeat(self.chance.below(60))))
+                    .collect();
+                self.log
+                    .write_all(format!("{}\n", new.join("\n")).as_bytes())?;
                 self.written.extend(new);
                 self.log.set_modified(SystemTime::now())
             }
             Step::Rename(from, to) => fs::rename(path(from), path(to)),
             Step::Reopen => create(&path("in")).map(|log| self.log = log),
             Step::Create(name) => create(&path(name)).map(drop),
-            Step::Fill(from, to) => fs::write(path(to), compress(if to.ends_with(".gz") { ".gz" } else { "" }, &fs::read(path(from))?)),
-            Step::KeepTime(from, to) => File::open(path(to))?.set_modified(fs::metadata(path(from))?.modified()?),
-            Step::Truncate => self.log.set_len(0).and_then(|()| self.log.set_modified(SystemTime::now())),
+            Step::Fill(from, to) => fs::write(
+                path(to),
+                compress(
+                    if to.ends_with(".gz") { ".gz" } else { "" },
+                    &fs::read(path(from))?,
+                ),
+            ),
+            Step::KeepTime(from, to) => {
+                File::open(path(to))?.set_modified(fs::metadata(path(from))?.modified()?)
+            }
+            Step::Truncate => self
+                .log
+                .set_len(0)
+                .and_then(|()| self.log.set_modified(SystemTime::now())),
             Step::Remove(name) => fs::remove_file(path(name)),
         }
     }
@@ -121,7 +168,11 @@ fn create(path: &std::path::Path) -> std::io::Result<File> {
     File::options().create(true).append(true).open(path)
 }
 
-async fn live(mut folder: Folder, logs: &Mutex<Logs>, script: VecDeque<Step>) -> Result<Vec<String>, SourceError> {
+async fn live(
+    mut folder: Folder,
+    logs: &Mutex<Logs>,
+    script: VecDeque<Step>,
+) -> Result<Vec<String>, SourceError> {
     let mut run = folder.start().await?;
     // The pipeline ignores logs that were rotated before its first scan.
     let mut read = texts(&run.read(&folder.known).await?);
@@ -136,7 +187,8 @@ async fn live(mut folder: Folder, logs: &Mutex<Logs>, script: VecDeque<Step>) ->
         read.extend(texts(&run.read(&folder.known).await?));
         folder.decide(&run);
     }
-    // A file that was wrongly thought lost stops the source only after a wait, or once it is deleted.
+    // A file that was wrongly thought lost stops the source only after a wait, or once it is
+    // deleted.
     for round in 0..6 {
         read.extend(texts(&run.read(&folder.known).await?));
         folder.decide(&run);
@@ -154,8 +206,19 @@ fn play(seed: u64) -> Result<(), String> {
     let pattern = ["in", "in*"][chance.below(2)];
     folder.config = FileSourceConfig::new(pattern, FileFormat::Json).followed();
     fs::create_dir(folder.path("old")).unwrap();
-    let (script, rarity, log) = (script(&mut chance), 2 + chance.below(40), create(&folder.path("in")).unwrap());
-    let mut logs = Logs { folder: folder.path(""), log, chance, rarity, steps: VecDeque::new(), written: Vec::new() };
+    let (script, rarity, log) = (
+        script(&mut chance),
+        2 + chance.below(40),
+        create(&folder.path("in")).unwrap(),
+    );
+    let mut logs = Logs {
+        folder: folder.path(""),
+        log,
+        chance,
+        rarity,
+        steps: VecDeque::new(),
+        written: Vec::new(),
+    };
     logs.take(&Step::Write(3)).unwrap();
     let logs = Arc::new(Mutex::new(logs));
     let join = {
@@ -163,14 +226,30 @@ fn play(seed: u64) -> Result<(), String> {
         move || LOGS.set(Some(logs.clone()))
     };
     join();
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().on_thread_start(join).build().unwrap();
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_time()
+        .on_thread_start(join)
+        .build()
+        .unwrap();
     let read = runtime.block_on(live(folder, &logs, script.clone()));
     LOGS.set(None);
     let wrong = |what: String| format!("life {seed}, {pattern}: {what}\n{script:?}");
-    let mut balance: BTreeMap<String, i32> = logs.lock().unwrap().written.iter().map(|line| (line.clone(), -1)).collect();
-    read.map_err(|error| wrong(error.to_string()))?.into_iter().for_each(|line| *balance.entry(line).or_default() += 1);
+    let mut balance: BTreeMap<String, i32> = logs
+        .lock()
+        .unwrap()
+        .written
+        .iter()
+        .map(|line| (line.clone(), -1))
+        .collect();
+    read.map_err(|error| wrong(error.to_string()))?
+        .into_iter()
+        .for_each(|line| *balance.entry(line).or_default() += 1);
     balance.retain(|_, surplus| *surplus != 0);
-    if balance.is_empty() { Ok(()) } else { Err(wrong(format!("too few or too many: {balance:?}"))) }
+    if balance.is_empty() {
+        Ok(())
+    } else {
+        Err(wrong(format!("too few or too many: {balance:?}")))
+    }
 }
 
 #[test]
@@ -178,9 +257,25 @@ fn a_rotation_in_the_middle_of_a_scan_or_a_read_loses_and_doubles_nothing() {
     let seeds: Vec<u64> = seeds(LIVES).collect();
     // A life mostly waits for the clock.
     let wrong: Vec<String> = std::thread::scope(|scope| {
-        let play_all = |some: &[u64]| some.iter().filter_map(|seed| play(*seed).err()).collect::<Vec<_>>();
-        let threads: Vec<_> = seeds.chunks(seeds.len().div_ceil(4)).map(|some| scope.spawn(move || play_all(some))).collect();
-        threads.into_iter().flat_map(|thread| thread.join().unwrap()).collect()
+        let play_all = |some: &[u64]| {
+            some.iter()
+                .filter_map(|seed| play(*seed).err())
+                .collect::<Vec<_>>()
+        };
+        let threads: Vec<_> = seeds
+            .chunks(seeds.len().div_ceil(4))
+            .map(|some| scope.spawn(move || play_all(some)))
+            .collect();
+        threads
+            .into_iter()
+            .flat_map(|thread| thread.join().unwrap())
+            .collect()
     });
-    assert!(wrong.is_empty(), "{} of {} lives went wrong:\n{}", wrong.len(), seeds.len(), wrong.join("\n"));
+    assert!(
+        wrong.is_empty(),
+        "{} of {} lives went wrong:\n{}",
+        wrong.len(),
+        seeds.len(),
+        wrong.join("\n")
+    );
 }

@@ -9,7 +9,9 @@ use crate::file::scan::MIN_RANGE_BYTES;
 fn lines(ranges: u64) -> String {
     let filler = "x".repeat(4000);
     let count = (ranges * MIN_RANGE_BYTES).div_ceil(4000);
-    (0..count).map(|number| format!("{number:08} {filler}\n")).collect()
+    (0..count)
+        .map(|number| format!("{number:08} {filler}\n"))
+        .collect()
 }
 
 fn folder(text: &str) -> Folder {
@@ -20,7 +22,13 @@ fn folder(text: &str) -> Folder {
 
 async fn start(folder: &Folder, lanes: u32) -> Run {
     let mut run = folder.start().await.unwrap();
-    run.source = FileSource::new(folder.config.clone(), folder.dir.path(), lanes, folder.state.clone()).unwrap();
+    run.source = FileSource::new(
+        folder.config.clone(),
+        folder.dir.path(),
+        lanes,
+        folder.state.clone(),
+    )
+    .unwrap();
     run.source.prepare().await.unwrap();
     run
 }
@@ -42,15 +50,28 @@ async fn a_large_file_is_as_many_splits_as_there_are_lanes_and_they_hold_each_li
     let splits = run.source.discover(&folder.known).await.unwrap();
     assert_eq!(splits.len(), 4);
     let beginnings = run.source.beginnings();
-    assert_eq!(beginnings.keys().collect::<Vec<_>>(), splits.iter().collect::<BTreeSet<_>>().into_iter().collect::<Vec<_>>());
+    assert_eq!(
+        beginnings.keys().collect::<Vec<_>>(),
+        splits
+            .iter()
+            .collect::<BTreeSet<_>>()
+            .into_iter()
+            .collect::<Vec<_>>()
+    );
 
     let mut records = Records::new();
     for split in splits.iter().rev() {
         run.read_split(split, &mut records).await.unwrap();
     }
     let found = by_split(&records);
-    let read: Vec<&[u8]> = splits.iter().flat_map(|split| found[split].iter().copied()).collect();
-    assert!(read.iter().copied().eq(text.lines().map(str::as_bytes)), "not the file's lines in the file's order");
+    let read: Vec<&[u8]> = splits
+        .iter()
+        .flat_map(|split| found[split].iter().copied())
+        .collect();
+    assert!(
+        read.iter().copied().eq(text.lines().map(str::as_bytes)),
+        "not the file's lines in the file's order"
+    );
 }
 
 #[tokio::test]
@@ -62,13 +83,22 @@ async fn what_is_cut_is_never_cut_again_whatever_the_number_of_lanes() {
     // The first decision: one range was read, all are listed.
     let mut records = Records::new();
     run.read_split(&splits[1], &mut records).await.unwrap();
-    run.positions.extend(run.source.beginnings().into_iter().filter(|(split, _)| *split != splits[1]));
+    run.positions.extend(
+        run.source
+            .beginnings()
+            .into_iter()
+            .filter(|(split, _)| *split != splits[1]),
+    );
     folder.decide(&run);
 
     for lanes in [1, 2, 8] {
         let mut run = start(&folder, lanes).await;
         let left = run.source.discover(&folder.known).await.unwrap();
-        assert_eq!(left, [splits[0].clone(), splits[2].clone(), splits[3].clone()], "{lanes} lanes");
+        assert_eq!(
+            left,
+            [splits[0].clone(), splits[2].clone(), splits[3].clone()],
+            "{lanes} lanes"
+        );
         assert_eq!(run.source.beginnings(), Positions::new());
         let mut again = records.clone();
         for split in &left {
@@ -85,7 +115,10 @@ async fn a_file_that_was_begun_whole_stays_whole() {
     let splits = run.source.discover(&folder.known).await.unwrap();
     assert_eq!(splits.len(), 1);
     let mut reader = run.source.open(&splits[0], None).await.unwrap();
-    assert!(matches!(reader.read(&folder.limits).await.unwrap(), Read::Batch(_)));
+    assert!(matches!(
+        reader.read(&folder.limits).await.unwrap(),
+        Read::Batch(_)
+    ));
     run.positions.insert(splits[0].clone(), reader.position());
     folder.decide(&run);
     let mut run = start(&folder, 4).await;
@@ -100,7 +133,9 @@ async fn a_cut_file_that_is_followed_from_now_on_is_read_once_and_goes_on_in_its
     let splits = run.source.discover(&folder.known).await.unwrap();
     let mut records = Records::new();
     let mut reader = run.source.open(&splits[0], None).await.unwrap();
-    let Read::Batch(batch) = reader.read(&folder.limits).await.unwrap() else { panic!("a batch was expected") };
+    let Read::Batch(batch) = reader.read(&folder.limits).await.unwrap() else {
+        panic!("a batch was expected")
+    };
     collect(&batch, &mut records);
     run.positions.extend(run.source.beginnings());
     run.positions.insert(splits[0].clone(), reader.position());
@@ -113,19 +148,35 @@ async fn a_cut_file_that_is_followed_from_now_on_is_read_once_and_goes_on_in_its
     }
     assert_eq!(records.len(), text.lines().count());
     folder.append("in.txt", "one more\n");
-    assert_eq!(run.source.discover(&folder.known).await.unwrap().last(), Some(&splits[1]));
+    assert_eq!(
+        run.source.discover(&folder.known).await.unwrap().last(),
+        Some(&splits[1])
+    );
     run.read_split(&splits[1], &mut records).await.unwrap();
     assert_eq!(records.len(), text.lines().count() + 1);
 }
 
 #[tokio::test]
-async fn a_file_that_is_written_anew_in_place_before_anything_of_it_is_decided_is_not_read_from_the_middle_of_a_line() {
+async fn a_file_that_is_written_anew_in_place_before_anything_of_it_is_decided_is_not_read_from_the_middle_of_a_line()
+ {
     let text = lines(2);
     let folder = folder(&text);
-    assert_eq!(start(&folder, 2).await.source.discover(&folder.known).await.unwrap().len(), 2);
+    assert_eq!(
+        start(&folder, 2)
+            .await
+            .source
+            .discover(&folder.known)
+            .await
+            .unwrap()
+            .len(),
+        2
+    );
     // The same first line, and then lines of another length.
     let first = text.lines().next().unwrap();
-    let text = format!("{first}\n{}", format!("{}\n", "another sort of line".repeat(100)).repeat(text.len() / 1000));
+    let text = format!(
+        "{first}\n{}",
+        format!("{}\n", "another sort of line".repeat(100)).repeat(text.len() / 1000)
+    );
     folder.write("in.txt", &text);
     let (mut run, mut records) = (start(&folder, 2).await, Records::new());
     let splits = run.source.discover(&folder.known).await.unwrap();
@@ -133,7 +184,13 @@ async fn a_file_that_is_written_anew_in_place_before_anything_of_it_is_decided_i
         run.read_split(split, &mut records).await.unwrap();
     }
     let found = by_split(&records);
-    assert!(splits.iter().flat_map(|split| found[split].iter().copied()).eq(text.lines().map(str::as_bytes)), "{splits:?}");
+    assert!(
+        splits
+            .iter()
+            .flat_map(|split| found[split].iter().copied())
+            .eq(text.lines().map(str::as_bytes)),
+        "{splits:?}"
+    );
 }
 
 #[tokio::test]
@@ -141,8 +198,20 @@ async fn a_file_that_is_little_beside_the_others_is_left_whole() {
     let text = lines(2);
     let folder = folder(&text);
     // Without a line feed, so that it is not cut itself.
-    fs::File::create(folder.path("in-much-more.txt")).unwrap().set_len(8 * text.len() as u64).unwrap();
-    assert_eq!(start(&folder, 2).await.source.discover(&folder.known).await.unwrap().len(), 2);
+    fs::File::create(folder.path("in-much-more.txt"))
+        .unwrap()
+        .set_len(8 * text.len() as u64)
+        .unwrap();
+    assert_eq!(
+        start(&folder, 2)
+            .await
+            .source
+            .discover(&folder.known)
+            .await
+            .unwrap()
+            .len(),
+        2
+    );
 }
 
 #[tokio::test]
@@ -159,8 +228,14 @@ async fn a_csv_file_whose_rows_are_lines_is_cut_and_read_by_its_header() {
         run.read_split(split, &mut records).await.unwrap();
     }
     let found = by_split(&records);
-    let read: Vec<&[u8]> = splits.iter().flat_map(|split| found[split].iter().copied()).collect();
-    assert!(read.iter().copied().eq(text.lines().map(str::as_bytes)), "not the file's rows in the file's order");
+    let read: Vec<&[u8]> = splits
+        .iter()
+        .flat_map(|split| found[split].iter().copied())
+        .collect();
+    assert!(
+        read.iter().copied().eq(text.lines().map(str::as_bytes)),
+        "not the file's rows in the file's order"
+    );
 }
 
 #[tokio::test]
@@ -168,24 +243,53 @@ async fn followed_compressed_and_csv_files_are_left_whole() {
     let text = lines(2);
     let mut followed = folder(&text);
     followed.config = followed.config.clone().followed();
-    assert_eq!(start(&followed, 2).await.source.discover(&followed.known).await.unwrap().len(), 1);
+    assert_eq!(
+        start(&followed, 2)
+            .await
+            .source
+            .discover(&followed.known)
+            .await
+            .unwrap()
+            .len(),
+        1
+    );
 
     let csv = Folder::new(FileFormat::Csv);
     csv.write("in.txt", format!("a\n{text}"));
-    assert_eq!(start(&csv, 2).await.source.discover(&csv.known).await.unwrap().len(), 1);
+    assert_eq!(
+        start(&csv, 2)
+            .await
+            .source
+            .discover(&csv.known)
+            .await
+            .unwrap()
+            .len(),
+        1
+    );
 
     let packed = Folder::new(FileFormat::Lines);
     // Random bytes, so that compression does not shrink the file.
     let mut state = 1_u64;
     let mut byte = || {
-        state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+        state = state
+            .wrapping_mul(6_364_136_223_846_793_005)
+            .wrapping_add(1);
         (state >> 56) as u8
     };
     let random: Vec<u8> = (0..3 * MIN_RANGE_BYTES).map(|_| byte()).collect();
     let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
     encoder.write_all(&random).unwrap();
     packed.write("in.gz", encoder.finish().unwrap());
-    assert_eq!(start(&packed, 2).await.source.discover(&packed.known).await.unwrap().len(), 1);
+    assert_eq!(
+        start(&packed, 2)
+            .await
+            .source
+            .discover(&packed.known)
+            .await
+            .unwrap()
+            .len(),
+        1
+    );
 }
 
 #[tokio::test]
@@ -199,8 +303,14 @@ async fn a_bad_line_in_a_range_is_named_by_the_byte_that_the_range_begins_with()
     let splits = run.source.discover(&folder.known).await.unwrap();
     let mut records = Records::new();
     let error = run.read_split(&splits[1], &mut records).await.unwrap_err();
-    let begins = place(&run.source.beginnings()[&splits[1]])["begins"].as_u64().unwrap();
-    assert_error(&error, codes::BAD_UTF8, &[&format!("after byte {begins}"), "UTF-8"]);
+    let begins = place(&run.source.beginnings()[&splits[1]])["begins"]
+        .as_u64()
+        .unwrap();
+    assert_error(
+        &error,
+        codes::BAD_UTF8,
+        &[&format!("after byte {begins}"), "UTF-8"],
+    );
 }
 
 #[tokio::test]
@@ -212,6 +322,11 @@ async fn a_position_of_some_ranges_only_is_refused() {
     folder.known = [(split, begins)].into();
     // In another process, which remembers nothing of the other range.
     folder.state.restart();
-    let error = start(&folder, 2).await.source.discover(&folder.known).await.unwrap_err();
+    let error = start(&folder, 2)
+        .await
+        .source
+        .discover(&folder.known)
+        .await
+        .unwrap_err();
     assert_error(&error, codes::BAD_POSITION, &["all ranges"]);
 }

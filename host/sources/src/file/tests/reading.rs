@@ -41,8 +41,13 @@ async fn an_empty_file_has_no_records_and_is_no_error() {
 }
 
 #[tokio::test]
-async fn a_last_line_without_line_feed_is_emitted_at_a_bounded_end_and_its_late_line_feed_is_skipped() {
-    for (format, head) in [(FileFormat::Lines, ""), (FileFormat::Json, ""), (FileFormat::Csv, "id\n")] {
+async fn a_last_line_without_line_feed_is_emitted_at_a_bounded_end_and_its_late_line_feed_is_skipped()
+ {
+    for (format, head) in [
+        (FileFormat::Lines, ""),
+        (FileFormat::Json, ""),
+        (FileFormat::Csv, "id\n"),
+    ] {
         let mut folder = Folder::new(format);
         folder.write("in", format!("{head}1\n2"));
         assert_eq!(folder.read().await.unwrap(), ["1", "2"]);
@@ -58,7 +63,11 @@ async fn a_last_line_that_grows_after_it_was_taken_is_a_coded_stop() {
     folder.write("in", "1\n2");
     folder.read().await.unwrap();
     folder.append("in", "3\n");
-    assert_error(&folder.refused().await, codes::CHANGED, &["/in ", "byte 3", "record 1"]);
+    assert_error(
+        &folder.refused().await,
+        codes::CHANGED,
+        &["/in ", "byte 3", "record 1"],
+    );
 }
 
 #[tokio::test]
@@ -76,10 +85,16 @@ async fn a_bounded_file_is_read_to_its_size_at_discovery_and_to_the_end_of_the_r
 #[tokio::test]
 async fn csv_leaves_out_the_header_carriage_returns_and_empty_lines() {
     let mut folder = Folder::new(FileFormat::Csv);
-    folder.write("in-1", "\u{feff}id,\"na\nme\"\r\n1,\"a\r\n\"\"b\"\r\n\r\n2,c\r\n");
+    folder.write(
+        "in-1",
+        "\u{feff}id,\"na\nme\"\r\n1,\"a\r\n\"\"b\"\r\n\r\n2,c\r\n",
+    );
     folder.write("in-2", "id,\"na\nme\"\n3,d");
     let mut run = folder.start().await.unwrap();
-    assert_eq!(run.source.prepare().await.unwrap().columns, ["id", "na\nme"]);
+    assert_eq!(
+        run.source.prepare().await.unwrap().columns,
+        ["id", "na\nme"]
+    );
     let mut read = folder.read().await.unwrap();
     read.sort();
     assert_eq!(read, ["1,\"a\r\n\"\"b\"", "2,c", "3,d"]);
@@ -87,16 +102,22 @@ async fn csv_leaves_out_the_header_carriage_returns_and_empty_lines() {
 
 #[tokio::test]
 async fn csv_always_says_where_records_end_and_lines_only_when_asked() {
-    for (format, ends) in
-        [(FileFormat::Csv, false), (FileFormat::Csv, true), (FileFormat::Lines, false), (FileFormat::Lines, true), (FileFormat::Json, true)]
-    {
+    for (format, ends) in [
+        (FileFormat::Csv, false),
+        (FileFormat::Csv, true),
+        (FileFormat::Lines, false),
+        (FileFormat::Lines, true),
+        (FileFormat::Json, true),
+    ] {
         let mut folder = Folder::new(format);
         folder.limits.ends = ends;
         folder.write("in", "\"1\"\n\"2\"\n\"3\"\n");
         let mut run = folder.start().await.unwrap();
         let splits = run.source.discover(&folder.known).await.unwrap();
         let mut reader = run.source.open(&splits[0], None).await.unwrap();
-        let Read::Batch(batch) = reader.read(&folder.limits).await.unwrap() else { panic!("no batch") };
+        let Read::Batch(batch) = reader.read(&folder.limits).await.unwrap() else {
+            panic!("no batch")
+        };
         assert_eq!(batch.ends.is_some(), ends || format == FileFormat::Csv);
     }
 }
@@ -104,10 +125,19 @@ async fn csv_always_says_where_records_end_and_lines_only_when_asked() {
 #[tokio::test]
 async fn blank_json_lines_have_no_number() {
     let mut folder = Folder::new(FileFormat::Json);
-    folder.write("in", "\u{feff}{\"a\":1}\n\n  \r\n{\"a\":2}\r\n\n{\"a\":3}\n \n");
+    folder.write(
+        "in",
+        "\u{feff}{\"a\":1}\n\n  \r\n{\"a\":2}\r\n\n{\"a\":3}\n \n",
+    );
     let mut run = folder.start().await.unwrap();
     let records = run.read(&folder.known).await.unwrap();
-    assert_eq!(records.keys().map(|(_, number)| *number).collect::<Vec<_>>(), [0, 1, 2]);
+    assert_eq!(
+        records
+            .keys()
+            .map(|(_, number)| *number)
+            .collect::<Vec<_>>(),
+        [0, 1, 2]
+    );
     assert_eq!(texts(&records), ["{\"a\":1}", "{\"a\":2}\r", "{\"a\":3}"]);
     folder.decide(&run);
     assert!(folder.read().await.unwrap().is_empty());
@@ -129,7 +159,14 @@ async fn records_across_blocks_are_whole() {
     folder.config.max_record_bytes = crate::values::Size(4 * 1024 * 1024);
     folder.limits.bytes = 4 * 1024 * 1024;
     let long = |length: usize, letter: char| letter.to_string().repeat(length);
-    let lines = [long(700_000, 'a'), long(700_000, 'b'), "c".to_owned(), long(3_900_000, 'd'), long(1_048_575, 'e'), "f".to_owned()];
+    let lines = [
+        long(700_000, 'a'),
+        long(700_000, 'b'),
+        "c".to_owned(),
+        long(3_900_000, 'd'),
+        long(1_048_575, 'e'),
+        "f".to_owned(),
+    ];
     folder.write("in", lines.join("\n"));
     assert!(folder.read().await.unwrap() == lines);
 }
@@ -165,15 +202,29 @@ async fn a_read_that_was_dropped_loses_nothing() {
 
 #[tokio::test]
 async fn batches_are_large_only_in_a_long_file_or_if_the_sinks_ask_for_it() {
-    for (kibibytes, bytes, expected) in [(8000, 1 << 20, 256 << 10), (9000, 1 << 20, 1 << 20), (8000, 4 << 20, 4 << 20)] {
-        let lines: Vec<String> = (0..kibibytes).map(|number| format!("{number:01023}")).collect();
+    for (kibibytes, bytes, expected) in [
+        (8000, 1 << 20, 256 << 10),
+        (9000, 1 << 20, 1 << 20),
+        (8000, 4 << 20, 4 << 20),
+    ] {
+        let lines: Vec<String> = (0..kibibytes)
+            .map(|number| format!("{number:01023}"))
+            .collect();
         let folder = Folder::new(FileFormat::Lines);
         folder.write("in", lines.join("\n") + "\n");
         let mut run = folder.start().await.unwrap();
         let splits = run.source.discover(&folder.known).await.unwrap();
         let mut reader = run.source.open(&splits[0], None).await.unwrap();
         let (mut records, mut largest) = (Records::new(), 0);
-        while let Read::Batch(batch) = reader.read(&BatchLimits { bytes, records: 10_000, ..folder.limits }).await.unwrap() {
+        while let Read::Batch(batch) = reader
+            .read(&BatchLimits {
+                bytes,
+                records: 10_000,
+                ..folder.limits
+            })
+            .await
+            .unwrap()
+        {
             largest = largest.max(batch.bytes.len());
             collect(&batch, &mut records);
         }
@@ -196,12 +247,19 @@ async fn replay_from_everywhere(folder: &Folder) {
     }
     for (position, number) in positions {
         let mut reader = run.source.open(split, Some(&position)).await.unwrap();
-        assert_eq!((reader.position(), reader.next_record()), (position, number));
+        assert_eq!(
+            (reader.position(), reader.next_record()),
+            (position, number)
+        );
         let mut rest = Records::new();
         while let Read::Batch(batch) = reader.read(&folder.limits).await.unwrap() {
             collect(&batch, &mut rest);
         }
-        let expected: Records = all.clone().into_iter().filter(|((_, record), _)| *record >= number).collect();
+        let expected: Records = all
+            .clone()
+            .into_iter()
+            .filter(|((_, record), _)| *record >= number)
+            .collect();
         assert_eq!(rest, expected);
     }
 }
@@ -241,7 +299,9 @@ fn only_a_read_that_may_wait_can_say_that_a_file_ends() {
 
 #[tokio::test]
 async fn a_long_file_gives_each_record_once_while_its_blocks_grow_and_shrink() {
-    let rows: Vec<_> = (0..100_000).map(|number| format!("\"{number:0>width$}\"", width = 90 + number % 37)).collect();
+    let rows: Vec<_> = (0..100_000)
+        .map(|number| format!("\"{number:0>width$}\"", width = 90 + number % 37))
+        .collect();
     for format in [FileFormat::Lines, FileFormat::Json, FileFormat::Csv] {
         let mut folder = Folder::new(format);
         folder.config.header = format != FileFormat::Csv;

@@ -12,11 +12,18 @@ async fn folders_sockets_and_pipes_are_left_out_of_what_is_followed() {
     folder.write("in", "1\n");
     fs::create_dir(folder.path("in-folder")).unwrap();
     let _socket = UnixListener::bind(folder.path("in-socket")).unwrap();
-    let made = std::process::Command::new("mkfifo").arg(folder.path("in-pipe")).status().unwrap();
+    let made = std::process::Command::new("mkfifo")
+        .arg(folder.path("in-pipe"))
+        .status()
+        .unwrap();
     assert!(made.success());
     assert_eq!(folder.read().await.unwrap(), ["1"]);
     folder.config.path = "in-folder".into();
-    assert_error(&folder.refused().await, codes::NOT_A_FILE, &["in-folder is a folder"]);
+    assert_error(
+        &folder.refused().await,
+        codes::NOT_A_FILE,
+        &["in-folder is a folder"],
+    );
 }
 
 #[tokio::test]
@@ -41,7 +48,14 @@ async fn old_compressed_files_are_left_out_of_what_is_followed_and_new_ones_are_
 async fn several_patterns_are_read_and_some_names_left_out() {
     let mut folder = Folder::new(FileFormat::Lines);
     fs::create_dir(folder.path("dir")).unwrap();
-    for name in ["syslog", "messages", "messages.1", "auth", "dir/syslog", "dir/old"] {
+    for name in [
+        "syslog",
+        "messages",
+        "messages.1",
+        "auth",
+        "dir/syslog",
+        "dir/old",
+    ] {
         folder.write(name, format!("{name}\n"));
     }
     folder.config.path = Patterns(vec!["*s*".to_owned(), "dir/*".to_owned()]);
@@ -71,7 +85,10 @@ async fn a_closed_json_object_without_a_line_feed_is_delivered_after_a_rest() {
     folder.write("in-2", "{\"order\":");
     folder.write("in-3", "{\"a\":1}\n{\"a\":2}");
     let mut run = folder.start().await.unwrap();
-    assert_eq!(texts(&run.read(&folder.known).await.unwrap()), ["{\"a\":1}"]);
+    assert_eq!(
+        texts(&run.read(&folder.known).await.unwrap()),
+        ["{\"a\":1}"]
+    );
     folder.state.timeouts.advance(Duration::from_secs(3));
     let mut lines = texts(&run.read(&folder.known).await.unwrap());
     lines.sort();
@@ -101,5 +118,9 @@ async fn other_last_lines_wait_for_their_line_feed_unless_the_configuration_says
     folder.state.timeouts.advance(Duration::from_secs(11));
     assert_eq!(texts(&run.read(&folder.known).await.unwrap()), ["half a "]);
     folder.append("in", "line\n");
-    assert_eq!(texts(&run.read(&folder.known).await.unwrap()), ["line"], "what comes later is a line of its own");
+    assert_eq!(
+        texts(&run.read(&folder.known).await.unwrap()),
+        ["line"],
+        "what comes later is a line of its own"
+    );
 }

@@ -9,7 +9,9 @@ use super::*;
 const PAUSE: Duration = Duration::from_secs(6);
 
 fn lines(word: &str, count: usize) -> String {
-    (0..count).map(|number| format!("{word} {number:>90}\n")).collect()
+    (0..count)
+        .map(|number| format!("{word} {number:>90}\n"))
+        .collect()
 }
 
 /// A running source that has delivered one file, which is now removed.
@@ -22,12 +24,24 @@ struct Removed {
 impl Removed {
     async fn new(name: &str, bytes: &[u8]) -> Self {
         let mut folder = Folder::patient(FileFormat::Lines);
-        folder.config.path = if name.ends_with(".gz") { "in*.gz" } else { "in*" }.into();
+        folder.config.path = if name.ends_with(".gz") {
+            "in*.gz"
+        } else {
+            "in*"
+        }
+        .into();
         folder.write(name, bytes);
         let changed = SystemTime::now() - Duration::from_secs(3600);
-        File::open(folder.path(name)).unwrap().set_modified(changed).unwrap();
+        File::open(folder.path(name))
+            .unwrap()
+            .set_modified(changed)
+            .unwrap();
         let run = folder.start().await.unwrap();
-        let mut removed = Self { folder, run, changed };
+        let mut removed = Self {
+            folder,
+            run,
+            changed,
+        };
         assert!(!removed.look().await.is_empty());
         removed.folder.remove(name);
         for _ in 0..3 {
@@ -56,17 +70,33 @@ impl Removed {
             read += self.look().await.len();
             self.folder.state.timeouts.advance(Duration::from_secs(4));
         }
-        File::open(self.folder.path(name)).unwrap().set_modified(self.changed).unwrap();
+        File::open(self.folder.path(name))
+            .unwrap()
+            .set_modified(self.changed)
+            .unwrap();
         read + self.look().await.len() + self.look_after(PAUSE).await.len()
     }
 }
 
 #[tokio::test]
 async fn a_file_that_is_seen_before_it_has_its_time_is_not_read_again() {
-    for (name, back) in [("in", "in"), ("in.1", "in.1"), ("in.5", "in.2"), ("in.2.gz", "in.2.gz"), ("in-20261224.log", "in-20261224.log")] {
-        let bytes = compressed::compress(if name.ends_with(".gz") { ".gz" } else { "" }, lines("old", 20).as_bytes());
+    for (name, back) in [
+        ("in", "in"),
+        ("in.1", "in.1"),
+        ("in.5", "in.2"),
+        ("in.2.gz", "in.2.gz"),
+        ("in-20261224.log", "in-20261224.log"),
+    ] {
+        let bytes = compressed::compress(
+            if name.ends_with(".gz") { ".gz" } else { "" },
+            lines("old", 20).as_bytes(),
+        );
         let mut removed = Removed::new(name, &bytes).await;
-        assert_eq!(removed.restore(back, [&bytes[..]].into_iter()).await, 0, "{name}");
+        assert_eq!(
+            removed.restore(back, [&bytes[..]].into_iter()).await,
+            0,
+            "{name}"
+        );
     }
 }
 
@@ -75,13 +105,20 @@ async fn a_long_restore_is_waited_for() {
     let text = lines("old", 100_000);
     for (name, back) in [("in", "in"), ("in.5", "in.2")] {
         let mut removed = Removed::new(name, text.as_bytes()).await;
-        assert_eq!(removed.restore(back, text.as_bytes().chunks(1_100_000)).await, 0, "{name}");
+        assert_eq!(
+            removed
+                .restore(back, text.as_bytes().chunks(1_100_000))
+                .await,
+            0,
+            "{name}"
+        );
     }
 }
 
 #[tokio::test]
 async fn a_new_file_with_the_same_banner_waits_only_once() {
-    let mut removed = Removed::new("in", format!("banner\n{}", lines("old", 1000)).as_bytes()).await;
+    let mut removed =
+        Removed::new("in", format!("banner\n{}", lines("old", 1000)).as_bytes()).await;
     removed.folder.write("in", "banner\none\n");
     assert!(removed.look().await.is_empty());
     removed.folder.append("in", "two\n");
@@ -91,8 +128,13 @@ async fn a_new_file_with_the_same_banner_waits_only_once() {
 #[tokio::test]
 async fn a_file_with_another_name_or_other_contents_does_not_wait() {
     let short = "banner\none\n".to_owned();
-    for (name, text) in [("in-other", short.clone()), ("in", short.replace("banner", "other")), ("in", short + &lines("new", 900))] {
-        let mut removed = Removed::new("in", format!("banner\n{}", lines("old", 1000)).as_bytes()).await;
+    for (name, text) in [
+        ("in-other", short.clone()),
+        ("in", short.replace("banner", "other")),
+        ("in", short + &lines("new", 900)),
+    ] {
+        let mut removed =
+            Removed::new("in", format!("banner\n{}", lines("old", 1000)).as_bytes()).await;
         removed.folder.write(name, &text);
         assert_eq!(removed.look().await.len(), text.lines().count(), "{name}");
     }

@@ -14,25 +14,52 @@ use weir_records::source::{MAX_UNDECODABLE_BYTES, Undecodable};
 type Found = Result<Vec<u8>, (Vec<u8>, bool, Code)>;
 
 /// Reads a split from a position on; after each read the position, too.
-async fn read_on(run: &Run, split: &SplitId, from: Option<&Position>, found: &mut BTreeMap<u64, Found>) -> Vec<Position> {
+async fn read_on(
+    run: &Run,
+    split: &SplitId,
+    from: Option<&Position>,
+    found: &mut BTreeMap<u64, Found>,
+) -> Vec<Position> {
     let mut reader = run.source.open(split, from).await.unwrap();
     let mut positions = Vec::new();
     loop {
         let mut records = Records::new();
         let first = reader.next_record();
-        match timeout(PATIENCE, reader.read(&run.limits)).await.unwrap().unwrap() {
+        match timeout(PATIENCE, reader.read(&run.limits))
+            .await
+            .unwrap()
+            .unwrap()
+        {
             Read::Batch(batch) => collect(&batch, &mut records),
-            Read::Undecodable(Undecodable { record, bytes, is_cut, error, .. }) => {
+            Read::Undecodable(Undecodable {
+                record,
+                bytes,
+                is_cut,
+                error,
+                ..
+            }) => {
                 assert_eq!(record, first);
-                assert!(found.insert(record, Err((bytes.to_vec(), is_cut, error.code))).is_none(), "one number twice");
+                assert!(
+                    found
+                        .insert(record, Err((bytes.to_vec(), is_cut, error.code)))
+                        .is_none(),
+                    "one number twice"
+                );
             }
             Read::Skipped => panic!("a file has no gaps"),
             Read::Idle | Read::End => return positions,
         }
         for ((_, record), bytes) in records {
-            assert!(found.insert(record, Ok(bytes)).is_none(), "one number twice");
+            assert!(
+                found.insert(record, Ok(bytes)).is_none(),
+                "one number twice"
+            );
         }
-        assert_eq!(found.last_key_value().map(|(last, _)| last + 1), Some(reader.next_record()), "no number is left out");
+        assert_eq!(
+            found.last_key_value().map(|(last, _)| last + 1),
+            Some(reader.next_record()),
+            "no number is left out"
+        );
         positions.push(reader.position());
     }
 }
@@ -89,22 +116,46 @@ async fn reading_goes_on_behind_what_cannot_be_decoded() {
         FileFormat::Csv,
         20,
         b"a,b\r\n1,2\r\n3\r\n\"x\ny\",2,3\n5,6\n\n7,8,9",
-        &["1,2", "source-csv-fields: 3", "source-csv-fields: \"x\ny\",2,3", "5,6", "source-csv-fields: 7,8,9"],
+        &[
+            "1,2",
+            "source-csv-fields: 3",
+            "source-csv-fields: \"x\ny\",2,3",
+            "5,6",
+            "source-csv-fields: 7,8,9",
+        ],
     )
     .await;
     assert_read(
         FileFormat::Lines,
         4,
         b"123\n1234\n\n12345678\n1",
-        &["123", "source-record-too-long: 1234…", "", "source-record-too-long: 1234…", "1"],
+        &[
+            "123",
+            "source-record-too-long: 1234…",
+            "",
+            "source-record-too-long: 1234…",
+            "1",
+        ],
     )
     .await;
 }
 
 #[tokio::test]
 async fn the_first_line_may_be_the_one_behind_a_byte_order_mark() {
-    assert_read(FileFormat::Json, 20, b"\xef\xbb\xbfx\n1\n", &["source-bad-json: x", "1"]).await;
-    assert_read(FileFormat::Json, 20, b"\xef\xbb\xbf\xff\n1\n", &["source-bad-utf8: \u{fffd}", "1"]).await;
+    assert_read(
+        FileFormat::Json,
+        20,
+        b"\xef\xbb\xbfx\n1\n",
+        &["source-bad-json: x", "1"],
+    )
+    .await;
+    assert_read(
+        FileFormat::Json,
+        20,
+        b"\xef\xbb\xbf\xff\n1\n",
+        &["source-bad-utf8: \u{fffd}", "1"],
+    )
+    .await;
 }
 
 #[tokio::test]
@@ -113,7 +164,10 @@ async fn where_every_row_is_one_line_a_quote_has_to_be_closed_in_it() {
     folder.config.multiline = false;
     folder.write("in", b"a,b\n1,2\n3,\"4\n5\",6\n\"7,7\",8\n");
     let (found, _) = read_all(&folder).await;
-    assert_eq!(shown(&found), ["1,2", "source-csv-quote: 3,\"4", "5\",6", "\"7,7\",8"]);
+    assert_eq!(
+        shown(&found),
+        ["1,2", "source-csv-quote: 3,\"4", "5\",6", "\"7,7\",8"]
+    );
 }
 
 /// Reads a file with these keys in the source.
@@ -128,7 +182,10 @@ async fn read_with(mut keys: serde_json::Value, data: &str) -> Vec<String> {
 #[tokio::test]
 async fn rewriting_a_row_does_not_hide_a_misplaced_quote() {
     // Long enough for the search with vector instructions.
-    let data = format!("id,title\n1,\"Blue\n2,Plain\n3,\"Green\n4,\"Weird\" Al\n{}", "5,\"Last\"\n".repeat(20));
+    let data = format!(
+        "id,title\n1,\"Blue\n2,Plain\n3,\"Green\n4,\"Weird\" Al\n{}",
+        "5,\"Last\"\n".repeat(20)
+    );
     for (keys, separator, line_end) in [
         (json!({ "format": "csv", "null": "" }), ",", "\n"),
         (json!({ "format": "csv", "separator": ";" }), ";", "\n"),
@@ -136,10 +193,15 @@ async fn rewriting_a_row_does_not_hide_a_misplaced_quote() {
         (json!({ "format": "csv" }), ",", "\r"),
     ] {
         let written = |text: &str| text.replace(',', separator).replace('\n', line_end);
-        let mut expected =
-            ["1,\"Blue\n2,Plain\n3,\"Green", "4,\"Weird\" Al"].map(|row| format!("source-csv-quote: {}", written(row))).to_vec();
+        let mut expected = ["1,\"Blue\n2,Plain\n3,\"Green", "4,\"Weird\" Al"]
+            .map(|row| format!("source-csv-quote: {}", written(row)))
+            .to_vec();
         expected.extend(vec!["5,\"Last\"".to_owned(); 20]);
-        assert_eq!(read_with(keys.clone(), &written(&data)).await, expected, "{keys}");
+        assert_eq!(
+            read_with(keys.clone(), &written(&data)).await,
+            expected,
+            "{keys}"
+        );
     }
 }
 
@@ -148,34 +210,73 @@ async fn without_quoting_a_quote_is_text_and_an_unknown_escape_costs_its_row() {
     let data = "id\ttitle\n1\t\"Blue\n2\tC:\\Users\n3\t12\"\n4\ta\\tb\n";
     let (blue, inches) = (r#"1,"""Blue""#, r#"3,"12""""#);
     let escaped = read_with(json!({ "format": "tsv", "quote": "none" }), data).await;
-    assert_eq!(escaped, [blue, "source-csv-escape: 2\tC:\\Users", inches, "4,a\tb"]);
-    let literal = read_with(json!({ "format": "tsv", "quote": "none", "escape": "none" }), data).await;
+    assert_eq!(
+        escaped,
+        [blue, "source-csv-escape: 2\tC:\\Users", inches, "4,a\tb"]
+    );
+    let literal = read_with(
+        json!({ "format": "tsv", "quote": "none", "escape": "none" }),
+        data,
+    )
+    .await;
     assert_eq!(literal, [blue, r"2,C:\Users", inches, r"4,a\tb"]);
 }
 
 #[tokio::test]
 async fn a_quote_that_is_never_closed_costs_its_own_line_alone() {
-    assert_read(FileFormat::Csv, 1000, b"a,b\n1,2\n3,\"4\n5,6\n7,8\n", &["1,2", "source-csv-quote: 3,\"4", "5,6", "7,8"]).await;
+    assert_read(
+        FileFormat::Csv,
+        1000,
+        b"a,b\n1,2\n3,\"4\n5,6\n7,8\n",
+        &["1,2", "source-csv-quote: 3,\"4", "5,6", "7,8"],
+    )
+    .await;
     let many = "5,6\n".repeat(10);
     let mut expected = vec!["1,2", "source-record-too-long: 3,\"4"];
     expected.extend(["5,6"; 10]);
-    assert_read(FileFormat::Csv, 20, format!("a,b\n1,2\n3,\"4\n{many}").as_bytes(), &expected).await;
+    assert_read(
+        FileFormat::Csv,
+        20,
+        format!("a,b\n1,2\n3,\"4\n{many}").as_bytes(),
+        &expected,
+    )
+    .await;
 }
 
 #[tokio::test]
 async fn a_record_of_many_blocks_is_passed_over_and_its_beginning_kept() {
     for format in [FileFormat::Lines, FileFormat::Json, FileFormat::Csv] {
         let mut folder = Folder::new(format);
-        let (head, long) = (if format == FileFormat::Csv { "a\n" } else { "" }, "1".repeat(5_000_000));
+        let (head, long) = (
+            if format == FileFormat::Csv { "a\n" } else { "" },
+            "1".repeat(5_000_000),
+        );
         folder.write("in", format!("{head}0\n{long}\n2\n{long}"));
         let (found, positions) = read_all(&folder).await;
         let kept = long.as_bytes()[..MAX_UNDECODABLE_BYTES].to_vec();
         let too_long = Err((kept, true, codes::RECORD_TOO_LONG));
-        let expected = [Ok(b"0".to_vec()), too_long.clone(), Ok(b"2".to_vec()), too_long];
-        assert_eq!(found.into_values().collect::<Vec<_>>(), expected, "{format:?}");
+        let expected = [
+            Ok(b"0".to_vec()),
+            too_long.clone(),
+            Ok(b"2".to_vec()),
+            too_long,
+        ];
+        assert_eq!(
+            found.into_values().collect::<Vec<_>>(),
+            expected,
+            "{format:?}"
+        );
         // The last record has no line feed yet. Later bytes belong to it up to the next line feed.
         folder.append("in", "333\n4\n");
-        let split = folder.start().await.unwrap().source.discover(&Positions::new()).await.unwrap().remove(0);
+        let split = folder
+            .start()
+            .await
+            .unwrap()
+            .source
+            .discover(&Positions::new())
+            .await
+            .unwrap()
+            .remove(0);
         folder.known = [(split.clone(), positions.last().unwrap().clone())].into();
         let mut run = folder.start().await.unwrap();
         run.source.discover(&folder.known).await.unwrap();

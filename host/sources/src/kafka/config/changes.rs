@@ -99,7 +99,9 @@ impl KafkaSourceConfig {
     }
 
     pub(super) fn check_changes(&self) -> Result<(), Box<Contradiction>> {
-        self.registry.iter().try_for_each(|registry| registry.check().map(drop))?;
+        self.registry
+            .iter()
+            .try_for_each(|registry| registry.check().map(drop))?;
         refuse(
             (self.format == ValueFormat::Registry) != self.registry.is_some(),
             "format",
@@ -108,18 +110,61 @@ impl KafkaSourceConfig {
         )?;
         let has_changes = self.changes.is_some();
         let help = "add `format: json`, `format: connect-json` or `format: registry`";
-        refuse(has_changes && self.decoded_format() != Format::Json, "changes", "this format cannot hold changes", help)?;
-        let (is_debezium, has_schema) = (self.changes == Some(Changes::Debezium), self.converts() && self.format != ValueFormat::Json);
+        refuse(
+            has_changes && self.decoded_format() != Format::Json,
+            "changes",
+            "this format cannot hold changes",
+            help,
+        )?;
+        let (is_debezium, has_schema) = (
+            self.changes == Some(Changes::Debezium),
+            self.converts() && self.format != ValueFormat::Json,
+        );
         for (key, is_set, has_effect, needed) in [
-            ("key_field", self.key_field.is_some(), has_changes, "`changes`"),
-            ("unchanged", self.unchanged != Unchanged::Stop, has_changes, "`changes`"),
+            (
+                "key_field",
+                self.key_field.is_some(),
+                has_changes,
+                "`changes`",
+            ),
+            (
+                "unchanged",
+                self.unchanged != Unchanged::Stop,
+                has_changes,
+                "`changes`",
+            ),
             ("omit", !self.omit.is_empty(), has_changes, "`changes`"),
-            ("names", self.names != Names::Exact, has_changes, "`changes`"),
-            ("whole_key", self.whole_key.is_some(), is_debezium, "`changes: debezium`"),
-            ("key_format", self.key_format != KeyFormat::Auto, self.converts(), "`changes` or a schema"),
-            ("bytes", self.bytes != ByteSpelling::Base64, has_schema, "a schema"),
+            (
+                "names",
+                self.names != Names::Exact,
+                has_changes,
+                "`changes`",
+            ),
+            (
+                "whole_key",
+                self.whole_key.is_some(),
+                is_debezium,
+                "`changes: debezium`",
+            ),
+            (
+                "key_format",
+                self.key_format != KeyFormat::Auto,
+                self.converts(),
+                "`changes` or a schema",
+            ),
+            (
+                "bytes",
+                self.bytes != ByteSpelling::Base64,
+                has_schema,
+                "a schema",
+            ),
         ] {
-            refuse(is_set && !has_effect, key, &format!("`{key}` has no effect without {needed}"), "remove it")?;
+            refuse(
+                is_set && !has_effect,
+                key,
+                &format!("`{key}` has no effect without {needed}"),
+                "remove it",
+            )?;
         }
         refuse(
             (self.metadata.op.is_some() || self.metadata.reads_source()) && !is_debezium,
@@ -148,18 +193,29 @@ impl KafkaSourceConfig {
     }
 
     pub(super) fn risks_of_changes(&self) -> impl Iterator<Item = String> {
-        let untyped = "Debezium's JSON without a schema has decimals in base64, and dates and times as numbers. Set its \
-                       `decimal.handling.mode=string` and convert the times in a `map`, or send schemas and write `format: connect-json`";
-        let invented = "PostgreSQL sends only the primary key of an old row, and Debezium invents the other values. Run \
-                        `ALTER TABLE … REPLICA IDENTITY FULL` at such a source";
+        let untyped = "Debezium's JSON without a schema has decimals in base64, and dates and \
+                       times as numbers. Set its `decimal.handling.mode=string` and convert the \
+                       times in a `map`, or send schemas and write `format: connect-json`";
+        let invented = "PostgreSQL sends only the primary key of an old row, and Debezium invents \
+                        the other values. Run `ALTER TABLE … REPLICA IDENTITY FULL` at such a \
+                        source";
         let risks = [
             (self.format == ValueFormat::Json, untyped.to_owned()),
             (
                 self.tombstones == Tombstones::Skip,
-                format!("with `tombstones: skip`, a delete can miss a row that has a wider key. {invented}"),
+                format!(
+                    "with `tombstones: skip`, a delete can miss a row that has a wider key. \
+                     {invented}"
+                ),
             ),
-            (self.metadata.before.is_some(), format!("`before` can be wrong. {invented}")),
+            (
+                self.metadata.before.is_some(),
+                format!("`before` can be wrong. {invented}"),
+            ),
         ];
-        risks.into_iter().filter(|(applies, _)| *applies && self.changes == Some(Changes::Debezium)).map(|(_, warning)| warning)
+        risks
+            .into_iter()
+            .filter(|(applies, _)| *applies && self.changes == Some(Changes::Debezium))
+            .map(|(_, warning)| warning)
     }
 }

@@ -113,11 +113,20 @@ impl MetadataConfig {
             (&self.source_time, Part::SourceTime),
             (&self.record_name, Part::RecordName),
         ];
-        let mut all: Vec<(&String, Part)> = plain.into_iter().filter_map(|(name, part)| Some((name.as_ref()?, part))).collect();
-        for (headers, spelling) in [(&self.headers, Spelling::Text), (&self.headers_base64, Spelling::Base64)] {
+        let mut all: Vec<(&String, Part)> = plain
+            .into_iter()
+            .filter_map(|(name, part)| Some((name.as_ref()?, part)))
+            .collect();
+        for (headers, spelling) in [
+            (&self.headers, Spelling::Text),
+            (&self.headers_base64, Spelling::Base64),
+        ] {
             match headers {
                 Some(Headers::All(name)) => all.push((name, Part::Headers(spelling))),
-                Some(Headers::Some(some)) => all.extend(some.iter().map(|(header, name)| (name, Part::Header(header.clone(), spelling)))),
+                Some(Headers::Some(some)) => all.extend(
+                    some.iter()
+                        .map(|(header, name)| (name, Part::Header(header.clone(), spelling))),
+                ),
                 None => {}
             }
         }

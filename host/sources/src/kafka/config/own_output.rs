@@ -28,12 +28,31 @@ impl KafkaSourceConfig {
 
     /// A topic of the same name in another cluster is no loop.
     pub(crate) fn reads_back(&self, output: &Output, brokers: &[Address]) -> Option<String> {
-        let is_ours = |theirs: Address| brokers.iter().any(|ours| ours.port == theirs.port && ours.host.eq_ignore_ascii_case(&theirs.host));
-        output.brokers.iter().filter_map(|broker| broker.parse().ok()).any(is_ours).then_some(())?;
-        let Output { sink, topic, topic_field, .. } = output;
+        let is_ours = |theirs: Address| {
+            brokers.iter().any(|ours| {
+                ours.port == theirs.port && ours.host.eq_ignore_ascii_case(&theirs.host)
+            })
+        };
+        output
+            .brokers
+            .iter()
+            .filter_map(|broker| broker.parse().ok())
+            .any(is_ours)
+            .then_some(())?;
+        let Output {
+            sink,
+            topic,
+            topic_field,
+            ..
+        } = output;
         if topic_field.is_some() && *topic_field == self.metadata.topic {
-            return Some(format!("{sink} writes each record back to the topic that it came from"));
+            return Some(format!(
+                "{sink} writes each record back to the topic that it came from"
+            ));
         }
-        topic.as_ref().filter(|topic| self.reads(topic)).map(|topic| format!("{sink} writes to topic {topic}, which the source reads"))
+        topic
+            .as_ref()
+            .filter(|topic| self.reads(topic))
+            .map(|topic| format!("{sink} writes to topic {topic}, which the source reads"))
     }
 }

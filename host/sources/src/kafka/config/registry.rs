@@ -62,7 +62,10 @@ pub(crate) struct RegistryConfig {
 impl RegistryConfig {
     /// Checks all keys, and returns the URLs.
     pub(crate) fn check(&self) -> Result<Vec<Url<'_>>, Box<Contradiction>> {
-        self.url.split(',').map(|url| self.check_with(url.trim())).collect()
+        self.url
+            .split(',')
+            .map(|url| self.check_with(url.trim()))
+            .collect()
     }
 
     fn check_with<'a>(&self, url: &'a str) -> Result<Url<'a>, Box<Contradiction>> {
@@ -70,20 +73,32 @@ impl RegistryConfig {
         match Url::parse(url).filter(|url| !url.path.contains(['?', '#', '@'])) {
             None => refuse(
                 "the registry's `url` is not valid",
-                "write a URL such as `https://registry:8081`, and put a login into `user` and `password`",
+                "write a URL such as `https://registry:8081`, and put a login into `user` and \
+                 `password`",
             ),
-            Some(_) if self.user.is_some() != self.password.is_some() => {
-                refuse("the registry's `user` and `password` must be used together", "write both or neither")
+            Some(_) if self.user.is_some() != self.password.is_some() => refuse(
+                "the registry's `user` and `password` must be used together",
+                "write both or neither",
+            ),
+            Some(_) if self.user.is_some() && self.token.is_some() => refuse(
+                "the registry has two logins",
+                "remove `token`, or `user` and `password`",
+            ),
+            Some(_)
+                if self
+                    .token
+                    .iter()
+                    .any(|token| !token.trim().bytes().all(|byte| byte.is_ascii_graphic())) =>
+            {
+                refuse(
+                    "the registry's `token` is not valid",
+                    "write it without `Bearer`, spaces and line breaks",
+                )
             }
-            Some(_) if self.user.is_some() && self.token.is_some() => {
-                refuse("the registry has two logins", "remove `token`, or `user` and `password`")
-            }
-            Some(_) if self.token.iter().any(|token| !token.trim().bytes().all(|byte| byte.is_ascii_graphic())) => {
-                refuse("the registry's `token` is not valid", "write it without `Bearer`, spaces and line breaks")
-            }
-            Some(url) if !url.tls && self.files().iter().any(|file| file.is_some()) => {
-                refuse("the registry has certificate files, but no TLS", "begin its `url` with `https://`")
-            }
+            Some(url) if !url.tls && self.files().iter().any(|file| file.is_some()) => refuse(
+                "the registry has certificate files, but no TLS",
+                "begin its `url` with `https://`",
+            ),
             Some(url) => Ok(url),
         }
     }
@@ -101,7 +116,11 @@ impl RegistryConfig {
     }
 
     pub(crate) fn warning(&self) -> Option<String> {
-        let secret = self.password.as_ref().map(|_| "password").or(self.token.as_ref().map(|_| "token"))?;
+        let secret = self
+            .password
+            .as_ref()
+            .map(|_| "password")
+            .or(self.token.as_ref().map(|_| "token"))?;
         self.check()
             .is_ok_and(|urls| urls.iter().any(|url| !url.tls))
             .then(|| format!("the schema registry gets the {secret} unencrypted; use `https`"))

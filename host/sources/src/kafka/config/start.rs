@@ -48,22 +48,50 @@ pub(crate) enum Origin<'a> {
 
 impl Start {
     pub(crate) fn origin(&self) -> Result<Origin<'_>, Box<Contradiction>> {
-        let millis = |time| i64::try_from(humantime::parse_rfc3339_weak(time).ok()?.duration_since(UNIX_EPOCH).ok()?.as_millis()).ok();
+        let millis = |time| {
+            i64::try_from(
+                humantime::parse_rfc3339_weak(time)
+                    .ok()?
+                    .duration_since(UNIX_EPOCH)
+                    .ok()?
+                    .as_millis(),
+            )
+            .ok()
+        };
         let origin = match self {
             Self::Moment(word) if word == "earliest" => Some(Origin::Moment(Moment::Earliest)),
             Self::Moment(word) if word == "latest" => Some(Origin::Moment(Moment::Latest)),
             Self::Moment(time) => millis(time).map(|time| Origin::Moment(Moment::Time(time))),
-            Self::Handover(StartAt { group: Some(group), offsets: None }) => Some(Origin::Group(group)),
-            Self::Handover(StartAt { group: None, offsets: Some(topics) }) => {
-                let all = topics.iter().flat_map(|(topic, offsets)| offsets.iter().map(move |(index, offset)| (topic, index, offset)));
-                let all =
-                    all.map(|(topic, index, offset)| Some(((topic.clone(), index.parse().ok().filter(|index| *index >= 0)?), *offset)));
-                all.collect::<Option<ByName>>().filter(|all| !all.is_empty()).map(Origin::Offsets)
+            Self::Handover(StartAt {
+                group: Some(group),
+                offsets: None,
+            }) => Some(Origin::Group(group)),
+            Self::Handover(StartAt {
+                group: None,
+                offsets: Some(topics),
+            }) => {
+                let all = topics.iter().flat_map(|(topic, offsets)| {
+                    offsets
+                        .iter()
+                        .map(move |(index, offset)| (topic, index, offset))
+                });
+                let all = all.map(|(topic, index, offset)| {
+                    Some((
+                        (
+                            topic.clone(),
+                            index.parse().ok().filter(|index| *index >= 0)?,
+                        ),
+                        *offset,
+                    ))
+                });
+                all.collect::<Option<ByName>>()
+                    .filter(|all| !all.is_empty())
+                    .map(Origin::Offsets)
             }
             Self::Handover(_) => None,
         };
-        let help = "write `earliest`, `latest`, a time in UTC such as `2026-03-01T00:00:00Z`, `{ group: NAME }`, or \
-                    `{ offsets: { TOPIC: { 0: OFFSET } } }`";
+        let help = "write `earliest`, `latest`, a time in UTC such as `2026-03-01T00:00:00Z`, `{ \
+                    group: NAME }`, or `{ offsets: { TOPIC: { 0: OFFSET } } }`";
         origin.ok_or_else(|| wrong("start", "`start` is not valid", help))
     }
 }

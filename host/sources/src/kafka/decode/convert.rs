@@ -29,7 +29,10 @@ pub(crate) enum Refusal {
 
 impl From<String> for Refusal {
     fn from(why: String) -> Self {
-        Self::Bad((codes::BAD_RECORD, format!("the record cannot be decoded: {why}")))
+        Self::Bad((
+            codes::BAD_RECORD,
+            format!("the record cannot be decoded: {why}"),
+        ))
     }
 }
 
@@ -68,16 +71,27 @@ pub(crate) enum Reading {
 
 impl Reading {
     pub(crate) fn rules(self) -> Rules {
-        if let Self::Replay(rules) = self { rules } else { Rules::default() }
+        if let Self::Replay(rules) = self {
+            rules
+        } else {
+            Rules::default()
+        }
     }
 }
 
 impl Buffers {
     /// `None` if the source needs no [`Converter`].
     pub(crate) fn new(config: &KafkaSourceConfig) -> Option<Self> {
-        let mut rows = config.changes.map(|changes| Rows::new(changes.into(), config.key_field.clone()));
-        rows.iter_mut().for_each(|rows| rows.shaping = config.shaping());
-        let (keys, values, (row, key)) = (Unpacker::new(config), Unpacker::new(config), Default::default());
+        let mut rows = config
+            .changes
+            .map(|changes| Rows::new(changes.into(), config.key_field.clone()));
+        rows.iter_mut()
+            .for_each(|rows| rows.shaping = config.shaping());
+        let (keys, values, (row, key)) = (
+            Unpacker::new(config),
+            Unpacker::new(config),
+            Default::default(),
+        );
         config.converts().then_some(Self {
             keys,
             values,
@@ -100,17 +114,48 @@ impl Converter<'_> {
     }
 
     /// Writes the JSON of the record at `place`, with its metadata.
-    pub(crate) fn convert(&mut self, record: &Record<'_>, place: &Place, version: Option<i64>, out: &mut Vec<u8>) -> Result<(), Refusal> {
-        let Self { config, decoder, registry, reading, .. } = *self;
-        let Buffers { keys, values, rows, shaping, row, key, unchecked, has_null_list, described, remarked } = &mut *self.buffers;
+    pub(crate) fn convert(
+        &mut self,
+        record: &Record<'_>,
+        place: &Place,
+        version: Option<i64>,
+        out: &mut Vec<u8>,
+    ) -> Result<(), Refusal> {
+        let Self {
+            config,
+            decoder,
+            registry,
+            reading,
+            ..
+        } = *self;
+        let Buffers {
+            keys,
+            values,
+            rows,
+            shaping,
+            row,
+            key,
+            unchecked,
+            has_null_list,
+            described,
+            remarked,
+        } = &mut *self.buffers;
         let (topic, rules) = (place.partition.topic.as_str(), reading.rules());
         let encoding = match (registry, config.format) {
-            (Some(registry), _) => Encoding::Registry(Lookup { registry, abandon: &config.abandon, topic, rules }),
+            (Some(registry), _) => Encoding::Registry(Lookup {
+                registry,
+                abandon: &config.abandon,
+                topic,
+                rules,
+            }),
             (None, ValueFormat::ConnectJson) if reading == Reading::Test => Encoding::ConnectOrJson,
             (None, ValueFormat::ConnectJson) => Encoding::Connect,
             (None, _) => Encoding::Json,
         };
-        let value = record.value.map(|value| values.value(value, record, encoding, decoder)).transpose()?;
+        let value = record
+            .value
+            .map(|value| values.value(value, record, encoding, decoder))
+            .transpose()?;
         if let Some(value) = value.filter(|value| remarked.is_new(value.schema_id())) {
             remarks::warn(config, decoder, topic, value);
         }
@@ -120,8 +165,17 @@ impl Converter<'_> {
             Wanted::Values if value.is_none() => {}
             Wanted::Values => described.add(config, value, None),
             wanted => {
-                let needs_key = wanted == Wanted::Keys || rows.is_some() || config.metadata.key.is_some();
-                described.add(config, value, if needs_key { keys.describe_key(record, encoding, decoder, key)? } else { None });
+                let needs_key =
+                    wanted == Wanted::Keys || rows.is_some() || config.metadata.key.is_some();
+                described.add(
+                    config,
+                    value,
+                    if needs_key {
+                        keys.describe_key(record, encoding, decoder, key)?
+                    } else {
+                        None
+                    },
+                );
             }
         }
         let mut write_key = |out: &mut Vec<u8>| keys.write_key(record, encoding, decoder, out);
@@ -131,7 +185,9 @@ impl Converter<'_> {
                 rows.shaping.rules = rules;
                 rows.write(value, &mut write_key, out)?
             }
-            None => value.map_or(Ok(()), |value| value.write(out)).map(|()| Change::Row(Envelope::default()))?,
+            None => value
+                .map_or(Ok(()), |value| value.write(out))
+                .map(|()| Change::Row(Envelope::default()))?,
         };
         let envelope = match change {
             Change::Row(envelope) => envelope,
@@ -144,7 +200,9 @@ impl Converter<'_> {
                 key.clear();
                 match write_key(key) {
                     Ok(()) => decoder.traps.check_key(topic, key, out, shaping),
-                    Err(Refusal::Halt(Halt::NeedsSchema(wanted))) if decoder.traps.is_new(&format!("schema of {topic}")) => {
+                    Err(Refusal::Halt(Halt::NeedsSchema(wanted)))
+                        if decoder.traps.is_new(&format!("schema of {topic}")) =>
+                    {
                         return Err(Refusal::Halt(Halt::WantsSchema(wanted)));
                     }
                     Err(_) => {}
@@ -168,32 +226,58 @@ impl Converter<'_> {
             return Ok(());
         }
         key.clear();
-        if config.metadata.key.is_some() && (config.format != ValueFormat::Json || config.key_format != KeyFormat::Auto) {
+        if config.metadata.key.is_some()
+            && (config.format != ValueFormat::Json || config.key_format != KeyFormat::Auto)
+        {
             write_key(key)?;
         }
         std::mem::swap(row, out);
-        let record_name = value.filter(|_| config.metadata.record_name.is_some()).and_then(|value| value.record_name());
+        let record_name = value
+            .filter(|_| config.metadata.record_name.is_some())
+            .and_then(|value| value.record_name());
         let key = Some(key.as_slice()).filter(|key| !key.is_empty());
         decoder
-            .add_fields(row, &Origin { record, partition: &place.partition, version, envelope, key, record_name }, out)
+            .add_fields(
+                row,
+                &Origin {
+                    record,
+                    partition: &place.partition,
+                    version,
+                    envelope,
+                    key,
+                    record_name,
+                },
+                out,
+            )
             .map_err(Refusal::Bad)
     }
 }
 
-fn truncate(config: &KafkaSourceConfig, reading: Reading, place: &Place, version: Option<i64>) -> Refusal {
+fn truncate(
+    config: &KafkaSourceConfig,
+    reading: Reading,
+    place: &Place,
+    version: Option<i64>,
+) -> Refusal {
     let version = config.metadata.version.as_deref().zip(version);
     if matches!(reading, Reading::Replay(_)) {
         Refusal::Skip(None)
     } else if config.abandon.contains(&halt::entry_for_truncate(place)) {
-        Refusal::Skip(Some(format!("{place}: passing a truncate, as configured in `abandon`. {}", halt::after_truncate(version))))
+        Refusal::Skip(Some(format!(
+            "{place}: passing a truncate, as configured in `abandon`. {}",
+            halt::after_truncate(version)
+        )))
     } else {
         Refusal::Halt(halt::truncate(place, version))
     }
 }
 
 fn incomplete(config: &KafkaSourceConfig, reading: Reading, place: &Place, field: &str) -> Refusal {
-    let what = format!("the change has Debezium's placeholder for the unchanged, large value of {field}");
-    if matches!(reading, Reading::Replay(_)) || config.abandon.contains(&halt::entry_for_incomplete(place)) {
+    let what =
+        format!("the change has Debezium's placeholder for the unchanged, large value of {field}");
+    if matches!(reading, Reading::Replay(_))
+        || config.abandon.contains(&halt::entry_for_incomplete(place))
+    {
         Refusal::Bad((codes::CHANGE_INCOMPLETE, what))
     } else {
         Refusal::Halt(halt::incomplete(place, &what))

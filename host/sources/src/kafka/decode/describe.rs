@@ -42,7 +42,12 @@ impl Described {
         self.0.first()?.1.as_ref()
     }
 
-    pub(super) fn add(&mut self, config: &KafkaSourceConfig, value: Option<Datum<'_>>, key: Option<Key<'_>>) {
+    pub(super) fn add(
+        &mut self,
+        config: &KafkaSourceConfig,
+        value: Option<Datum<'_>>,
+        key: Option<Key<'_>>,
+    ) {
         let key_id = key.as_ref().map(|key| match key {
             Key::Typed(datum) => datum.schema_id(),
             Key::Plain(schema) => schema.id(),
@@ -55,51 +60,117 @@ impl Described {
             Key::Typed(datum) => datum.columns(None),
             Key::Plain(schema) => schema.into(),
         });
-        self.0.insert(0, (ids, describe(config, value, &key.unwrap_or_default()).map(Arc::new)));
+        self.0.insert(
+            0,
+            (
+                ids,
+                describe(config, value, &key.unwrap_or_default()).map(Arc::new),
+            ),
+        );
         self.0.truncate(SCHEMAS_KEPT);
     }
 }
 
-fn describe(config: &KafkaSourceConfig, value: Option<Datum<'_>>, key: &[Column]) -> Option<Schema> {
-    let mut own = value.map(|value| value.columns(config.row_field())).unwrap_or_default();
+fn describe(
+    config: &KafkaSourceConfig,
+    value: Option<Datum<'_>>,
+    key: &[Column],
+) -> Option<Schema> {
+    let mut own = value
+        .map(|value| value.columns(config.row_field()))
+        .unwrap_or_default();
     own.retain(|column| !column.name.is_empty());
     if own.is_empty() && config.changes.is_none() {
         return None;
     }
-    let added = |name: &str, kind| Column { metadata: true, ..Column::new(name, kind) };
-    let metadata = config.metadata.parts().into_iter().map(|(name, part)| added(name, type_of(&part, key)));
+    let added = |name: &str, kind| Column {
+        metadata: true,
+        ..Column::new(name, kind)
+    };
+    let metadata = config
+        .metadata
+        .parts()
+        .into_iter()
+        .map(|(name, part)| added(name, type_of(&part, key)));
     let mark = config.changes.map(|_| added(DELETED, Type::Boolean));
     Some(
-        row(config, own.into(), key).into_iter().chain(mark).chain(metadata).collect::<Schema>().with_details(&details(config, value, key)),
+        row(config, own.into(), key)
+            .into_iter()
+            .chain(mark)
+            .chain(metadata)
+            .collect::<Schema>()
+            .with_details(&details(config, value, key)),
     )
 }
 
 fn details(config: &KafkaSourceConfig, value: Option<Datum<'_>>, key: &[Column]) -> Details {
     let shaping = config.shaping();
     let shaped = |name: &str| Some(shaping.name(name)?.into_owned());
-    let remarks = value.map(|value| value.remarks(config.row_field())).unwrap_or_default();
-    let bits = remarks.iter().filter(|(_, remark)| matches!(remark, Remark::Bits | Remark::VaryingBits));
-    Details::new(key.iter().filter_map(|column| shaped(&column.name)).collect(), bits.filter_map(|(name, _)| shaped(name)).collect())
+    let remarks = value
+        .map(|value| value.remarks(config.row_field()))
+        .unwrap_or_default();
+    let bits = remarks
+        .iter()
+        .filter(|(_, remark)| matches!(remark, Remark::Bits | Remark::VaryingBits));
+    Details::new(
+        key.iter()
+            .filter_map(|column| shaped(&column.name))
+            .collect(),
+        bits.filter_map(|(name, _)| shaped(name)).collect(),
+    )
 }
 
 /// The value's columns with those of the key, as the rows of changes have them.
 fn row(config: &KafkaSourceConfig, own: Schema, key: &[Column]) -> Vec<Column> {
     let keyed = key.iter().map(|column| {
-        let name = config.key_field.as_ref().filter(|_| column.name.is_empty()).unwrap_or(&column.name);
-        Column { name: name.clone(), key: true, ..own.get(name).unwrap_or(column).clone() }
+        let name = config
+            .key_field
+            .as_ref()
+            .filter(|_| column.name.is_empty())
+            .unwrap_or(&column.name);
+        Column {
+            name: name.clone(),
+            key: true,
+            ..own.get(name).unwrap_or(column).clone()
+        }
     });
     let all: Schema = own.columns().iter().cloned().chain(keyed).collect();
-    let Some(changes) = config.changes else { return all.filtered(|name| own.get(name).is_some()).into() };
-    let (shaping, joins_key) = (config.shaping(), changes == Changes::Upsert || config.whole_key == Some(true) || own.columns().is_empty());
-    let kept = all.filtered(|name| !name.is_empty() && shaping.name(name).is_some() && (joins_key || own.get(name).is_some()));
-    Vec::from(kept).into_iter().filter_map(|column| Some(Column { name: shaping.name(&column.name)?.into_owned(), ..column })).collect()
+    let Some(changes) = config.changes else {
+        return all.filtered(|name| own.get(name).is_some()).into();
+    };
+    let (shaping, joins_key) = (
+        config.shaping(),
+        changes == Changes::Upsert || config.whole_key == Some(true) || own.columns().is_empty(),
+    );
+    let kept = all.filtered(|name| {
+        !name.is_empty() && shaping.name(name).is_some() && (joins_key || own.get(name).is_some())
+    });
+    Vec::from(kept)
+        .into_iter()
+        .filter_map(|column| {
+            Some(Column {
+                name: shaping.name(&column.name)?.into_owned(),
+                ..column
+            })
+        })
+        .collect()
 }
 
 fn type_of(part: &Part, key: &[Column]) -> Type {
     match (part, key) {
-        (Part::Key(Spelling::Text), [Column { name, kind, .. }]) if name.is_empty() => kind.clone().unwrap_or(Type::String),
+        (Part::Key(Spelling::Text), [Column { name, kind, .. }]) if name.is_empty() => {
+            kind.clone().unwrap_or(Type::String)
+        }
         (Part::Key(Spelling::Text), [_, ..]) | (Part::Headers(_) | Part::Before, _) => Type::Json,
-        (Part::Topic | Part::Key(_) | Part::Header(..) | Part::Op | Part::SourceTable | Part::RecordName, _) => Type::String,
+        (
+            Part::Topic
+            | Part::Key(_)
+            | Part::Header(..)
+            | Part::Op
+            | Part::SourceTable
+            | Part::RecordName,
+            _,
+        ) => Type::String,
         (Part::Partition, _) => Type::Int,
         (Part::Offset | Part::Version, _) => Type::Long,
         (Part::Timestamp | Part::SourceTime, _) => Type::time(Clock::Utc),

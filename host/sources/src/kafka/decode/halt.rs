@@ -1,5 +1,5 @@
-//! Records at which reading cannot go on by itself, and the entries of `abandon` that pass them. Each
-//! entry has a colon, which no topic's name has.
+//! Records at which reading cannot go on by itself, and the entries of `abandon` that pass them.
+//! Each entry has a colon, which no topic's name has.
 
 use weir_formats::decode::frame::SchemaId;
 use weir_records::source::SourceError;
@@ -34,24 +34,33 @@ pub(super) fn entry_for_incomplete(place: &Place) -> String {
 /// field, and the truncate's own version.
 pub(super) fn after_truncate(version: Option<(&str, i64)>) -> String {
     match version {
-        Some((field, version)) => format!("Once the pipeline has caught up, run `DELETE FROM … WHERE {field} < {version}` in each target"),
-        None => "Once the pipeline has caught up, empty the targets' tables, and let Debezium take a new snapshot".to_owned(),
+        Some((field, version)) => format!(
+            "Once the pipeline has caught up, run `DELETE FROM … WHERE {field} < {version}` in \
+             each target"
+        ),
+        None => "Once the pipeline has caught up, empty the targets' tables, and let Debezium \
+                 take a new snapshot"
+            .to_owned(),
     }
 }
 
 pub(crate) fn truncate(place: &Place, version: Option<(&str, i64)>) -> Halt {
     let (entry, afterwards) = (entry_for_truncate(place), after_truncate(version));
-    let message = format!("{place}: the table was truncated. To continue, add `abandon: [{entry:?}]` to the source. {afterwards}");
+    let message = format!(
+        "{place}: the table was truncated. To continue, add `abandon: [{entry:?}]` to the source. \
+         {afterwards}"
+    );
     Halt::Stop(SourceError::stop(codes::CHANGE_TRUNCATE, message))
 }
 
 /// `what` says which field is missing.
 pub(crate) fn incomplete(place: &Place, what: &str) -> Halt {
     let message = format!(
-        "{place}: {what}. Run `ALTER TABLE … REPLICA IDENTITY FULL` at the source. With PostgreSQL or MySQL as the target, \
-         `unchanged: omit` lets an update keep the stored value. If no sink needs the field, list it under `omit`. To make such \
-         changes dead letters, add \
-         `abandon: [{:?}]` to the source; then update their rows again, or take a new snapshot",
+        "{place}: {what}. Run `ALTER TABLE … REPLICA IDENTITY FULL` at the source. With \
+         PostgreSQL or MySQL as the target, `unchanged: omit` lets an update keep the stored \
+         value. If no sink needs the field, list it under `omit`. To make such changes dead \
+         letters, add `abandon: [{:?}]` to the source; then update their rows again, or take a \
+         new snapshot",
         entry_for_incomplete(place)
     );
     Halt::Stop(SourceError::stop(codes::CHANGE_INCOMPLETE, message))

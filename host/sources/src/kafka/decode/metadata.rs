@@ -54,7 +54,17 @@ struct Field {
 
 impl Fields {
     pub(crate) fn new(config: &MetadataConfig) -> Self {
-        Self(config.parts().into_iter().map(|(name, part)| Field { name: name.clone(), part, clash: Once::new() }).collect())
+        Self(
+            config
+                .parts()
+                .into_iter()
+                .map(|(name, part)| Field {
+                    name: name.clone(),
+                    part,
+                    clash: Once::new(),
+                })
+                .collect(),
+        )
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -62,14 +72,23 @@ impl Fields {
     }
 
     /// Writes a JSON object with the fields at its end. They replace fields of the same names.
-    pub(super) fn add_to_json(&self, value: &[u8], origin: &Origin<'_>, out: &mut Vec<u8>) -> Result<(), String> {
-        let members = json::members(value).map_err(|why| format!("`metadata` cannot add fields to the value: {why}"))?;
+    pub(super) fn add_to_json(
+        &self,
+        value: &[u8],
+        origin: &Origin<'_>,
+        out: &mut Vec<u8>,
+    ) -> Result<(), String> {
+        let members = json::members(value)
+            .map_err(|why| format!("`metadata` cannot add fields to the value: {why}"))?;
         out.push(b'{');
         for (name, written) in members {
             if let Some(Field { clash, .. }) = self.0.iter().find(|field| field.name == name) {
                 let topic = &origin.partition.topic;
                 clash.call_once(|| {
-                    tracing::warn!("`metadata` replaces the field `{name}` of the records in topic {topic}; to keep it, choose another name, such as `__{name}`");
+                    tracing::warn!(
+                        "`metadata` replaces the field `{name}` of the records in topic {topic}; \
+                         to keep it, choose another name, such as `__{name}`"
+                    );
                 });
                 continue;
             }
@@ -80,7 +99,9 @@ impl Fields {
             json::write_name(name, out);
             match part.of(origin)? {
                 Value::Json(written) => out.extend_from_slice(written),
-                value => serde_json::to_writer(&mut *out, &value).map_err(|error| error.to_string())?,
+                value => {
+                    serde_json::to_writer(&mut *out, &value).map_err(|error| error.to_string())?
+                }
             }
         }
         out.push(b'}');
@@ -88,14 +109,23 @@ impl Fields {
     }
 
     /// Writes a CSV row with the fields at its end. Null is an empty field without quotes.
-    pub(super) fn add_to_csv(&self, row: &[u8], origin: &Origin<'_>, out: &mut Vec<u8>) -> Result<(), String> {
+    pub(super) fn add_to_csv(
+        &self,
+        row: &[u8],
+        origin: &Origin<'_>,
+        out: &mut Vec<u8>,
+    ) -> Result<(), String> {
         out.extend_from_slice(csv::without_line_end(row));
         for field in &self.0 {
             let written = match field.part.of(origin)? {
                 Value::Number(number) => write!(out, ",{number}"),
                 Value::Text(None) | Value::Json(_) => write!(out, ","),
                 Value::Text(Some(text)) => write!(out, ",\"{}\"", text.replace('"', "\"\"")),
-                object @ Value::Object(_) => write!(out, ",\"{}\"", serde_json::json!(object).to_string().replace('"', "\"\"")),
+                object @ Value::Object(_) => write!(
+                    out,
+                    ",\"{}\"",
+                    serde_json::json!(object).to_string().replace('"', "\"\"")
+                ),
             };
             written.map_err(|error| error.to_string())?;
         }
@@ -106,9 +136,20 @@ impl Fields {
 impl Part {
     /// Of several headers with one name, the last counts.
     fn of<'a>(&self, origin: &Origin<'a>) -> Result<Value<'a>, String> {
-        let Origin { record, partition, version, envelope, key, record_name } = *origin;
-        let of_source =
-            |names: &[&str]| json::members(envelope.source?).ok()?.find(|(name, _)| names.contains(&&**name)).map(|(_, written)| written);
+        let Origin {
+            record,
+            partition,
+            version,
+            envelope,
+            key,
+            record_name,
+        } = *origin;
+        let of_source = |names: &[&str]| {
+            json::members(envelope.source?)
+                .ok()?
+                .find(|(name, _)| names.contains(&&**name))
+                .map(|(_, written)| written)
+        };
         let json = |written: Option<&'a [u8]>| written.map_or(Value::Text(None), Value::Json);
         Ok(match self {
             Self::Topic => Value::Text(Some(partition.topic.as_str().into())),
@@ -119,7 +160,11 @@ impl Part {
                 (Spelling::Text, Some(decoded)) => Value::Json(decoded),
                 _ => Value::Text(spelling.spell(record.key, "the key", "key_base64")?),
             },
-            Self::Header(name, spelling) => Value::Text(spelling.spell(record.header(name.as_bytes()), "a header", "headers_base64")?),
+            Self::Header(name, spelling) => Value::Text(spelling.spell(
+                record.header(name.as_bytes()),
+                "a header",
+                "headers_base64",
+            )?),
             Self::RecordName => Value::Text(record_name.map(Into::into)),
             Self::Before => json(envelope.before),
             Self::Op => json(envelope.op),
@@ -127,7 +172,12 @@ impl Part {
             Self::SourceTime => time(of_source(&["ts_ms"]).and_then(|millis| millis.parse().ok())),
             Self::Version => version.map_or(Value::Text(None), Value::Number),
             Self::Headers(spelling) => {
-                let spell = |(name, value)| Ok((String::from_utf8_lossy(name), spelling.spell(value, "a header", "headers_base64")?));
+                let spell = |(name, value)| {
+                    Ok((
+                        String::from_utf8_lossy(name),
+                        spelling.spell(value, "a header", "headers_base64")?,
+                    ))
+                };
                 Value::Object(record.headers().map(spell).collect::<Result<_, String>>()?)
             }
         })
@@ -135,16 +185,25 @@ impl Part {
 }
 
 fn time(millis: Option<u64>) -> Value<'static> {
-    let spell = |millis| humantime::format_rfc3339_millis(UNIX_EPOCH + Duration::from_millis(millis)).to_string().into();
+    let spell = |millis| {
+        humantime::format_rfc3339_millis(UNIX_EPOCH + Duration::from_millis(millis))
+            .to_string()
+            .into()
+    };
     Value::Text(millis.filter(|millis| *millis < END_OF_TIME).map(spell))
 }
 
 impl Spelling {
-    fn spell<'a>(self, bytes: Option<&'a [u8]>, what: &str, other_key: &str) -> Result<Option<Cow<'a, str>>, String> {
+    fn spell<'a>(
+        self,
+        bytes: Option<&'a [u8]>,
+        what: &str,
+        other_key: &str,
+    ) -> Result<Option<Cow<'a, str>>, String> {
         let spell = |bytes| match self {
-            Self::Text => {
-                std::str::from_utf8(bytes).map(Cow::from).map_err(|_| format!("{what} is not UTF-8; use `{other_key}` under `metadata`"))
-            }
+            Self::Text => std::str::from_utf8(bytes)
+                .map(Cow::from)
+                .map_err(|_| format!("{what} is not UTF-8; use `{other_key}` under `metadata`")),
             Self::Base64 => Ok(BASE64.encode(bytes).into()),
         };
         bytes.map(spell).transpose()

@@ -30,7 +30,8 @@ const UNKNOWN_AFTER: Duration = Duration::from_secs(3);
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const LONGEST_PAUSE: Duration = Duration::from_secs(2);
 
-/// Names a schema. Each context of a registry counts its own ids, and the subject tells the context.
+/// Names a schema. Each context of a registry counts its own ids, and the subject tells the
+/// context.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Wanted {
     pub(crate) id: SchemaId,
@@ -48,11 +49,24 @@ pub(crate) struct Frames {
 impl Frames {
     /// The schema id of a record's key or value, and the bytes behind it.
     #[inline]
-    pub(crate) fn open<'a>(self, bytes: &'a [u8], record: &Record<'_>, is_key: bool, rules: Rules) -> Option<(SchemaId, &'a [u8])> {
+    pub(crate) fn open<'a>(
+        self,
+        bytes: &'a [u8],
+        record: &Record<'_>,
+        is_key: bool,
+        rules: Rules,
+    ) -> Option<(SchemaId, &'a [u8])> {
         match frame::in_apicurio_header(is_key, |name| record.header(name)) {
             Some(id) if rules == Rules::Second => Some((id, bytes)),
             _ if self.has_apicurio_prefix => frame::open_apicurio(bytes),
-            _ => frame::open(bytes, record.header(if is_key { frame::KEY_HEADER } else { frame::VALUE_HEADER })),
+            _ => frame::open(
+                bytes,
+                record.header(if is_key {
+                    frame::KEY_HEADER
+                } else {
+                    frame::VALUE_HEADER
+                }),
+            ),
         }
     }
 }
@@ -88,8 +102,24 @@ struct Progress {
 
 impl Registry {
     /// That of a source, if it has one.
-    pub(crate) fn of(source: &KafkaSourceConfig, folder: &Path, schemas: Schemas) -> Result<Option<Self>, SourceError> {
-        source.registry.as_ref().map(|config| Self::new(config, folder, source.timeout.0, source.bytes.into(), schemas)).transpose()
+    pub(crate) fn of(
+        source: &KafkaSourceConfig,
+        folder: &Path,
+        schemas: Schemas,
+    ) -> Result<Option<Self>, SourceError> {
+        source
+            .registry
+            .as_ref()
+            .map(|config| {
+                Self::new(
+                    config,
+                    folder,
+                    source.timeout.0,
+                    source.bytes.into(),
+                    schemas,
+                )
+            })
+            .transpose()
     }
 
     pub(crate) fn new(
@@ -100,8 +130,12 @@ impl Registry {
         schemas: Schemas,
     ) -> Result<Self, SourceError> {
         Ok(Self {
-            clients: Client::all(config, folder, timeout, bytes).map_err(error)?.into(),
-            frames: Frames { has_apicurio_prefix: config.apicurio_prefix },
+            clients: Client::all(config, folder, timeout, bytes)
+                .map_err(error)?
+                .into(),
+            frames: Frames {
+                has_apicurio_prefix: config.apicurio_prefix,
+            },
             schemas,
             timeout,
             lookups: Mutex::default(),
@@ -112,10 +146,17 @@ impl Registry {
         lock(&self.schemas.0).get(wanted).cloned()
     }
 
-    /// Makes a schema known, and retries for the source's `timeout`. `patience` counts from the first
-    /// call for this id. After it, the look-up goes on without the caller. Cancel-safe.
-    pub(crate) async fn load(&self, wanted: &Wanted, patience: Option<Duration>) -> Result<(), SourceError> {
-        let (since, mut progress) = lock(&self.lookups).entry(wanted.clone()).or_insert_with(|| self.look_up(wanted.clone())).clone();
+    /// Makes a schema known, and retries for the source's `timeout`. `patience` counts from the
+    /// first call for this id. After it, the look-up goes on without the caller. Cancel-safe.
+    pub(crate) async fn load(
+        &self,
+        wanted: &Wanted,
+        patience: Option<Duration>,
+    ) -> Result<(), SourceError> {
+        let (since, mut progress) = lock(&self.lookups)
+            .entry(wanted.clone())
+            .or_insert_with(|| self.look_up(wanted.clone()))
+            .clone();
         let over = async { drop(progress.wait_for(|progress| progress.is_over).await) };
         match patience {
             Some(patience) => drop(tokio::time::timeout_at(since + patience, over).await),
@@ -127,20 +168,29 @@ impl Registry {
             return failure.map_or(Ok(()), |failure| Err(error(failure)));
         }
         let outage = failure.filter(|(code, _)| code.retry == Retry::Later);
-        Err(error(outage.unwrap_or_else(|| unavailable(&format!("has not sent schema {} yet", wanted.id)))))
+        Err(error(outage.unwrap_or_else(|| {
+            unavailable(&format!("has not sent schema {} yet", wanted.id))
+        })))
     }
 
     fn look_up(&self, wanted: Wanted) -> (Instant, watch::Receiver<Progress>) {
         let ((sender, receiver), since) = (watch::channel(Progress::default()), Instant::now());
-        let (clients, schemas, timeout) = (self.clients.clone(), self.schemas.clone(), self.timeout);
+        let (clients, schemas, timeout) =
+            (self.clients.clone(), self.schemas.clone(), self.timeout);
         tokio::spawn(async move {
-            for pause in std::iter::successors(Some(FIRST_PAUSE), |pause| Some(LONGEST_PAUSE.min(*pause * 2))) {
+            for pause in std::iter::successors(Some(FIRST_PAUSE), |pause| {
+                Some(LONGEST_PAUSE.min(*pause * 2))
+            }) {
                 let asked = wanted.clone();
-                let failure =
-                    ask(&clients, move |client| client.schema(&asked)).await.map(|schema| schemas.keep(wanted.clone(), schema)).err();
+                let failure = ask(&clients, move |client| client.schema(&asked))
+                    .await
+                    .map(|schema| schemas.keep(wanted.clone(), schema))
+                    .err();
                 let retries_for = match &failure {
                     Some((code, _)) if code.retry == Retry::Later => timeout,
-                    Some((code, _)) if *code == codes::REGISTRY_UNKNOWN_SCHEMA => timeout.min(UNKNOWN_AFTER),
+                    Some((code, _)) if *code == codes::REGISTRY_UNKNOWN_SCHEMA => {
+                        timeout.min(UNKNOWN_AFTER)
+                    }
                     _ => Duration::ZERO,
                 };
                 let is_over = since.elapsed() >= retries_for;
@@ -178,19 +228,34 @@ async fn ask<T: Send + 'static>(
     let in_turn = move || {
         let mut answer = Err(unavailable("has no address"));
         for client in own.iter() {
-            answer = answer.or_else(|failure| if failure.0.retry == Retry::Later { work(client) } else { Err(failure) });
+            answer = answer.or_else(|failure| {
+                if failure.0.retry == Retry::Later {
+                    work(client)
+                } else {
+                    Err(failure)
+                }
+            });
         }
         answer
     };
-    tokio::task::spawn_blocking(in_turn).await.unwrap_or_else(|error| Err(unavailable(&format!("was not asked: {error}"))))
+    tokio::task::spawn_blocking(in_turn)
+        .await
+        .unwrap_or_else(|error| Err(unavailable(&format!("was not asked: {error}"))))
 }
 
 fn unavailable(what: &str) -> Problem {
-    (codes::REGISTRY_UNAVAILABLE, format!("the schema registry {what}"))
+    (
+        codes::REGISTRY_UNAVAILABLE,
+        format!("the schema registry {what}"),
+    )
 }
 
 fn error((code, message): Problem) -> SourceError {
-    SourceError { code, message, retry: code.retry == Retry::Later }
+    SourceError {
+        code,
+        message,
+        retry: code.retry == Retry::Later,
+    }
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

@@ -49,10 +49,25 @@ pub struct BatchDecoder {
 
 impl BatchDecoder {
     /// Uses only the keys that describe values.
-    pub fn new(config: KafkaSourceConfig, folder: &Path, wanted: Wanted) -> Result<Self, SourceError> {
-        let (decoder, registry) =
-            (Decoder { describes: wanted.into(), ..Decoder::new(&config) }, Registry::of(&config, folder, Schemas::default())?);
-        Ok(Self { decoder, registry, buffers: Buffers::new(&config), scratch: Vec::new(), config })
+    pub fn new(
+        config: KafkaSourceConfig,
+        folder: &Path,
+        wanted: Wanted,
+    ) -> Result<Self, SourceError> {
+        let (decoder, registry) = (
+            Decoder {
+                describes: wanted.into(),
+                ..Decoder::new(&config)
+            },
+            Registry::of(&config, folder, Schemas::default())?,
+        );
+        Ok(Self {
+            decoder,
+            registry,
+            buffers: Buffers::new(&config),
+            scratch: Vec::new(),
+            config,
+        })
     }
 
     /// Whether it may read keys, timestamps and headers.
@@ -65,26 +80,42 @@ impl BatchDecoder {
         self.decoder.drops_header(name)
     }
 
-    /// `None` if every record passes unchanged. Records are numbered by their offsets, and `name` has the form
-    /// `topic NAME, partition NUMBER`. `version` is the partition's last one before this batch.
-    pub async fn decode(&mut self, batch: &Batch, name: &str, version: Option<i64>) -> Result<Option<Decoded>, SourceError> {
+    /// `None` if every record passes unchanged. Records are numbered by their offsets, and `name`
+    /// has the form `topic NAME, partition NUMBER`. `version` is the partition's last one before
+    /// this batch.
+    pub async fn decode(
+        &mut self,
+        batch: &Batch,
+        name: &str,
+        version: Option<i64>,
+    ) -> Result<Option<Decoded>, SourceError> {
         if !self.decoder.rewrites && batch.values().all(|value| self.passes(value)) {
             return Ok(None);
         }
-        let (mut place, wire) =
-            (Place::at(partition(name).ok_or_else(|| foreign(name))?, batch.first.cast_signed()), as_fetched(batch, name)?);
+        let (mut place, wire) = (
+            Place::at(
+                partition(name).ok_or_else(|| foreign(name))?,
+                batch.first.cast_signed(),
+            ),
+            as_fetched(batch, name)?,
+        );
         let bytes = wire.records().map_err(coded)?;
-        let (mut records, mut values, mut decoded) = (&bytes[..], ColumnBuilder::default(), Decoded::default());
+        let (mut records, mut values, mut decoded) =
+            (&bytes[..], ColumnBuilder::default(), Decoded::default());
         place.version = version;
         for index in 0..batch.count {
             let mut record = wire.record(&mut records).map_err(coded)?;
             record.offset = place.offset;
             if record.value.is_some() || self.config.converts_tombstones() {
                 place.version = self.decoder.version(&record, &place);
-                while let Err(refusal) = self.add(&record, &place, index, (&mut values, &mut decoded)) {
+                while let Err(refusal) =
+                    self.add(&record, &place, index, (&mut values, &mut decoded))
+                {
                     match refusal {
                         Refusal::Bad((code, what)) => decoded.refused.push((index, code, what)),
-                        Refusal::Skip(warning) => warning.into_iter().for_each(|warning| tracing::warn!("{warning}")),
+                        Refusal::Skip(warning) => warning
+                            .into_iter()
+                            .for_each(|warning| tracing::warn!("{warning}")),
                         Refusal::Halt(halt) => {
                             self.overcome(halt, &place).await?;
                             continue;
@@ -98,13 +129,19 @@ impl BatchDecoder {
             }
             place.step(0);
         }
-        Ok(Some(Decoded { values: values.finish(), ..decoded }))
+        Ok(Some(Decoded {
+            values: values.finish(),
+            ..decoded
+        }))
     }
 
     fn passes(&self, value: Option<&[u8]>) -> bool {
         match value {
             None => !self.decoder.skips_tombstones,
-            Some(value) => !self.decoder.is_json || value.first() != Some(&0) && self.decoder.check_json(value).is_ok(),
+            Some(value) => {
+                !self.decoder.is_json
+                    || value.first() != Some(&0) && self.decoder.check_json(value).is_ok()
+            }
         }
     }
 
@@ -115,11 +152,28 @@ impl BatchDecoder {
         index: u32,
         (values, decoded): (&mut ColumnBuilder, &mut Decoded),
     ) -> Result<(), Refusal> {
-        let Self { config, decoder, registry, buffers, scratch } = self;
+        let Self {
+            config,
+            decoder,
+            registry,
+            buffers,
+            scratch,
+        } = self;
         let value = if let Some(buffers) = buffers {
-            let mut converter = Converter { config, decoder, registry: registry.as_ref(), buffers, reading: Reading::First };
+            let mut converter = Converter {
+                config,
+                decoder,
+                registry: registry.as_ref(),
+                buffers,
+                reading: Reading::First,
+            };
             converter.convert(record, place, place.version, scratch)?;
-            if converter.schema().map(|new| new.id()) != decoded.schemas.last().and_then(|(_, last)| Some(last.as_ref()?.id())) {
+            if converter.schema().map(|new| new.id())
+                != decoded
+                    .schemas
+                    .last()
+                    .and_then(|(_, last)| Some(last.as_ref()?.id()))
+            {
                 decoded.schemas.push((index, converter.schema().cloned()));
             }
             scratch
@@ -132,7 +186,9 @@ impl BatchDecoder {
                 key: None,
                 record_name: None,
             };
-            decoder.rewrite(record.value.unwrap_or_default(), &origin, scratch).map_err(Refusal::Bad)?
+            decoder
+                .rewrite(record.value.unwrap_or_default(), &origin, scratch)
+                .map_err(Refusal::Bad)?
         };
         if decoder.is_json {
             decoder.check_json(value).map_err(Refusal::Bad)?;
@@ -145,10 +201,16 @@ impl BatchDecoder {
     async fn overcome(&self, halt: Halt, place: &Place) -> Result<(), SourceError> {
         match (halt, &self.registry) {
             (Halt::Stop(error), _) => Err(error),
-            (Halt::NeedsSchema(wanted), Some(registry)) => {
-                registry.load(&wanted, None).await.map_err(|error| SourceError { message: format!("{place}: {error}"), ..error })
+            (Halt::NeedsSchema(wanted), Some(registry)) => registry
+                .load(&wanted, None)
+                .await
+                .map_err(|error| SourceError {
+                    message: format!("{place}: {error}"),
+                    ..error
+                }),
+            (Halt::WantsSchema(wanted), Some(registry)) => {
+                registry.load(&wanted, Some(PATIENCE)).await.or(Ok(()))
             }
-            (Halt::WantsSchema(wanted), Some(registry)) => registry.load(&wanted, Some(PATIENCE)).await.or(Ok(())),
             (_, None) => Err(foreign(place)),
         }
     }
@@ -157,18 +219,29 @@ impl BatchDecoder {
 /// Decoding never looks at a topic's id.
 fn partition(place: &str) -> Option<Partition> {
     let (topic, index) = place.strip_prefix("topic ")?.split_once(", partition ")?;
-    Some(Partition { topic: topic.to_owned(), id: TopicId::default(), index: index.parse().ok()? })
+    Some(Partition {
+        topic: topic.to_owned(),
+        id: TopicId::default(),
+        index: index.parse().ok()?,
+    })
 }
 
 /// The records in Kafka's own format, which the decoder reads.
 fn as_fetched(records: &Batch, place: &str) -> Result<batch::Batch, SourceError> {
     let mut builder = Builder::new(usize::MAX, records.bytes.len());
     for index in 0..records.count {
-        let (key, timestamp, headers) =
-            records.metadata(index).map_or((None, UNKNOWN_TIMESTAMP, Vec::new()), |known| (known.key, known.timestamp, known.headers));
-        let headers = headers.iter().map(|[name, value]| (name.unwrap_or_default(), *value));
+        let (key, timestamp, headers) = records
+            .metadata(index)
+            .map_or((None, UNKNOWN_TIMESTAMP, Vec::new()), |known| {
+                (known.key, known.timestamp, known.headers)
+            });
+        let headers = headers
+            .iter()
+            .map(|[name, value]| (name.unwrap_or_default(), *value));
         builder.push(timestamp.max(-1), key, records.value(index), headers);
     }
     let mut bytes = builder.finish(Codec::None, None).map_err(coded)?;
-    batch::Batch::take(&mut bytes).map_err(coded)?.ok_or_else(|| foreign(place))
+    batch::Batch::take(&mut bytes)
+        .map_err(coded)?
+        .ok_or_else(|| foreign(place))
 }

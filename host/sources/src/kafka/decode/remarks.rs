@@ -10,7 +10,8 @@ use crate::kafka::config::KafkaSourceConfig;
 
 /// Beyond this, a reader looks at its schemas again.
 const SCHEMAS_KEPT: usize = 1024;
-const NAME_ADVICE: &str = "To tell them apart, add `metadata: { record_name: __type }` to the source";
+const NAME_ADVICE: &str =
+    "To tell them apart, add `metadata: { record_name: __type }` to the source";
 
 /// The schemas that a reader has looked at.
 #[derive(Default)]
@@ -32,8 +33,20 @@ impl Remarked {
     }
 }
 
-pub(super) fn warn(config: &KafkaSourceConfig, Decoder { traps, describes, .. }: &Decoder, topic: &str, value: Datum<'_>) {
-    let (shaping, creates) = (config.shaping(), describes.get().is_some_and(|wanted| *wanted >= Wanted::Columns));
+pub(super) fn warn(
+    config: &KafkaSourceConfig,
+    Decoder {
+        traps, describes, ..
+    }: &Decoder,
+    topic: &str,
+    value: Datum<'_>,
+) {
+    let (shaping, creates) = (
+        config.shaping(),
+        describes
+            .get()
+            .is_some_and(|wanted| *wanted >= Wanted::Columns),
+    );
     let lacks_name = config.metadata.record_name.is_none() && config.row_field().is_none();
     let tell = |text: String| {
         let text = format!("in topic {topic}, {text}");
@@ -42,18 +55,31 @@ pub(super) fn warn(config: &KafkaSourceConfig, Decoder { traps, describes, .. }:
         }
     };
     let is_new_name = |name: &str| traps.is_new(&format!("record {name} in {topic}"));
-    if lacks_name && value.record_name().is_some_and(is_new_name) && !traps.is_new(&format!("records in {topic}")) {
-        tell(format!("records have schemas of several names, and a row does not say which it had. {NAME_ADVICE}"));
+    if lacks_name
+        && value.record_name().is_some_and(is_new_name)
+        && !traps.is_new(&format!("records in {topic}"))
+    {
+        tell(format!(
+            "records have schemas of several names, and a row does not say which it had. \
+             {NAME_ADVICE}"
+        ));
     }
-    for (field, remark) in value.remarks(config.row_field()).into_iter().filter(|(field, _)| shaping.name(field).is_some()) {
+    for (field, remark) in value
+        .remarks(config.row_field())
+        .into_iter()
+        .filter(|(field, _)| shaping.name(field).is_some())
+    {
         tell(match (remark, in_created_column(remark)) {
             (Remark::Branches, _) if !field.is_empty() => format!(
-                "{field:?} holds a union of several records, and a row does not say its branch. To keep that, set `branch_field: __type` \
-                 under `registry`"
+                "{field:?} holds a union of several records, and a row does not say its branch. \
+                 To keep that, set `branch_field: __type` under `registry`"
             ),
-            (Remark::Branches, _) if lacks_name => format!("the schema is a union of several records. {NAME_ADVICE}"),
-            (Remark::Extensions, _) => "the Protobuf schema allows extensions, which are left out. To keep them, register the schema \
-                that declares them, and set `extensions: true` under `registry`"
+            (Remark::Branches, _) if lacks_name => {
+                format!("the schema is a union of several records. {NAME_ADVICE}")
+            }
+            (Remark::Extensions, _) => "the Protobuf schema allows extensions, which are left \
+                                        out. To keep them, register the schema that declares \
+                                        them, and set `extensions: true` under `registry`"
                 .to_owned(),
             (_, Some(loss)) if creates => format!("{field:?} is {loss}"),
             _ => continue,
@@ -63,16 +89,29 @@ pub(super) fn warn(config: &KafkaSourceConfig, Decoder { traps, describes, .. }:
 
 fn in_created_column(remark: Remark) -> Option<&'static str> {
     Some(match remark {
-        Remark::VaryingBits => "`bit varying`, and Debezium does not send the length of a value. A created column gets whole bytes",
+        Remark::VaryingBits => {
+            "`bit varying`, and Debezium does not send the length of a value. A created column \
+             gets whole bytes"
+        }
         Remark::Geometry => {
-            "a geometry. A created column gets its parts, with `wkb` as bytes. To keep the type, create that column yourself"
+            "a geometry. A created column gets its parts, with `wkb` as bytes. To keep the type, \
+             create that column yourself"
         }
-        Remark::Interval => "an interval. A created column gets text in ISO 8601. To keep the type, create that column yourself",
-        Remark::ZonedTime => "a time with a zone. Debezium has moved it to UTC, and a created column gets text",
+        Remark::Interval => {
+            "an interval. A created column gets text in ISO 8601. To keep the type, create that \
+             column yourself"
+        }
+        Remark::ZonedTime => {
+            "a time with a zone. Debezium has moved it to UTC, and a created column gets text"
+        }
         Remark::Unsigned => {
-            "`BIGINT UNSIGNED`, so values from 2^63 on arrive negative. Set `bigint.unsigned.handling.mode=precise` in the connector"
+            "`BIGINT UNSIGNED`, so values from 2^63 on arrive negative. Set \
+             `bigint.unsigned.handling.mode=precise` in the connector"
         }
-        Remark::Name => "of the type `name`, which Debezium sends as null after the snapshot. Change it to `text` at the source",
+        Remark::Name => {
+            "of the type `name`, which Debezium sends as null after the snapshot. Change it to \
+             `text` at the source"
+        }
         _ => return None,
     })
 }

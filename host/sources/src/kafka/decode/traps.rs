@@ -15,53 +15,86 @@ pub(crate) struct Traps(Mutex<BTreeSet<String>>);
 impl Traps {
     /// True only at the first call with this name.
     pub(super) fn is_new(&self, name: &str) -> bool {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(name.to_owned())
+        self.0
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .insert(name.to_owned())
     }
 
     /// By default, Confluent's converter for Protobuf cannot write NULL.
     pub(super) fn check_nulls(&self, topic: &str, value: Datum<'_>) {
-        if matches!(value, Datum::Protobuf(message, _) if message.loses_nulls()) && self.is_new(&format!("nulls of {topic}")) {
+        if matches!(value, Datum::Protobuf(message, _) if message.loses_nulls())
+            && self.is_new(&format!("nulls of {topic}"))
+        {
             tracing::warn!(
-                "the Protobuf schema in topic {topic} has no optional fields, so NULL arrives as 0 or as empty text. Set \
-                 `value.converter.optional.for.nullables=true` in the connector"
+                "the Protobuf schema in topic {topic} has no optional fields, so NULL arrives as \
+                 0 or as empty text. Set `value.converter.optional.for.nullables=true` in the \
+                 connector"
             );
         }
     }
 
     /// Debezium's router tells the rows of shards apart by a field that only their key has.
     pub(super) fn check_key(&self, topic: &str, key: &[u8], row: &[u8], shaping: &Shaping) {
-        let given: BTreeSet<_> = json::members(row).into_iter().flatten().map(|(name, _)| name).collect();
-        let lost =
-            json::members(key).into_iter().flatten().find(|(name, _)| shaping.name(name).is_some_and(|name| !given.contains(&*name)));
+        let given: BTreeSet<_> = json::members(row)
+            .into_iter()
+            .flatten()
+            .map(|(name, _)| name)
+            .collect();
+        let lost = json::members(key).into_iter().flatten().find(|(name, _)| {
+            shaping
+                .name(name)
+                .is_some_and(|name| !given.contains(&*name))
+        });
         if let Some((name, _)) = lost.filter(|_| self.is_new(&format!("key of {topic}"))) {
             tracing::warn!(
-                "the keys in topic {topic} have the field {name:?}, and the rows lack it, so different rows can overwrite each other. Set \
-                 `whole_key: true` at the source, and make that field part of the target's key"
+                "the keys in topic {topic} have the field {name:?}, and the rows lack it, so \
+                 different rows can overwrite each other. Set `whole_key: true` at the source, \
+                 and make that field part of the target's key"
             );
         }
     }
 
     /// For a delete whose tombstone is skipped, so that only its old row can find the stored one.
     pub(super) fn check_delete(&self, topic: &str, row: &[u8]) {
-        let zero = json::members(row).into_iter().flatten().find(|(_, written)| looks_invented(written.as_bytes()));
+        let zero = json::members(row)
+            .into_iter()
+            .flatten()
+            .find(|(_, written)| looks_invented(written.as_bytes()));
         if let Some((name, _)) = zero.filter(|_| self.is_new(&format!("delete in {topic}"))) {
             tracing::warn!(
-                "a delete in topic {topic} has a zero in {name:?}, as Debezium invents them. If that is part of the target's key, the \
-                 delete can miss a row. In PostgreSQL, run `ALTER TABLE … REPLICA IDENTITY FULL` at the source"
+                "a delete in topic {topic} has a zero in {name:?}, as Debezium invents them. If \
+                 that is part of the target's key, the delete can miss a row. In PostgreSQL, run \
+                 `ALTER TABLE … REPLICA IDENTITY FULL` at the source"
             );
         }
     }
 
     /// For an update without its old row. Returns whether one of the lists is null.
-    pub(super) fn check_lists(&self, topic: &str, lists: &[&str], row: &[u8], shaping: &Shaping) -> bool {
-        let is_list = |name: &str| lists.iter().any(|list| shaping.name(list).is_some_and(|list| list == name));
-        let Some((name, _)) = json::members(row).into_iter().flatten().find(|(name, written)| *written == "null" && is_list(name)) else {
+    pub(super) fn check_lists(
+        &self,
+        topic: &str,
+        lists: &[&str],
+        row: &[u8],
+        shaping: &Shaping,
+    ) -> bool {
+        let is_list = |name: &str| {
+            lists
+                .iter()
+                .any(|list| shaping.name(list).is_some_and(|list| list == name))
+        };
+        let Some((name, _)) = json::members(row)
+            .into_iter()
+            .flatten()
+            .find(|(name, written)| *written == "null" && is_list(name))
+        else {
             return false;
         };
         if self.is_new(&format!("list of {topic}")) {
             tracing::warn!(
-                "an update in topic {topic} sets the list {name:?} to null. Debezium also sends that for a large list or vector that has not \
-                 changed, and the copy then loses it. Run `ALTER TABLE … REPLICA IDENTITY FULL` at the source"
+                "an update in topic {topic} sets the list {name:?} to null. Debezium also sends \
+                 that for a large list or vector that has not changed, and the copy then loses \
+                 it. Run `ALTER TABLE … REPLICA IDENTITY FULL` at the source"
             );
         }
         true

@@ -47,7 +47,12 @@ pub(super) struct Unpacker {
 impl Unpacker {
     pub(super) fn new(config: &KafkaSourceConfig) -> Self {
         let bytes = config.bytes.into();
-        Self { key_format: config.key_format, bytes, connect: connect::Schemas::spelling(bytes), registered: None }
+        Self {
+            key_format: config.key_format,
+            bytes,
+            connect: connect::Schemas::spelling(bytes),
+            registered: None,
+        }
     }
 
     pub(super) fn value<'a>(
@@ -59,19 +64,30 @@ impl Unpacker {
     ) -> Result<Datum<'a>, Refusal> {
         let refuse = |why: &str| Refusal::from(why.to_owned());
         match encoding {
-            Encoding::Json => Ok(Datum::Json(decoder.without_prefix(value).map_err(Refusal::Bad)?)),
+            Encoding::Json => Ok(Datum::Json(
+                decoder.without_prefix(value).map_err(Refusal::Bad)?,
+            )),
             Encoding::ConnectOrJson => Ok(self.connect.open(value)?.unwrap_or(Datum::Json(value))),
-            Encoding::Connect => self
-                .connect
-                .open(value)?
-                .ok_or_else(|| refuse("it is not JSON with just `schema` and `payload`; `format: json` reads other JSON")),
-            Encoding::Registry(lookup) => match lookup.registry.frames.open(value, record, false, lookup.rules) {
-                Some(framed) => self.registered(framed, record, lookup, false),
-                None if frame::is_of_glue(value) => {
-                    Err(refuse("it has the prefix of AWS Glue's registry, which Weir cannot ask; use another converter"))
+            Encoding::Connect => self.connect.open(value)?.ok_or_else(|| {
+                refuse(
+                    "it is not JSON with just `schema` and `payload`; `format: json` reads other \
+                     JSON",
+                )
+            }),
+            Encoding::Registry(lookup) => {
+                match lookup
+                    .registry
+                    .frames
+                    .open(value, record, false, lookup.rules)
+                {
+                    Some(framed) => self.registered(framed, record, lookup, false),
+                    None if frame::is_of_glue(value) => Err(refuse(
+                        "it has the prefix of AWS Glue's registry, which Weir cannot ask; use \
+                         another converter",
+                    )),
+                    None => Err(refuse("it has no schema id, at its start or in a header")),
                 }
-                None => Err(refuse("it has no schema id, at its start or in a header")),
-            },
+            }
         }
     }
 
@@ -88,10 +104,18 @@ impl Unpacker {
         match self.key_format {
             KeyFormat::Auto => return self.write_any_key(key, record, encoding, decoder, out),
             KeyFormat::Text => json::write_text(json::utf8(key).map_err(|_| misfit("text"))?, out),
-            KeyFormat::Json => self.connect.open(key)?.unwrap_or(Datum::Json(key)).write(out).map_err(|_| misfit("JSON"))?,
-            KeyFormat::Integer => {
-                out.extend_from_slice(integer(key).ok_or_else(|| misfit("an integer of 2, 4 or 8 bytes"))?.to_string().as_bytes())
-            }
+            KeyFormat::Json => self
+                .connect
+                .open(key)?
+                .unwrap_or(Datum::Json(key))
+                .write(out)
+                .map_err(|_| misfit("JSON"))?,
+            KeyFormat::Integer => out.extend_from_slice(
+                integer(key)
+                    .ok_or_else(|| misfit("an integer of 2, 4 or 8 bytes"))?
+                    .to_string()
+                    .as_bytes(),
+            ),
             KeyFormat::Bytes => self.bytes.write(key, out),
         }
         Ok(())
@@ -105,7 +129,9 @@ impl Unpacker {
         decoder: &Decoder,
         scratch: &mut Vec<u8>,
     ) -> Result<Option<Key<'a>>, Refusal> {
-        let Some(key) = record.key else { return Ok(None) };
+        let Some(key) = record.key else {
+            return Ok(None);
+        };
         if let (Encoding::Registry(lookup), KeyFormat::Auto) = (encoding, self.key_format)
             && let Some(framed) = lookup.registry.frames.open(key, record, true, lookup.rules)
         {
@@ -126,7 +152,10 @@ impl Unpacker {
             return Ok(self.connect.open(key)?.map(Key::Typed));
         }
         scratch.clear();
-        Ok(self.write_key(record, encoding, decoder, scratch).ok().map(|()| Key::of_json(scratch, kind)))
+        Ok(self
+            .write_key(record, encoding, decoder, scratch)
+            .ok()
+            .map(|()| Key::of_json(scratch, kind)))
     }
 
     /// Keys often have another converter than values, so one without a schema id is read as Kafka
@@ -142,34 +171,62 @@ impl Unpacker {
         if let Encoding::Registry(lookup) = encoding
             && let Some(framed) = lookup.registry.frames.open(key, record, true, lookup.rules)
         {
-            return Ok(self.registered(framed, record, lookup, true)?.write(out).map_err(|why| format!("in its key, {why}"))?);
+            return Ok(self
+                .registered(framed, record, lookup, true)?
+                .write(out)
+                .map_err(|why| format!("in its key, {why}"))?);
         }
         let (key, start) = (decoder.without_prefix(key).unwrap_or(key), out.len());
-        for datum in self.connect.open(key).ok().flatten().into_iter().chain([Datum::Json(key)]) {
+        for datum in self
+            .connect
+            .open(key)
+            .ok()
+            .flatten()
+            .into_iter()
+            .chain([Datum::Json(key)])
+        {
             if datum.write(out).is_ok() {
                 return Ok(());
             }
             out.truncate(start);
         }
         let text = json::utf8(key).ok().filter(|text| !text.contains('\0'));
-        if text.is_some_and(|text| text.contains(char::is_control)) && decoder.traps.is_new("binary key") {
+        if text.is_some_and(|text| text.contains(char::is_control))
+            && decoder.traps.is_new("binary key")
+        {
             tracing::warn!(
-                "a key has control characters, and Weir reads it as text. If keys are numbers or bytes, set the source's `key_format`"
+                "a key has control characters, and Weir reads it as text. If keys are numbers or \
+                 bytes, set the source's `key_format`"
             );
         }
-        json::write_text(text.ok_or_else(|| "its key is neither JSON nor text; set the source's `key_format`".to_owned())?, out);
+        json::write_text(
+            text.ok_or_else(|| {
+                "its key is neither JSON nor text; set the source's `key_format`".to_owned()
+            })?,
+            out,
+        );
         Ok(())
     }
 
-    /// An abandoned schema is never asked for, so its records are dead letters in every replay, too.
+    /// An abandoned schema is never asked for, so its records are dead letters in every replay,
+    /// too.
     fn registered<'a>(
         &'a mut self,
         (id, bytes): (SchemaId, &'a [u8]),
         record: &Record<'_>,
-        Lookup { registry, abandon, topic, rules }: Lookup<'_>,
+        Lookup {
+            registry,
+            abandon,
+            topic,
+            rules,
+        }: Lookup<'_>,
         is_key: bool,
     ) -> Result<Datum<'a>, Refusal> {
-        let wanted = || Wanted { id, topic: (rules == Rules::Second).then(|| topic.to_owned()), is_key };
+        let wanted = || Wanted {
+            id,
+            topic: (rules == Rules::Second).then(|| topic.to_owned()),
+            is_key,
+        };
         if self.registered.as_ref().is_none_or(|(last, _)| *last != id) {
             if !abandon.is_empty() && abandon.contains(&entry_for_schema(id)) {
                 return Err(format!("`abandon` lists its schema, {id}").into());
@@ -180,9 +237,22 @@ impl Unpacker {
             Some(Schema::Avro(schema)) => Ok(Datum::Avro(schema, bytes)),
             Some(Schema::Protobuf(schema)) => {
                 // The message indexes follow the id, also in a header.
-                let header = record.header(if is_key { frame::KEY_HEADER } else { frame::VALUE_HEADER }).and_then(frame::prefix);
+                let header = record
+                    .header(if is_key {
+                        frame::KEY_HEADER
+                    } else {
+                        frame::VALUE_HEADER
+                    })
+                    .and_then(frame::prefix);
                 let (message, rest) = schema.open(header.map_or(bytes, |(_, indexes)| indexes))?;
-                Ok(Datum::Protobuf(message, if header.is_some() { bytes } else { bytes.split_at(bytes.len() - rest.len()).1 }))
+                Ok(Datum::Protobuf(
+                    message,
+                    if header.is_some() {
+                        bytes
+                    } else {
+                        bytes.split_at(bytes.len() - rest.len()).1
+                    },
+                ))
             }
             Some(Schema::Json) => Ok(Datum::Json(bytes)),
             None => Err(Refusal::Halt(Halt::NeedsSchema(wanted()))),
@@ -193,5 +263,9 @@ impl Unpacker {
 /// Big-endian, with a sign.
 fn integer(bytes: &[u8]) -> Option<i64> {
     let sign = -i64::from(*bytes.first()? >= 0x80);
-    matches!(bytes.len(), 2 | 4 | 8).then(|| bytes.iter().fold(sign, |number, byte| number << 8 | i64::from(*byte)))
+    matches!(bytes.len(), 2 | 4 | 8).then(|| {
+        bytes
+            .iter()
+            .fold(sign, |number, byte| number << 8 | i64::from(*byte))
+    })
 }

@@ -5,9 +5,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use weir_kafka::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use weir_kafka::messages::offset_commit_request::{
+    OffsetCommitRequestPartition, OffsetCommitRequestTopic,
+};
 use weir_kafka::messages::offset_fetch_request::OffsetFetchRequestTopic;
-use weir_kafka::messages::{ConsumerGroupDescribeRequest, DescribeGroupsRequest, OffsetCommitRequest, OffsetFetchRequest};
+use weir_kafka::messages::{
+    ConsumerGroupDescribeRequest, DescribeGroupsRequest, OffsetCommitRequest, OffsetFetchRequest,
+};
 use weir_kafka::{Coordinator, Error, Partition, ResponseError, check, text};
 use weir_records::source::SourceError;
 
@@ -34,32 +38,56 @@ pub(crate) async fn keep_reporting(shared: Arc<Shared>) {
         tokio::time::sleep(REPORT_EVERY).await;
         let reported = report(&shared).await;
         if let (Err(error), false) = (&reported, has_warned) {
-            tracing::warn!("cannot report offsets, so lag tools show old offsets; the pipeline continues: {error}");
+            tracing::warn!(
+                "cannot report offsets, so lag tools show old offsets; the pipeline continues: \
+                 {error}"
+            );
         }
         has_warned = reported.is_err();
     }
 }
 
 pub(crate) async fn report(shared: &Shared) -> Result<(), SourceError> {
-    let Some(group) = shared.config.group.clone() else { return Ok(()) };
+    let Some(group) = shared.config.group.clone() else {
+        return Ok(());
+    };
     announce(shared, &group).await?;
     let mut topics: BTreeMap<String, Vec<_>> = BTreeMap::new();
-    for (_, place, _) in shared.state().decided().filter(|(.., watch)| watch.is_announced && !watch.is_deleted) {
-        let offset = OffsetCommitRequestPartition::default().with_partition_index(place.partition.index);
-        let offset = offset.with_committed_offset(place.offset).with_committed_metadata(Some(text(OURS)));
-        topics.entry(place.partition.topic.clone()).or_default().push(offset);
+    for (_, place, _) in shared
+        .state()
+        .decided()
+        .filter(|(.., watch)| watch.is_announced && !watch.is_deleted)
+    {
+        let offset =
+            OffsetCommitRequestPartition::default().with_partition_index(place.partition.index);
+        let offset = offset
+            .with_committed_offset(place.offset)
+            .with_committed_metadata(Some(text(OURS)));
+        topics
+            .entry(place.partition.topic.clone())
+            .or_default()
+            .push(offset);
     }
     if topics.is_empty() {
         return Ok(());
     }
-    let topics =
-        topics.into_iter().map(|(name, offsets)| OffsetCommitRequestTopic::default().with_name(text(&name)).with_partitions(offsets));
-    let request = OffsetCommitRequest::default().with_group_id(text(&group)).with_topics(topics.collect());
+    let topics = topics.into_iter().map(|(name, offsets)| {
+        OffsetCommitRequestTopic::default()
+            .with_name(text(&name))
+            .with_partitions(offsets)
+    });
+    let request = OffsetCommitRequest::default()
+        .with_group_id(text(&group))
+        .with_topics(topics.collect());
     let reported = shared.brokers.ask_within(REPORT_LIMIT, move |cluster| {
-        let coordinator = cluster.coordinator(Coordinator::Group, &group).map_err(with_advice)?;
+        let coordinator = cluster
+            .coordinator(Coordinator::Group, &group)
+            .map_err(with_advice)?;
         let answer = cluster.call_within(&coordinator, &request, 2..=8)?;
         let mut partitions = answer.topics.iter().flat_map(|topic| &topic.partitions);
-        partitions.try_for_each(|one| check(one.error_code, format_args!("group {group}"))).map_err(with_advice)
+        partitions
+            .try_for_each(|one| check(one.error_code, format_args!("group {group}")))
+            .map_err(with_advice)
     });
     reported.await
 }
@@ -70,56 +98,101 @@ async fn announce(shared: &Shared, group: &str) -> Result<(), SourceError> {
     let began: BTreeMap<Partition, i64> = {
         let state = shared.state();
         let new = state.decided().filter(|(.., watch)| !watch.is_announced);
-        new.map(|(_, place, watch)| (watch.partition.clone(), watch.began.as_ref().unwrap_or(place).offset)).collect()
+        new.map(|(_, place, watch)| {
+            (
+                watch.partition.clone(),
+                watch.began.as_ref().unwrap_or(place).offset,
+            )
+        })
+        .collect()
     };
     if began.is_empty() {
         return Ok(());
     }
     let (name, partitions) = (group.to_owned(), began.keys().cloned().collect::<Vec<_>>());
-    let mut found = shared.brokers.ask_within(REPORT_LIMIT, move |cluster| committed(cluster, &name, &partitions)).await?;
+    let mut found = shared
+        .brokers
+        .ask_within(REPORT_LIMIT, move |cluster| {
+            committed(cluster, &name, &partitions)
+        })
+        .await?;
     // Weir has begun at such an offset, or Weir 0.2.0 has reported it.
     found.retain(|partition, one| began.get(partition) != Some(&one.offset));
     if let Some(warning) = foreign(group, &found) {
         tracing::warn!("{warning}");
     }
-    shared.state().watched.values_mut().for_each(|watch| watch.is_announced |= began.contains_key(&watch.partition));
+    shared
+        .state()
+        .watched
+        .values_mut()
+        .for_each(|watch| watch.is_announced |= began.contains_key(&watch.partition));
     Ok(())
 }
 
 /// The warning about offsets that Weir did not write, if there are any.
 pub(crate) fn foreign(group: &str, found: &BTreeMap<Partition, Committed>) -> Option<String> {
-    let offsets: Vec<_> = found.iter().filter(|(_, one)| !one.is_ours).map(|(partition, one)| (partition, one.offset)).collect();
+    let offsets: Vec<_> = found
+        .iter()
+        .filter(|(_, one)| !one.is_ours)
+        .map(|(partition, one)| (partition, one.offset))
+        .collect();
     (!offsets.is_empty()).then(|| {
         format!(
-            "group {group} has offsets without Weir's mark, and Weir overwrites them without starting there. To continue where another \
-             program has ended, give a new pipeline `start: {}`",
+            "group {group} has offsets without Weir's mark, and Weir overwrites them without \
+             starting there. To continue where another program has ended, give a new pipeline \
+             `start: {}`",
             start::as_yaml(offsets)
         )
     })
 }
 
 /// The group's offsets in those of the partitions that have one.
-pub(crate) fn committed(cluster: &mut Client, group: &str, partitions: &[Partition]) -> Result<BTreeMap<Partition, Committed>, Error> {
+pub(crate) fn committed(
+    cluster: &mut Client,
+    group: &str,
+    partitions: &[Partition],
+) -> Result<BTreeMap<Partition, Committed>, Error> {
     let mut topics: BTreeMap<&str, BTreeMap<i32, &Partition>> = BTreeMap::new();
     for partition in partitions {
-        topics.entry(&partition.topic).or_default().insert(partition.index, partition);
+        topics
+            .entry(&partition.topic)
+            .or_default()
+            .insert(partition.index, partition);
     }
-    let coordinator = cluster.coordinator(Coordinator::Group, group).map_err(with_advice)?;
+    let coordinator = cluster
+        .coordinator(Coordinator::Group, group)
+        .map_err(with_advice)?;
     let version = cluster.agree::<OffsetFetchRequest>(&coordinator, 2..=7)?;
-    let asked = topics
-        .iter()
-        .map(|(name, all)| OffsetFetchRequestTopic::default().with_name(text(name)).with_partition_indexes(all.keys().copied().collect()));
+    let asked = topics.iter().map(|(name, all)| {
+        OffsetFetchRequestTopic::default()
+            .with_name(text(name))
+            .with_partition_indexes(all.keys().copied().collect())
+    });
     // A stable answer waits for offsets that are part of an open transaction.
-    let request =
-        OffsetFetchRequest::default().with_group_id(text(group)).with_topics(Some(asked.collect())).with_require_stable(version >= 7);
-    let (answer, mut found) = (cluster.call(&coordinator, &request, version)?, BTreeMap::new());
+    let request = OffsetFetchRequest::default()
+        .with_group_id(text(group))
+        .with_topics(Some(asked.collect()))
+        .with_require_stable(version >= 7);
+    let (answer, mut found) = (
+        cluster.call(&coordinator, &request, version)?,
+        BTreeMap::new(),
+    );
     check_group(answer.error_code, group)?;
     for topic in &answer.topics {
         for one in &topic.partitions {
             check_group(one.error_code, group)?;
-            let partition = topics.get(topic.name.as_str()).and_then(|all| all.get(&one.partition_index));
-            let committed = Committed { offset: one.committed_offset, is_ours: one.metadata.as_deref() == Some(OURS) };
-            found.extend(partition.filter(|_| committed.offset >= 0).map(|partition| ((*partition).clone(), committed)));
+            let partition = topics
+                .get(topic.name.as_str())
+                .and_then(|all| all.get(&one.partition_index));
+            let committed = Committed {
+                offset: one.committed_offset,
+                is_ours: one.metadata.as_deref() == Some(OURS),
+            };
+            found.extend(
+                partition
+                    .filter(|_| committed.offset >= 0)
+                    .map(|partition| ((*partition).clone(), committed)),
+            );
         }
     }
     Ok(found)
@@ -128,7 +201,9 @@ pub(crate) fn committed(cluster: &mut Client, group: &str, partitions: &[Partiti
 /// Fails, so that it is retried, while the group has members. They would go on to read the records
 /// that Weir reads.
 pub(super) fn await_empty(cluster: &mut Client, group: &str) -> Result<(), Error> {
-    let coordinator = cluster.coordinator(Coordinator::Group, group).map_err(with_advice)?;
+    let coordinator = cluster
+        .coordinator(Coordinator::Group, group)
+        .map_err(with_advice)?;
     let request = DescribeGroupsRequest::default().with_groups(vec![text(group)]);
     for found in cluster.call_within(&coordinator, &request, 0..=5)?.groups {
         check_group(found.error_code, group)?;
@@ -136,28 +211,58 @@ pub(super) fn await_empty(cluster: &mut Client, group: &str) -> Result<(), Error
             return Err(has_members(group, found.members.len()));
         }
     }
-    // That request shows no members of the consumer protocol from Kafka 4.0. Older brokers lack this one.
+    // That request shows no members of the consumer protocol from Kafka 4.0. Older brokers lack
+    // this one.
     let request = ConsumerGroupDescribeRequest::default().with_group_ids(vec![text(group)]);
     let newer = cluster
         .call(&coordinator, &request, 0)
         .map(|answer| answer.groups)
-        .or_else(|error| if error.is_lasting() { Ok(Vec::new()) } else { Err(error) })?;
-    newer.iter().find(|found| !found.members.is_empty()).map_or(Ok(()), |found| Err(has_members(group, found.members.len())))
+        .or_else(|error| {
+            if error.is_lasting() {
+                Ok(Vec::new())
+            } else {
+                Err(error)
+            }
+        })?;
+    newer
+        .iter()
+        .find(|found| !found.members.is_empty())
+        .map_or(Ok(()), |found| Err(has_members(group, found.members.len())))
 }
 
 fn has_members(group: &str, count: usize) -> Error {
-    Error::unavailable(format!("group {group} of `start` still has members ({count}); stop the program that uses it, and Weir takes over"))
+    Error::unavailable(format!(
+        "group {group} of `start` still has members ({count}); stop the program that uses it, and \
+         Weir takes over"
+    ))
 }
 
 /// A group that does not exist is one without offsets.
 fn check_group(code: i16, group: &str) -> Result<(), Error> {
-    if code == ResponseError::GroupIdNotFound.code() { Ok(()) } else { check(code, format_args!("group {group}")).map_err(with_advice) }
+    if code == ResponseError::GroupIdNotFound.code() {
+        Ok(())
+    } else {
+        check(code, format_args!("group {group}")).map_err(with_advice)
+    }
 }
 
 fn with_advice(error: Error) -> Error {
-    use ResponseError::{GroupAuthorizationFailed, IllegalGeneration, RebalanceInProgress, UnknownMemberId};
-    match [GroupAuthorizationFailed, IllegalGeneration, RebalanceInProgress, UnknownMemberId].into_iter().any(|code| error.is(code)) {
-        true => Error::refused(format!("{error}. The user needs the right Read on the group, and the group must have no members")),
+    use ResponseError::{
+        GroupAuthorizationFailed, IllegalGeneration, RebalanceInProgress, UnknownMemberId,
+    };
+    match [
+        GroupAuthorizationFailed,
+        IllegalGeneration,
+        RebalanceInProgress,
+        UnknownMemberId,
+    ]
+    .into_iter()
+    .any(|code| error.is(code))
+    {
+        true => Error::refused(format!(
+            "{error}. The user needs the right Read on the group, and the group must have no \
+             members"
+        )),
         false => error,
     }
 }

@@ -1,5 +1,5 @@
-//! Records that Kafka no longer has, and the entries of `abandon` that accept such a loss. One error
-//! lists all losses, so that one edit is enough.
+//! Records that Kafka no longer has, and the entries of `abandon` that accept such a loss. One
+//! error lists all losses, so that one edit is enough.
 
 use std::collections::BTreeSet;
 
@@ -30,7 +30,11 @@ pub(crate) fn entry_for_topic(name: &str, id: TopicId) -> String {
 }
 
 /// The loss that the answer to a fetch shows, if any.
-pub(crate) fn loss_in(cluster: &mut Client, wanted: &Fetch, fetched: &Fetched) -> Result<Option<Loss>, Error> {
+pub(crate) fn loss_in(
+    cluster: &mut Client,
+    wanted: &Fetch,
+    fetched: &Fetched,
+) -> Result<Option<Loss>, Error> {
     match fetched {
         Fetched::Diverged { end } => Ok(Some(truncated(wanted.offset.min(*end)))),
         Fetched::OutOfRange => out_of_range(cluster, wanted).map(Some),
@@ -38,33 +42,79 @@ pub(crate) fn loss_in(cluster: &mut Client, wanted: &Fetch, fetched: &Fetched) -
     }
 }
 
-/// Believes the broker only if the log's start or end confirms it. A leader that has just taken over
-/// a partition with tiered storage may refuse an offset that it has.
+/// Believes the broker only if the log's start or end confirms it. A leader that has just taken
+/// over a partition with tiered storage may refuse an offset that it has.
 fn out_of_range(cluster: &mut Client, wanted: &Fetch) -> Result<Loss, Error> {
-    let Fetch { partition, offset, epoch } = wanted;
-    let mut ask = |moment| cluster.offsets(std::slice::from_ref(partition), moment)?.get(partition).copied().ok_or_else(|| behind(wanted));
-    let (start, stable, end) = (ask(Moment::Earliest)?, ask(Moment::Latest)?, ask(Moment::End)?);
+    let Fetch {
+        partition,
+        offset,
+        epoch,
+    } = wanted;
+    let mut ask = |moment| {
+        cluster
+            .offsets(std::slice::from_ref(partition), moment)?
+            .get(partition)
+            .copied()
+            .ok_or_else(|| behind(wanted))
+    };
+    let (start, stable, end) = (
+        ask(Moment::Earliest)?,
+        ask(Moment::Latest)?,
+        ask(Moment::End)?,
+    );
     if start > *offset {
         let what = format!("Kafka has deleted the records before offset {start}");
-        return Ok(Loss { code: codes::RECORDS_GONE, what, next: start });
+        return Ok(Loss {
+            code: codes::RECORDS_GONE,
+            what,
+            next: start,
+        });
     }
     let mut is_refused = |epoch| {
-        cluster.fetch(&Fetch { epoch, ..wanted.clone() }, Isolation::Committed, 1).map(|found| matches!(found, Fetched::OutOfRange))
+        cluster
+            .fetch(
+                &Fetch {
+                    epoch,
+                    ..wanted.clone()
+                },
+                Isolation::Committed,
+                1,
+            )
+            .map(|found| matches!(found, Fetched::OutOfRange))
     };
     // A log that never had the epoch of our last record is another log.
-    if end < *offset || !is_refused(-1)? && is_refused(*epoch)? { Ok(truncated(stable.min(*offset))) } else { Err(behind(wanted)) }
+    if end < *offset || !is_refused(-1)? && is_refused(*epoch)? {
+        Ok(truncated(stable.min(*offset)))
+    } else {
+        Err(behind(wanted))
+    }
 }
 
 fn truncated(end: i64) -> Loss {
-    Loss { code: codes::LOG_TRUNCATED, what: format!("the log was truncated to offset {end} after Weir read it"), next: end }
+    Loss {
+        code: codes::LOG_TRUNCATED,
+        what: format!("the log was truncated to offset {end} after Weir read it"),
+        next: end,
+    }
 }
 
-pub(crate) fn behind(Fetch { partition, offset, .. }: &Fetch) -> Error {
-    Error::unavailable(format!("the leader of {partition} has not caught up with offset {offset}"))
+pub(crate) fn behind(
+    Fetch {
+        partition, offset, ..
+    }: &Fetch,
+) -> Error {
+    Error::unavailable(format!(
+        "the leader of {partition} has not caught up with offset {offset}"
+    ))
 }
 
 /// The error for a reader's loss, with the losses of all other partitions.
-pub(crate) async fn error(shared: &Shared, split: &SplitId, place: &Place, loss: Loss) -> SourceError {
+pub(crate) async fn error(
+    shared: &Shared,
+    split: &SplitId,
+    place: &Place,
+    loss: Loss,
+) -> SourceError {
     let code = loss.code;
     let mut all = at_decided_places(shared).await.unwrap_or_else(|error| {
         tracing::debug!(%error, "the other partitions were not checked for losses");
@@ -75,27 +125,61 @@ pub(crate) async fn error(shared: &Shared, split: &SplitId, place: &Place, loss:
         Some(own) => all.swap(0, own),
         None => all.insert(0, (split.clone(), place.clone(), loss)),
     }
-    let mut described: Vec<_> = all.iter().take(LOSSES_DESCRIBED).map(|(_, place, loss)| format!("{place}: {}", loss.what)).collect();
-    described.extend((all.len() > LOSSES_DESCRIBED).then(|| format!("{} partitions have lost records in all", all.len())));
+    let mut described: Vec<_> = all
+        .iter()
+        .take(LOSSES_DESCRIBED)
+        .map(|(_, place, loss)| format!("{place}: {}", loss.what))
+        .collect();
+    described.extend(
+        (all.len() > LOSSES_DESCRIBED)
+            .then(|| format!("{} partitions have lost records in all", all.len())),
+    );
     let purpose = match all.as_slice() {
         [(_, _, only)] => format!("at offset {}", only.next),
         _ => "without these records".to_owned(),
     };
-    let entries: Vec<String> = all.iter().map(|(_, place, _)| entry_for_place(place)).collect();
-    SourceError::stop(code, format!("{}. To continue {purpose}, add `abandon: {entries:?}` to the source", described.join("; ")))
+    let entries: Vec<String> = all
+        .iter()
+        .map(|(_, place, _)| entry_for_place(place))
+        .collect();
+    SourceError::stop(
+        code,
+        format!(
+            "{}. To continue {purpose}, add `abandon: {entries:?}` to the source",
+            described.join("; ")
+        ),
+    )
 }
 
 /// The next generation begins at the decided places, so those are the ones that its entries name.
-pub(crate) async fn at_decided_places(shared: &Shared) -> Result<Vec<(SplitId, Place, Loss)>, SourceError> {
+pub(crate) async fn at_decided_places(
+    shared: &Shared,
+) -> Result<Vec<(SplitId, Place, Loss)>, SourceError> {
     let (places, wanted): (Vec<_>, Vec<_>) = {
         let state = shared.state();
-        let reachable = state.splits().filter(|(.., watch)| watch.outage.is_none() && !watch.is_deleted);
-        reachable.map(|(split, place, watch)| ((split.clone(), place.clone()), place.fetch(watch.partition.clone()))).unzip()
+        let reachable = state
+            .splits()
+            .filter(|(.., watch)| watch.outage.is_none() && !watch.is_deleted);
+        reachable
+            .map(|(split, place, watch)| {
+                (
+                    (split.clone(), place.clone()),
+                    place.fetch(watch.partition.clone()),
+                )
+            })
+            .unzip()
     };
     let found = shared.brokers.ask(move |cluster| {
         let mut found = Vec::new();
-        for (((split, place), wanted), fetched) in places.iter().zip(&wanted).zip(cluster.fetch_all(&wanted, Isolation::Committed, 1)?) {
-            found.extend(loss_in(cluster, wanted, &fetched)?.map(|loss| (split.clone(), place.clone(), loss)));
+        for (((split, place), wanted), fetched) in places
+            .iter()
+            .zip(&wanted)
+            .zip(cluster.fetch_all(&wanted, Isolation::Committed, 1)?)
+        {
+            found.extend(
+                loss_in(cluster, wanted, &fetched)?
+                    .map(|loss| (split.clone(), place.clone(), loss)),
+            );
         }
         Ok(found)
     });
@@ -105,17 +189,29 @@ pub(crate) async fn at_decided_places(shared: &Shared) -> Result<Vec<(SplitId, P
 /// Stops reading a deleted topic, and remembers that for later generations.
 pub(super) fn give_up(state: &mut State, (name, id): &Known) {
     if !state.marks.is_gone(*id) {
-        tracing::warn!("topic {name} with id {id} was deleted. Continuing without it, as configured in `abandon`");
+        tracing::warn!(
+            "topic {name} with id {id} was deleted. Continuing without it, as configured in \
+             `abandon`"
+        );
         state.marks.set_gone(*id);
     }
     let real = state.marks.real_id(*id);
-    state.watched.retain(|_, watch| watch.partition.id != real || watch.partition.topic != *name);
+    state
+        .watched
+        .retain(|_, watch| watch.partition.id != real || watch.partition.topic != *name);
 }
 
 /// The offsets between a topic's decided positions and its last known ends.
 fn undecided(state: &State, (name, id): &Known) -> u64 {
-    let places = state.places.iter().filter(|(_, place)| place.partition.id == *id && place.partition.topic == *name);
-    places.filter_map(|(split, place)| u64::try_from(state.last_known_end(split)? - place.offset).ok()).sum()
+    let places = state
+        .places
+        .iter()
+        .filter(|(_, place)| place.partition.id == *id && place.partition.topic == *name);
+    places
+        .filter_map(|(split, place)| {
+            u64::try_from(state.last_known_end(split)? - place.offset).ok()
+        })
+        .sum()
 }
 
 /// Fails unless a pattern in `abandon` covers each of these topics.
@@ -129,22 +225,40 @@ pub(super) fn topics_are_gone(shared: &Shared, gone: &[(Known, Fate)]) -> Result
         } else {
             // The lanes may have read the rest already. If not, a reader finds that out.
             let real = state.marks.real_id(*id);
-            let watches = state.watched.values_mut().filter(|watch| watch.partition.id == real && watch.partition.topic == *name);
+            let watches = state
+                .watched
+                .values_mut()
+                .filter(|watch| watch.partition.id == real && watch.partition.topic == *name);
             let mut is_watched = false;
             for watch in watches {
-                watch.ends = watch.ends.map(|Ends { high, .. }| Ends { stable: high, high });
-                (watch.is_deleted, watch.outage, watch.failed_fetch, watch.held, is_watched) = (true, None, None, None, true);
+                watch.ends = watch
+                    .ends
+                    .map(|Ends { high, .. }| Ends { stable: high, high });
+                (
+                    watch.is_deleted,
+                    watch.outage,
+                    watch.failed_fetch,
+                    watch.held,
+                    is_watched,
+                ) = (true, None, None, None, true);
             }
             lost.extend((!is_watched).then(|| topic.clone()));
         }
     }
-    if lost.is_empty() { Ok(()) } else { Err(replaced(shared, state, &lost)) }
+    if lost.is_empty() {
+        Ok(())
+    } else {
+        Err(replaced(shared, state, &lost))
+    }
 }
 
 /// Gives up the deleted topics whose last records are decided by now.
 pub(super) fn settle_deleted(state: &mut State) {
     let deleted = state.splits().filter(|(.., watch)| watch.is_deleted);
-    for topic in deleted.map(|(_, place, _)| (place.partition.topic.clone(), place.partition.id)).collect::<BTreeSet<_>>() {
+    for topic in deleted
+        .map(|(_, place, _)| (place.partition.topic.clone(), place.partition.id))
+        .collect::<BTreeSet<_>>()
+    {
         if undecided(state, &topic) == 0 {
             give_up(state, &topic);
         }
@@ -154,17 +268,29 @@ pub(super) fn settle_deleted(state: &mut State) {
 pub(crate) fn replaced(shared: &Shared, state: &State, topics: &[Known]) -> SourceError {
     let describe = |topic @ (name, id): &Known| match undecided(state, topic) {
         0 => format!("topic {name} with id {id} is gone"),
-        left => format!("topic {name} with id {id} is gone with {left} records that Weir has not delivered"),
+        left => format!(
+            "topic {name} with id {id} is gone with {left} records that Weir has not delivered"
+        ),
     };
     let described: Vec<String> = topics.iter().map(describe).collect();
-    let entries: Vec<String> = topics.iter().map(|(name, id)| entry_for_topic(name, *id)).collect();
-    let routine = match topics.iter().any(|(name, _)| shared.config.deletes_by_routine(name)) {
+    let entries: Vec<String> = topics
+        .iter()
+        .map(|(name, id)| entry_for_topic(name, *id))
+        .collect();
+    let routine = match topics
+        .iter()
+        .any(|(name, _)| shared.config.deletes_by_routine(name))
+    {
         true => "A pattern there covers only deleted topics that were read to their end",
-        false => "For topics that are deleted by routine, the list also takes a pattern such as \"day-*\"",
+        false => {
+            "For topics that are deleted by routine, the list also takes a pattern such as \
+             \"day-*\""
+        }
     };
     let message = format!(
-        "{}: it was deleted, the user may no longer see it, or this is another cluster. To give up its unread records and read a new topic \
-         of that name from its earliest offset, add `abandon: {entries:?}` to the source. {routine}",
+        "{}: it was deleted, the user may no longer see it, or this is another cluster. To give \
+         up its unread records and read a new topic of that name from its earliest offset, add \
+         `abandon: {entries:?}` to the source. {routine}",
         described.join("; ")
     );
     SourceError::stop(codes::TOPIC_REPLACED, message)

@@ -27,7 +27,9 @@ pub(crate) struct Marks {
 impl Marks {
     /// Returns false if the split is no mark.
     pub(crate) fn take_decided(&mut self, split: &SplitId, position: &Position) -> bool {
-        let is_mark = [STARTED, REAL_ID, GONE].iter().any(|name| split.as_str().starts_with(name));
+        let is_mark = [STARTED, REAL_ID, GONE]
+            .iter()
+            .any(|name| split.as_str().starts_with(name));
         if is_mark {
             self.all.insert(split.clone(), position.clone());
             self.undecided.remove(split);
@@ -36,7 +38,9 @@ impl Marks {
     }
 
     pub(super) fn undecided(&self) -> impl Iterator<Item = (SplitId, Position)> {
-        self.undecided.iter().filter_map(|split| Some((split.clone(), self.all.get(split)?.clone())))
+        self.undecided
+            .iter()
+            .filter_map(|split| Some((split.clone(), self.all.get(split)?.clone())))
     }
 
     fn get(&self, name: String) -> Option<&[u8]> {
@@ -44,7 +48,10 @@ impl Marks {
     }
 
     fn set(&mut self, name: String, value: &impl Serialize) {
-        if let Some(split) = SplitId::try_from(name).ok().filter(|split| !self.all.contains_key(split)) {
+        if let Some(split) = SplitId::try_from(name)
+            .ok()
+            .filter(|split| !self.all.contains_key(split))
+        {
             self.all.insert(split.clone(), json(value));
             self.undecided.insert(split);
         }
@@ -67,13 +74,20 @@ impl Marks {
 
     /// The id by which the brokers know a topic.
     pub(super) fn real_id(&self, id: TopicId) -> TopicId {
-        let real = id.is_stand_in().then(|| self.get(format!("{REAL_ID}{id}"))).flatten();
-        real.and_then(|real| serde_json::from_slice(real).ok()).unwrap_or(id)
+        let real = id
+            .is_stand_in()
+            .then(|| self.get(format!("{REAL_ID}{id}")))
+            .flatten();
+        real.and_then(|real| serde_json::from_slice(real).ok())
+            .unwrap_or(id)
     }
 
     /// A position's partition, as the brokers know it.
     pub(crate) fn real(&self, partition: &Partition) -> Partition {
-        Partition { id: self.real_id(partition.id), ..partition.clone() }
+        Partition {
+            id: self.real_id(partition.id),
+            ..partition.clone()
+        }
     }
 
     pub(super) fn set_gone(&mut self, id: TopicId) {

@@ -22,19 +22,28 @@ pub(crate) struct GroupOffsets {
 }
 
 /// Gives the new partitions their places. Those that are left out begin at their earliest offset.
-pub(crate) async fn begin(shared: &Shared, new: &BTreeMap<SplitId, Partition>, is_first_run: bool) -> Result<(), SourceError> {
+pub(crate) async fn begin(
+    shared: &Shared,
+    new: &BTreeMap<SplitId, Partition>,
+    is_first_run: bool,
+) -> Result<(), SourceError> {
     let offsets = |moment| {
         let partitions: Vec<Partition> = new.values().cloned().collect();
-        shared.brokers.ask(move |cluster| cluster.offsets(&partitions, moment))
+        shared
+            .brokers
+            .ask(move |cluster| cluster.offsets(&partitions, moment))
     };
-    let by_split =
-        |found: BTreeMap<Partition, i64>| new.iter().filter_map(|(split, one)| Some((split.clone(), *found.get(one)?))).collect();
+    let by_split = |found: BTreeMap<Partition, i64>| {
+        new.iter()
+            .filter_map(|(split, one)| Some((split.clone(), *found.get(one)?)))
+            .collect()
+    };
     let origin = shared.config.start.origin().map_err(unchecked)?;
     let places: BTreeMap<SplitId, i64> = match &origin {
         Origin::Moment(Moment::Earliest) => BTreeMap::new(),
         Origin::Moment(moment) => {
-            // A partition with no record at or after the start time begins at its end. Fetch the end
-            // first, so that no record is missed between the requests.
+            // A partition with no record at or after the start time begins at its end. Fetch the
+            // end first, so that no record is missed between the requests.
             let mut found = offsets(Moment::Latest).await?;
             found.extend(offsets(*moment).await?);
             by_split(found)
@@ -49,13 +58,28 @@ pub(crate) async fn begin(shared: &Shared, new: &BTreeMap<SplitId, Partition>, i
     if let Origin::Group(group) = origin
         && !places.is_empty()
     {
-        let earlier = state.memory.handover.clone().filter(|earlier| earlier.group == group).map(|earlier| earlier.offsets);
-        let offsets = earlier.into_iter().flatten().chain(places.clone()).collect();
-        state.new_handover = Some(GroupOffsets { group: group.to_owned(), offsets });
+        let earlier = state
+            .memory
+            .handover
+            .clone()
+            .filter(|earlier| earlier.group == group)
+            .map(|earlier| earlier.offsets);
+        let offsets = earlier
+            .into_iter()
+            .flatten()
+            .chain(places.clone())
+            .collect();
+        state.new_handover = Some(GroupOffsets {
+            group: group.to_owned(),
+            offsets,
+        });
     }
     state.marks.set_started(state.new_handover.as_ref());
     for (split, offset) in places {
-        if let Some(partition) = state.watched.get(&split).map(|watch| Partition { id: watch.id, ..watch.partition.clone() }) {
+        if let Some(partition) = state.watched.get(&split).map(|watch| Partition {
+            id: watch.id,
+            ..watch.partition.clone()
+        }) {
             state.begin(&split, Place::at(partition, offset));
         }
     }
@@ -68,36 +92,83 @@ async fn of_group(
     new: &BTreeMap<SplitId, Partition>,
     is_first_run: bool,
 ) -> Result<BTreeMap<SplitId, i64>, SourceError> {
-    let earlier = shared.state().memory.handover.clone().filter(|earlier| earlier.group == name);
+    let earlier = shared
+        .state()
+        .memory
+        .handover
+        .clone()
+        .filter(|earlier| earlier.group == name);
     let remembered = |split: &SplitId| earlier.as_ref()?.offsets.get(split).copied();
     let mut committed = BTreeMap::new();
     if new.keys().any(|split| remembered(split).is_none()) {
         let (group, partitions) = (name.to_owned(), new.values().cloned().collect::<Vec<_>>());
         committed = shared
             .brokers
-            .ask(move |cluster| group::await_empty(cluster, &group).and_then(|()| group::committed(cluster, &group, &partitions)))
+            .ask(move |cluster| {
+                group::await_empty(cluster, &group)
+                    .and_then(|()| group::committed(cluster, &group, &partitions))
+            })
             .await?;
     }
     // Since the handover, Weir may have reported its own progress to this group.
-    let stored = |partition: &Partition| committed.get(partition).filter(|one| earlier.is_none() || !one.is_ours).map(|one| one.offset);
-    let places: BTreeMap<_, _> =
-        new.iter().filter_map(|(split, partition)| Some((split.clone(), remembered(split).or_else(|| stored(partition))?))).collect();
-    if places.is_empty() && is_first_run && earlier.is_none() && (!new.is_empty() || shared.state().awaited.is_empty()) {
-        let what = "Check its name: Kafka Connect calls it `connect-` and the connector's name. By default, offsets expire after 7 days";
-        return Err(SourceError::stop(codes::BAD_START, format!("group {name} has no offset for the source's topics. {what}")));
+    let stored = |partition: &Partition| {
+        committed
+            .get(partition)
+            .filter(|one| earlier.is_none() || !one.is_ours)
+            .map(|one| one.offset)
+    };
+    let places: BTreeMap<_, _> = new
+        .iter()
+        .filter_map(|(split, partition)| {
+            Some((
+                split.clone(),
+                remembered(split).or_else(|| stored(partition))?,
+            ))
+        })
+        .collect();
+    if places.is_empty()
+        && is_first_run
+        && earlier.is_none()
+        && (!new.is_empty() || shared.state().awaited.is_empty())
+    {
+        let what = "Check its name: Kafka Connect calls it `connect-` and the connector's name. \
+                    By default, offsets expire after 7 days";
+        return Err(SourceError::stop(
+            codes::BAD_START,
+            format!("group {name} has no offset for the source's topics. {what}"),
+        ));
     }
     Ok(places)
 }
 
-fn of_list(given: &ByName, new: &BTreeMap<SplitId, Partition>, is_first_run: bool) -> Result<BTreeMap<SplitId, i64>, SourceError> {
-    let splits: BTreeMap<_, _> = new.iter().map(|(split, partition)| ((partition.topic.clone(), partition.index), split)).collect();
-    let applies = |topic: &String| is_first_run || new.values().any(|partition| partition.topic == *topic);
+fn of_list(
+    given: &ByName,
+    new: &BTreeMap<SplitId, Partition>,
+    is_first_run: bool,
+) -> Result<BTreeMap<SplitId, i64>, SourceError> {
+    let splits: BTreeMap<_, _> = new
+        .iter()
+        .map(|(split, partition)| ((partition.topic.clone(), partition.index), split))
+        .collect();
+    let applies =
+        |topic: &String| is_first_run || new.values().any(|partition| partition.topic == *topic);
     let place = |(key @ (topic, index), offset): (&(String, i32), &i64)| {
-        let unknown =
-            || SourceError::stop(codes::BAD_START, format!("`start` names topic {topic}, partition {index}, which does not exist"));
-        splits.get(key).map(|split| ((*split).clone(), *offset)).ok_or_else(unknown)
+        let unknown = || {
+            SourceError::stop(
+                codes::BAD_START,
+                format!("`start` names topic {topic}, partition {index}, which does not exist"),
+            )
+        };
+        splits
+            .get(key)
+            .map(|split| ((*split).clone(), *offset))
+            .ok_or_else(unknown)
     };
-    given.iter().filter(|((topic, _), _)| applies(topic)).map(place).collect()
+    given
+        .iter()
+        .filter(|((topic, _), _)| applies(topic))
+        .map(place)
+        .collect()
 }
 
 /// Refuses an offset that its partition has never reached, and logs the others.
@@ -110,8 +181,10 @@ fn check_and_tell(
     for (split, partition) in new {
         match (places.get(split), ends.get(split)) {
             (Some(offset), Some(end)) if offset > end => {
-                let message =
-                    format!("`start` gives offset {offset} for {partition}, which ends at offset {end}. {}", codes::BAD_START.remedy);
+                let message = format!(
+                    "`start` gives offset {offset} for {partition}, which ends at offset {end}. {}",
+                    codes::BAD_START.remedy
+                );
                 return Err(SourceError::stop(codes::BAD_START, message));
             }
             (Some(offset), _) => given.push((partition, *offset)),
@@ -120,7 +193,10 @@ fn check_and_tell(
     }
     tracing::info!("starting at {}", as_yaml(given));
     if !left_out.is_empty() {
-        tracing::warn!("`start` has no offset for these partitions, so they begin at their earliest: {}", left_out.join(", "));
+        tracing::warn!(
+            "`start` has no offset for these partitions, so they begin at their earliest: {}",
+            left_out.join(", ")
+        );
     }
     Ok(())
 }
@@ -129,7 +205,10 @@ fn check_and_tell(
 pub(super) fn as_yaml<'a>(offsets: impl IntoIterator<Item = (&'a Partition, i64)>) -> String {
     let mut topics: BTreeMap<&str, BTreeMap<i32, i64>> = BTreeMap::new();
     for (partition, offset) in offsets {
-        topics.entry(&partition.topic).or_default().insert(partition.index, offset);
+        topics
+            .entry(&partition.topic)
+            .or_default()
+            .insert(partition.index, offset);
     }
     format!("{{ offsets: {topics:?} }}")
 }

@@ -102,8 +102,15 @@ impl Trouble {
 
     /// Begins or continues a trouble.
     pub(crate) fn note(trouble: &mut Option<Self>, SourceError { code, message, .. }: SourceError) {
-        let since = trouble.as_ref().map_or_else(Instant::now, |known| known.since);
-        *trouble = Some(Self { since, latest: Instant::now(), code, message });
+        let since = trouble
+            .as_ref()
+            .map_or_else(Instant::now, |known| known.since);
+        *trouble = Some(Self {
+            since,
+            latest: Instant::now(),
+            code,
+            message,
+        });
     }
 }
 
@@ -129,24 +136,42 @@ impl Watch {
     /// Its trouble, if that has lasted this long. A lane that waits for a sink does not fetch, so a
     /// failed fetch counts only up to the last try.
     fn troubled_for(&self, time: Duration) -> Option<&Trouble> {
-        let outage = self.outage.as_ref().filter(|outage| outage.since.elapsed() >= time);
-        outage.or(self.failed_fetch.as_ref().filter(|failed| failed.latest - failed.since >= time))
+        let outage = self
+            .outage
+            .as_ref()
+            .filter(|outage| outage.since.elapsed() >= time);
+        outage.or(self
+            .failed_fetch
+            .as_ref()
+            .filter(|failed| failed.latest - failed.since >= time))
     }
 
     /// Whether a fetch would only keep the lane waiting.
     pub(crate) fn is_down(&self) -> bool {
-        self.outage.is_some() || self.failed_fetch.as_ref().is_some_and(|failed| failed.latest.elapsed() < FETCH_PAUSE)
+        self.outage.is_some()
+            || self
+                .failed_fetch
+                .as_ref()
+                .is_some_and(|failed| failed.latest.elapsed() < FETCH_PAUSE)
     }
 
     fn blocked(&self, held_after: Duration) -> Option<(BlockCause, String)> {
         let partition = &self.partition;
         if let Some(Trouble { code, message, .. }) = self.troubled_for(DOWN_AFTER) {
-            return Some((BlockCause::Unavailable, format!("{partition} cannot be read, and Weir retries: {message} [{code}]")));
+            return Some((
+                BlockCause::Unavailable,
+                format!("{partition} cannot be read, and Weir retries: {message} [{code}]"),
+            ));
         }
-        let (held, Ends { stable, high }) = self.held.as_ref().filter(|held| held.since.elapsed() >= held_after).zip(self.ends)?;
+        let (held, Ends { stable, high }) = self
+            .held
+            .as_ref()
+            .filter(|held| held.since.elapsed() >= held_after)
+            .zip(self.ends)?;
         let message = format!(
-            "{partition} is held back by {}, which is open since offset {stable}; {} records wait behind it. If its producer has died, \
-             wait for the transaction's timeout, or abort it with `kafka-transactions.sh`",
+            "{partition} is held back by {}, which is open since offset {stable}; {} records wait \
+             behind it. If its producer has died, wait for the transaction's timeout, or abort it \
+             with `kafka-transactions.sh`",
             held.name.as_ref()?,
             high - stable
         );
@@ -158,7 +183,8 @@ impl State {
     pub(crate) fn take_decided(&mut self, positions: &Positions) -> Result<(), SourceError> {
         for (split, position) in positions {
             if !self.marks.take_decided(split, position) {
-                self.places.insert(split.clone(), Place::decode(split, position)?);
+                self.places
+                    .insert(split.clone(), Place::decode(split, position)?);
                 self.undecided.remove(split);
             }
         }
@@ -177,9 +203,23 @@ impl State {
     }
 
     pub(super) fn set_ends(&mut self, split: &SplitId, ends: Ends) {
-        let Some(watch) = self.watched.get_mut(split).filter(|watch| !watch.is_deleted) else { return };
-        let same = watch.held.take().filter(|_| watch.ends.is_some_and(|known| known.stable == ends.stable));
-        watch.held = (ends.stable < ends.high).then(|| same.unwrap_or_else(|| Held { since: Instant::now(), name: None }));
+        let Some(watch) = self
+            .watched
+            .get_mut(split)
+            .filter(|watch| !watch.is_deleted)
+        else {
+            return;
+        };
+        let same = watch
+            .held
+            .take()
+            .filter(|_| watch.ends.is_some_and(|known| known.stable == ends.stable));
+        watch.held = (ends.stable < ends.high).then(|| {
+            same.unwrap_or_else(|| Held {
+                since: Instant::now(),
+                name: None,
+            })
+        });
         (watch.ends, watch.outage) = (Some(ends), None);
         if watch.began.is_none() {
             watch.began = self.places.get(split).cloned();
@@ -187,12 +227,18 @@ impl State {
     }
 
     pub(crate) fn beginnings(&self) -> Positions {
-        let places = self.undecided.iter().filter_map(|split| Some((split.clone(), self.places.get(split)?.encode())));
+        let places = self
+            .undecided
+            .iter()
+            .filter_map(|split| Some((split.clone(), self.places.get(split)?.encode())));
         places.chain(self.marks.undecided()).collect()
     }
 
     pub(crate) fn place(&self, split: &SplitId) -> Result<Place, SourceError> {
-        self.places.get(split).cloned().ok_or_else(|| foreign(split))
+        self.places
+            .get(split)
+            .cloned()
+            .ok_or_else(|| foreign(split))
     }
 
     /// The offset up to which a split can be read now.
@@ -202,60 +248,114 @@ impl State {
 
     /// The furthest that a split is known to reach, also from an earlier generation.
     pub(crate) fn last_known_end(&self, split: &SplitId) -> Option<i64> {
-        self.watched.get(split).and_then(|watch| Some(watch.ends?.high)).or_else(|| self.memory.ends.get(split).copied())
+        self.watched
+            .get(split)
+            .and_then(|watch| Some(watch.ends?.high))
+            .or_else(|| self.memory.ends.get(split).copied())
     }
 
     /// The splits being read.
     pub(crate) fn splits(&self) -> impl Iterator<Item = (&SplitId, &Place, &Watch)> {
-        self.watched.iter().filter_map(|(split, watch)| Some((split, self.places.get(split)?, watch)))
+        self.watched
+            .iter()
+            .filter_map(|(split, watch)| Some((split, self.places.get(split)?, watch)))
     }
 
     /// The splits being read that a decision names.
     pub(crate) fn decided(&self) -> impl Iterator<Item = (&SplitId, &Place, &Watch)> {
-        self.splits().filter(|(split, ..)| !self.undecided.contains(split))
+        self.splits()
+            .filter(|(split, ..)| !self.undecided.contains(split))
     }
 
     /// Includes a split whose end is before its position. Its reader checks whether the log was
     /// truncated.
     pub(crate) fn unread(&self) -> Vec<SplitId> {
-        let is_read =
-            |place: &Place, watch: &Watch| watch.trouble().is_none() && watch.ends.is_some_and(|ends| ends.stable == place.offset);
-        self.splits().filter(|(_, place, watch)| !is_read(place, watch)).map(|(split, ..)| split.clone()).collect()
+        let is_read = |place: &Place, watch: &Watch| {
+            watch.trouble().is_none() && watch.ends.is_some_and(|ends| ends.stable == place.offset)
+        };
+        self.splits()
+            .filter(|(_, place, watch)| !is_read(place, watch))
+            .map(|(split, ..)| split.clone())
+            .collect()
     }
 
     pub(crate) fn lag(&self) -> Option<u64> {
-        let behind = |(split, place, _): (_, &Place, _)| self.last_known_end(split).map_or(0, |end| end - place.offset);
-        self.splits().map(|split| u64::try_from(behind(split)).unwrap_or(0)).reduce(u64::saturating_add)
+        let behind = |(split, place, _): (_, &Place, _)| {
+            self.last_known_end(split)
+                .map_or(0, |end| end - place.offset)
+        };
+        self.splits()
+            .map(|split| u64::try_from(behind(split)).unwrap_or(0))
+            .reduce(u64::saturating_add)
     }
 
     pub(crate) fn blocked(&self, held_after: Duration) -> Vec<BlockedSplit> {
-        let blocked = self.watched.iter().filter_map(|(split, watch)| Some((split.clone(), watch.blocked(held_after)?)));
-        blocked.map(|(split, (cause, message))| BlockedSplit { split, cause, message }).chain(self.awaited_topics()).collect()
+        let blocked = self
+            .watched
+            .iter()
+            .filter_map(|(split, watch)| Some((split.clone(), watch.blocked(held_after)?)));
+        blocked
+            .map(|(split, (cause, message))| BlockedSplit {
+                split,
+                cause,
+                message,
+            })
+            .chain(self.awaited_topics())
+            .collect()
     }
 
     pub(crate) fn awaited_topics(&self) -> impl Iterator<Item = BlockedSplit> {
         self.awaited.iter().filter_map(|topic| {
-            let message = format!("topic {topic} does not exist, and Weir waits for it. Unless its table is still empty, correct `topics`");
-            Some(BlockedSplit { split: topic.clone().try_into().ok()?, cause: BlockCause::NoTopic, message })
+            let message = format!(
+                "topic {topic} does not exist, and Weir waits for it. Unless its table is still \
+                 empty, correct `topics`"
+            );
+            Some(BlockedSplit {
+                split: topic.clone().try_into().ok()?,
+                cause: BlockCause::NoTopic,
+                message,
+            })
         })
     }
 
     /// The error to restart with, if no partition could be read for this long.
     pub(super) fn total_outage(&self, limit: Duration) -> Option<SourceError> {
-        let is_total = self.watched.values().all(|watch| watch.troubled_for(limit).is_some());
+        let is_total = self
+            .watched
+            .values()
+            .all(|watch| watch.troubled_for(limit).is_some());
         is_total.then(|| self.first_trouble())?
     }
 
     pub(crate) fn first_trouble(&self) -> Option<SourceError> {
         let Trouble { code, message, .. } = self.watched.values().find_map(Watch::trouble)?;
-        Some(SourceError { code: *code, message: message.clone(), retry: true })
+        Some(SourceError {
+            code: *code,
+            message: message.clone(),
+            retry: true,
+        })
     }
 
     pub(crate) fn sighting(&self) -> Vec<u8> {
-        let ends =
-            self.watched.keys().chain(self.memory.ends.keys()).filter_map(|split| Some((split.clone(), self.last_known_end(split)?)));
-        let is_ahead = |place: &Place, end: i64| place.offset < end && !self.marks.is_gone(place.partition.id);
-        let ends = ends.filter(|(split, end)| self.places.get(split).is_none_or(|place| is_ahead(place, *end))).collect();
-        json(&Memory { ends, handover: self.memory.handover.clone() }).0.to_vec()
+        let ends = self
+            .watched
+            .keys()
+            .chain(self.memory.ends.keys())
+            .filter_map(|split| Some((split.clone(), self.last_known_end(split)?)));
+        let is_ahead =
+            |place: &Place, end: i64| place.offset < end && !self.marks.is_gone(place.partition.id);
+        let ends = ends
+            .filter(|(split, end)| {
+                self.places
+                    .get(split)
+                    .is_none_or(|place| is_ahead(place, *end))
+            })
+            .collect();
+        json(&Memory {
+            ends,
+            handover: self.memory.handover.clone(),
+        })
+        .0
+        .to_vec()
     }
 }

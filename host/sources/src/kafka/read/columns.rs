@@ -81,13 +81,21 @@ impl Growing {
     }
 
     fn finish(self) -> Column {
-        Column { bytes: self.bytes.into(), ends: share(self.ends), absent: share(self.absent) }
+        Column {
+            bytes: self.bytes.into(),
+            ends: share(self.ends),
+            absent: share(self.absent),
+        }
     }
 }
 
 /// An empty list needs no allocation, which counts where each batch has one record.
 fn share(list: Vec<u32>) -> Arc<[u32]> {
-    if list.is_empty() { Arc::default() } else { list.into() }
+    if list.is_empty() {
+        Arc::default()
+    } else {
+        list.into()
+    }
 }
 
 impl<'a> Columns<'a> {
@@ -99,7 +107,8 @@ impl<'a> Columns<'a> {
         limits: &'a BatchLimits,
     ) -> Self {
         let examines = decoder.is_json || decoder.rewrites || decoder.skips_tombstones;
-        let (scratch, values, keys, timestamps, header_ends, header_names, header_values) = Default::default();
+        let (scratch, values, keys, timestamps, header_ends, header_names, header_values) =
+            Default::default();
         Self {
             split,
             limits,
@@ -138,7 +147,9 @@ impl<'a> Columns<'a> {
     #[inline(always)]
     fn has_room(&self, record: &Record<'_>) -> bool {
         let count = self.timestamps.len();
-        count == 0 || count < self.limits.records as usize && self.bytes + record.size() <= self.limits.bytes
+        count == 0
+            || count < self.limits.records as usize
+                && self.bytes + record.size() <= self.limits.bytes
     }
 
     /// Adds the record at `place`, if it belongs to this batch.
@@ -161,20 +172,40 @@ impl<'a> Columns<'a> {
         match record.value {
             None if self.decoder.skips_tombstones => Some(Added::No),
             None if self.decoder.has_changes => Some(self.add_rewritten(&record, place)),
-            Some(value) if self.decoder.rewrites || self.decoder.is_json && value.first() == Some(&0) => {
+            Some(value)
+                if self.decoder.rewrites || self.decoder.is_json && value.first() == Some(&0) =>
+            {
                 Some(self.add_rewritten(&record, place))
             }
-            _ => self.check(&record).err().map(|problem| self.refuse(&record, place, problem)),
+            _ => self
+                .check(&record)
+                .err()
+                .map(|problem| self.refuse(&record, place, problem)),
         }
     }
 
     #[inline(never)]
     fn add_rewritten(&mut self, record: &Record<'_>, place: &mut Place) -> Added {
-        let (mut scratch, version) = (std::mem::take(&mut self.scratch), self.decoder.version(record, place));
-        let origin = Origin { record, partition: &place.partition, version, envelope: Default::default(), key: None, record_name: None };
+        let (mut scratch, version) = (
+            std::mem::take(&mut self.scratch),
+            self.decoder.version(record, place),
+        );
+        let origin = Origin {
+            record,
+            partition: &place.partition,
+            version,
+            envelope: Default::default(),
+            key: None,
+            record_name: None,
+        };
         let rewritten = match &mut self.converter {
-            Some(converter) => converter.convert(record, place, version, &mut scratch).map(|()| scratch.as_slice()),
-            None => self.decoder.rewrite(record.value.unwrap_or_default(), &origin, &mut scratch).map_err(Refusal::Bad),
+            Some(converter) => converter
+                .convert(record, place, version, &mut scratch)
+                .map(|()| scratch.as_slice()),
+            None => self
+                .decoder
+                .rewrite(record.value.unwrap_or_default(), &origin, &mut scratch)
+                .map_err(Refusal::Bad),
         };
         let added = match rewritten {
             Ok(_) if !self.takes_schema() => Added::No,
@@ -183,13 +214,18 @@ impl<'a> Columns<'a> {
             Err(_) if !self.timestamps.is_empty() => Added::No,
             Err(Refusal::Halt(halt)) => Added::Halted(halt.into()),
             Err(Refusal::Skip(warning)) => {
-                warning.into_iter().for_each(|warning| tracing::warn!("{warning}"));
+                warning
+                    .into_iter()
+                    .for_each(|warning| tracing::warn!("{warning}"));
                 Added::Skipped
             }
         };
         if !matches!(added, Added::No | Added::Halted(_)) {
             place.version = version;
-            place.second_rules = self.converter.as_ref().is_some_and(|converter| converter.reading.rules() == Rules::Second);
+            place.second_rules = self
+                .converter
+                .as_ref()
+                .is_some_and(|converter| converter.reading.rules() == Rules::Second);
         }
         self.scratch = scratch;
         added
@@ -204,7 +240,12 @@ impl<'a> Columns<'a> {
         self.schema.as_ref().map(|own| own.id()) == schema.map(|new| new.id())
     }
 
-    fn add_as(&mut self, rewritten: Result<&[u8], Problem>, record: &Record<'_>, place: &mut Place) -> Added {
+    fn add_as(
+        &mut self,
+        rewritten: Result<&[u8], Problem>,
+        record: &Record<'_>,
+        place: &mut Place,
+    ) -> Added {
         let mut new = *record;
         let checked = rewritten.and_then(|value| {
             new.value = Some(value);
@@ -212,7 +253,11 @@ impl<'a> Columns<'a> {
         });
         let checked = checked.or_else(|problem| {
             new = *record;
-            if self.passes_all { self.check(record) } else { Err(problem) }
+            if self.passes_all {
+                self.check(record)
+            } else {
+                Err(problem)
+            }
         });
         let added = match checked {
             Ok(()) if self.has_room(&new) => {
@@ -232,9 +277,18 @@ impl<'a> Columns<'a> {
     fn check(&self, record: &Record<'_>) -> Result<(), Problem> {
         let longest = self.limits.record_bytes.max(self.limits.bytes);
         if record.size() > longest {
-            return Err((codes::RECORD_TOO_LONG, format!("the record has {} bytes, and the sinks take at most {longest}", record.size())));
+            return Err((
+                codes::RECORD_TOO_LONG,
+                format!(
+                    "the record has {} bytes, and the sinks take at most {longest}",
+                    record.size()
+                ),
+            ));
         }
-        record.value.filter(|_| self.decoder.is_json).map_or(Ok(()), |value| self.decoder.check_json(value))
+        record
+            .value
+            .filter(|_| self.decoder.is_json)
+            .map_or(Ok(()), |value| self.decoder.check_json(value))
     }
 
     /// An undecodable record comes alone, with the bytes that Kafka holds.
@@ -244,16 +298,25 @@ impl<'a> Columns<'a> {
             return Added::No;
         }
         let value = record.value.unwrap_or_default();
-        let kept = value.get(..MAX_UNDECODABLE_BYTES).filter(|_| code == codes::RECORD_TOO_LONG).unwrap_or(value);
+        let kept = value
+            .get(..MAX_UNDECODABLE_BYTES)
+            .filter(|_| code == codes::RECORD_TOO_LONG)
+            .unwrap_or(value);
         let copy = Bytes::copy_from_slice;
-        let headers = record.headers().map(|(name, value)| (copy(name), value.map(copy))).collect();
+        let headers = record
+            .headers()
+            .map(|(name, value)| (copy(name), value.map(copy)))
+            .collect();
         Added::Undecodable(Box::new(Undecodable {
             header: None,
             split: self.split.clone(),
             record: place.number(),
             bytes: copy(kept),
             is_cut: kept.len() < value.len(),
-            envelope: Envelope { key: record.key.map(copy), headers },
+            envelope: Envelope {
+                key: record.key.map(copy),
+                headers,
+            },
             error: SourceError::stop(code, format!("{place}: {what}")),
         }))
     }
@@ -268,10 +331,17 @@ impl<'a> Columns<'a> {
             self.keys.pad(index);
             self.keys.push(record.key);
         }
-        self.timestamps.push(if record.timestamp == -1 { UNKNOWN_TIMESTAMP } else { record.timestamp });
+        self.timestamps.push(if record.timestamp == -1 {
+            UNKNOWN_TIMESTAMP
+        } else {
+            record.timestamp
+        });
         if record.has_headers() {
             self.end_headers(index);
-            for (name, value) in record.headers().filter(|(name, _)| !self.decoder.drops_header(name)) {
+            for (name, value) in record
+                .headers()
+                .filter(|(name, _)| !self.decoder.drops_header(name))
+            {
                 self.header_names.push(Some(name));
                 self.header_values.push(value);
             }
@@ -280,7 +350,8 @@ impl<'a> Columns<'a> {
 
     /// Ends the headers of the first `count` records.
     fn end_headers(&mut self, count: usize) {
-        self.header_ends.resize(count, self.header_names.ends.len() as u32);
+        self.header_ends
+            .resize(count, self.header_names.ends.len() as u32);
     }
 
     /// The batch, if it has a record.
@@ -289,7 +360,11 @@ impl<'a> Columns<'a> {
         self.gaps.retain(|(index, _)| *index < count);
         self.keys.pad(count as usize);
         self.end_headers(count as usize);
-        let Column { bytes, ends, absent } = self.values.finish();
+        let Column {
+            bytes,
+            ends,
+            absent,
+        } = self.values.finish();
         Some(Batch {
             gaps: (!self.gaps.is_empty()).then(|| self.gaps.into()),
             absent: Some(absent),
@@ -301,7 +376,14 @@ impl<'a> Columns<'a> {
                 names: self.header_names.finish(),
                 values: self.header_values.finish(),
             }),
-            ..Batch::new(self.split.clone(), first, count, Framing::Bare, bytes, Some(ends))
+            ..Batch::new(
+                self.split.clone(),
+                first,
+                count,
+                Framing::Bare,
+                bytes,
+                Some(ends),
+            )
         })
     }
 }

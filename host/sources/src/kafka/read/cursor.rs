@@ -1,5 +1,6 @@
 //! Iterates over one fetch response. Markers, aborted transactions, compaction and skipped
-//! tombstones leave gaps between offsets, and each gap ends a batch, unless the reader may span gaps.
+//! tombstones leave gaps between offsets, and each gap ends a batch, unless the reader may span
+//! gaps.
 
 use bytes::{Buf as _, Bytes};
 use weir_kafka::Error;
@@ -37,7 +38,11 @@ pub(super) struct Cursor {
 
 impl Cursor {
     pub(super) fn new(batches: Bytes, aborted: Aborted) -> Self {
-        Self { batches, aborted, ..Self::default() }
+        Self {
+            batches,
+            aborted,
+            ..Self::default()
+        }
     }
 
     /// Passes over a gap, reads up to the next one or to `end` (exclusive), and advances `place`.
@@ -55,7 +60,10 @@ impl Cursor {
         }
         let first = place.number();
         let left = self.batches.len() + self.open.as_ref().map_or(0, |open| open.1.len());
-        columns.reserve(self.between_gaps.map_or(left, |bytes| left.min(bytes + bytes / 4)));
+        columns.reserve(
+            self.between_gaps
+                .map_or(left, |bytes| left.min(bytes + bytes / 4)),
+        );
         match self.collect_runs(place, end, spans_gaps, &mut columns) {
             Ok(Some(bad)) => return Ok(Some(bad)),
             Ok(None) => {}
@@ -63,11 +71,19 @@ impl Cursor {
             Err(error) => self.failure = Some(error),
         }
         let batch = columns.finish(first);
-        self.between_gaps = self.between_gaps.and(batch.as_ref().map(|batch| batch.bytes.len()));
+        self.between_gaps = self
+            .between_gaps
+            .and(batch.as_ref().map(|batch| batch.bytes.len()));
         Ok(batch.map(Read::Batch))
     }
 
-    fn collect_runs(&mut self, place: &mut Place, end: i64, spans_gaps: bool, columns: &mut Columns<'_>) -> Result<Option<Read>, Obstacle> {
+    fn collect_runs(
+        &mut self,
+        place: &mut Place,
+        end: i64,
+        spans_gaps: bool,
+        columns: &mut Columns<'_>,
+    ) -> Result<Option<Read>, Obstacle> {
         loop {
             let other = self.collect(place, end, columns)?;
             if other.is_some() || !spans_gaps || !self.skip_gap(place, end, columns)? {
@@ -79,7 +95,12 @@ impl Cursor {
 
     /// Adds consecutive records. Returns the first one instead, if it cannot be decoded or is
     /// skipped.
-    fn collect(&mut self, place: &mut Place, end: i64, columns: &mut Columns<'_>) -> Result<Option<Read>, Obstacle> {
+    fn collect(
+        &mut self,
+        place: &mut Place,
+        end: i64,
+        columns: &mut Columns<'_>,
+    ) -> Result<Option<Read>, Obstacle> {
         while place.offset < end
             && let Some((batch, records)) = self.front()?
         {
@@ -115,7 +136,12 @@ impl Cursor {
 
     /// Drops the records before `place`, and advances `place` to the next record. Returns true if
     /// it moved.
-    fn skip_gap(&mut self, place: &mut Place, end: i64, columns: &Columns<'_>) -> Result<bool, Error> {
+    fn skip_gap(
+        &mut self,
+        place: &mut Place,
+        end: i64,
+        columns: &Columns<'_>,
+    ) -> Result<bool, Error> {
         let before = place.offset;
         while place.offset < end
             && let Some((batch, records)) = self.front()?
@@ -149,7 +175,11 @@ impl Cursor {
                 self.batches = Bytes::new();
                 return Ok(None);
             };
-            let records = if self.aborted.hides(&batch) { Bytes::new() } else { batch.records()? };
+            let records = if self.aborted.hides(&batch) {
+                Bytes::new()
+            } else {
+                batch.records()?
+            };
             self.open = Some((batch, records));
         }
         Ok(self.open.as_mut())

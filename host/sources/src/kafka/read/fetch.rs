@@ -15,11 +15,20 @@ pub(super) enum Answer {
 }
 
 /// `end`: an offset that the log is known to reach.
-pub(super) fn fetch(cluster: &mut Client, wanted: &Fetch, end: Option<i64>, bytes: i32) -> Result<Answer, Error> {
+pub(super) fn fetch(
+    cluster: &mut Client,
+    wanted: &Fetch,
+    end: Option<i64>,
+    bytes: i32,
+) -> Result<Answer, Error> {
     match cluster.fetch(wanted, Isolation::Committed, bytes)? {
-        Fetched::Records { bytes, aborted, .. } if !bytes.is_empty() => Ok(Answer::Records(Cursor::new(bytes, aborted))),
+        Fetched::Records { bytes, aborted, .. } if !bytes.is_empty() => {
+            Ok(Answer::Records(Cursor::new(bytes, aborted)))
+        }
         // A new leader briefly reports a lower stable offset. That is not the end.
-        Fetched::Records { stable, .. } if end.is_some_and(|end| stable < end) => Err(behind(wanted)),
+        Fetched::Records { stable, .. } if end.is_some_and(|end| stable < end) => {
+            Err(behind(wanted))
+        }
         Fetched::Records { .. } => Ok(Answer::Nothing),
         Fetched::Deleted => Ok(Answer::NoTopic),
         lost @ (Fetched::Diverged { .. } | Fetched::OutOfRange) => {

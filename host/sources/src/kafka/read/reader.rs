@@ -29,8 +29,8 @@ use crate::kafka::position::{Place, entry_for_place};
 const ALL_FETCH_BYTES: usize = 16 * 1024 * 1024;
 const MIN_FETCH_BYTES: usize = 64 * 1024;
 const MAX_FETCH_BYTES: usize = 2 * 1024 * 1024;
-/// How long a fetch or the registry keeps a lane from the other partitions. The request then goes on
-/// without the lane.
+/// How long a fetch or the registry keeps a lane from the other partitions. The request then goes
+/// on without the lane.
 const LANE_PATIENCE: Duration = Duration::from_secs(2);
 
 /// How far a reader goes.
@@ -66,9 +66,25 @@ pub(crate) struct KafkaReader {
 pub(super) type Fetching = Pin<Box<dyn Future<Output = Result<Answer, SourceError>> + Send>>;
 
 impl KafkaReader {
-    pub(crate) fn new(shared: Arc<Shared>, readers: Arc<Readers>, split: SplitId, place: Place, purpose: Purpose) -> Self {
+    pub(crate) fn new(
+        shared: Arc<Shared>,
+        readers: Arc<Readers>,
+        split: SplitId,
+        place: Place,
+        purpose: Purpose,
+    ) -> Self {
         let buffers = Buffers::new(&shared.config).map(Box::new);
-        Self { shared, readers, split, place, purpose, spans_gaps: false, cursor: Cursor::default(), buffers, fetching: None }
+        Self {
+            shared,
+            readers,
+            split,
+            place,
+            purpose,
+            spans_gaps: false,
+            cursor: Cursor::default(),
+            buffers,
+            fetching: None,
+        }
     }
 
     /// The offset at which it ends.
@@ -85,18 +101,53 @@ impl KafkaReader {
 
     /// Reads from the last fetch.
     fn read_fetched(&mut self, limits: &BatchLimits) -> Result<Option<Read>, Obstacle> {
-        let (end, passes_all) = (self.end().unwrap_or(i64::MAX), matches!(self.purpose, Purpose::Replay { passes_all: true, .. }));
-        let (config, Readers { decoder, registry, .. }) = (&self.shared.config, &*self.readers);
-        let reading = if let Purpose::Replay { rules, .. } = self.purpose { Reading::Replay(rules) } else { Reading::First };
-        let converter =
-            self.buffers.as_deref_mut().map(|buffers| Converter { config, decoder, registry: registry.as_ref(), buffers, reading });
-        self.cursor.read(&mut self.place, end, self.spans_gaps, Columns::new(decoder, converter, passes_all, &self.split, limits))
+        let (end, passes_all) = (
+            self.end().unwrap_or(i64::MAX),
+            matches!(
+                self.purpose,
+                Purpose::Replay {
+                    passes_all: true,
+                    ..
+                }
+            ),
+        );
+        let (
+            config,
+            Readers {
+                decoder, registry, ..
+            },
+        ) = (&self.shared.config, &*self.readers);
+        let reading = if let Purpose::Replay { rules, .. } = self.purpose {
+            Reading::Replay(rules)
+        } else {
+            Reading::First
+        };
+        let converter = self.buffers.as_deref_mut().map(|buffers| Converter {
+            config,
+            decoder,
+            registry: registry.as_ref(),
+            buffers,
+            reading,
+        });
+        self.cursor.read(
+            &mut self.place,
+            end,
+            self.spans_gaps,
+            Columns::new(decoder, converter, passes_all, &self.split, limits),
+        )
     }
 
     /// Fetches once, and reads from that.
     async fn read_on(&mut self, limits: &BatchLimits) -> Result<Read, SourceError> {
-        let nothing = if self.end().is_some() { Read::End } else { Read::Idle };
-        let (before, end) = (self.place.offset, self.end().or_else(|| self.shared.state().end(&self.split)));
+        let nothing = if self.end().is_some() {
+            Read::End
+        } else {
+            Read::Idle
+        };
+        let (before, end) = (
+            self.place.offset,
+            self.end().or_else(|| self.shared.state().end(&self.split)),
+        );
         if end == Some(before) {
             self.watch(|watch| watch.failed_fetch = None);
             return Ok(nothing);
@@ -116,7 +167,12 @@ impl KafkaReader {
                 }
             }
         };
-        let read = read.ok_or_else(|| coded(Error::unavailable(format!("{}: the broker sent no complete batch", self.place))))?;
+        let read = read.ok_or_else(|| {
+            coded(Error::unavailable(format!(
+                "{}: the broker sent no complete batch",
+                self.place
+            )))
+        })?;
         self.watch(|watch| watch.failed_fetch = None);
         Ok(read)
     }
@@ -125,29 +181,51 @@ impl KafkaReader {
     async fn fetch(&mut self) -> Option<Result<Answer, SourceError>> {
         let (follows, mut patience) = (self.end().is_none(), LANE_PATIENCE);
         if follows && self.fetching.is_none() {
-            let slow = self.readers.slow_fetches().remove(&self.split).filter(|(place, _)| *place == self.place);
-            let (is_down, has_failed) = self.watch(|watch| (watch.is_down(), watch.failed_fetch.is_some()))?;
+            let slow = self
+                .readers
+                .slow_fetches()
+                .remove(&self.split)
+                .filter(|(place, _)| *place == self.place);
+            let (is_down, has_failed) =
+                self.watch(|watch| (watch.is_down(), watch.failed_fetch.is_some()))?;
             if is_down && slow.is_none() {
                 return None;
             }
-            patience = if has_failed || slow.is_some() { Duration::ZERO } else { patience };
+            patience = if has_failed || slow.is_some() {
+                Duration::ZERO
+            } else {
+                patience
+            };
             self.fetching = slow.map(|(_, fetching)| fetching);
         }
         let end = self.end();
         let fetching = self.fetching.get_or_insert_with(|| {
             let state = self.shared.state();
             let wanted = self.place.fetch(state.marks.real(&self.place.partition));
-            let share = (ALL_FETCH_BYTES / state.watched.len().max(1)).clamp(MIN_FETCH_BYTES, MAX_FETCH_BYTES);
+            let share = (ALL_FETCH_BYTES / state.watched.len().max(1))
+                .clamp(MIN_FETCH_BYTES, MAX_FETCH_BYTES);
             // A slice may have a single record.
             let is_short = end.is_some_and(|end| end - wanted.offset < 100);
             let bytes = if is_short { MIN_FETCH_BYTES } else { share } as i32;
-            Box::pin(self.shared.brokers.ask(move |cluster| fetch(cluster, &wanted, end, bytes)))
+            Box::pin(
+                self.shared
+                    .brokers
+                    .ask(move |cluster| fetch(cluster, &wanted, end, bytes)),
+            )
         });
-        let answer = if follows { tokio::time::timeout(patience, fetching).await.ok() } else { Some(fetching.await) };
+        let answer = if follows {
+            tokio::time::timeout(patience, fetching).await.ok()
+        } else {
+            Some(fetching.await)
+        };
         if let Some(slow) = self.fetching.take().filter(|_| answer.is_none()) {
             // The lane may close this reader before the split's next turn.
-            self.readers.slow_fetches().insert(self.split.clone(), (self.place.clone(), slow));
-            let waiting = coded(Error::unavailable("the leader has not answered the last fetch"));
+            self.readers
+                .slow_fetches()
+                .insert(self.split.clone(), (self.place.clone(), slow));
+            let waiting = coded(Error::unavailable(
+                "the leader has not answered the last fetch",
+            ));
             self.watch(|watch| Trouble::prolong(&mut watch.failed_fetch, waiting));
         }
         answer
@@ -159,16 +237,29 @@ impl KafkaReader {
         if matches!(self.purpose, Purpose::Replay { .. }) {
             return Err(SourceError::stop(*code, format!("{}: {what}", self.place)));
         }
-        if !self.shared.config.abandon.contains(&entry_for_place(&self.place)) {
+        if !self
+            .shared
+            .config
+            .abandon
+            .contains(&entry_for_place(&self.place))
+        {
             return Err(losses::error(&self.shared, &self.split, &self.place, loss).await);
         }
-        tracing::warn!(code = code.text, "{}: {what}. Continuing at offset {next}, as configured in `abandon`", self.place);
+        tracing::warn!(
+            code = code.text,
+            "{}: {what}. Continuing at offset {next}, as configured in `abandon`",
+            self.place
+        );
         self.place.jump_to(*next);
         Ok(Read::Skipped)
     }
 
     /// Reads on once the registry has sent the schemas of the next record's value and key.
-    async fn after_obstacle(&mut self, mut obstacle: Obstacle, limits: &BatchLimits) -> Result<Read, SourceError> {
+    async fn after_obstacle(
+        &mut self,
+        mut obstacle: Obstacle,
+        limits: &BatchLimits,
+    ) -> Result<Read, SourceError> {
         loop {
             let (wanted, is_needed) = match obstacle {
                 Obstacle::Batch(error) => return self.after_bad_batch(error).await,
@@ -179,12 +270,20 @@ impl KafkaReader {
                 },
             };
             if let Some(registry) = &self.readers.registry
-                && let Err(error) = registry.load(&wanted, (self.end().is_none() || !is_needed).then_some(LANE_PATIENCE)).await
+                && let Err(error) = registry
+                    .load(
+                        &wanted,
+                        (self.end().is_none() || !is_needed).then_some(LANE_PATIENCE),
+                    )
+                    .await
                 && is_needed
             {
                 // The next read begins with a fetch, so it pauses as after any failure.
                 self.cursor = Cursor::default();
-                return Err(SourceError { message: format!("{}: {error}", self.place), ..error });
+                return Err(SourceError {
+                    message: format!("{}: {error}", self.place),
+                    ..error
+                });
             }
             match self.read_fetched(limits) {
                 Ok(read) => return Ok(read.unwrap_or(Read::Skipped)),
@@ -197,9 +296,17 @@ impl KafkaReader {
         self.cursor = Cursor::default();
         match error.kind {
             ErrorKind::Unreadable { last_offset } => {
-                self.after_loss(Loss { code: codes::UNREADABLE, what: error.message, next: last_offset.saturating_add(1) }).await
+                self.after_loss(Loss {
+                    code: codes::UNREADABLE,
+                    what: error.message,
+                    next: last_offset.saturating_add(1),
+                })
+                .await
             }
-            _ => Err(coded(Error { message: format!("{}: {error}", self.place.partition), ..error })),
+            _ => Err(coded(Error {
+                message: format!("{}: {error}", self.place.partition),
+                ..error
+            })),
         }
     }
 
@@ -208,20 +315,38 @@ impl KafkaReader {
         let (shared, partition) = (&*self.shared, &self.place.partition);
         let is_gone = if self.end().is_some() {
             let real = shared.state().marks.real(partition);
-            !matches!(topics::fates(shared, vec![real]).await?.as_slice(), [Fate::Exists(_)])
+            !matches!(
+                topics::fates(shared, vec![real]).await?.as_slice(),
+                [Fate::Exists(_)]
+            )
         } else {
             shared.misses_a_topic.notify_one();
             self.watch(|watch| watch.is_deleted) == Some(true)
         };
         if !is_gone {
-            return Err(coded(Error::unavailable(format!("the brokers do not show topic {}", partition.topic))));
+            return Err(coded(Error::unavailable(format!(
+                "the brokers do not show topic {}",
+                partition.topic
+            ))));
         }
         let state = shared.state();
-        let is_read = state.last_known_end(&self.split).is_some_and(|end| end <= self.place.offset);
+        let is_read = state
+            .last_known_end(&self.split)
+            .is_some_and(|end| end <= self.place.offset);
         match self.purpose {
             Purpose::Follow if is_read => Ok(Read::Idle),
-            _ if shared.config.abandon.contains(&losses::entry_for_topic(&partition.topic, partition.id)) => Ok(Read::End),
-            _ => Err(losses::replaced(shared, &state, &[(partition.topic.clone(), partition.id)])),
+            _ if shared
+                .config
+                .abandon
+                .contains(&losses::entry_for_topic(&partition.topic, partition.id)) =>
+            {
+                Ok(Read::End)
+            }
+            _ => Err(losses::replaced(
+                shared,
+                &state,
+                &[(partition.topic.clone(), partition.id)],
+            )),
         }
     }
 }

@@ -14,7 +14,15 @@ fn keys(abandon: &Value) -> Value {
 }
 
 fn versions(run: &Run) -> Vec<i64> {
-    run.records.iter().map(|(_, row)| serde_json::from_str::<Value>(row).unwrap()["v"].as_i64().unwrap() - FIRST).collect()
+    run.records
+        .iter()
+        .map(|(_, row)| {
+            serde_json::from_str::<Value>(row).unwrap()["v"]
+                .as_i64()
+                .unwrap()
+                - FIRST
+        })
+        .collect()
 }
 
 /// Reads the first partition of a run again. Without `second_rules`, Weir 0.3.0 has made that run.
@@ -22,14 +30,20 @@ pub(super) async fn replay(cluster: &Cluster, keys: Value, first: &Run, second_r
     let (split, reader) = first.readers.first_key_value().unwrap();
     let mut to = Place::decode(split, &reader.position()).unwrap();
     assert!(std::mem::replace(&mut to.second_rules, second_rules));
-    let (from, tail) = (Place::at(to.partition.clone(), 0).encode(), weir_protocol::Hash::of(&[]));
+    let (from, tail) = (
+        Place::at(to.partition.clone(), 0).encode(),
+        weir_protocol::Hash::of(&[]),
+    );
     let records = first.records.len() + first.undecodable.len();
     let gaps = to.offset as usize - records;
-    let slice =
-        json!({ "split": split, "from": from, "to": to.encode(), "first": 0, "records": records, "gaps": gaps, "bytes": 0, "tail": tail });
+    let slice = json!({ "split": split, "from": from, "to": to.encode(), "first": 0, "records": records, "gaps": gaps, "bytes": 0, "tail": tail });
     let mut again = Run::new(cluster, keys, &first.ledger);
     again.read().await.unwrap();
-    let mut reader = again.source.replay(&serde_json::from_value(slice).unwrap()).await.unwrap();
+    let mut reader = again
+        .source
+        .replay(&serde_json::from_value(slice).unwrap())
+        .await
+        .unwrap();
     again.drain(reader.as_mut()).await.unwrap();
     again
 }
@@ -37,45 +51,98 @@ pub(super) async fn replay(cluster: &Cluster, keys: Value, first: &Run, second_r
 #[tokio::test]
 async fn a_delete_and_its_tombstone_become_rows_unless_tombstones_are_skipped() {
     let cluster = cluster_with(&[&[r#"{"op":"d","before":{"id":1,"a":2},"after":null}"#]]);
-    cluster.state().log("t", 0).push(Some(br#"{"id":1}"#), None, &[]);
-    let mut keys = json!({ "format": "json", "changes": "debezium", "metadata": { "before": "old" } });
-    let rows = [r#"{"id":1,"__deleted":true,"old":null}"#, r#"{"id":1,"a":2,"__deleted":true,"old":{"id":1,"a":2}}"#];
-    assert_eq!(Run::to_end(&cluster, keys.clone(), &Ledger::default()).await.unwrap().values(), rows);
+    cluster
+        .state()
+        .log("t", 0)
+        .push(Some(br#"{"id":1}"#), None, &[]);
+    let mut keys =
+        json!({ "format": "json", "changes": "debezium", "metadata": { "before": "old" } });
+    let rows = [
+        r#"{"id":1,"__deleted":true,"old":null}"#,
+        r#"{"id":1,"a":2,"__deleted":true,"old":{"id":1,"a":2}}"#,
+    ];
+    assert_eq!(
+        Run::to_end(&cluster, keys.clone(), &Ledger::default())
+            .await
+            .unwrap()
+            .values(),
+        rows
+    );
     keys["tombstones"] = json!("skip");
-    assert_eq!(Run::to_end(&cluster, keys, &Ledger::default()).await.unwrap().values(), rows[1..]);
+    assert_eq!(
+        Run::to_end(&cluster, keys, &Ledger::default())
+            .await
+            .unwrap()
+            .values(),
+        rows[1..]
+    );
 }
 
 #[tokio::test]
 async fn versions_do_not_depend_on_batches_or_restarts() {
     let cluster = cluster_with(&[&[INSERT; 150]]);
-    let first = Run::to_end(&cluster, keys(&json!([])), &Ledger::default()).await.unwrap();
+    let first = Run::to_end(&cluster, keys(&json!([])), &Ledger::default())
+        .await
+        .unwrap();
     assert_eq!(versions(&first), (0..150).collect::<Vec<_>>());
     cluster.state().log("t", 0).write(&["no event", INSERT]);
-    assert_eq!(versions(&Run::to_end(&cluster, keys(&json!([])), &first.ledger).await.unwrap()), [151]);
+    assert_eq!(
+        versions(
+            &Run::to_end(&cluster, keys(&json!([])), &first.ledger)
+                .await
+                .unwrap()
+        ),
+        [151]
+    );
 }
 
 /// Weir 0.2.0 refuses a position with a field that it does not know.
 #[tokio::test]
 async fn a_position_holds_a_version_only_on_request() {
-    let run =
-        Run::to_end(&cluster_with(&[&[INSERT]]), json!({ "format": "json", "changes": "debezium" }), &Ledger::default()).await.unwrap();
-    assert!(run.ledger.positions.values().all(|position| !String::from_utf8_lossy(&position.0).contains("version")));
+    let run = Run::to_end(
+        &cluster_with(&[&[INSERT]]),
+        json!({ "format": "json", "changes": "debezium" }),
+        &Ledger::default(),
+    )
+    .await
+    .unwrap();
+    assert!(
+        run.ledger
+            .positions
+            .values()
+            .all(|position| !String::from_utf8_lossy(&position.0).contains("version"))
+    );
 }
 
 #[tokio::test]
 async fn a_truncate_and_a_placeholder_stop_the_first_read_but_no_replay() {
-    let (cluster, mut abandon) = (cluster_with(&[&[INSERT, r#"{"op":"t"}"#, INCOMPLETE, INSERT]]), Vec::new());
+    let (cluster, mut abandon) = (
+        cluster_with(&[&[INSERT, r#"{"op":"t"}"#, INCOMPLETE, INSERT]]),
+        Vec::new(),
+    );
     let delete = format!("WHERE v < {}`", FIRST + 1);
-    for (code, entry, advice) in
-        [(codes::CHANGE_TRUNCATE, "truncate:t/0@1", &*delete), (codes::CHANGE_INCOMPLETE, "incomplete:t", "`note`")]
-    {
-        let error = Run::to_end(&cluster, keys(&json!(abandon)), &Ledger::default()).await.err().unwrap();
-        assert_eq!((error.code, error.retry, entries(&error)), (code, false, json!([entry])));
+    for (code, entry, advice) in [
+        (codes::CHANGE_TRUNCATE, "truncate:t/0@1", &*delete),
+        (codes::CHANGE_INCOMPLETE, "incomplete:t", "`note`"),
+    ] {
+        let error = Run::to_end(&cluster, keys(&json!(abandon)), &Ledger::default())
+            .await
+            .err()
+            .unwrap();
+        assert_eq!(
+            (error.code, error.retry, entries(&error)),
+            (code, false, json!([entry]))
+        );
         assert!(error.message.contains(advice), "{error}");
         abandon.push(entry);
     }
-    let first = Run::to_end(&cluster, keys(&json!(abandon)), &Ledger::default()).await.unwrap();
-    assert_eq!((versions(&first), &*first.undecodable[0].bytes), (vec![0, 3], INCOMPLETE.as_bytes()));
+    let first = Run::to_end(&cluster, keys(&json!(abandon)), &Ledger::default())
+        .await
+        .unwrap();
+    assert_eq!(
+        (versions(&first), &*first.undecodable[0].bytes),
+        (vec![0, 3], INCOMPLETE.as_bytes())
+    );
 
     let again = replay(&cluster, keys(&json!([])), &first, true).await;
     assert_eq!((again.records, again.undecodable.len()), (first.records, 1));
@@ -83,11 +150,31 @@ async fn a_truncate_and_a_placeholder_stop_the_first_read_but_no_replay() {
 
 #[test]
 fn a_test_gets_the_rows_of_its_events() {
-    let config = config(&cluster_with(&[]), json!({ "format": "connect-json", "changes": "debezium", "metadata": { "version": "v" } }));
-    let values = [Some(INSERT.to_owned()), Some(format!(r#"{{"schema":null,"payload":{INSERT}}}"#)), Some("{}".to_owned()), None];
-    let done = config.rehearse(Some(br#"{"id":2}"#), values.map(|value| value.map(String::into_bytes)).into()).unwrap();
-    let rows = [r#"{"id":1,"__deleted":false,"v":1}"#, r#"{"id":1,"__deleted":false,"v":2}"#, r#"{"id":2,"__deleted":true,"v":4}"#];
-    assert_eq!((done.records, done.undecodable.len()), (rows.map(|row| Some(row.into())).into(), 1));
+    let config = config(
+        &cluster_with(&[]),
+        json!({ "format": "connect-json", "changes": "debezium", "metadata": { "version": "v" } }),
+    );
+    let values = [
+        Some(INSERT.to_owned()),
+        Some(format!(r#"{{"schema":null,"payload":{INSERT}}}"#)),
+        Some("{}".to_owned()),
+        None,
+    ];
+    let done = config
+        .rehearse(
+            Some(br#"{"id":2}"#),
+            values.map(|value| value.map(String::into_bytes)).into(),
+        )
+        .unwrap();
+    let rows = [
+        r#"{"id":1,"__deleted":false,"v":1}"#,
+        r#"{"id":1,"__deleted":false,"v":2}"#,
+        r#"{"id":2,"__deleted":true,"v":4}"#,
+    ];
+    assert_eq!(
+        (done.records, done.undecodable.len()),
+        (rows.map(|row| Some(row.into())).into(), 1)
+    );
 }
 
 #[tokio::test]
@@ -96,21 +183,52 @@ async fn a_placeholder_in_a_list_of_times_passes_only_in_a_repair_for_the_old_ve
         let list = json!({ "field": "a", "type": "array", "items": { "type": "int64", "name": format!("io.debezium.time.{name}") } });
         let event = json!({ "schema": { "type": "struct", "fields": [list] }, "payload": { "a": b"__debezium_unavailable_value" } });
         let cluster = cluster_with(&[&[&event.to_string()]]);
-        let keys = json!({ "format": "connect-json", "changes": "upsert", "abandon": ["incomplete:t"] });
-        let first = Run::to_end(&cluster, keys.clone(), &Ledger::default()).await.unwrap();
+        let keys =
+            json!({ "format": "connect-json", "changes": "upsert", "abandon": ["incomplete:t"] });
+        let first = Run::to_end(&cluster, keys.clone(), &Ledger::default())
+            .await
+            .unwrap();
         assert_eq!(first.undecodable[0].error.code, codes::CHANGE_INCOMPLETE);
-        assert_eq!(replay(&cluster, keys.clone(), &first, true).await.undecodable.len(), 1);
-        assert_eq!(replay(&cluster, keys, &first, false).await.values()[0].split(',').count(), 29);
+        assert_eq!(
+            replay(&cluster, keys.clone(), &first, true)
+                .await
+                .undecodable
+                .len(),
+            1
+        );
+        assert_eq!(
+            replay(&cluster, keys, &first, false).await.values()[0]
+                .split(',')
+                .count(),
+            29
+        );
     }
 }
 
 #[tokio::test]
 async fn a_missing_topic_is_waited_for_unless_a_restart_could_skip_its_rows() {
-    let (cluster, mut keys) = (Cluster::start(1), json!({ "format": "json", "changes": "debezium", "discover_every": "1s" }));
+    let (cluster, mut keys) = (
+        Cluster::start(1),
+        json!({ "format": "json", "changes": "debezium", "discover_every": "1s" }),
+    );
     let mut run = Run::new(&cluster, keys.clone(), &Ledger::default());
-    run.until(|run| run.source.blocked().iter().any(|split| split.cause.name() == "no-topic")).await.unwrap();
+    run.until(|run| {
+        run.source
+            .blocked()
+            .iter()
+            .any(|split| split.cause.name() == "no-topic")
+    })
+    .await
+    .unwrap();
     keys["start"] = json!("latest");
-    assert_eq!(Run::new(&cluster, keys, &Ledger::default()).read().await.unwrap_err().code, codes::NO_TOPIC);
+    assert_eq!(
+        Run::new(&cluster, keys, &Ledger::default())
+            .read()
+            .await
+            .unwrap_err()
+            .code,
+        codes::NO_TOPIC
+    );
     cluster.state().create("t", 1);
     cluster.state().log("t", 0).write(&[INSERT]);
     run.until_records(1).await;
@@ -119,23 +237,45 @@ async fn a_missing_topic_is_waited_for_unless_a_restart_could_skip_its_rows() {
 
 #[test]
 fn keys_shape_the_row() {
-    let bytes =
-        json!({ "type": "struct", "fields": [{ "field": "after", "type": "struct", "fields": [{ "field": "A", "type": "bytes" }] }] });
-    let payload = json!({ "op": "r", "after": { "A": "3q0=" }, "source": { "table": "T", "ts_ms": 1 } });
+    let bytes = json!({ "type": "struct", "fields": [{ "field": "after", "type": "struct", "fields": [{ "field": "A", "type": "bytes" }] }] });
+    let payload =
+        json!({ "op": "r", "after": { "A": "3q0=" }, "source": { "table": "T", "ts_ms": 1 } });
     let keyed = |format| json!({ "whole_key": true, "key_field": "id", "key_format": format, "omit": ["A"] });
     let metadata = json!({ "omit": ["A"], "metadata": { "op": "o", "source_table": "t", "source_time": "at" } });
     for (mut keys, key, mut row) in [
-        (json!({ "bytes": "hex", "names": "lower" }), &b""[..], json!({ "a": "DEAD" })),
-        (metadata, b"", json!({ "o": "r", "t": "T", "at": "1970-01-01T00:00:00.001Z" })),
+        (
+            json!({ "bytes": "hex", "names": "lower" }),
+            &b""[..],
+            json!({ "a": "DEAD" }),
+        ),
+        (
+            metadata,
+            b"",
+            json!({ "o": "r", "t": "T", "at": "1970-01-01T00:00:00.001Z" }),
+        ),
         (keyed("text"), b"7", json!({ "id": "7" })),
         (keyed("json"), b"7", json!({ "id": 7 })),
-        (keyed("integer"), &(-2_i32).to_be_bytes(), json!({ "id": -2 })),
-        (keyed("integer"), &258_i64.to_be_bytes(), json!({ "id": 258 })),
+        (
+            keyed("integer"),
+            &(-2_i32).to_be_bytes(),
+            json!({ "id": -2 }),
+        ),
+        (
+            keyed("integer"),
+            &258_i64.to_be_bytes(),
+            json!({ "id": 258 }),
+        ),
         (keyed("bytes"), b"\xff", json!({ "id": "/w==" })),
     ] {
-        (keys["format"], keys["changes"], row["__deleted"]) = (json!("connect-json"), json!("debezium"), json!(false));
+        (keys["format"], keys["changes"], row["__deleted"]) =
+            (json!("connect-json"), json!("debezium"), json!(false));
         let event = json!({ "schema": bytes, "payload": payload }).to_string();
-        let done = config(&cluster_with(&[]), keys).rehearse(Some(key), vec![Some(event.into())]).unwrap();
-        assert_eq!(serde_json::from_slice::<Value>(done.records[0].as_ref().unwrap()).unwrap(), row);
+        let done = config(&cluster_with(&[]), keys)
+            .rehearse(Some(key), vec![Some(event.into())])
+            .unwrap();
+        assert_eq!(
+            serde_json::from_slice::<Value>(done.records[0].as_ref().unwrap()).unwrap(),
+            row
+        );
     }
 }

@@ -12,9 +12,15 @@ pub(super) const OWNED_HEADERS: &[(&str, &str)] = &[
     ("two_phase_commit", "it is always true"),
     ("txn_id", "it belongs to another request"),
     ("txn_operation", "it belongs to another request"),
-    ("group_commit", "it is always off_mode, or Doris would replace the label and so lose the transaction"),
+    (
+        "group_commit",
+        "it is always off_mode, or Doris would replace the label and so lose the transaction",
+    ),
     ("format", "it follows the pipeline's input format"),
-    ("read_json_by_line", "it follows the pipeline's input format"),
+    (
+        "read_json_by_line",
+        "it follows the pipeline's input format",
+    ),
     ("strip_outer_array", "one record must stay one row"),
     ("line_delimiter", "the sink decides where rows end"),
     ("skip_lines", "it would drop records"),
@@ -28,7 +34,10 @@ pub(super) const OWNED_HEADERS: &[(&str, &str)] = &[
     ("auth-token", "use the keys `user` and `password`"),
     ("expect", "the sink sends it"),
     ("accept-encoding", "the sink sends it"),
-    ("content-length", "the body's length is not known before its end"),
+    (
+        "content-length",
+        "the body's length is not known before its end",
+    ),
     ("transfer-encoding", "the host sends it"),
     ("connection", "the host sends it"),
     ("host", "the host sends it"),
@@ -37,16 +46,33 @@ pub(super) const OWNED_HEADERS: &[(&str, &str)] = &[
 /// Load headers that would undo `key`, `deleted` or `version`, each with the alternative.
 const NOT_FOR_CHANGES: &[(&[&str], &str)] = &[
     (&["jsonpaths", "json_root"], "rename fields in a `map` step"),
-    (&["column_separator", "enclose", "escape"], "describe the CSV at the source"),
-    (&["merge_type", "delete", "hidden_columns"], "`deleted` marks deletes"),
-    (&["function_column.sequence_col"], "`version` names the sequence column"),
-    (&["partial_columns", "unique_key_update_mode"], "a change is a whole row"),
-    (&["where"], "it could drop a delete; mark unwanted rows as deleted in a `map` step"),
+    (
+        &["column_separator", "enclose", "escape"],
+        "describe the CSV at the source",
+    ),
+    (
+        &["merge_type", "delete", "hidden_columns"],
+        "`deleted` marks deletes",
+    ),
+    (
+        &["function_column.sequence_col"],
+        "`version` names the sequence column",
+    ),
+    (
+        &["partial_columns", "unique_key_update_mode"],
+        "a change is a whole row",
+    ),
+    (
+        &["where"],
+        "it could drop a delete; mark unwanted rows as deleted in a `map` step",
+    ),
 ];
 
 impl Config {
     pub(super) fn check_headers_of_changes(&self) -> Result<(), ConfigError> {
-        let mut unfit = NOT_FOR_CHANGES.iter().flat_map(|(names, instead)| names.iter().map(move |name| (*name, *instead)));
+        let mut unfit = NOT_FOR_CHANGES
+            .iter()
+            .flat_map(|(names, instead)| names.iter().map(move |name| (*name, *instead)));
         match unfit.find(|(name, _)| self.takes_changes() && self.gives_header(name)) {
             Some((name, instead)) => Err(ConfigError::NotForChanges { name, instead }),
             None => Ok(()),
@@ -55,7 +81,10 @@ impl Config {
 
     /// Whether a header needs CSV rows, or their names in the header `columns`.
     pub(crate) fn keeps_csv(&self) -> bool {
-        NOT_FOR_CHANGES.iter().flat_map(|(names, _)| *names).any(|name| self.gives_header(name))
+        NOT_FOR_CHANGES
+            .iter()
+            .flat_map(|(names, _)| *names)
+            .any(|name| self.gives_header(name))
     }
 
     /// Whether `load_headers` has this header, in any case.
@@ -65,12 +94,16 @@ impl Config {
 
     /// The value of a header in `load_headers`.
     pub(crate) fn header(&self, name: &str) -> Option<&str> {
-        self.load_headers.iter().find(|(given, _)| given.eq_ignore_ascii_case(name)).map(|(_, value)| value.trim())
+        self.load_headers
+            .iter()
+            .find(|(given, _)| given.eq_ignore_ascii_case(name))
+            .map(|(_, value)| value.trim())
     }
 
     /// Whether a header has this value, in any case.
     pub(crate) fn has_header(&self, name: &str, value: &str) -> bool {
-        self.header(name).is_some_and(|given| given.eq_ignore_ascii_case(value))
+        self.header(name)
+            .is_some_and(|given| given.eq_ignore_ascii_case(value))
     }
 
     /// Whether Doris finds JSON values by paths, instead of by their keys.
@@ -89,16 +122,24 @@ impl Config {
 
 /// Whether `value` can be sent as header `name`.
 pub(crate) fn check_value(name: &str, value: &str) -> Result<(), ConfigError> {
-    HeaderValue::from_bytes(value.as_bytes()).map(drop).map_err(|_| ConfigError::HeaderValue(name.to_owned()))
+    HeaderValue::from_bytes(value.as_bytes())
+        .map(drop)
+        .map_err(|_| ConfigError::HeaderValue(name.to_owned()))
 }
 
-pub(super) fn load_headers(raw: BTreeMap<String, String>) -> Result<Vec<(String, String)>, ConfigError> {
+pub(super) fn load_headers(
+    raw: BTreeMap<String, String>,
+) -> Result<Vec<(String, String)>, ConfigError> {
     for (name, value) in &raw {
         let lower = name.to_ascii_lowercase();
         if let Some((_, instead)) = OWNED_HEADERS.iter().find(|(owned, _)| *owned == lower) {
-            return Err(ConfigError::OwnedHeader { name: name.clone(), instead });
+            return Err(ConfigError::OwnedHeader {
+                name: name.clone(),
+                instead,
+            });
         }
-        HeaderName::from_bytes(name.as_bytes()).map_err(|_| ConfigError::HeaderName(name.clone()))?;
+        HeaderName::from_bytes(name.as_bytes())
+            .map_err(|_| ConfigError::HeaderName(name.clone()))?;
         check_value(name, value)?;
     }
     Ok(raw.into_iter().collect())

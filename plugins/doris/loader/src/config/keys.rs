@@ -15,7 +15,8 @@ const URL_START: &str = "^https?://";
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(title = "Apache Doris sink")]
-// The numbers are the defaults of Doris's `label_num_threshold` and `streaming_label_keep_max_second`.
+// The numbers are the defaults of Doris's `label_num_threshold` and
+// `streaming_label_keep_max_second`.
 #[schemars(extend("x-weir-checks-replay" = true))]
 #[schemars(extend("x-weir-checks-config" = true, "x-weir-reach" = { "http": ["/fe", "/be", "/addresses"] }))]
 #[schemars(extend("x-weir-url" = {
@@ -62,13 +63,13 @@ pub struct Keys {
     /// same name.
     #[schemars(length(min = 1))]
     pub(super) columns: Option<String>,
-    /// The columns of the table's unique key. `deleted` needs them if Doris does not report them, as
-    /// before 2025.
+    /// The columns of the table's unique key. `deleted` needs them if Doris does not report them,
+    /// as before 2025.
     #[serde(default)]
     #[schemars(extend("default" = null))]
     pub(super) key: Vec<String>,
-    /// The field that marks a record as a delete, such as __deleted. If the table has a column of that
-    /// name, the row stays, marked. false: every record is a row.
+    /// The field that marks a record as a delete, such as __deleted. If the table has a column of
+    /// that name, the row stays, marked. false: every record is a row.
     #[serde(default)]
     pub(super) deleted: Deleted,
     /// The table's sequence column. A record changes nothing if the stored value is greater.
@@ -89,7 +90,8 @@ pub struct Keys {
     /// For `create`: one partition for each hour, day, week, month or year of a column.
     #[schemars(extend("examples" = [{ "column": "created", "unit": "month" }]))]
     pub(super) partition_by: Option<Partitions>,
-    /// For `create`: the columns whose hash chooses a bucket. By default the unique key does, or else chance.
+    /// For `create`: the columns whose hash chooses a bucket. By default the unique key does, or
+    /// else chance.
     #[serde(default)]
     pub(super) distribute_by: Vec<String>,
     /// For `create`: the number of buckets in a partition. By default, Doris chooses it.
@@ -108,7 +110,8 @@ pub struct Keys {
     #[serde(default)]
     #[schemars(extend("examples" = [{ "customer": "buyer" }]))]
     pub(super) renamed: BTreeMap<String, String>,
-    /// Reject a value that its column would change, also in a field without a type. The sink then reads each value.
+    /// Reject a value that its column would change, also in a field without a type. The sink then
+    /// reads each value.
     #[serde(default)]
     pub(super) exact: bool,
     /// Columns whose numbers may be rounded, and whose times may be cut.
@@ -118,7 +121,8 @@ pub struct Keys {
     pub(super) time_unit: Option<TimeUnit>,
     /// The order of dates such as 01/02/2024. dmy: the day is first. mdy: the month is first.
     pub(super) date_order: Option<DateOrder>,
-    /// The mark before the decimals of numbers in CSV fields and JSON strings. comma: 1.234,5. point: 1,234.5.
+    /// The mark before the decimals of numbers in CSV fields and JSON strings. comma: 1.234,5.
+    /// point: 1,234.5.
     pub(super) decimal_mark: Option<DecimalMark>,
     /// The zone of DATETIME columns: `cluster`, `UTC`, an offset, or a name such as Europe/Berlin.
     pub(super) time_zone: Option<String>,
@@ -126,20 +130,20 @@ pub struct Keys {
     #[serde(default)]
     #[schemars(extend("default" = "none"))]
     pub(super) compression: Compression,
-    /// Additional Stream Load headers, sent unchanged, such as where, jsonpaths or
-    /// partial_columns. If you set column_separator, enclose or escape, the sink sends CSV rows unchanged
-    /// and Doris parses them. The sink refuses headers that affect exactly-once delivery, framing
-    /// or authentication.
+    /// Additional Stream Load headers, sent unchanged, such as where, jsonpaths or partial_columns.
+    /// If you set column_separator, enclose or escape, the sink sends CSV rows unchanged and Doris
+    /// parses them. The sink refuses headers that affect exactly-once delivery, framing or
+    /// authentication.
     #[serde(default)]
     pub(super) load_headers: BTreeMap<String, String>,
-    /// What to do with a JSON key that no column takes: `warn` names it in the log, `reject` rejects
-    /// the record, and `ignore` drops the value silently. An unknown CSV column stops the pipeline, except
-    /// with `ignore`. With `warn`, so does a key that differs from a column only in case. With `deleted`,
-    /// the default is `reject`.
+    /// What to do with a JSON key that no column takes: `warn` names it in the log, `reject`
+    /// rejects the record, and `ignore` drops the value silently. An unknown CSV column stops the
+    /// pipeline, except with `ignore`. With `warn`, so does a key that differs from a column only
+    /// in case. With `deleted`, the default is `reject`.
     #[schemars(extend("default" = "warn"))]
     pub(super) unknown_fields: Option<UnknownFields>,
-    /// Doris's strict mode. A value that cannot be converted to its column's type, or is too long, fails
-    /// the transaction instead of becoming NULL or being cut.
+    /// Doris's strict mode. A value that cannot be converted to its column's type, or is too long,
+    /// fails the transaction instead of becoming NULL or being cut.
     #[serde(default = "yes")]
     pub(super) strict: bool,
     /// The fraction of a transaction's rows that Doris may drop because they do not fit the table.

@@ -10,7 +10,11 @@ impl Config {
     /// The table's identity for the host:
     /// `doris://<database>.<table>@<cluster, or front ends in order>`.
     pub(crate) fn target(&self) -> String {
-        self.table_at(self.cluster.as_deref().unwrap_or(&self.front_ends().join(",")))
+        self.table_at(
+            self.cluster
+                .as_deref()
+                .unwrap_or(&self.front_ends().join(",")),
+        )
     }
 
     /// The table's names under other lists of front ends, or without `cluster`. Each single front
@@ -19,12 +23,22 @@ impl Config {
     pub(crate) fn other_names(&self) -> Vec<String> {
         let front_ends = self.front_ends();
         let mut lists: Vec<String> = match front_ends.len() {
-            count if count <= FRONT_ENDS_IN_ANY_CHOICE => (1..1_usize << count).map(|choice| chosen(&front_ends, choice)).collect(),
-            _ => front_ends.iter().map(|each| (*each).to_owned()).chain([front_ends.join(",")]).collect(),
+            count if count <= FRONT_ENDS_IN_ANY_CHOICE => (1..1_usize << count)
+                .map(|choice| chosen(&front_ends, choice))
+                .collect(),
+            _ => front_ends
+                .iter()
+                .map(|each| (*each).to_owned())
+                .chain([front_ends.join(",")])
+                .collect(),
         };
         lists.sort_by_key(|list| list.matches(',').count());
         let target = self.target();
-        lists.iter().map(|list| self.table_at(list)).filter(|name| *name != target).collect()
+        lists
+            .iter()
+            .map(|list| self.table_at(list))
+            .filter(|name| *name != target)
+            .collect()
     }
 
     /// The front ends' addresses, sorted and without duplicates.
@@ -42,6 +56,11 @@ impl Config {
 
 /// The front ends whose bits are set.
 fn chosen(front_ends: &[&str], choice: usize) -> String {
-    let chosen: Vec<&str> = front_ends.iter().enumerate().filter(|(at, _)| choice & (1 << at) != 0).map(|(_, each)| *each).collect();
+    let chosen: Vec<&str> = front_ends
+        .iter()
+        .enumerate()
+        .filter(|(at, _)| choice & (1 << at) != 0)
+        .map(|(_, each)| *each)
+        .collect();
     chosen.join(",")
 }

@@ -18,7 +18,12 @@ fn the_schema_and_the_type_know_the_same_keys() {
     let schema: Value = serde_json::from_str(&weir_sdk::config::schema::<Keys>()).unwrap();
     assert_eq!(schema["additionalProperties"], json!(false));
     for (key, property) in schema["properties"].as_object().unwrap() {
-        assert!(property["description"].as_str().is_some_and(|text| !text.is_empty()), "{key} is not documented");
+        assert!(
+            property["description"]
+                .as_str()
+                .is_some_and(|text| !text.is_empty()),
+            "{key} is not documented"
+        );
         let value = match property["type"].as_str().unwrap_or("several") {
             _ if key == "partition_by" => json!({ "column": "at", "unit": "day" }),
             _ if key == "time_zone" => json!("UTC"),
@@ -36,7 +41,11 @@ fn the_schema_and_the_type_know_the_same_keys() {
     let error = with("frontends", json!([])).err().unwrap().to_string();
     let known: Vec<&str> = error.split('`').skip(3).step_by(2).collect();
     let documented: Vec<&String> = schema["properties"].as_object().unwrap().keys().collect();
-    assert_eq!(known.len(), documented.len(), "the schema does not document all of {known:?}");
+    assert_eq!(
+        known.len(),
+        documented.len(),
+        "the schema does not document all of {known:?}"
+    );
 }
 
 #[test]
@@ -44,23 +53,48 @@ fn defaults_in_the_schema_are_the_ones_used() {
     let schema: Value = serde_json::from_str(&weir_sdk::config::schema::<Keys>()).unwrap();
     let config = Config::parse(&minimal().to_string()).unwrap();
     let default = |key: &str| schema["properties"][key]["default"].clone();
-    assert_eq!(default("connect_timeout"), json!(config.connect_timeout_ms / 1_000));
-    assert_eq!(default("request_timeout"), json!(config.request_timeout_ms / 1_000));
+    assert_eq!(
+        default("connect_timeout"),
+        json!(config.connect_timeout_ms / 1_000)
+    );
+    assert_eq!(
+        default("request_timeout"),
+        json!(config.request_timeout_ms / 1_000)
+    );
     assert_eq!(default("settle"), json!(config.settle_ms / 1_000));
-    assert_eq!(default("prepared_lifetime"), json!(config.prepared_lifetime_s));
+    assert_eq!(
+        default("prepared_lifetime"),
+        json!(config.prepared_lifetime_s)
+    );
     assert_eq!(default("labels_kept"), json!(config.labels_kept_s));
     let most = &schema["properties"]["prepared_lifetime"]["maximum"];
     assert_eq!(*most, json!(LONGEST_PREPARED_LIFETIME));
     assert!(with("prepared_lifetime", most.clone()).is_ok());
-    assert!(matches!(with("prepared_lifetime", json!(2_592_000)), Err(ConfigError::PreparedLifetime(_))));
+    assert!(matches!(
+        with("prepared_lifetime", json!(2_592_000)),
+        Err(ConfigError::PreparedLifetime(_))
+    ));
     assert_eq!(default("strict"), json!(config.strict));
-    assert_eq!(default("max_filter_ratio").as_f64().unwrap(), config.max_filter_ratio);
+    assert_eq!(
+        default("max_filter_ratio").as_f64().unwrap(),
+        config.max_filter_ratio
+    );
 }
 
 #[test]
 fn a_load_may_last_as_long_as_what_is_prepared_is_kept() {
-    for (prepared_lifetime, load_timeout) in [(3_600, 3_600), (86_400, 86_400), (60, 600), (1_000_000, 259_200)] {
-        assert_eq!(with("prepared_lifetime", json!(prepared_lifetime)).unwrap().load_timeout_s, load_timeout);
+    for (prepared_lifetime, load_timeout) in [
+        (3_600, 3_600),
+        (86_400, 86_400),
+        (60, 600),
+        (1_000_000, 259_200),
+    ] {
+        assert_eq!(
+            with("prepared_lifetime", json!(prepared_lifetime))
+                .unwrap()
+                .load_timeout_s,
+            load_timeout
+        );
     }
     assert_eq!(with("load_timeout", json!(30)).unwrap().load_timeout_s, 30);
 }
@@ -69,7 +103,10 @@ fn a_load_may_last_as_long_as_what_is_prepared_is_kept() {
 fn the_target_is_stable_and_holds_no_credentials() {
     let config = with("password", json!("hunter2")).unwrap();
     assert_eq!(config.target(), "doris://shop.orders@fe1:8030,fe2:8030");
-    assert_eq!(with("cluster", json!("prod")).unwrap().target(), "doris://shop.orders@prod");
+    assert_eq!(
+        with("cluster", json!("prod")).unwrap().target(),
+        "doris://shop.orders@prod"
+    );
 }
 
 /// Whether two configurations share a name, so that the host treats their debts as belonging to
@@ -82,7 +119,10 @@ fn one_place(before: &Config, now: &Config) -> bool {
 #[test]
 fn a_cluster_stays_the_same_when_its_list_of_front_ends_changes() {
     let at = |front_ends: &[&str], cluster: Option<&str>| {
-        let fe: Vec<String> = front_ends.iter().map(|each| format!("http://{each}:8030")).collect();
+        let fe: Vec<String> = front_ends
+            .iter()
+            .map(|each| format!("http://{each}:8030"))
+            .collect();
         let mut json = json!({ "fe": fe, "database": "shop", "table": "orders", "user": "root" });
         if let Some(cluster) = cluster {
             json["cluster"] = json!(cluster);
@@ -91,36 +131,86 @@ fn a_cluster_stays_the_same_when_its_list_of_front_ends_changes() {
     };
     for (case, before, now) in [
         ("one becomes two", at(&["a"], None), at(&["a", "b"], None)),
-        ("two become one of them", at(&["a", "b"], None), at(&["b"], None)),
-        ("the order changes", at(&["a", "b"], None), at(&["b", "a"], None)),
-        ("one is replaced", at(&["a", "b"], None), at(&["b", "c"], None)),
-        ("`cluster` is set", at(&["a", "b"], None), at(&["a", "b"], Some("prod"))),
-        ("`cluster` is set, and one is new", at(&["a"], None), at(&["a", "b"], Some("prod"))),
-        ("`cluster` goes", at(&["a", "b"], Some("prod")), at(&["b"], None)),
-        ("all are replaced under `cluster`", at(&["a"], Some("prod")), at(&["b"], Some("prod"))),
+        (
+            "two become one of them",
+            at(&["a", "b"], None),
+            at(&["b"], None),
+        ),
+        (
+            "the order changes",
+            at(&["a", "b"], None),
+            at(&["b", "a"], None),
+        ),
+        (
+            "one is replaced",
+            at(&["a", "b"], None),
+            at(&["b", "c"], None),
+        ),
+        (
+            "`cluster` is set",
+            at(&["a", "b"], None),
+            at(&["a", "b"], Some("prod")),
+        ),
+        (
+            "`cluster` is set, and one is new",
+            at(&["a"], None),
+            at(&["a", "b"], Some("prod")),
+        ),
+        (
+            "`cluster` goes",
+            at(&["a", "b"], Some("prod")),
+            at(&["b"], None),
+        ),
+        (
+            "all are replaced under `cluster`",
+            at(&["a"], Some("prod")),
+            at(&["b"], Some("prod")),
+        ),
     ] {
-        assert!(one_place(&before, &now), "{case}: {:?} and {:?}", before.other_names(), now.other_names());
+        assert!(
+            one_place(&before, &now),
+            "{case}: {:?} and {:?}",
+            before.other_names(),
+            now.other_names()
+        );
     }
     assert!(!one_place(&at(&["a"], None), &at(&["b"], None)));
-    assert!(!one_place(&at(&["a"], None), &with("table", json!("others")).unwrap()));
+    assert!(!one_place(
+        &at(&["a"], None),
+        &with("table", json!("others")).unwrap()
+    ));
 
     // Commit ec2396a stored only the target.
     let kept = at(&["a", "b"], None).target();
     assert_eq!(kept, "doris://shop.orders@a:8030,b:8030");
-    for now in [at(&["b", "c", "a"], None), at(&["a", "b"], Some("prod")), at(&["c", "a", "b"], Some("prod"))] {
+    for now in [
+        at(&["b", "c", "a"], None),
+        at(&["a", "b"], Some("prod")),
+        at(&["c", "a", "b"], Some("prod")),
+    ] {
         assert!(now.other_names().contains(&kept), "{:?}", now.other_names());
     }
-    assert_eq!(at(&["c"], Some("a:8030,b:8030")).target(), kept, "a list whose rest is gone can be given as `cluster`");
+    assert_eq!(
+        at(&["c"], Some("a:8030,b:8030")).target(),
+        kept,
+        "a list whose rest is gone can be given as `cluster`"
+    );
 }
 
 #[test]
 fn no_list_of_front_ends_has_more_names_than_the_host_takes() {
     for count in [1, 2, 6, 7, 60] {
-        let fe: Vec<String> = (0..count).map(|each| format!("http://fe{each}:8030")).collect();
+        let fe: Vec<String> = (0..count)
+            .map(|each| format!("http://fe{each}:8030"))
+            .collect();
         for cluster in [json!(null), json!("prod")] {
             let json = json!({ "fe": fe, "database": "shop", "table": "orders", "user": "root", "cluster": cluster });
             let names = Config::parse(&json.to_string()).unwrap().other_names();
-            assert!(names.len() <= 64 && names.len() + 1 >= count, "{count}: {}", names.len());
+            assert!(
+                names.len() <= 64 && names.len() + 1 >= count,
+                "{count}: {}",
+                names.len()
+            );
         }
     }
 }
@@ -129,35 +219,87 @@ fn no_list_of_front_ends_has_more_names_than_the_host_takes() {
 fn owned_headers_are_refused_in_any_case() {
     for (name, _) in OWNED_HEADERS {
         for name in [(*name).to_owned(), name.to_ascii_uppercase()] {
-            let error = with("load_headers", json!({ name.clone(): "x" })).err().unwrap();
-            assert!(matches!(error, ConfigError::OwnedHeader { .. }), "{name}: {error}");
+            let error = with("load_headers", json!({ name.clone(): "x" }))
+                .err()
+                .unwrap();
+            assert!(
+                matches!(error, ConfigError::OwnedHeader { .. }),
+                "{name}: {error}"
+            );
         }
     }
-    assert!(with("load_headers", json!({ "where": "k1 > 10", "column_separator": "\\x01" })).is_ok());
-    assert!(matches!(with("load_headers", json!({ "a b": "x" })), Err(ConfigError::HeaderName(_))));
-    assert!(matches!(with("load_headers", json!({ "where": "a\r\nlabel: x" })), Err(ConfigError::HeaderValue(_))));
-    assert!(matches!(with("columns", json!("a\nb")), Err(ConfigError::HeaderValue(_))));
+    assert!(
+        with(
+            "load_headers",
+            json!({ "where": "k1 > 10", "column_separator": "\\x01" })
+        )
+        .is_ok()
+    );
+    assert!(matches!(
+        with("load_headers", json!({ "a b": "x" })),
+        Err(ConfigError::HeaderName(_))
+    ));
+    assert!(matches!(
+        with("load_headers", json!({ "where": "a\r\nlabel: x" })),
+        Err(ConfigError::HeaderValue(_))
+    ));
+    assert!(matches!(
+        with("columns", json!("a\nb")),
+        Err(ConfigError::HeaderValue(_))
+    ));
 }
 
 #[test]
 fn what_a_schema_cannot_say_is_checked() {
-    assert!(matches!(with("fe", json!([])), Err(ConfigError::NoFrontEnd)));
-    assert!(matches!(with("fe", json!(["http://u:p@fe:8030"])), Err(ConfigError::Address { key: "fe", .. })));
-    for url in ["http://u:se/cret@fe:8030", "http://u:12/cret@fe", "http://u:se#cret@fe", "u:secret@fe"] {
+    assert!(matches!(
+        with("fe", json!([])),
+        Err(ConfigError::NoFrontEnd)
+    ));
+    assert!(matches!(
+        with("fe", json!(["http://u:p@fe:8030"])),
+        Err(ConfigError::Address { key: "fe", .. })
+    ));
+    for url in [
+        "http://u:se/cret@fe:8030",
+        "http://u:12/cret@fe",
+        "http://u:se#cret@fe",
+        "u:secret@fe",
+    ] {
         let error = with("be", json!([url])).err().unwrap().to_string();
         assert!(!error.contains("u:") && !error.contains("cret"), "{error}");
     }
-    assert!(matches!(with("addresses", json!({ "be": "be:8040" })), Err(ConfigError::Address { .. })));
-    assert!(matches!(with("user", json!("a:b")), Err(ConfigError::Colon)));
-    assert!(matches!(with("table", json!("")), Err(ConfigError::Empty("table"))));
-    assert!(matches!(with("max_filter_ratio", json!(1.5)), Err(ConfigError::Ratio(_))));
+    assert!(matches!(
+        with("addresses", json!({ "be": "be:8040" })),
+        Err(ConfigError::Address { .. })
+    ));
+    assert!(matches!(
+        with("user", json!("a:b")),
+        Err(ConfigError::Colon)
+    ));
+    assert!(matches!(
+        with("table", json!("")),
+        Err(ConfigError::Empty("table"))
+    ));
+    assert!(matches!(
+        with("max_filter_ratio", json!(1.5)),
+        Err(ConfigError::Ratio(_))
+    ));
     for database in ["订单", "a b", "größe"] {
-        assert!(matches!(with("database", json!(database)), Err(ConfigError::EncodedDatabase(_))), "{database}");
+        assert!(
+            matches!(
+                with("database", json!(database)),
+                Err(ConfigError::EncodedDatabase(_))
+            ),
+            "{database}"
+        );
     }
     assert!(with("database", json!("Shop-2_x")).is_ok() && with("table", json!("订单")).is_ok());
 }
 
 #[test]
 fn authorization_is_basic() {
-    assert_eq!(with("password", json!("")).unwrap().authorization, "Basic cm9vdDo=");
+    assert_eq!(
+        with("password", json!("")).unwrap().authorization,
+        "Basic cm9vdDo="
+    );
 }

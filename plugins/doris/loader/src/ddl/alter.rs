@@ -1,5 +1,6 @@
-//! The remedies for a column or a key that no longer fits. Doris rewrites the table for each, so Weir only prints them.
-//! Where Doris refuses `MODIFY COLUMN`, the remedy is a copy into a new table.
+//! The remedies for a column or a key that no longer fits. Doris rewrites the table for each, so
+//! Weir only prints them. Where Doris refuses `MODIFY COLUMN`, the remedy is a copy into a new
+//! table.
 
 use std::hash::{DefaultHasher, Hasher as _};
 
@@ -17,22 +18,43 @@ const WHEN: &str = "while Weir is stopped, with UNCONFIRMED 0";
 impl Statements {
     pub(super) fn change_column(&self, change: &Change) -> String {
         let table = self.table.borrow();
-        let old = table.column(&change.new.name).cloned().unwrap_or_else(|| from_model(&change.new));
+        let old = table
+            .column(&change.new.name)
+            .cloned()
+            .unwrap_or_else(|| from_model(&change.new));
         let is_key = old.is_key == Some(true);
-        let mut new = Column { kind: Kind::parse(&change.new.sql), ..old.clone() };
+        let mut new = Column {
+            kind: Kind::parse(&change.new.sql),
+            ..old.clone()
+        };
         if is_key && !new.kind.can_be_key() {
             new.kind = Kind::parse(KEY_TEXT);
         }
-        if change.old.as_ref().is_some_and(|old| old.not_null && !change.new.not_null) {
+        if change
+            .old
+            .as_ref()
+            .is_some_and(|old| old.not_null && !change.new.not_null)
+        {
             new.is_nullable = Some(true);
         }
-        if change.old.as_ref().is_some_and(|old| !old.has_default && change.new.has_default) {
+        if change
+            .old
+            .as_ref()
+            .is_some_and(|old| !old.has_default && change.new.has_default)
+        {
             new.default = Some(PLACEHOLDER.to_owned());
         }
-        if is_fixed(&table, &old) || new.default != old.default || !can_convert(&old.kind, &new.kind) {
+        if is_fixed(&table, &old)
+            || new.default != old.default
+            || !can_convert(&old.kind, &new.kind)
+        {
             return self.copy(&table, &[new], &table.key());
         }
-        format!("ALTER TABLE {} MODIFY COLUMN {}", self.relation(&self.config.table), declare(&new, if is_key { "KEY" } else { "" }))
+        format!(
+            "ALTER TABLE {} MODIFY COLUMN {}",
+            self.relation(&self.config.table),
+            declare(&new, if is_key { "KEY" } else { "" })
+        )
     }
 
     /// `None` if the partitions or the buckets would have to change, too.
@@ -41,48 +63,80 @@ impl Statements {
         let storage = table.storage.as_ref()?;
         let column = |change: &Change| match table.column(&change.new.name) {
             Some(old) if old.is_key == Some(true) => old.clone(),
-            Some(old) => Column { kind: Kind::parse(&change.new.sql), is_nullable: Some(false), ..old.clone() },
-            None => Column { default: Some(PLACEHOLDER.to_owned()), ..from_model(&change.new) },
+            Some(old) => Column {
+                kind: Kind::parse(&change.new.sql),
+                is_nullable: Some(false),
+                ..old.clone()
+            },
+            None => Column {
+                default: Some(PLACEHOLDER.to_owned()),
+                ..from_model(&change.new)
+            },
         };
-        let key: Vec<_> = changes.iter().map(|change| change.new.name.clone()).collect();
-        let keeps_places = storage.partitioned_by.iter().chain(&storage.distributed_by).all(|name| key.contains(name));
+        let key: Vec<_> = changes
+            .iter()
+            .map(|change| change.new.name.clone())
+            .collect();
+        let keeps_places = storage
+            .partitioned_by
+            .iter()
+            .chain(&storage.distributed_by)
+            .all(|name| key.contains(name));
         keeps_places.then(|| self.copy(&table, &Vec::from_iter(changes.iter().map(column)), &key))
     }
 
     fn copy(&self, table: &Table, changed: &[Column], key: &[String]) -> String {
-        self.script(table, changed, key).filter(|script| script.len() <= LONGEST_SCRIPT).unwrap_or_else(|| {
-            format!(
-                "SHOW CREATE TABLE {}. Doris cannot make this change in place, so create a new table from that text, with the key ({}) and {}. \
-                 Copy the rows with INSERT INTO … SELECT, and swap the names, {WHEN}",
-                self.relation(&self.config.table),
-                names(key),
-                declare_all(changed.to_vec(), key).join(", ")
-            )
-        })
+        self.script(table, changed, key)
+            .filter(|script| script.len() <= LONGEST_SCRIPT)
+            .unwrap_or_else(|| {
+                format!(
+                    "SHOW CREATE TABLE {}. Doris cannot make this change in place, so create a \
+                     new table from that text, with the key ({}) and {}. Copy the rows with \
+                     INSERT INTO … SELECT, and swap the names, {WHEN}",
+                    self.relation(&self.config.table),
+                    names(key),
+                    declare_all(changed.to_vec(), key).join(", ")
+                )
+            })
     }
 
     /// It drops nothing, so a statement that fails loses no row.
     fn script(&self, table: &Table, changed: &[Column], key: &[String]) -> Option<String> {
-        let clauses = &table.storage.as_ref().filter(|storage| storage.is_complete && table.sequence != Sequence::ByLoad)?.clauses;
+        let clauses = &table
+            .storage
+            .as_ref()
+            .filter(|storage| storage.is_complete && table.sequence != Sequence::ByLoad)?
+            .clauses;
         let model = match table.model {
             Model::Unique => format!("UNIQUE KEY({}) ", names(key)),
             Model::Duplicate if key.is_empty() => String::new(),
             Model::Duplicate => format!("DUPLICATE KEY({}) ", names(key)),
             Model::Aggregate | Model::Unknown => return None,
         };
-        let kept = table.columns.iter().map(|old| changed.iter().find(|new| new.name == old.name).unwrap_or(old));
-        let added = changed.iter().filter(|new| table.column(&new.name).is_none());
+        let kept = table.columns.iter().map(|old| {
+            changed
+                .iter()
+                .find(|new| new.name == old.name)
+                .unwrap_or(old)
+        });
+        let added = changed
+            .iter()
+            .filter(|new| table.column(&new.name).is_none());
         let columns = declare_all(kept.chain(added).cloned().collect(), key).join(", ");
         // An earlier remedy may have left its old table.
         let mut hasher = DefaultHasher::new();
         hasher.write(columns.as_bytes());
         let own = &self.config.table;
-        let [new, old] = ["new", "old"].map(|word| format!("{own:.50}_{word}_{:08x}", hasher.finish() as u32));
+        let [new, old] =
+            ["new", "old"].map(|word| format!("{own:.50}_{word}_{:08x}", hasher.finish() as u32));
         let [from, to] = [own, &new].map(|table| self.relation(table));
-        let list = names(&Vec::from_iter(table.columns.iter().map(|column| column.name.clone())));
+        let list = names(&Vec::from_iter(
+            table.columns.iter().map(|column| column.name.clone()),
+        ));
         Some(format!(
-            "/* only {WHEN} */ CREATE TABLE {to} ({columns}) {model}{clauses}; INSERT INTO {to} ({list}) SELECT {list} FROM {from}; \
-             ALTER TABLE {from} RENAME {}; ALTER TABLE {to} RENAME {}",
+            "/* only {WHEN} */ CREATE TABLE {to} ({columns}) {model}{clauses}; INSERT INTO {to} \
+             ({list}) SELECT {list} FROM {from}; ALTER TABLE {from} RENAME {}; ALTER TABLE {to} \
+             RENAME {}",
             name(&old),
             name(own)
         ))
@@ -92,7 +146,10 @@ impl Statements {
 /// Whether Doris never changes the column (FE `SchemaChangeHandler.java`).
 fn is_fixed(table: &Table, column: &Column) -> bool {
     let places_rows = match &table.storage {
-        Some(storage) => storage.partitioned_by.contains(&column.name) || storage.distributed_by.contains(&column.name),
+        Some(storage) => {
+            storage.partitioned_by.contains(&column.name)
+                || storage.distributed_by.contains(&column.name)
+        }
         None => column.is_key != Some(false),
     };
     places_rows || column.is_computed || table.sequence == Sequence::Column(column.name.clone())
@@ -103,8 +160,13 @@ fn can_convert(old: &Kind, new: &Kind) -> bool {
     match (old.base(), new.base()) {
         _ if old.is_nested() || new.is_nested() => old == new,
         (_, "DOUBLE" | "VARCHAR" | "STRING") if old.is_integer() => true,
-        ("FLOAT" | "DOUBLE" | "DECIMAL" | "CHAR" | "VARCHAR" | "JSON", "VARCHAR" | "STRING") => true,
-        ("FLOAT", "DOUBLE") | ("VARCHAR" | "STRING", "JSON") | ("DATE", "DATETIME") | ("DATETIME", "DATE") => true,
+        ("FLOAT" | "DOUBLE" | "DECIMAL" | "CHAR" | "VARCHAR" | "JSON", "VARCHAR" | "STRING") => {
+            true
+        }
+        ("FLOAT", "DOUBLE")
+        | ("VARCHAR" | "STRING", "JSON")
+        | ("DATE", "DATETIME")
+        | ("DATETIME", "DATE") => true,
         (one, other) => one == other || old.is_integer() && new.is_integer(),
     }
 }

@@ -12,8 +12,9 @@ use crate::config::Partitions;
 use crate::statement::{literal, name, names};
 use crate::table::Column;
 
-const NEEDS_VERSION: &str = "a new table for changes needs a sequence column; add `metadata: { version: __version }` to the source, \
-                             and `version: __version` to the sink";
+const NEEDS_VERSION: &str = "a new table for changes needs a sequence column; add `metadata: { \
+                             version: __version }` to the source, and `version: __version` to the \
+                             sink";
 
 /// The keys about a new table.
 #[derive(Clone)]
@@ -32,53 +33,110 @@ impl Statements {
         let layout = &self.config.layout;
         let mut columns: Vec<_> = table.columns.iter().map(from_model).collect();
         self.check(&columns, &table.key).map_err(refused)?;
-        let key = if table.key.is_empty() { layout.sort_key(&columns) } else { table.key.clone() };
+        let key = if table.key.is_empty() {
+            layout.sort_key(&columns)
+        } else {
+            table.key.clone()
+        };
         let (mut clauses, switch) = match (table.key.is_empty(), key.is_empty()) {
-            (false, _) => (vec![format!("UNIQUE KEY({})", names(&key))], Some("enable_unique_key_merge_on_write")),
+            (false, _) => (
+                vec![format!("UNIQUE KEY({})", names(&key))],
+                Some("enable_unique_key_merge_on_write"),
+            ),
             (true, false) => (vec![format!("DUPLICATE KEY({})", names(&key))], None),
             (true, true) => (Vec::new(), Some("enable_duplicate_without_keys_by_default")),
         };
         if let Some(Partitions { column, unit }) = &layout.partition_by {
-            columns.iter_mut().filter(|own| own.name == *column).for_each(|own| own.is_nullable = Some(false));
-            clauses.push(format!("AUTO PARTITION BY RANGE(date_trunc({}, {}))()", name(column), json!(unit)));
+            columns
+                .iter_mut()
+                .filter(|own| own.name == *column)
+                .for_each(|own| own.is_nullable = Some(false));
+            clauses.push(format!(
+                "AUTO PARTITION BY RANGE(date_trunc({}, {}))()",
+                name(column),
+                json!(unit)
+            ));
         }
         clauses.push(layout.distribution(&table.key));
-        let mut properties: BTreeMap<_, _> = switch.into_iter().chain(["light_schema_change"]).map(|switch| (switch, "true")).collect();
-        properties.extend(layout.properties.iter().map(|(key, value)| (key.as_str(), value.as_str())));
-        properties.extend(self.config.version.as_deref().map(|version| ("function_column.sequence_col", version)));
+        let mut properties: BTreeMap<_, _> = switch
+            .into_iter()
+            .chain(["light_schema_change"])
+            .map(|switch| (switch, "true"))
+            .collect();
+        properties.extend(
+            layout
+                .properties
+                .iter()
+                .map(|(key, value)| (key.as_str(), value.as_str())),
+        );
+        properties.extend(
+            self.config
+                .version
+                .as_deref()
+                .map(|version| ("function_column.sequence_col", version)),
+        );
         Ok(format!(
             "CREATE TABLE {} (\n  {}\n) {}\nPROPERTIES ({})",
             self.relation(&self.config.table),
             declare_all(columns, &key).join(",\n  "),
             clauses.join(" "),
-            Vec::from_iter(properties.iter().map(|(key, value)| format!("{} = {}", literal(key), literal(value)))).join(", ")
+            Vec::from_iter(properties.iter().map(|(key, value)| format!(
+                "{} = {}",
+                literal(key),
+                literal(value)
+            )))
+            .join(", ")
         ))
     }
 
     /// Finds what Doris would refuse, and names the key to change.
     fn check(&self, columns: &[Column], unique_key: &[String]) -> Result<(), String> {
-        let Layout { partition_by, distribute_by, sort_by, .. } = &self.config.layout;
+        let Layout {
+            partition_by,
+            distribute_by,
+            sort_by,
+            ..
+        } = &self.config.layout;
         if self.config.deleted.is_some() && self.config.version.is_none() {
             return Err(NEEDS_VERSION.to_owned());
         }
         let named = [
-            ("partition_by", partition_by.iter().map(|partitions| &partitions.column).collect()),
+            (
+                "partition_by",
+                partition_by
+                    .iter()
+                    .map(|partitions| &partitions.column)
+                    .collect(),
+            ),
             ("distribute_by", Vec::from_iter(distribute_by)),
             ("sort_by", Vec::from_iter(sort_by)),
             ("version", Vec::from_iter(&self.config.version)),
         ];
-        for (key, name) in named.iter().flat_map(|(key, names)| names.iter().map(|name| (*key, *name))) {
-            let Some(Column { kind, .. }) = columns.iter().find(|column| column.name == *name) else {
-                return Err(format!("the records have no type for {name:?}; correct `{key}`, or declare it under `types`"));
+        for (key, name) in named
+            .iter()
+            .flat_map(|(key, names)| names.iter().map(|name| (*key, *name)))
+        {
+            let Some(Column { kind, .. }) = columns.iter().find(|column| column.name == *name)
+            else {
+                return Err(format!(
+                    "the records have no type for {name:?}; correct `{key}`, or declare it under \
+                     `types`"
+                ));
             };
             let is_time = matches!(kind.base(), "DATE" | "DATETIME");
             let needed = match key {
                 "version" if !is_time && !kind.is_integer() => "an integer or a time",
                 "partition_by" if !is_time => "a date or a timestamp",
-                "partition_by" | "distribute_by" if !unique_key.is_empty() && !unique_key.contains(name) => "a column of the unique key",
+                "partition_by" | "distribute_by"
+                    if !unique_key.is_empty() && !unique_key.contains(name) =>
+                {
+                    "a column of the unique key"
+                }
                 _ => continue,
             };
-            return Err(format!("Doris needs {needed} for `{key}`, and {name:?} is none; name another column"));
+            return Err(format!(
+                "Doris needs {needed} for `{key}`, and {name:?} is none; name another column"
+            ));
         }
         Ok(())
     }
@@ -90,13 +148,30 @@ impl Layout {
         match &self.partition_by {
             _ if !self.sort_by.is_empty() => self.sort_by.clone(),
             Some(partitions) => vec![partitions.column.clone()],
-            None => columns.iter().filter(|column| column.kind.can_be_key()).map(|column| column.name.clone()).take(1).collect(),
+            None => columns
+                .iter()
+                .filter(|column| column.kind.can_be_key())
+                .map(|column| column.name.clone())
+                .take(1)
+                .collect(),
         }
     }
 
     fn distribution(&self, unique_key: &[String]) -> String {
-        let hashed = if self.distribute_by.is_empty() { unique_key } else { &self.distribute_by };
-        let rule = if hashed.is_empty() { "RANDOM".to_owned() } else { format!("HASH({})", names(hashed)) };
-        format!("DISTRIBUTED BY {rule} BUCKETS {}", self.buckets.map_or("AUTO".to_owned(), |count| count.to_string()))
+        let hashed = if self.distribute_by.is_empty() {
+            unique_key
+        } else {
+            &self.distribute_by
+        };
+        let rule = if hashed.is_empty() {
+            "RANDOM".to_owned()
+        } else {
+            format!("HASH({})", names(hashed))
+        };
+        format!(
+            "DISTRIBUTED BY {rule} BUCKETS {}",
+            self.buckets
+                .map_or("AUTO".to_owned(), |count| count.to_string())
+        )
     }
 }

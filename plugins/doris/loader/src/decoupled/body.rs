@@ -1,5 +1,5 @@
-//! The request of one plain load. Doris commits whatever body it gets, so the request states its length: no proxy can
-//! then pass on half a part as a whole one.
+//! The request of one plain load. Doris commits whatever body it gets, so the request states its
+//! length: no proxy can then pass on half a part as a whole one.
 
 use weir_sdk::deferred::Part;
 use weir_sdk::error::{Cause, bad_data};
@@ -26,7 +26,10 @@ pub(super) struct Body {
 
 impl Body {
     pub(super) fn empty(headers: Vec<(String, String)>) -> Self {
-        Self { headers, ..Self::default() }
+        Self {
+            headers,
+            ..Self::default()
+        }
     }
 
     /// Fails at the first record that does not fit.
@@ -38,7 +41,11 @@ impl Body {
         deadline: Deadline,
     ) -> Result<Self, Error> {
         let mut gzip = client.compresses.then(Gzip::new);
-        let mut body = Self::empty(if client.compresses { gzip::announced(&headers) } else { headers });
+        let mut body = Self::empty(if client.compresses {
+            gzip::announced(&headers)
+        } else {
+            headers
+        });
         let mut length = 0;
         let mut schemas = schema::in_hand().into_iter();
         for run in part.batches() {
@@ -46,57 +53,101 @@ impl Body {
             each_slice(run, |slice| {
                 let rows = writer.rows(client, schema.as_deref(), slice, deadline)?;
                 if let Some(Rejection { index, reason }) = rows.rejections.first() {
-                    return Err(bad_data(format!("the record {} does not fit: {reason}", slice.id(*index))));
+                    return Err(bad_data(format!(
+                        "the record {} does not fit: {reason}",
+                        slice.id(*index)
+                    )));
                 }
                 body.rows += u64::from(rows.count);
-                length += body.push(&gzip.as_mut().map(|gzip| gzip.piece(&rows.bytes)).transpose()?.map_or(rows.bytes, Into::into));
+                length += body.push(
+                    &gzip
+                        .as_mut()
+                        .map(|gzip| gzip.piece(&rows.bytes))
+                        .transpose()?
+                        .map_or(rows.bytes, Into::into),
+                );
                 // The host cannot halve a part that may have been sent.
                 let is_too_large = length > MAX_BYTES && part.sent_before.is_none();
-                if is_too_large { Err(bad_data("the part is too large as JSON")) } else { Ok(()) }
+                if is_too_large {
+                    Err(bad_data("the part is too large as JSON"))
+                } else {
+                    Ok(())
+                }
             })?;
         }
         length += body.push(&gzip.map(Gzip::end).transpose()?.unwrap_or_default());
-        body.headers.push(("Content-Length".into(), length.to_string()));
+        body.headers
+            .push(("Content-Length".into(), length.to_string()));
         Ok(body)
     }
 
     /// Returns the number of bytes. Small runs share a write.
     fn push(&mut self, bytes: &[u8]) -> usize {
         match self.pieces.last_mut() {
-            Some(last) if last.len() + bytes.len() <= SLICE_BYTES as usize => last.extend_from_slice(bytes),
+            Some(last) if last.len() + bytes.len() <= SLICE_BYTES as usize => {
+                last.extend_from_slice(bytes)
+            }
             _ => self.pieces.push(bytes.to_vec()),
         }
         bytes.len()
     }
 
     /// Returns the back end with its answer.
-    pub(super) fn send<T: Transport>(&self, client: &mut Client<T>, label: &str, deadline: Deadline) -> Result<(Endpoint, Reply), Error> {
-        let (server, start) = client.start_load(label, &self.headers, deadline).map_err(|error| error.with_cause(Cause::StoredNothing))?;
+    pub(super) fn send<T: Transport>(
+        &self,
+        client: &mut Client<T>,
+        label: &str,
+        deadline: Deadline,
+    ) -> Result<(Endpoint, Reply), Error> {
+        let (server, start) = client
+            .start_load(label, &self.headers, deadline)
+            .map_err(|error| error.with_cause(Cause::StoredNothing))?;
         let until_ms = deadline.work_until_ms();
         let answer = match start {
-            Start::Accepted(mut upload) => match self.pieces.iter().all(|piece| upload.write(piece, until_ms) == Written::All) {
+            Start::Accepted(mut upload) => match self
+                .pieces
+                .iter()
+                .all(|piece| upload.write(piece, until_ms) == Written::All)
+            {
                 true => upload.finish(until_ms),
                 false => upload.early_response(until_ms),
             },
             Start::Answered(response) => Ok(response),
             Start::Broken(error) => Err(error),
         };
-        Ok((server, Reply::of(&answer.map_err(|error| transport_error(&error))?)))
+        Ok((
+            server,
+            Reply::of(&answer.map_err(|error| transport_error(&error))?),
+        ))
     }
 }
 
-fn each_slice(run: Batch<'_>, mut take: impl FnMut(Batch<'_>) -> Result<(), Error>) -> Result<(), Error> {
+fn each_slice(
+    run: Batch<'_>,
+    mut take: impl FnMut(Batch<'_>) -> Result<(), Error>,
+) -> Result<(), Error> {
     run.check_ends()?;
     let (mut first, mut start) = (0, 0);
-    for ends in run.ends.chunk_by(|end, next| end / SLICE_BYTES == next / SLICE_BYTES) {
+    for ends in run
+        .ends
+        .chunk_by(|end, next| end / SLICE_BYTES == next / SLICE_BYTES)
+    {
         let count = ends.len() as u32;
         let end = ends.last().copied().unwrap_or(start);
         take(Batch {
             first: run.first + u64::from(first),
             count,
-            bytes: run.bytes.get(start as usize..end as usize).unwrap_or_default(),
+            bytes: run
+                .bytes
+                .get(start as usize..end as usize)
+                .unwrap_or_default(),
             ends: &Vec::from_iter(ends.iter().map(|end| end - start)),
-            absent: &Vec::from_iter(run.absent.iter().filter_map(|index| index.checked_sub(first)).take_while(|index| *index < count)),
+            absent: &Vec::from_iter(
+                run.absent
+                    .iter()
+                    .filter_map(|index| index.checked_sub(first))
+                    .take_while(|index| *index < count),
+            ),
             ..run
         })?;
         (first, start) = (first + count, end);

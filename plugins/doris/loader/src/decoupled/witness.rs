@@ -1,7 +1,8 @@
 //! Proves that Doris has not forgotten a label.
 //!
-//! Doris forgets the oldest labels of a database first. A *witness* is an empty load whose label names the second, the
-//! minute or the hour in which it was sent. While Doris knows it, it knows each label from after that period.
+//! Doris forgets the oldest labels of a database first. A *witness* is an empty load whose label
+//! names the second, the minute or the hour in which it was sent. While Doris knows it, it knows
+//! each label from after that period.
 
 use std::time::{Duration, SystemTime};
 
@@ -19,12 +20,17 @@ use crate::verdict::{load_failure, refusal};
 const SECOND: u64 = 1;
 const MINUTE: u64 = 60;
 const HOUR: u64 = 3_600;
-/// How many periods of each length a search goes back. Decoupled storage keeps labels for three days.
+/// How many periods of each length a search goes back. Decoupled storage keeps labels for three
+/// days.
 const SEARCH: [(u64, u64); 4] = [(MINUTE, 1), (SECOND, 65), (MINUTE, 62), (HOUR, 72)];
 /// The witness's second must be over, and the host rounds a part's age up to whole seconds.
 const RIPE_AFTER: Duration = Duration::from_millis(2_200);
 /// The `load_headers` without which Doris may refuse even an empty load.
-const NEEDED_HEADERS: [&str; 3] = ["cloud_cluster", "compute_group", "function_column.sequence_col"];
+const NEEDED_HEADERS: [&str; 3] = [
+    "cloud_cluster",
+    "compute_group",
+    "function_column.sequence_col",
+];
 
 pub(super) struct Witnesses {
     prefix: String,
@@ -41,43 +47,75 @@ impl Witnesses {
     pub(super) fn new(config: &Config) -> Self {
         let mut table = flate2::Crc::new();
         table.update(config.table.as_bytes());
-        Self { prefix: format!("weir-witness-{:08x}", table.sum()), minute: None }
+        Self {
+            prefix: format!("weir-witness-{:08x}", table.sum()),
+            minute: None,
+        }
     }
 
-    /// Makes sure of a witness that is older than the host's first decision. If that fails, `send` tells why.
+    /// Makes sure of a witness that is older than the host's first decision. If that fails, `send`
+    /// tells why.
     pub(super) fn begin<T: Transport>(&mut self, client: &mut Client<T>, deadline: Deadline) {
         let began = now();
-        let deadline = deadline.sooner(client.transport.now_ms() + client.config.connect_timeout_ms);
-        if self.leave(client, &[SECOND, MINUTE, HOUR], deadline).is_ok()
+        let deadline =
+            deadline.sooner(client.transport.now_ms() + client.config.connect_timeout_ms);
+        if self
+            .leave(client, &[SECOND, MINUTE, HOUR], deadline)
+            .is_ok()
             && self.has_one_before(client, began.saturating_sub(RIPE_AFTER), deadline) != Ok(true)
         {
-            client.transport.pause((began + RIPE_AFTER).saturating_sub(now()).as_millis() as u64);
+            client
+                .transport
+                .pause((began + RIPE_AFTER).saturating_sub(now()).as_millis() as u64);
         }
     }
 
     /// Call it before each load. `is_new` says that the table has been missing a moment ago.
-    pub(super) fn keep_up<T: Transport>(&mut self, client: &mut Client<T>, is_new: bool, deadline: Deadline) {
+    pub(super) fn keep_up<T: Transport>(
+        &mut self,
+        client: &mut Client<T>,
+        is_new: bool,
+        deadline: Deadline,
+    ) {
         let periods = match self.minute {
             None => &[SECOND, MINUTE, HOUR][..],
             Some(minute) if minute == now().as_secs() / MINUTE => &[],
             Some(_) => &[MINUTE, HOUR],
         };
-        let first = if is_new { load(client, &self.first(), deadline) } else { Ok(()) };
+        let first = if is_new {
+            load(client, &self.first(), deadline)
+        } else {
+            Ok(())
+        };
         match first.and_then(|()| self.leave(client, periods, deadline)) {
             Err(error) if error.kind != weir_sdk::ErrorKind::Unavailable => {
-                warn_once(format!("Doris refuses an empty load, so a crash may need `weir resolve`: {}", error.message));
+                warn_once(format!(
+                    "Doris refuses an empty load, so a crash may need `weir resolve`: {}",
+                    error.message
+                ));
             }
             _ => {}
         }
     }
 
     /// Whether Doris knows a witness from before this time.
-    pub(super) fn has_one_before<T: Transport>(&self, client: &mut Client<T>, time: Duration, deadline: Deadline) -> Result<bool, Error> {
+    pub(super) fn has_one_before<T: Transport>(
+        &self,
+        client: &mut Client<T>,
+        time: Duration,
+        deadline: Deadline,
+    ) -> Result<bool, Error> {
         let database = client.config.database.clone();
         let of_period = |(length, count): (u64, u64)| {
-            (0..time.as_secs() / length).rev().take(count as usize).map(move |number| self.label(length, number))
+            (0..time.as_secs() / length)
+                .rev()
+                .take(count as usize)
+                .map(move |number| self.label(length, number))
         };
-        for label in [self.first()].into_iter().chain(SEARCH.into_iter().flat_map(of_period)) {
+        for label in [self.first()]
+            .into_iter()
+            .chain(SEARCH.into_iter().flat_map(of_period))
+        {
             // An aborted one may have ended much later than it began.
             if client.label_state(&database, &label, deadline)? == LabelState::Visible {
                 return Ok(true);
@@ -86,10 +124,19 @@ impl Witnesses {
         Ok(false)
     }
 
-    fn leave<T: Transport>(&mut self, client: &mut Client<T>, periods: &[u64], deadline: Deadline) -> Result<(), Error> {
+    fn leave<T: Transport>(
+        &mut self,
+        client: &mut Client<T>,
+        periods: &[u64],
+        deadline: Deadline,
+    ) -> Result<(), Error> {
         let second = now().as_secs();
         for length in periods {
-            load(client, &self.label(*length, now().as_secs() / length), deadline)?;
+            load(
+                client,
+                &self.label(*length, now().as_secs() / length),
+                deadline,
+            )?;
         }
         self.minute = Some(second / MINUTE);
         Ok(())
@@ -105,12 +152,23 @@ impl Witnesses {
     }
 }
 
-fn load<T: Transport>(client: &mut Client<T>, label: &str, deadline: Deadline) -> Result<(), Error> {
+fn load<T: Transport>(
+    client: &mut Client<T>,
+    label: &str,
+    deadline: Deadline,
+) -> Result<(), Error> {
     let mut config = client.config.clone();
     if config.columns.is_none() {
-        config.load_headers.retain(|(name, _)| NEEDED_HEADERS.iter().any(|needed| name.eq_ignore_ascii_case(needed)));
+        config.load_headers.retain(|(name, _)| {
+            NEEDED_HEADERS
+                .iter()
+                .any(|needed| name.eq_ignore_ascii_case(needed))
+        });
     }
-    match Body::empty(load_headers(&config, RowFormat::Json, &[])?).send(client, label, deadline)?.1 {
+    match Body::empty(load_headers(&config, RowFormat::Json, &[])?)
+        .send(client, label, deadline)?
+        .1
+    {
         Reply::Load(load) if load.status == "Fail" => Err(load_failure(&load)),
         Reply::Load(_) => Ok(()),
         reply => Err(refusal(&reply)),

@@ -30,7 +30,12 @@ impl<T: Transport> Client<T> {
         let mut attempt = 0;
         loop {
             let server = self.load_server(&path, &headers, deadline)?;
-            let mut request = Request { method: Method::Put, server, path: path.clone(), headers: headers.clone() };
+            let mut request = Request {
+                method: Method::Put,
+                server,
+                path: path.clone(),
+                headers: headers.clone(),
+            };
             let error = match self.offer(&mut request, deadline)? {
                 Start::Broken(error) if error.nothing_sent() => transport_error(&error),
                 start => return Ok((request.server, start)),
@@ -38,7 +43,10 @@ impl<T: Transport> Client<T> {
             if error.kind == ErrorKind::Refused || !self.wait_for_another_try(attempt, deadline) {
                 return Err(error.while_doing("the load cannot start"));
             }
-            weir_sdk::info!("the load {label} cannot start, trying again: {}", error.message);
+            weir_sdk::info!(
+                "the load {label} cannot start, trying again: {}",
+                error.message
+            );
             attempt += 1;
         }
     }
@@ -52,8 +60,14 @@ impl<T: Transport> Client<T> {
                 upload => upload.and_then(|upload| upload.early_response(until_ms)),
             };
             match answer {
-                Ok(Response { status: 307 | 308, location, .. }) => {
-                    request.server = self.redirect_of(request, location.as_deref()).map_err(|error| redirect_error(&error))?;
+                Ok(Response {
+                    status: 307 | 308,
+                    location,
+                    ..
+                }) => {
+                    request.server = self
+                        .redirect_of(request, location.as_deref())
+                        .map_err(|error| redirect_error(&error))?;
                 }
                 answer => return Ok(answer.map_or_else(Start::Broken, Start::Answered)),
             }
@@ -61,22 +75,38 @@ impl<T: Transport> Client<T> {
         Err(unavailable("Doris redirected a load twice"))
     }
 
-    /// Whether Doris has refused the compression. The label is then still free, and later loads go out plain.
+    /// Whether Doris has refused the compression. The label is then still free, and later loads go
+    /// out plain.
     pub(crate) fn stops_compressing(&mut self, reply: &Reply) -> bool {
         let stops = self.compresses && refuses_compression(reply);
         if stops {
             self.compresses = false;
-            weir_sdk::warn!("this version of Doris takes no compressed JSON, so the sink sends it plain");
+            weir_sdk::warn!(
+                "this version of Doris takes no compressed JSON, so the sink sends it plain"
+            );
         }
         stops
     }
 
     pub(crate) fn load_path(&self) -> String {
-        format!("/api/{}/{}/_stream_load", encode(&self.config.database), encode(&self.config.table))
+        format!(
+            "/api/{}/{}/_stream_load",
+            encode(&self.config.database),
+            encode(&self.config.table)
+        )
     }
 
     /// All headers of a load.
-    pub(crate) fn labelled(&self, label: &str, headers: &[(String, String)]) -> Vec<(String, String)> {
-        [&self.identity()[..], &[("label".into(), label.to_owned())], headers].concat()
+    pub(crate) fn labelled(
+        &self,
+        label: &str,
+        headers: &[(String, String)],
+    ) -> Vec<(String, String)> {
+        [
+            &self.identity()[..],
+            &[("label".into(), label.to_owned())],
+            headers,
+        ]
+        .concat()
     }
 }

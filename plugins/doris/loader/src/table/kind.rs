@@ -36,9 +36,15 @@ impl Kind {
         let (base, rest) = text.split_at(text.find(['(', '<']).unwrap_or(text.len()));
         let base = base.to_ascii_uppercase();
         if matches!(base.as_str(), "ARRAY" | "MAP" | "STRUCT") {
-            return Self::nested(&base, rest).unwrap_or(Self { sql: format!("{base}{rest}"), shape: Shape::Nested });
+            return Self::nested(&base, rest).unwrap_or(Self {
+                sql: format!("{base}{rest}"),
+                shape: Shape::Nested,
+            });
         }
-        let sizes: Vec<u16> = rest.split(['(', ',', ')']).filter_map(|size| size.trim().parse().ok()).collect();
+        let sizes: Vec<u16> = rest
+            .split(['(', ',', ')'])
+            .filter_map(|size| size.trim().parse().ok())
+            .collect();
         let size = sizes.first().copied().map(usize::from);
         let (sql, scalar) = match (base.as_str(), sizes.as_slice()) {
             ("BOOLEAN", _) => (base, Scalar::Boolean),
@@ -49,26 +55,36 @@ impl Kind {
             ("LARGEINT", _) => (base, Scalar::Decimal(LARGEINT_DIGITS, 0)),
             ("FLOAT", _) => (base, Scalar::Float),
             ("DOUBLE", _) => (base, Scalar::Double),
-            (name, &[digits, scale]) if name.starts_with("DECIMAL") => {
-                (format!("DECIMAL({digits},{scale})"), Scalar::Decimal(digits.into(), scale.into()))
-            }
+            (name, &[digits, scale]) if name.starts_with("DECIMAL") => (
+                format!("DECIMAL({digits},{scale})"),
+                Scalar::Decimal(digits.into(), scale.into()),
+            ),
             ("CHAR" | "VARCHAR", _) => (base + rest, Scalar::Text(size)),
             ("STRING" | "TEXT", _) => ("STRING".to_owned(), Scalar::Text(None)),
             ("DATE" | "DATEV2", _) => ("DATE".to_owned(), Scalar::Time(Clock::Date, 0)),
             ("DATETIME" | "DATETIMEV2" | "TIMESTAMPTZ", _) => {
                 let decimals = size.unwrap_or(0);
-                (format!("{}({decimals})", base.trim_end_matches("V2")), Scalar::Time(Clock::Utc, decimals))
+                (
+                    format!("{}({decimals})", base.trim_end_matches("V2")),
+                    Scalar::Time(Clock::Utc, decimals),
+                )
             }
             ("JSON" | "JSONB", _) => ("JSON".to_owned(), Scalar::Json),
             ("VARIANT", _) => (base + rest, Scalar::Json),
             _ => (base + rest, Scalar::Other),
         };
-        Self { sql, shape: Shape::Single(scalar) }
+        Self {
+            sql,
+            shape: Shape::Single(scalar),
+        }
     }
 
     /// `rest` is such as `<a:int,b:text>`. Quotes in it belong to a comment.
     fn nested(base: &str, rest: &str) -> Option<Self> {
-        let inside = rest.strip_prefix('<')?.strip_suffix('>').filter(|inside| !inside.contains(['\'', '"']))?;
+        let inside = rest
+            .strip_prefix('<')?
+            .strip_suffix('>')
+            .filter(|inside| !inside.contains(['\'', '"']))?;
         let mut depth = 0;
         let mut parts = inside.split(|mark| {
             depth += i32::from(matches!(mark, '<' | '(')) - i32::from(matches!(mark, '>' | ')'));
@@ -81,17 +97,33 @@ impl Kind {
             }
             "MAP" => {
                 let [key, value] = [parts.next()?, parts.next()?].map(Self::parse);
-                (format!("{},{}", key.sql, value.sql), Shape::Map([key, value].map(Box::new)))
+                (
+                    format!("{},{}", key.sql, value.sql),
+                    Shape::Map([key, value].map(Box::new)),
+                )
             }
             _ => {
                 // Doris keeps these names in lower case.
-                let field = |(name, kind): (&str, &str)| (name.trim().trim_matches('`').to_lowercase(), Self::parse(kind));
-                let fields: Vec<_> = parts.map(|part| part.split_once(':').map(field)).collect::<Option<_>>()?;
-                let declared: Vec<_> = fields.iter().map(|(name, kind)| format!("{}:{}", crate::statement::name(name), kind.sql)).collect();
+                let field = |(name, kind): (&str, &str)| {
+                    (
+                        name.trim().trim_matches('`').to_lowercase(),
+                        Self::parse(kind),
+                    )
+                };
+                let fields: Vec<_> = parts
+                    .map(|part| part.split_once(':').map(field))
+                    .collect::<Option<_>>()?;
+                let declared: Vec<_> = fields
+                    .iter()
+                    .map(|(name, kind)| format!("{}:{}", crate::statement::name(name), kind.sql))
+                    .collect();
                 (declared.join(","), Shape::Struct(fields))
             }
         };
-        Some(Self { sql: format!("{base}<{inside}>"), shape })
+        Some(Self {
+            sql: format!("{base}<{inside}>"),
+            shape,
+        })
     }
 
     /// Its name, without sizes and parts.
@@ -113,7 +145,11 @@ impl Kind {
     }
 
     pub(crate) fn can_be_key(&self) -> bool {
-        !self.is_nested() && !matches!(self.base(), "FLOAT" | "DOUBLE" | "STRING" | "JSON" | "VARIANT")
+        !self.is_nested()
+            && !matches!(
+                self.base(),
+                "FLOAT" | "DOUBLE" | "STRING" | "JSON" | "VARIANT"
+            )
     }
 
     /// The JSON that fills a NOT NULL column in a delete.
@@ -136,7 +172,12 @@ impl Kind {
             Shape::Single(scalar) => Domain::Single(*scalar),
             Shape::Array(item) => Domain::List(item.to_model("element").into()),
             Shape::Map([_, value]) => Domain::Map(value.to_model("value").into()),
-            Shape::Struct(fields) => Domain::Struct(fields.iter().map(|(name, kind)| kind.to_model(name)).collect()),
+            Shape::Struct(fields) => Domain::Struct(
+                fields
+                    .iter()
+                    .map(|(name, kind)| kind.to_model(name))
+                    .collect(),
+            ),
             Shape::Nested => Domain::default(),
         };
         Column::new(name, &self.sql, domain)

@@ -1,5 +1,5 @@
-//! How the input's names fit the table. Doris accepts any name in a load, drops the values of unknown ones, and fills
-//! the columns without a value with NULL or their default.
+//! How the input's names fit the table. Doris accepts any name in a load, drops the values of
+//! unknown ones, and fills the columns without a value with NULL or their default.
 
 use std::collections::BTreeSet;
 
@@ -14,76 +14,149 @@ use crate::headers::{RowFormat, field_names};
 impl Table {
     /// The names whose values Doris reads. Empty if the sink does not check names.
     pub(crate) fn known_names(&self, format: RowFormat, config: &Config) -> BTreeSet<String> {
-        let is_mapped = if format.is_csv() { config.columns.is_some() } else { config.maps_json() };
+        let is_mapped = if format.is_csv() {
+            config.columns.is_some()
+        } else {
+            config.maps_json()
+        };
         if is_mapped || self.columns.is_empty() || config.unknown_fields == UnknownFields::Ignore {
             return BTreeSet::new();
         }
         let listed = field_names(config.columns.as_deref().unwrap_or_default());
-        let marks = config.deleted.iter().flat_map(|mark| [mark.as_str(), DELETE_SIGN]);
+        let marks = config
+            .deleted
+            .iter()
+            .flat_map(|mark| [mark.as_str(), DELETE_SIGN]);
         if !listed.is_empty() {
             // Doris then reads the keys as the list spells them (FE `Load.java`, `initColumns`).
             return listed.into_iter().chain(marks).map(str::to_owned).collect();
         }
-        let has_hidden =
-            self.model == Model::Unique && (format.is_csv() || config.has_header("unique_key_update_mode", "UPDATE_FLEXIBLE_COLUMNS"));
-        let hidden =
-            HIDDEN_COLUMNS.into_iter().filter(|_| has_hidden).chain(field_names(config.header("hidden_columns").unwrap_or_default()));
-        self.columns.iter().map(|column| column.name.as_str()).chain(hidden).chain(marks).map(str::to_owned).collect()
+        let has_hidden = self.model == Model::Unique
+            && (format.is_csv()
+                || config.has_header("unique_key_update_mode", "UPDATE_FLEXIBLE_COLUMNS"));
+        let hidden = HIDDEN_COLUMNS
+            .into_iter()
+            .filter(|_| has_hidden)
+            .chain(field_names(
+                config.header("hidden_columns").unwrap_or_default(),
+            ));
+        self.columns
+            .iter()
+            .map(|column| column.name.as_str())
+            .chain(hidden)
+            .chain(marks)
+            .map(str::to_owned)
+            .collect()
     }
 
     /// A CSV header, with the name of its column for each field that spells that differently.
     pub(crate) fn respell(&self, header: &[String], config: &Config) -> Vec<String> {
-        let matcher = Matcher::new(self.columns.iter().map(|column| &*column.name)).with_renamed(&config.renamed);
-        let respell = |(name, place): (&String, Option<usize>)| match place.and_then(|place| self.columns.get(place)) {
-            Some(column) if self.column(name).is_none() && config.deleted.as_ref() != Some(name) => column.name.clone(),
+        let matcher = Matcher::new(self.columns.iter().map(|column| &*column.name))
+            .with_renamed(&config.renamed);
+        let respell = |(name, place): (&String, Option<usize>)| match place
+            .and_then(|place| self.columns.get(place))
+        {
+            Some(column)
+                if self.column(name).is_none() && config.deleted.as_ref() != Some(name) =>
+            {
+                column.name.clone()
+            }
             _ => name.clone(),
         };
-        header.iter().zip(matcher.pair(header)).map(respell).collect()
+        header
+            .iter()
+            .zip(matcher.pair(header))
+            .map(respell)
+            .collect()
     }
 
-    /// Compares a CSV header or the keys of some JSON records with the columns. CSV names become SQL, so their case
-    /// does not matter.
-    pub(crate) fn check_names(&self, format: RowFormat, given: &[String], config: &Config) -> Result<(), Error> {
+    /// Compares a CSV header or the keys of some JSON records with the columns. CSV names become
+    /// SQL, so their case does not matter.
+    pub(crate) fn check_names(
+        &self,
+        format: RowFormat,
+        given: &[String],
+        config: &Config,
+    ) -> Result<(), Error> {
         let table = &config.table;
         let known = self.known_names(format, config);
         if known.is_empty() || given.is_empty() {
             return Ok(());
         }
-        let is_same = |one: &str, other: &str| if format.is_csv() { one.eq_ignore_ascii_case(other) } else { one == other };
+        let is_same = |one: &str, other: &str| {
+            if format.is_csv() {
+                one.eq_ignore_ascii_case(other)
+            } else {
+                one == other
+            }
+        };
         let is_filled = |column: &str| given.iter().any(|name| is_same(column, name));
-        let unknown: Vec<String> = given.iter().filter(|name| !known.iter().any(|column| is_same(column, name))).cloned().collect();
+        let unknown: Vec<String> = given
+            .iter()
+            .filter(|name| !known.iter().any(|column| is_same(column, name)))
+            .cloned()
+            .collect();
         if format.is_csv() && !unknown.is_empty() {
             return Err(self.unknown_csv_columns(&unknown, given.len(), table));
         }
-        let like =
-            |key: &String| Some((key.clone(), known.iter().find(|column| column.eq_ignore_ascii_case(key) && !is_filled(column))?.clone()));
+        let like = |key: &String| {
+            Some((
+                key.clone(),
+                known
+                    .iter()
+                    .find(|column| column.eq_ignore_ascii_case(key) && !is_filled(column))?
+                    .clone(),
+            ))
+        };
         self.report_keys(&unknown, unknown.iter().find_map(like), config)?;
         for column in self.columns.iter().filter(|column| {
-            column.is_nullable == Some(false) && !column.has_default() && config.columns.is_none() && !is_filled(&column.name)
+            column.is_nullable == Some(false)
+                && !column.has_default()
+                && config.columns.is_none()
+                && !is_filled(&column.name)
         }) {
             let name = &column.name;
             weir_sdk::info!(
-                "nothing in the input fills the column {name} of the table {table}, which is NOT NULL: loads fail unless it has a default"
+                "nothing in the input fills the column {name} of the table {table}, which is NOT \
+                 NULL: loads fail unless it has a default"
             );
         }
         Ok(())
     }
 
-    /// Warns about unknown JSON keys. Fails for a key that differs from a column only in case, unless its
-    /// record is rejected.
-    pub(crate) fn report_keys(&self, unknown: &[String], other_case: Option<(String, String)>, config: &Config) -> Result<(), Error> {
-        let (table, rejects) = (&config.table, config.unknown_fields == UnknownFields::Reject);
+    /// Warns about unknown JSON keys. Fails for a key that differs from a column only in case,
+    /// unless its record is rejected.
+    pub(crate) fn report_keys(
+        &self,
+        unknown: &[String],
+        other_case: Option<(String, String)>,
+        config: &Config,
+    ) -> Result<(), Error> {
+        let (table, rejects) = (
+            &config.table,
+            config.unknown_fields == UnknownFields::Reject,
+        );
         if let Some((key, column)) = other_case.filter(|_| !rejects) {
             return Err(refused(format!(
-                "the key `{key}` differs from the column `{column}` of the table {table} in case, and Doris would drop its values: rename one of \
-                 them, or map it with `load_headers: {{ jsonpaths }}` and `columns`"
+                "the key `{key}` differs from the column `{column}` of the table {table} in case, \
+                 and Doris would drop its values: rename one of them, or map it with \
+                 `load_headers: {{ jsonpaths }}` and `columns`"
             )));
         }
-        let effect = if rejects { "the sink rejects the records with" } else { "Doris drops the values of" };
+        let effect = if rejects {
+            "the sink rejects the records with"
+        } else {
+            "Doris drops the values of"
+        };
         match (unknown.join(", "), &config.columns) {
             _ if unknown.is_empty() => {}
-            (names, Some(_)) => weir_sdk::warn!("`columns` does not name {names}, and {effect} these keys"),
-            (names, None) => weir_sdk::warn!("the table {table} has no column {names}, and {effect} these keys; it has {}", self.names()),
+            (names, Some(_)) => {
+                weir_sdk::warn!("`columns` does not name {names}, and {effect} these keys")
+            }
+            (names, None) => weir_sdk::warn!(
+                "the table {table} has no column {names}, and {effect} these keys; it has {}",
+                self.names()
+            ),
         }
         Ok(())
     }
@@ -95,14 +168,19 @@ impl Table {
             false => "",
         };
         refused(format!(
-            "the table {table} has no column {}; it has {}{hint}. Rename the columns in the CSV's header, or name them with `columns` at the \
-             source; for a file without a header, write `header: false` there, too. `unknown_fields: ignore` drops such columns",
+            "the table {table} has no column {}; it has {}{hint}. Rename the columns in the CSV's \
+             header, or name them with `columns` at the source; for a file without a header, \
+             write `header: false` there, too. `unknown_fields: ignore` drops such columns",
             unknown.join(", "),
             self.names()
         ))
     }
 
     fn names(&self) -> String {
-        self.columns.iter().map(|column| column.name.as_str()).collect::<Vec<_>>().join(", ")
+        self.columns
+            .iter()
+            .map(|column| column.name.as_str())
+            .collect::<Vec<_>>()
+            .join(", ")
     }
 }

@@ -1,5 +1,5 @@
-//! Reads `GET …/_schema` (FE `TableSchemaAction.java`). It lacks lengths, the decimals of times, defaults, the parts of
-//! nested types, and the name of the sequence column.
+//! Reads `GET …/_schema` (FE `TableSchemaAction.java`). It lacks lengths, the decimals of times,
+//! defaults, the parts of nested types, and the name of the sequence column.
 
 use serde_json::Value;
 
@@ -15,10 +15,18 @@ impl Table {
             _ => Model::Unknown,
         };
         // Versions before 2025 have no `is_key`. There, only the key's columns lack an aggregation.
-        let aggregation = |column: &Value| Some(text(column, "aggregation_type").to_owned()).filter(|word| !word.is_empty());
-        let shows_key = properties.iter().any(|column| aggregation(column).is_some());
+        let aggregation = |column: &Value| {
+            Some(text(column, "aggregation_type").to_owned()).filter(|word| !word.is_empty())
+        };
+        let shows_key = properties
+            .iter()
+            .any(|column| aggregation(column).is_some());
         let column = |column: &Value| {
-            let flag = |key: &str| column.get(key).map(|_| text(column, key).eq_ignore_ascii_case("yes"));
+            let flag = |key: &str| {
+                column
+                    .get(key)
+                    .map(|_| text(column, key).eq_ignore_ascii_case("yes"))
+            };
             Column {
                 name: text(column, "name").to_owned(),
                 kind: kind(column),
@@ -29,17 +37,37 @@ impl Table {
                 ..Column::default()
             }
         };
-        let columns: Vec<_> = properties.iter().map(column).filter(|column| !is_hidden(&column.name)).collect();
-        let indexes = data.get("materialized_indexes").and_then(Value::as_object).into_iter().flat_map(|all| all.values());
-        let indexed: Vec<_> = indexes.filter_map(|index| index.get("columns")?.as_array()).flatten().chain(properties).collect();
+        let columns: Vec<_> = properties
+            .iter()
+            .map(column)
+            .filter(|column| !is_hidden(&column.name))
+            .collect();
+        let indexes = data
+            .get("materialized_indexes")
+            .and_then(Value::as_object)
+            .into_iter()
+            .flat_map(|all| all.values());
+        let indexed: Vec<_> = indexes
+            .filter_map(|index| index.get("columns")?.as_array())
+            .flatten()
+            .chain(properties)
+            .collect();
         // The delete sign shows that the lists have the hidden columns.
-        let sequence = match HIDDEN_COLUMNS.map(|hidden| indexed.iter().find(|column| text(column, "name") == hidden)) {
+        let sequence = match HIDDEN_COLUMNS
+            .map(|hidden| indexed.iter().find(|column| text(column, "name") == hidden))
+        {
             [_, Some(column)] => Sequence::OfKind(kind(column)),
             [Some(_), None] => Sequence::None,
             [None, None] => Sequence::Unknown,
         };
         let is_on_old_doris = columns.iter().any(|column| column.is_nullable.is_none());
-        Some(Self { columns, model, sequence, storage: None, is_on_old_doris })
+        Some(Self {
+            columns,
+            model,
+            sequence,
+            storage: None,
+            is_on_old_doris,
+        })
     }
 }
 
@@ -50,7 +78,11 @@ fn text<'a>(object: &'a Value, key: &str) -> &'a str {
 /// Assumes the most decimals for a time.
 fn kind(column: &Value) -> Kind {
     Kind::parse(&match text(column, "type") {
-        name if name.starts_with("DECIMAL") => format!("{name}({},{})", text(column, "precision"), text(column, "scale")),
+        name if name.starts_with("DECIMAL") => format!(
+            "{name}({},{})",
+            text(column, "precision"),
+            text(column, "scale")
+        ),
         name @ ("DATETIMEV2" | "TIMESTAMPTZ") => format!("{name}(6)"),
         name => name.to_owned(),
     })

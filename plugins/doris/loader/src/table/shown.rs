@@ -1,7 +1,8 @@
 //! Reads `SHOW FULL COLUMNS` and `SHOW CREATE TABLE`.
 //!
-//! The second quotes comments and defaults, and the reader does not trust their escapes. All of them come before the
-//! partitions, so it reads the clauses from the end. An earlier line counts only if no second one looks like it.
+//! The second quotes comments and defaults, and the reader does not trust their escapes. All of
+//! them come before the partitions, so it reads the clauses from the end. An earlier line counts
+//! only if no second one looks like it.
 
 use super::{Column, Kind, Model, Sequence, Storage, Table, is_hidden};
 use crate::headers::field_names;
@@ -15,12 +16,21 @@ impl Table {
         let (before_properties, properties) = definition.rsplit_once("\nPROPERTIES (\n")?;
         let property = |key: &str| {
             let start = format!("\"{key}\" = \"");
-            properties.lines().find_map(|line| line.strip_prefix(&start)?.trim_end_matches(',').strip_suffix('"'))
+            properties.lines().find_map(|line| {
+                line.strip_prefix(&start)?
+                    .trim_end_matches(',')
+                    .strip_suffix('"')
+            })
         };
         let lines: Vec<_> = before_properties.lines().collect();
-        let mut columns: Vec<_> = rows.iter().map(|row| column(row, &lines)).collect::<Option<_>>()?;
+        let mut columns: Vec<_> = rows
+            .iter()
+            .map(|row| column(row, &lines))
+            .collect::<Option<_>>()?;
         columns.retain(|column| !is_hidden(&column.name));
-        let model = match only(definition.split(END_OF_COLUMNS).skip(1)).and_then(|rest| rest.split(' ').next()) {
+        let model = match only(definition.split(END_OF_COLUMNS).skip(1))
+            .and_then(|rest| rest.split(' ').next())
+        {
             Some("UNIQUE") => Model::Unique,
             Some("AGGREGATE") => Model::Aggregate,
             None if property("enable_unique_key_merge_on_write").is_some() => Model::Unique,
@@ -30,19 +40,31 @@ impl Table {
         for column in columns.iter_mut().filter(|_| model != Model::Aggregate) {
             column.aggregation = None;
         }
-        let sequence = match (property("function_column.sequence_col"), property("function_column.sequence_type")) {
+        let sequence = match (
+            property("function_column.sequence_col"),
+            property("function_column.sequence_type"),
+        ) {
             (Some(name), _) => Sequence::Column(name.to_owned()),
             (None, Some(_)) => Sequence::ByLoad,
             (None, None) => Sequence::None,
         };
         let storage = Some(storage(&lines, properties, &columns)?);
-        Some(Self { columns, model, sequence, storage, is_on_old_doris: false })
+        Some(Self {
+            columns,
+            model,
+            sequence,
+            storage,
+            is_on_old_doris: false,
+        })
     }
 }
 
 fn column(row: &Row, lines: &[&str]) -> Option<Column> {
     let name = row.get("Field")?;
-    let flag = |key: &str| row.get(key).map(|word| word.eq_ignore_ascii_case("yes") || word == "true");
+    let flag = |key: &str| {
+        row.get(key)
+            .map(|word| word.eq_ignore_ascii_case("yes") || word == "true")
+    };
     let start = format!("  `{name}` ");
     let line = only(lines.iter().filter_map(|line| line.strip_prefix(&start))).unwrap_or_default();
     let before_quotes = line.split(['"', '\'']).next().unwrap_or_default();
@@ -53,25 +75,50 @@ fn column(row: &Row, lines: &[&str]) -> Option<Column> {
         is_key: flag("Key"),
         default: row.get("Default").cloned(),
         is_computed: before_quotes.contains(" AS (") || before_quotes.contains(" AUTO_INCREMENT"),
-        aggregation: row.get("Extra").filter(|word| !matches!(word.as_str(), "" | "NONE")).cloned(),
+        aggregation: row
+            .get("Extra")
+            .filter(|word| !matches!(word.as_str(), "" | "NONE"))
+            .cloned(),
         comment: row.get("Comment").cloned().unwrap_or_default(),
     })
 }
 
 fn storage(lines: &[&str], properties: &str, columns: &[Column]) -> Option<Storage> {
     // The table's comment ends with a quote, and no line of the later clauses does.
-    let (head, rest) = lines.split_at(lines.iter().rposition(|line| line.ends_with(['"', '\'']) || *line == END_OF_COLUMNS.trim())?);
-    let is_clause = |line: &&str| ["AUTO PARTITION BY", "PARTITION BY", "DISTRIBUTED BY"].iter().any(|words| line.starts_with(words));
+    let (head, rest) = lines.split_at(
+        lines
+            .iter()
+            .rposition(|line| line.ends_with(['"', '\'']) || *line == END_OF_COLUMNS.trim())?,
+    );
+    let is_clause = |line: &&str| {
+        ["AUTO PARTITION BY", "PARTITION BY", "DISTRIBUTED BY"]
+            .iter()
+            .any(|words| line.starts_with(words))
+    };
     let rest = rest.get(1..)?;
     let (keys, clauses) = rest.split_at(rest.iter().position(is_clause)?);
     let names_in = |words: &str| {
-        let line = clauses.iter().find(|line| line.trim_start_matches("AUTO ").starts_with(words)).copied().unwrap_or_default();
-        let list = line.find('`').zip(line.rfind('`')).and_then(|(first, last)| line.get(first..=last)).unwrap_or_default();
+        let line = clauses
+            .iter()
+            .find(|line| line.trim_start_matches("AUTO ").starts_with(words))
+            .copied()
+            .unwrap_or_default();
+        let list = line
+            .find('`')
+            .zip(line.rfind('`'))
+            .and_then(|(first, last)| line.get(first..=last))
+            .unwrap_or_default();
         field_names(list).into_iter().map(str::to_owned).collect()
     };
-    let has_more = head.len() > columns.len() + 1 || keys.len() > 1 || head.iter().any(|line| line.contains(" ON UPDATE "));
+    let has_more = head.len() > columns.len() + 1
+        || keys.len() > 1
+        || head.iter().any(|line| line.contains(" ON UPDATE "));
     Some(Storage {
-        clauses: format!("{} PROPERTIES ({}", clauses.join(" "), properties.trim_end_matches(';').replace('\n', " ")),
+        clauses: format!(
+            "{} PROPERTIES ({}",
+            clauses.join(" "),
+            properties.trim_end_matches(';').replace('\n', " ")
+        ),
         partitioned_by: names_in("PARTITION BY"),
         distributed_by: names_in("DISTRIBUTED BY"),
         is_complete: !has_more && columns.iter().all(|column| !column.is_computed),

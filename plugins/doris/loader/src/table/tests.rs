@@ -9,13 +9,20 @@ use crate::statement::{Row, rows_of};
 
 fn recorded(statement: &str) -> Vec<Row> {
     let lines = include_str!("../../../../../tests/doris-emulator/answers.jsonl").lines();
-    let line = lines.map(|line| line.parse::<Value>().unwrap()).find(|line| line["statement"] == statement).unwrap();
+    let line = lines
+        .map(|line| line.parse::<Value>().unwrap())
+        .find(|line| line["statement"] == statement)
+        .unwrap();
     rows_of(&line["answer"]["data"])
 }
 
 fn edited(name: &str, edit: impl Fn(&str) -> String) -> Table {
     let definition = &recorded(&format!("SHOW CREATE TABLE `{name}`"))[0]["Create Table"];
-    Table::from_shown(&recorded(&format!("SHOW FULL COLUMNS FROM `{name}`")), &edit(definition)).unwrap()
+    Table::from_shown(
+        &recorded(&format!("SHOW FULL COLUMNS FROM `{name}`")),
+        &edit(definition),
+    )
+    .unwrap()
 }
 
 fn table(name: &str) -> Table {
@@ -27,41 +34,87 @@ fn types_and_defaults_are_read() {
     let columns = table("all_types").columns;
     assert_eq!(
         Vec::from_iter(columns.iter().map(|column| &*column.kind.sql)).join(" "),
-        "BIGINT BOOLEAN TINYINT INT LARGEINT FLOAT DOUBLE DECIMAL(12,2) CHAR(3) VARCHAR(20) STRING DATE DATETIME(0) DATETIME(6) JSON VARIANT \
-         ARRAY<STRING> MAP<STRING,INT> STRUCT<`city`:STRING,`zip`:INT> ARRAY<STRUCT<`x`:DECIMAL(9,2)>> IPV4 BIGINT DOUBLE"
+        "BIGINT BOOLEAN TINYINT INT LARGEINT FLOAT DOUBLE DECIMAL(12,2) CHAR(3) VARCHAR(20) \
+         STRING DATE DATETIME(0) DATETIME(6) JSON VARIANT ARRAY<STRING> MAP<STRING,INT> \
+         STRUCT<`city`:STRING,`zip`:INT> ARRAY<STRUCT<`x`:DECIMAL(9,2)>> IPV4 BIGINT DOUBLE"
     );
-    assert_eq!(Vec::from_iter(columns.iter().filter(|column| column.has_default()).map(|column| &column.name)), ["i", "v", "t0", "g"]);
+    assert_eq!(
+        Vec::from_iter(
+            columns
+                .iter()
+                .filter(|column| column.has_default())
+                .map(|column| &column.name)
+        ),
+        ["i", "v", "t0", "g"]
+    );
 }
 
 #[test]
 fn models_sequences_and_layouts_are_read() {
     for (name, model, sequence, placed_by, is_complete) in [
         ("all_types", Model::Duplicate, Sequence::None, "", false),
-        ("sequence_column", Model::Unique, Sequence::Column("changed".into()), "shop", false),
-        ("sequence_type", Model::Unique, Sequence::ByLoad, "id", false),
+        (
+            "sequence_column",
+            Model::Unique,
+            Sequence::Column("changed".into()),
+            "shop",
+            false,
+        ),
+        (
+            "sequence_type",
+            Model::Unique,
+            Sequence::ByLoad,
+            "id",
+            false,
+        ),
         ("sums", Model::Aggregate, Sequence::None, "id", true),
-        ("by_month", Model::Duplicate, Sequence::None, "created id", true),
-        ("flexible", Model::Unique, Sequence::Column("ver".into()), "id", true),
+        (
+            "by_month",
+            Model::Duplicate,
+            Sequence::None,
+            "created id",
+            true,
+        ),
+        (
+            "flexible",
+            Model::Unique,
+            Sequence::Column("ver".into()),
+            "id",
+            true,
+        ),
     ] {
         let table = table(name);
         let storage = table.storage.unwrap();
-        assert_eq!((table.model, table.sequence, storage.is_complete), (model, sequence, is_complete), "{name}");
-        assert_eq!([storage.partitioned_by, storage.distributed_by].concat().join(" "), placed_by);
+        assert_eq!(
+            (table.model, table.sequence, storage.is_complete),
+            (model, sequence, is_complete),
+            "{name}"
+        );
+        assert_eq!(
+            [storage.partitioned_by, storage.distributed_by]
+                .concat()
+                .join(" "),
+            placed_by
+        );
     }
 }
 
 #[test]
 fn no_comment_fools_the_reader() {
-    let forged = "it's \\\",\n  `v` int AS (1) NULL\n) ENGINE=OLAP\nAGGREGATE KEY(`v`)\nPARTITION BY RANGE(`v`)\nDISTRIBUTED BY HASH(`v`)\n\
-                  PROPERTIES (\n\"function_column.sequence_col\" = \"v\",\n);\\";
+    let forged = "it's \\\",\n  `v` int AS (1) NULL\n) ENGINE=OLAP\nAGGREGATE KEY(`v`)\nPARTITION \
+                  BY RANGE(`v`)\nDISTRIBUTED BY HASH(`v`)\nPROPERTIES \
+                  (\n\"function_column.sequence_col\" = \"v\",\n);\\";
     let mut plain = table("flexible");
     plain.storage.as_mut().unwrap().is_complete = false;
     for length in 0..=forged.len() {
         let comment = forged.get(..length).unwrap();
-        for (place, clause) in
-            [("`id` bigint NOT NULL", format!(" COMMENT \"{comment}\"")), ("KEY(`id`)", format!("\nCOMMENT '{comment}'"))]
-        {
-            let mut read = edited("flexible", |text| text.replace(place, &format!("{place}{clause}")));
+        for (place, clause) in [
+            ("`id` bigint NOT NULL", format!(" COMMENT \"{comment}\"")),
+            ("KEY(`id`)", format!("\nCOMMENT '{comment}'")),
+        ] {
+            let mut read = edited("flexible", |text| {
+                text.replace(place, &format!("{place}{clause}"))
+            });
             read.storage.as_mut().unwrap().is_complete = false;
             assert_eq!(read, plain, "{clause}");
         }

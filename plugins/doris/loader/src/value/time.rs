@@ -10,7 +10,13 @@ use crate::table::Kind;
 
 impl Speller<'_> {
     /// `None` if Doris reads the text right as it is.
-    pub(super) fn time(&self, kind: &Kind, clock: Clock, decimals: usize, text: &[u8]) -> Option<String> {
+    pub(super) fn time(
+        &self,
+        kind: &Kind,
+        clock: Clock,
+        decimals: usize,
+        text: &[u8],
+    ) -> Option<String> {
         let shape = Shape::of(clock, decimals, true, self.spelling);
         // Doris has no infinite times, so they become the ends of its calendar.
         let end = match (clock, infinity(text)) {
@@ -29,12 +35,15 @@ impl Speller<'_> {
         Some(end.to_owned())
     }
 
-    /// Before June 2025, Doris gave a named zone its offset of 1970. So the sink moves such times itself.
+    /// Before June 2025, Doris gave a named zone its offset of 1970. So the sink moves such times
+    /// itself.
     fn instant(&self, kind: &Kind, shape: Shape, text: &[u8]) -> Option<String> {
         let own_zone = self.zone.filter(|_| kind.is_datetime());
         let step = 10_i64.pow(6_u32.saturating_sub(shape.decimals as u32));
         let drops_zone = self.is_local || own_zone.is_some();
-        if iso_micros(text).is_some_and(|(micros, zone)| micros % step == 0 && !(zone.is_some() && drops_zone)) {
+        if iso_micros(text)
+            .is_some_and(|(micros, zone)| micros % step == 0 && !(zone.is_some() && drops_zone))
+        {
             return None;
         }
         let is_count = shape.unit.is_some() && Number::parse(text.trim_ascii()).is_some();
@@ -45,13 +54,24 @@ impl Speller<'_> {
             Some(zone) => (utc + 1_000 * zone.offset_ms(utc.div_euclid(1_000)), ""),
             None => (utc, "+00:00"),
         };
-        let parts = Parts::from_number(micros.to_string().as_bytes(), Some(Unit::Microseconds)).ok()?;
-        Some(format!("{}{suffix}", Parts { zone: None, ..parts }).replace('T', " "))
+        let parts =
+            Parts::from_number(micros.to_string().as_bytes(), Some(Unit::Microseconds)).ok()?;
+        Some(
+            format!(
+                "{}{suffix}",
+                Parts {
+                    zone: None,
+                    ..parts
+                }
+            )
+            .replace('T', " "),
+        )
     }
 }
 
 /// Only Doris reads a time such as `2024-01-31 12:00:00 Europe/Berlin`.
 pub(super) fn has_named_zone(text: &str) -> bool {
-    let time = text.trim_end_matches(|letter: char| letter.is_ascii_alphabetic() || "/_ ".contains(letter));
+    let time = text
+        .trim_end_matches(|letter: char| letter.is_ascii_alphabetic() || "/_ ".contains(letter));
     text.contains('/') && iso_micros(time.as_bytes()).is_some()
 }

@@ -49,11 +49,23 @@ pub(crate) fn statement_answer(reply: &Reply) -> StatementAnswer {
     }
     let words = reply.words().to_lowercase();
     // Doris puts names into quotes or brackets.
-    let own = Vec::from_iter(words.split(' ').filter(|word| !word.contains(['\'', '`', '[', ']']))).join(" ");
-    match (PHRASES.iter().find(|(phrase, _)| own.contains(phrase)), reply) {
+    let own = Vec::from_iter(
+        words
+            .split(' ')
+            .filter(|word| !word.contains(['\'', '`', '[', ']'])),
+    )
+    .join(" ");
+    match (
+        PHRASES.iter().find(|(phrase, _)| own.contains(phrase)),
+        reply,
+    ) {
         (Some((_, answer)), _) => *answer,
-        (None, Reply::Entity { code: 401, .. }) if own.contains("admin") => StatementAnswer::NoAdmin,
-        (None, Reply::Entity { code: 1, .. }) if own.contains("using password") => StatementAnswer::NoLogin,
+        (None, Reply::Entity { code: 401, .. }) if own.contains("admin") => {
+            StatementAnswer::NoAdmin
+        }
+        (None, Reply::Entity { code: 1, .. }) if own.contains("using password") => {
+            StatementAnswer::NoLogin
+        }
         (None, _) if own.contains("detailmessage") => StatementAnswer::Wrong,
         (None, _) => StatementAnswer::Other,
     }

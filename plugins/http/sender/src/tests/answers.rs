@@ -11,8 +11,16 @@ use crate::config::Config;
 use crate::{answer, clickhouse};
 
 fn answer(status: u16, headers: &[(&str, &str)], body: &str) -> Answer {
-    let headers = headers.iter().map(|&(name, value)| (name.into(), value.into())).collect();
-    Answer { status, headers, body: body.into(), is_cut: false }
+    let headers = headers
+        .iter()
+        .map(|&(name, value)| (name.into(), value.into()))
+        .collect();
+    Answer {
+        status,
+        headers,
+        body: body.into(),
+        is_cut: false,
+    }
 }
 
 fn failure(keys: &Value, answer: &Answer) -> Option<Error> {
@@ -24,15 +32,24 @@ fn only_an_accepted_status_is_success() {
     for (keys, statuses, kind) in [
         (json!({}), &[200, 201, 202, 204][..], None),
         (json!({}), &[400, 413, 415, 422], Some(BadData)),
-        (json!({}), &[408, 409, 425, 429, 500, 503], Some(Unavailable)),
-        (json!({}), &[301, 302, 304, 307, 401, 403, 404, 410, 501, 505], Some(Refused)),
+        (
+            json!({}),
+            &[408, 409, 425, 429, 500, 503],
+            Some(Unavailable),
+        ),
+        (
+            json!({}),
+            &[301, 302, 304, 307, 401, 403, 404, 410, 501, 505],
+            Some(Refused),
+        ),
         (json!({ "accept": ["2xx", 422] }), &[200, 422], None),
         (json!({ "accept": [201] }), &[200], Some(Refused)),
         (json!({ "reject": [207, 500] }), &[207, 500], Some(BadData)),
         (json!({ "reject": [] }), &[400], Some(Refused)),
     ] {
         for &status in statuses {
-            let found = failure(&keys, &answer(status, &[], "")).map(|error| (error.kind, error.target_code().to_owned()));
+            let found = failure(&keys, &answer(status, &[], ""))
+                .map(|error| (error.kind, error.target_code().to_owned()));
             assert_eq!(found, kind.map(|kind| (kind, status.to_string())), "{keys}");
         }
     }
@@ -41,20 +58,54 @@ fn only_an_accepted_status_is_success() {
 #[test]
 fn a_message_has_the_start_of_the_answer_on_one_line() {
     let said = |answer: Answer| failure(&json!({}), &answer).unwrap().message;
-    assert_eq!(said(answer(400, &[], " no\r\n\tprice\u{1b} ")), "https://api.example.com:443 answered 400: no price");
-    assert_eq!(said(answer(500, &[], &"é".repeat(9999))).chars().count(), 501);
-    let moved = said(answer(308, &[("Location", "https://new.example.com/x?sig=other")], ""));
-    assert!(moved.contains("which is at https://new.example.com:443 ") && !moved.contains("sig"), "{moved}");
+    assert_eq!(
+        said(answer(400, &[], " no\r\n\tprice\u{1b} ")),
+        "https://api.example.com:443 answered 400: no price"
+    );
+    assert_eq!(
+        said(answer(500, &[], &"é".repeat(9999))).chars().count(),
+        501
+    );
+    let moved = said(answer(
+        308,
+        &[("Location", "https://new.example.com/x?sig=other")],
+        "",
+    ));
+    assert!(
+        moved.contains("which is at https://new.example.com:443 ") && !moved.contains("sig"),
+        "{moved}"
+    );
 }
 
 #[test]
 fn retry_after_is_seconds_or_a_date_on_the_clock_of_the_server() {
-    let wait = |headers: &[(&str, &str)]| failure(&json!({}), &answer(429, headers, "")).unwrap().retry_after_ms;
-    let seconds = ["2", " 0.25 ", "-1", "soon", "NaN", "99999999999999999999999"];
-    assert_eq!(seconds.map(|text| wait(&[("Retry-After", text)])), [2000, 250, 0, 0, 0, u32::MAX]);
+    let wait = |headers: &[(&str, &str)]| {
+        failure(&json!({}), &answer(429, headers, ""))
+            .unwrap()
+            .retry_after_ms
+    };
+    let seconds = [
+        "2",
+        " 0.25 ",
+        "-1",
+        "soon",
+        "NaN",
+        "99999999999999999999999",
+    ];
+    assert_eq!(
+        seconds.map(|text| wait(&[("Retry-After", text)])),
+        [2000, 250, 0, 0, 0, u32::MAX]
+    );
     let date = ("Date", "Sun, 06 Nov 1994 08:49:37 GMT");
-    let dates = ["Sun, 06 Nov 1994 08:49:40 GMT", "Sunday, 06-Nov-94 08:50:37 GMT", "Sun, 06 Nov 1994 08:49:00 GMT"];
-    assert_eq!(dates.map(|text| wait(&[date, ("Retry-After", text)])), [3000, 60_000, 0]);
+    let dates = [
+        "Sun, 06 Nov 1994 08:49:40 GMT",
+        "Sunday, 06-Nov-94 08:50:37 GMT",
+        "Sun, 06 Nov 1994 08:49:00 GMT",
+    ];
+    assert_eq!(
+        dates.map(|text| wait(&[date, ("Retry-After", text)])),
+        [3000, 60_000, 0]
+    );
     let tomorrow = httpdate::fmt_http_date(SystemTime::now() + Duration::from_secs(86_400));
     assert!((80_000_000..=86_400_000).contains(&wait(&[("Retry-After", &tomorrow)])));
 }
@@ -66,31 +117,71 @@ fn an_answer_that_quotes_the_request_shows_no_secret() {
         "headers": { "Authorization": "Basic bWU6aHVudGVy", "X-Key": "pl0k/mijn+uhb7==", "X-Pin": "77", "Content-Type": "text/csv" },
     });
     for (said, shown) in [
-        ("no /hooks/orders/T01ab/QwertyUiop?sig=Zx%2Fc9vb&on=1", "no ***?sig=***&on=1"),
-        (r"\/hooks\/orders\/t01ab\/qwertyuiop sig Zx/c9vb", r"\/hooks\/orders\/***\/*** sig ***"),
+        (
+            "no /hooks/orders/T01ab/QwertyUiop?sig=Zx%2Fc9vb&on=1",
+            "no ***?sig=***&on=1",
+        ),
+        (
+            r"\/hooks\/orders\/t01ab\/qwertyuiop sig Zx/c9vb",
+            r"\/hooks\/orders\/***\/*** sig ***",
+        ),
         ("Basic bWU6aHVudGVy is me:hunter", "*** is ***:***"),
         ("key pl0k%2Fmijn%2Buhb7%3D%3D", "key ***%2F***%2B***%3D%3D"),
-        ("pin 77 in row 1770 of table orders, text/csv", "pin *** in row 1770 of table orders, text/csv"),
+        (
+            "pin 77 in row 1770 of table orders, text/csv",
+            "pin *** in row 1770 of table orders, text/csv",
+        ),
     ] {
-        assert_eq!(failure(&keys, &answer(500, &[], said)).unwrap().message, format!("https://a:443 answered 500: {shown}"));
+        assert_eq!(
+            failure(&keys, &answer(500, &[], said)).unwrap().message,
+            format!("https://a:443 answered 500: {shown}")
+        );
     }
-    let at_the_cut = failure(&keys, &answer(500, &[], &format!("{} QwertyUiop", "x".repeat(465)))).unwrap().message;
+    let at_the_cut = failure(
+        &keys,
+        &answer(500, &[], &format!("{} QwertyUiop", "x".repeat(465))),
+    )
+    .unwrap()
+    .message;
     assert!(at_the_cut.ends_with("x ***"), "{at_the_cut}");
-    let login = failure(&json!({ "url": "http://me:hunter@a" }), &answer(500, &[], "bWU6aHVudGVy hunter")).unwrap().message;
+    let login = failure(
+        &json!({ "url": "http://me:hunter@a" }),
+        &answer(500, &[], "bWU6aHVudGVy hunter"),
+    )
+    .unwrap()
+    .message;
     assert!(login.ends_with(": *** ***"), "{login}");
 }
 
 #[test]
 fn an_exception_of_clickhouse_is_judged_by_its_code_whatever_the_status() {
     for (code, text, kind, stored_nothing) in [
-        ("241", "memory limit exceeded (at row 7)", Unavailable, false),
+        (
+            "241",
+            "memory limit exceeded (at row 7)",
+            Unavailable,
+            false,
+        ),
         ("27", "cannot parse (at row 7)", BadData, true),
-        ("469", "a constraint, while pushing to view v", BadData, false),
+        (
+            "469",
+            "a constraint, while pushing to view v",
+            BadData,
+            false,
+        ),
         ("60", "no such table", Refused, true),
     ] {
         for status in [200, 400, 500] {
-            let error = failure(&json!({ "split": true }), &answer(status, &[("X-ClickHouse-Exception-Code", code)], text)).unwrap();
-            assert_eq!((error.kind, error.known_cause() == Some(StoredNothing)), (kind, stored_nothing), "{error:?}");
+            let error = failure(
+                &json!({ "split": true }),
+                &answer(status, &[("X-ClickHouse-Exception-Code", code)], text),
+            )
+            .unwrap();
+            assert_eq!(
+                (error.kind, error.known_cause() == Some(StoredNothing)),
+                (kind, stored_nothing),
+                "{error:?}"
+            );
         }
     }
 }
@@ -99,10 +190,24 @@ fn an_exception_of_clickhouse_is_judged_by_its_code_whatever_the_status() {
 fn traps_behind_a_success_give_warnings() {
     let hazards = |keys: Value, headers: &[(&str, &str)]| {
         let setup = setup(Format::Json, &keys);
-        clickhouse::hazards(&Config::check(config::parse(&setup.config).unwrap(), &setup).unwrap(), &answer(200, headers, "")).count()
+        clickhouse::hazards(
+            &Config::check(config::parse(&setup.config).unwrap(), &setup).unwrap(),
+            &answer(200, headers, ""),
+        )
+        .count()
     };
-    let (summary, token) = ([("X-ClickHouse-Summary", "{}")], json!({ "query": "insert_deduplication_token" }));
-    assert_eq!([hazards(json!({}), &[]), hazards(json!({}), &summary), hazards(json!({ "key": token }), &[])], [0, 6, 5]);
+    let (summary, token) = (
+        [("X-ClickHouse-Summary", "{}")],
+        json!({ "query": "insert_deduplication_token" }),
+    );
+    assert_eq!(
+        [
+            hazards(json!({}), &[]),
+            hazards(json!({}), &summary),
+            hazards(json!({ "key": token }), &[])
+        ],
+        [0, 6, 5]
+    );
     assert_eq!(
         hazards(
             json!({ "url": "http://a/?async_insert=0&deduplicate_blocks_in_dependent_materialized_views=1&input_format_skip_unknown_fields=0", "key": token, "chunked": true }),
@@ -119,13 +224,35 @@ fn a_failure_inside_a_success_is_an_error() {
     for (status, body, expected) in [
         (200, r#"{"errors":false,"items":[{"status":404}]}"#, None),
         (207, r#"[{"status":201}]"#, None),
-        (200, "{\n  \"errors\" : true", Some((BadData, Some(PartlyStored)))),
-        (200, r#"{"errors":true,"items":[{"status":201},{"status":429}]}"#, Some((BadData, Some(PartlyStored)))),
-        (200, r#"{"errors":true,"items":[{"status":429}]}"#, Some((Unavailable, Some(StoredNothing)))),
-        (207, "<status>HTTP/1.1 409 Conflict</status>", Some((BadData, Some(PartlyStored)))),
+        (
+            200,
+            "{\n  \"errors\" : true",
+            Some((BadData, Some(PartlyStored))),
+        ),
+        (
+            200,
+            r#"{"errors":true,"items":[{"status":201},{"status":429}]}"#,
+            Some((BadData, Some(PartlyStored))),
+        ),
+        (
+            200,
+            r#"{"errors":true,"items":[{"status":429}]}"#,
+            Some((Unavailable, Some(StoredNothing))),
+        ),
+        (
+            207,
+            "<status>HTTP/1.1 409 Conflict</status>",
+            Some((BadData, Some(PartlyStored))),
+        ),
         (200, "__exception__", Some((Unavailable, None))),
     ] {
         let error = sink.judge(&answer(status, &[], body)).err();
-        assert_eq!(error.as_ref().map(|error| (error.kind, error.known_cause())), expected, "{body}");
+        assert_eq!(
+            error
+                .as_ref()
+                .map(|error| (error.kind, error.known_cause())),
+            expected,
+            "{body}"
+        );
     }
 }

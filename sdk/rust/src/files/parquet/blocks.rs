@@ -1,5 +1,6 @@
-//! Sorts a buffer's cells by column, one *block* of rows at a time. A block fits the processor's cache, and takes the place
-//! of its rows. Reading each column from the rows themselves would fetch the whole buffer for each.
+//! Sorts a buffer's cells by column, one *block* of rows at a time. A block fits the processor's
+//! cache, and takes the place of its rows. Reading each column from the rows themselves would fetch
+//! the whole buffer for each.
 
 use std::ops::Range;
 
@@ -36,22 +37,38 @@ impl Blocks {
         while let Some(rest @ [_, ..]) = bytes.get_mut(start..) {
             let length = sorter.begin(rest)?;
             for column in order {
-                parts.push(sorter.take(rest, column, table.schema.column(column.place).max_def_level() as u8, start)?);
+                parts.push(sorter.take(
+                    rest,
+                    column,
+                    table.schema.column(column.place).max_def_level() as u8,
+                    start,
+                )?);
             }
-            rest.get_mut(..length)?.get_mut(..sorter.sorted.len())?.copy_from_slice(&sorter.sorted);
+            rest.get_mut(..length)?
+                .get_mut(..sorter.sorted.len())?
+                .copy_from_slice(&sorter.sorted);
             (start, rows) = (start + length, rows + sorter.cells.len());
         }
-        Some(Self { bytes, parts, columns: order.len(), rows })
+        Some(Self {
+            bytes,
+            parts,
+            columns: order.len(),
+            rows,
+        })
     }
 
     /// The parts of the column that has this index in a row.
     pub(super) fn column(&self, index: usize) -> impl ExactSizeIterator<Item = Part<&[u8]>> {
         let get = |range: &Range<usize>| self.bytes.get(range.clone()).unwrap_or_default();
-        self.parts.iter().skip(index).step_by(self.columns).map(move |part| Part {
-            values: get(&part.values),
-            repetitions: get(&part.repetitions),
-            definitions: get(&part.definitions),
-        })
+        self.parts
+            .iter()
+            .skip(index)
+            .step_by(self.columns)
+            .map(move |part| Part {
+                values: get(&part.values),
+                repetitions: get(&part.repetitions),
+                definitions: get(&part.definitions),
+            })
     }
 }
 
@@ -79,8 +96,15 @@ impl Sorter {
         Some(end)
     }
 
-    /// Takes the next cell from each row. `whole` is the level of a value, and `start` the place of the block.
-    fn take(&mut self, block: &[u8], column: &Column, whole: u8, start: usize) -> Option<Part<Range<usize>>> {
+    /// Takes the next cell from each row. `whole` is the level of a value, and `start` the place of
+    /// the block.
+    fn take(
+        &mut self,
+        block: &[u8],
+        column: &Column,
+        whole: u8,
+        start: usize,
+    ) -> Option<Part<Range<usize>>> {
         let first = start + self.sorted.len();
         match column.width {
             _ if column.is_nested => self.take_nested(block, column.width, whole),
@@ -92,10 +116,15 @@ impl Sorter {
         let third = second + self.repetitions.len();
         self.sorted.append(&mut self.repetitions);
         self.sorted.append(&mut self.definitions);
-        Some(Part { values: first..second, repetitions: second..third, definitions: third..start + self.sorted.len() })
+        Some(Part {
+            values: first..second,
+            repetitions: second..third,
+            definitions: third..start + self.sorted.len(),
+        })
     }
 
-    /// It also copies what follows a null, and then overwrites that. A branch would guess wrong too often.
+    /// It also copies what follows a null, and then overwrites that. A branch would guess wrong too
+    /// often.
     #[inline(never)]
     fn take_fixed<const WIDTH: usize>(&mut self, block: &[u8]) -> Option<()> {
         let (before, mut count) = (self.sorted.len(), 0);
@@ -107,7 +136,11 @@ impl Sorter {
             if let Some(value) = rest.first_chunk() {
                 *values.get_mut(count)? = *value;
             }
-            (*level, *at, count) = (*mark, *at + 1 + WIDTH * usize::from(*mark), count + usize::from(*mark));
+            (*level, *at, count) = (
+                *mark,
+                *at + 1 + WIDTH * usize::from(*mark),
+                count + usize::from(*mark),
+            );
         }
         self.sorted.truncate(before + count * WIDTH);
         Some(())
@@ -118,7 +151,10 @@ impl Sorter {
         self.definitions.resize(self.cells.len(), 0);
         for (at, level) in self.cells.iter_mut().zip(&mut self.definitions) {
             let (mark, rest) = block.get(*at..)?.split_first()?;
-            (*level, *at) = (*mark, *at + 1 + copy_value(*mark, rest, width, &mut self.sorted));
+            (*level, *at) = (
+                *mark,
+                *at + 1 + copy_value(*mark, rest, width, &mut self.sorted),
+            );
         }
         Some(())
     }
@@ -131,7 +167,8 @@ impl Sorter {
                 && *repetition != END
             {
                 self.repetitions.push(*repetition);
-                self.definitions.push(if *mark == NULL { *around } else { whole });
+                self.definitions
+                    .push(if *mark == NULL { *around } else { whole });
                 rest = value.get(copy_value(*mark, value, width, &mut self.sorted)..)?;
             }
             *at = block.len() - rest.len() + 1;

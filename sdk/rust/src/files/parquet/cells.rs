@@ -1,8 +1,8 @@
 //! Converts the fields of a record into a row.
 //!
 //! A row is its length, and then a *cell* for each column. A cell is the byte [`NULL`], or the byte
-//! [`PRESENT`] and the value in Parquet's plain encoding. A boolean takes a whole byte. [`super::nested`] has the
-//! cells of lists, maps and structs.
+//! [`PRESENT`] and the value in Parquet's plain encoding. A boolean takes a whole byte.
+//! [`super::nested`] has the cells of lists, maps and structs.
 
 use std::cell::RefCell;
 
@@ -25,25 +25,34 @@ const PRESENT: u8 = 1;
 pub(super) const LENGTH_BYTES: usize = size_of::<u32>();
 
 const NESTED: &str = "the value is an object or a list; give the column the type json";
-const NO_BOOLEAN: &str = "the value is not true, false, 1 or 0; convert it in a `map` step, or give the column the type string";
-const NO_DAYS: &str = "the number is no count of whole days within the years 1 to 9999; check `column_units`";
+const NO_BOOLEAN: &str = "the value is not true, false, 1 or 0; convert it in a `map` step, or \
+                          give the column the type string";
+const NO_DAYS: &str =
+    "the number is no count of whole days within the years 1 to 9999; check `column_units`";
 const DAYS: std::ops::RangeInclusive<i128> = -719_162..=2_932_896;
 const NO_JSON: &str = "the value is not valid JSON; give the column the type string";
-const NO_BYTES: &str = "the value is not base64, or not hexadecimal for `bytes(hex)`; give the column the type string";
+const NO_BYTES: &str =
+    "the value is not base64, or not hexadecimal for `bytes(hex)`; give the column the type string";
 const OTHER_LENGTH: &str = "the value has another number of bytes than its column's fixed length";
-const REQUIRED: &str = "the column is required, but the field is missing or null; fill it in a `map` step, or make the column optional";
+const REQUIRED: &str = "the column is required, but the field is missing or null; fill it in a \
+                        `map` step, or make the column optional";
 const UNSUPPORTED: &str = "Weir cannot write the column's type; remove the field in a `map` step";
 const NO_UUID: &str = "the value is not a UUID; give the column the type string";
 const NO_UTF8: &str = "the text is not valid UTF-8; convert the input's encoding";
 const BEYOND_INT: &str = "the number does not fit 32 bits; give the column the type long";
-const BEYOND_LONG: &str = "the number does not fit 64 bits; give the column the type \"decimal(38,0)\" or string";
-const BEYOND_DECIMAL: &str = "the number has too many digits before its point; give the column a wider decimal";
+const BEYOND_LONG: &str =
+    "the number does not fit 64 bits; give the column the type \"decimal(38,0)\" or string";
+const BEYOND_DECIMAL: &str =
+    "the number has too many digits before its point; give the column a wider decimal";
 
 type Checked = Result<(), &'static str>;
 
 /// Replaces `row` with the cells that `convert` appends.
 #[inline]
-pub(super) fn write_row(row: &mut Vec<u8>, convert: impl FnOnce(&mut Vec<u8>) -> Result<(), String>) -> Result<(), String> {
+pub(super) fn write_row(
+    row: &mut Vec<u8>,
+    convert: impl FnOnce(&mut Vec<u8>) -> Result<(), String>,
+) -> Result<(), String> {
     row.clear();
     row.extend([0; LENGTH_BYTES]);
     convert(row)?;
@@ -69,7 +78,13 @@ impl Dialect for Cells<'_> {
 
     #[inline(always)]
     fn takes_json(&self, to: &Target) -> bool {
-        matches!(to.column, Some(Column { kind: Kind::Json | Kind::Nested(_), .. }))
+        matches!(
+            to.column,
+            Some(Column {
+                kind: Kind::Json | Kind::Nested(_),
+                ..
+            })
+        )
     }
 
     #[inline(always)]
@@ -78,7 +93,9 @@ impl Dialect for Cells<'_> {
             self.keep_for_router(index, value);
         }
         match &to.column {
-            Some(column) if self.quick(column, value, out).is_none() => self.any(column, value, out),
+            Some(column) if self.quick(column, value, out).is_none() => {
+                self.any(column, value, out)
+            }
             _ => Ok(()),
         }
     }
@@ -86,9 +103,14 @@ impl Dialect for Cells<'_> {
     #[inline]
     fn nested(&self, to: &Target, json: &str, out: &mut Vec<u8>) -> Option<usize> {
         match to {
-            Target { column: Some(Column { kind: Kind::Nested(tree), .. }), input: None } => {
-                self.0.trees.get(*tree)?.read(self, json, out).ok()
-            }
+            Target {
+                column:
+                    Some(Column {
+                        kind: Kind::Nested(tree),
+                        ..
+                    }),
+                input: None,
+            } => self.0.trees.get(*tree)?.read(self, json, out).ok(),
             _ => check_nested(self, to, json, out),
         }
     }
@@ -113,8 +135,14 @@ impl Cells<'_> {
     #[inline(always)]
     pub(super) fn quick(&self, column: &Column, value: Value<'_>, out: &mut Vec<u8>) -> Option<()> {
         let text = match value {
-            Value::Cell(text) | Value::Text(text) | Value::PlainText(text) | Value::Literal(text) => text,
-            Value::Null if !column.required && !matches!(column.kind, Kind::Nested(_) | Kind::Unsupported) => {
+            Value::Cell(text)
+            | Value::Text(text)
+            | Value::PlainText(text)
+            | Value::Literal(text) => text,
+            Value::Null
+                if !column.required
+                    && !matches!(column.kind, Kind::Nested(_) | Kind::Unsupported) =>
+            {
                 out.push(NULL);
                 return Some(());
             }
@@ -129,19 +157,22 @@ impl Cells<'_> {
             }
             Kind::Timestamp => match iso_micros(text)? {
                 (micros, Some(zone)) => micros - zone.minutes * 60_000_000,
-                (micros, None) => self.0.zone.to_utc(micros.div_euclid(1000)) * 1000 + micros.rem_euclid(1000),
+                (micros, None) => {
+                    self.0.zone.to_utc(micros.div_euclid(1000)) * 1000 + micros.rem_euclid(1000)
+                }
             },
             Kind::LocalTimestamp => iso_micros(text).filter(|(_, zone)| zone.is_none())?.0,
             Kind::Date => iso_days(text)?.into(),
             _ if self.0.decimal_mark.is_some() => return None,
             Kind::Double => plain::double(text)?.to_bits() as i64,
             Kind::Int | Kind::Long => plain::units(text, 0)?,
-            Kind::Decimal { scale, limit, .. } => {
-                plain::units(text, scale.into()).filter(|units| u128::from(units.unsigned_abs()) < limit)?
-            }
+            Kind::Decimal { scale, limit, .. } => plain::units(text, scale.into())
+                .filter(|units| u128::from(units.unsigned_abs()) < limit)?,
             _ => return None,
         };
-        let width = column.width.filter(|width| *width <= 8 && (i32::try_from(number).is_ok() || *width > 4))?;
+        let width = column
+            .width
+            .filter(|width| *width <= 8 && (i32::try_from(number).is_ok() || *width > 4))?;
         let (end, mut cell) = (out.len() + 1 + width, [PRESENT; 9]);
         cell[1..].copy_from_slice(&number.to_le_bytes());
         out.extend(cell);
@@ -152,7 +183,12 @@ impl Cells<'_> {
     #[inline(never)]
     fn any(&self, column: &Column, value: Value<'_>, out: &mut Vec<u8>) -> Result<(), String> {
         match (column.kind, value) {
-            (Kind::Nested(tree), _) => self.0.trees.get(tree).ok_or(NESTED)?.write(self, value, out),
+            (Kind::Nested(tree), _) => self
+                .0
+                .trees
+                .get(tree)
+                .ok_or(NESTED)?
+                .write(self, value, out),
             (Kind::Unsupported, Value::Null | Value::Default | Value::Cell([])) => Ok(()),
             (Kind::Unsupported, _) => Err(UNSUPPORTED.into()),
             (_, Value::Default) if let Some(default) = self.0.defaults.get(&column.place) => {
@@ -168,25 +204,45 @@ impl Cells<'_> {
         let is_empty = matches!(value, Value::Cell([])) && column.kind != Kind::String;
         if is_empty || matches!(value, Value::Null | Value::Default | Value::Unused) {
             out.push(NULL);
-            return if column.required { Err(REQUIRED) } else { Ok(()) };
+            return if column.required {
+                Err(REQUIRED)
+            } else {
+                Ok(())
+            };
         }
         out.push(PRESENT);
         match (value, column.kind) {
             (Value::Json(text), Json) => self.plain(column, text.as_bytes(), out),
-            (Value::Cell(text), Json) => json::check(text, Depth::Any).map_err(|_| NO_JSON).and_then(|()| self.plain(column, text, out)),
-            (Value::Cell(text) | Value::Text(text) | Value::PlainText(text), Int | Long | Float | Double | Decimal { .. })
-                if self.0.decimal_mark.is_some() || text.contains(&b',') =>
-            {
-                self.plain(column, number::with_point(text, self.0.decimal_mark)?.as_bytes(), out)
-            }
-            (Value::Cell(text) | Value::Text(text) | Value::PlainText(text) | Value::Literal(text), _) => self.plain(column, text, out),
+            (Value::Cell(text), Json) => json::check(text, Depth::Any)
+                .map_err(|_| NO_JSON)
+                .and_then(|()| self.plain(column, text, out)),
+            (
+                Value::Cell(text) | Value::Text(text) | Value::PlainText(text),
+                Int | Long | Float | Double | Decimal { .. },
+            ) if self.0.decimal_mark.is_some() || text.contains(&b',') => self.plain(
+                column,
+                number::with_point(text, self.0.decimal_mark)?.as_bytes(),
+                out,
+            ),
+            (
+                Value::Cell(text)
+                | Value::Text(text)
+                | Value::PlainText(text)
+                | Value::Literal(text),
+                _,
+            ) => self.plain(column, text, out),
             _ => Err(NESTED),
         }
     }
 
     /// Appends a value in Parquet's plain encoding.
     fn plain(&self, column: &Column, text: &[u8], out: &mut Vec<u8>) -> Checked {
-        let Column { kind, may_round, unit, .. } = *column;
+        let Column {
+            kind,
+            may_round,
+            unit,
+            ..
+        } = *column;
         let shape = |clock| Shape {
             date: true,
             clock,
@@ -198,27 +254,78 @@ impl Cells<'_> {
         };
         match kind {
             Kind::Boolean => out.push(boolean(text).ok_or(NO_BOOLEAN)?.into()),
-            Kind::Int => out.extend(i32::try_from(number::units(text, 0, may_round)?).map_err(|_| BEYOND_INT)?.to_le_bytes()),
-            Kind::Long => out.extend(i64::try_from(number::units(text, 0, may_round)?).map_err(|_| BEYOND_LONG)?.to_le_bytes()),
-            Kind::Float => out.extend(number::float::<f32>(text, f32::DIGITS, may_round)?.to_le_bytes()),
-            Kind::Double => out.extend(number::float::<f64>(text, f64::DIGITS, may_round)?.to_le_bytes()),
-            Kind::Decimal { scale, limit, wide_bytes, .. } => match (number::units(text, scale.into(), may_round)?, kind.physical()) {
+            Kind::Int => out.extend(
+                i32::try_from(number::units(text, 0, may_round)?)
+                    .map_err(|_| BEYOND_INT)?
+                    .to_le_bytes(),
+            ),
+            Kind::Long => out.extend(
+                i64::try_from(number::units(text, 0, may_round)?)
+                    .map_err(|_| BEYOND_LONG)?
+                    .to_le_bytes(),
+            ),
+            Kind::Float => {
+                out.extend(number::float::<f32>(text, f32::DIGITS, may_round)?.to_le_bytes())
+            }
+            Kind::Double => {
+                out.extend(number::float::<f64>(text, f64::DIGITS, may_round)?.to_le_bytes())
+            }
+            Kind::Decimal {
+                scale,
+                limit,
+                wide_bytes,
+                ..
+            } => match (
+                number::units(text, scale.into(), may_round)?,
+                kind.physical(),
+            ) {
                 (units, _) if units.unsigned_abs() >= limit => return Err(BEYOND_DECIMAL),
                 (units, Physical::INT32) => out.extend((units as i32).to_le_bytes()),
                 (units, Physical::INT64) => out.extend((units as i64).to_le_bytes()),
-                (units, _) => out.extend(units.to_be_bytes().into_iter().skip(WIDE_BYTES - usize::from(wide_bytes))),
+                (units, _) => out.extend(
+                    units
+                        .to_be_bytes()
+                        .into_iter()
+                        .skip(WIDE_BYTES - usize::from(wide_bytes)),
+                ),
             },
-            Kind::Date if unit == Some(ColumnUnit::Days) && weir_formats::Number::parse(text).is_some() => {
-                let days = number::units(text, 0, false).ok().filter(|days| DAYS.contains(days)).ok_or(NO_DAYS)?;
+            Kind::Date
+                if unit == Some(ColumnUnit::Days)
+                    && weir_formats::Number::parse(text).is_some() =>
+            {
+                let days = number::units(text, 0, false)
+                    .ok()
+                    .filter(|days| DAYS.contains(days))
+                    .ok_or(NO_DAYS)?;
                 out.extend((days as i32).to_le_bytes());
             }
-            Kind::LocalTimestamp => out.extend(Shape { zone: false, ..shape(true) }.micros(text, &Default::default())?.to_le_bytes()),
+            Kind::LocalTimestamp => out.extend(
+                Shape {
+                    zone: false,
+                    ..shape(true)
+                }
+                .micros(text, &Default::default())?
+                .to_le_bytes(),
+            ),
             Kind::Date => out.extend(shape(false).days(text)?.to_le_bytes()),
             Kind::Timestamp => out.extend(shape(true).micros(text, &self.0.zone)?.to_le_bytes()),
-            Kind::Time => out.extend(Shape { date: false, zone: false, ..shape(true) }.micros_of_day(text)?.to_le_bytes()),
+            Kind::Time => out.extend(
+                Shape {
+                    date: false,
+                    zone: false,
+                    ..shape(true)
+                }
+                .micros_of_day(text)?
+                .to_le_bytes(),
+            ),
             Kind::Uuid => out.extend(uuid(text).ok_or(NO_UUID)?),
             Kind::Bytes { is_hex, length } => {
-                let bytes = if is_hex { bytes::from_hex(text) } else { bytes::from_base64(text) }.ok_or(NO_BYTES)?;
+                let bytes = if is_hex {
+                    bytes::from_hex(text)
+                } else {
+                    bytes::from_base64(text)
+                }
+                .ok_or(NO_BYTES)?;
                 match length {
                     None => out.extend((bytes.len() as u32).to_le_bytes()),
                     Some(length) if length != bytes.len() => return Err(OTHER_LENGTH),

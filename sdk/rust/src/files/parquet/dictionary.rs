@@ -5,7 +5,8 @@ use weir_formats::short::{Interner, append};
 use super::cells::LENGTH_BYTES;
 use super::row;
 
-/// Bounds the time of a look-up, whatever the values are. A value that is not found gets a second number.
+/// Bounds the time of a look-up, whatever the values are. A value that is not found gets a second
+/// number.
 const MAX_PROBES: usize = 64;
 
 /// Takes and gives values in the plain encoding.
@@ -18,17 +19,39 @@ pub(super) struct Dictionary {
 
 impl Dictionary {
     pub(super) fn new(width: Option<usize>) -> Self {
-        Self { width, words: Words::default(), others: Interner::default() }
+        Self {
+            width,
+            words: Words::default(),
+            others: Interner::default(),
+        }
     }
 
     /// Appends the number of each value.
     #[inline(never)]
     pub(super) fn number(&mut self, plain: &[u8], numbers: &mut Vec<u32>) {
-        let Self { width, words, others } = self;
+        let Self {
+            width,
+            words,
+            others,
+        } = self;
         match width {
-            Some(4) => numbers.extend(plain.as_chunks().0.iter().map(|value| words.number(u32::from_le_bytes(*value).into()))),
-            Some(8) => numbers.extend(plain.as_chunks().0.iter().map(|value| words.number(u64::from_le_bytes(*value)))),
-            _ => row::values(plain, *width).for_each(|value| numbers.push(others.get(value).unwrap_or_else(|| others.add(value)) as u32)),
+            Some(4) => numbers.extend(
+                plain
+                    .as_chunks()
+                    .0
+                    .iter()
+                    .map(|value| words.number(u32::from_le_bytes(*value).into())),
+            ),
+            Some(8) => numbers.extend(
+                plain
+                    .as_chunks()
+                    .0
+                    .iter()
+                    .map(|value| words.number(u64::from_le_bytes(*value))),
+            ),
+            _ => row::values(plain, *width).for_each(|value| {
+                numbers.push(others.get(value).unwrap_or_else(|| others.add(value)) as u32)
+            }),
         }
     }
 
@@ -45,7 +68,12 @@ impl Dictionary {
     pub(super) fn into_plain(self) -> Vec<u8> {
         let mut plain = Vec::with_capacity(self.bytes() + self.others.keys().len() * LENGTH_BYTES);
         for word in self.words.all {
-            append(&mut plain, word.to_le_bytes().get(..self.width.unwrap_or_default()).unwrap_or_default());
+            append(
+                &mut plain,
+                word.to_le_bytes()
+                    .get(..self.width.unwrap_or_default())
+                    .unwrap_or_default(),
+            );
         }
         for value in self.others.keys() {
             if self.width.is_none() {
@@ -68,8 +96,15 @@ struct Words {
 impl Words {
     #[inline(always)]
     fn number(&mut self, word: u64) -> u32 {
-        let first = self.slots.get(self.slot(word, 0)).map_or(u32::MAX, |slot| slot.wrapping_sub(1));
-        if self.all.get(first as usize) == Some(&word) { first } else { self.find_or_add(word) }
+        let first = self
+            .slots
+            .get(self.slot(word, 0))
+            .map_or(u32::MAX, |slot| slot.wrapping_sub(1));
+        if self.all.get(first as usize) == Some(&word) {
+            first
+        } else {
+            self.find_or_add(word)
+        }
     }
 
     #[inline(never)]
@@ -77,7 +112,10 @@ impl Words {
         if 4 * self.all.len() >= self.slots.len() {
             self.slots = vec![0; (4 * self.slots.len()).max(4 * MAX_PROBES)];
             for number in 0..self.all.len() {
-                self.all.get(number).copied().and_then(|known| self.find_or_place(known, number));
+                self.all
+                    .get(number)
+                    .copied()
+                    .and_then(|known| self.find_or_place(known, number));
             }
         }
         self.find_or_place(word, self.all.len()).unwrap_or_else(|| {

@@ -44,21 +44,51 @@ impl Field {
     pub(super) fn of(name: &str, kind: &Type) -> Self {
         let content = match kind {
             Type::List(item) => Content::List(Self::of("element", item).into()),
-            Type::Map(value) => Content::Map([Self { required: true, ..Self::of("key", &Type::String) }, Self::of("value", value)].into()),
-            Type::Struct(all) => Content::Struct(all.iter().map(|(name, kind)| Self::of(name, kind)).collect()),
+            Type::Map(value) => Content::Map(
+                [
+                    Self {
+                        required: true,
+                        ..Self::of("key", &Type::String)
+                    },
+                    Self::of("value", value),
+                ]
+                .into(),
+            ),
+            Type::Struct(all) => Content::Struct(
+                all.iter()
+                    .map(|(name, kind)| Self::of(name, kind))
+                    .collect(),
+            ),
             single => Content::Single(single.clone(), None),
         };
-        Self { name: name.to_owned(), id: None, required: false, default: None, content }
+        Self {
+            name: name.to_owned(),
+            id: None,
+            required: false,
+            default: None,
+            content,
+        }
     }
 
     /// `None` for a nested field.
     pub(super) fn kind(&self) -> Option<Kind> {
         match &self.content {
             Content::Single(kind, length) => Some(match Kind::of(kind) {
-                Kind::Bytes { is_hex, .. } => Kind::Bytes { is_hex, length: *length },
-                Kind::Decimal { precision, scale, limit, .. } if self.id.is_some() => {
-                    Kind::Decimal { precision, scale, limit, wide_bytes: (limit.ilog2() + 2).div_ceil(8) as u8 }
-                }
+                Kind::Bytes { is_hex, .. } => Kind::Bytes {
+                    is_hex,
+                    length: *length,
+                },
+                Kind::Decimal {
+                    precision,
+                    scale,
+                    limit,
+                    ..
+                } if self.id.is_some() => Kind::Decimal {
+                    precision,
+                    scale,
+                    limit,
+                    wide_bytes: (limit.ilog2() + 2).div_ceil(8) as u8,
+                },
                 other => other,
             }),
             Content::Unsupported => Some(Kind::Unsupported),
@@ -68,16 +98,43 @@ impl Field {
 
     /// By "Nested Types" in Parquet's specification.
     pub(super) fn stored(&self) -> Result<TypePtr> {
-        let repetition = if self.required { Repetition::REQUIRED } else { Repetition::OPTIONAL };
-        let all = |fields: &[Self]| fields.iter().map(Self::stored).collect::<Result<Vec<_>>>();
-        let repeated = |name, fields| Stored::group_type_builder(name).with_repetition(Repetition::REPEATED).with_fields(fields).build();
-        let (logical, fields) = match &self.content {
-            Content::List(item) => (Some(LogicalType::List), vec![repeated("list", vec![item.stored()?])?.into()]),
-            Content::Map(pair) => (Some(LogicalType::Map), vec![repeated("key_value", all(&**pair)?)?.into()]),
-            Content::Struct(fields) => (None, all(fields)?),
-            _ => return self.kind().unwrap_or(Kind::Unsupported).field(&self.name, self.id, repetition).map(Arc::new),
+        let repetition = if self.required {
+            Repetition::REQUIRED
+        } else {
+            Repetition::OPTIONAL
         };
-        let group = Stored::group_type_builder(&self.name).with_id(self.id).with_repetition(repetition);
-        group.with_logical_type(logical).with_fields(fields).build().map(Arc::new)
+        let all = |fields: &[Self]| fields.iter().map(Self::stored).collect::<Result<Vec<_>>>();
+        let repeated = |name, fields| {
+            Stored::group_type_builder(name)
+                .with_repetition(Repetition::REPEATED)
+                .with_fields(fields)
+                .build()
+        };
+        let (logical, fields) = match &self.content {
+            Content::List(item) => (
+                Some(LogicalType::List),
+                vec![repeated("list", vec![item.stored()?])?.into()],
+            ),
+            Content::Map(pair) => (
+                Some(LogicalType::Map),
+                vec![repeated("key_value", all(&**pair)?)?.into()],
+            ),
+            Content::Struct(fields) => (None, all(fields)?),
+            _ => {
+                return self
+                    .kind()
+                    .unwrap_or(Kind::Unsupported)
+                    .field(&self.name, self.id, repetition)
+                    .map(Arc::new);
+            }
+        };
+        let group = Stored::group_type_builder(&self.name)
+            .with_id(self.id)
+            .with_repetition(repetition);
+        group
+            .with_logical_type(logical)
+            .with_fields(fields)
+            .build()
+            .map(Arc::new)
     }
 }

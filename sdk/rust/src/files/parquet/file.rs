@@ -33,21 +33,54 @@ pub(super) struct ParquetFile {
 
 impl ParquetFile {
     pub(super) fn new(table: Arc<Table>, order: Vec<Column>) -> Result<Self, Error> {
-        let properties =
-            WriterProperties::builder().set_statistics_enabled(EnabledStatistics::Chunk).set_offset_index_disabled(true).build();
-        let writer = SerializedFileWriter::new(Vec::new(), table.schema.root_schema_ptr(), properties.into()).map_err(failed)?;
-        Ok(Self { table, statistics: order.iter().copied().map(Statistics::new).collect(), rows: 0, order, writer })
+        let properties = WriterProperties::builder()
+            .set_statistics_enabled(EnabledStatistics::Chunk)
+            .set_offset_index_disabled(true)
+            .build();
+        let writer = SerializedFileWriter::new(
+            Vec::new(),
+            table.schema.root_schema_ptr(),
+            properties.into(),
+        )
+        .map_err(failed)?;
+        Ok(Self {
+            table,
+            statistics: order.iter().copied().map(Statistics::new).collect(),
+            rows: 0,
+            order,
+            writer,
+        })
     }
 
     fn write_group(&mut self, buffer: Vec<u8>) -> Result<()> {
-        let blocks = Blocks::sort(buffer, &self.table, &self.order).ok_or_else(|| ParquetError::General("a row is cut short".into()))?;
+        let blocks = Blocks::sort(buffer, &self.table, &self.order)
+            .ok_or_else(|| ParquetError::General("a row is cut short".into()))?;
         self.rows += blocks.rows as u64;
-        let encode = |(index, column): (usize, &Column)| Ok((column.place, chunk::encode(&self.table, column, &blocks, index)?));
-        let mut chunks = self.order.iter().enumerate().map(encode).collect::<Result<Vec<_>>>()?;
+        let encode = |(index, column): (usize, &Column)| {
+            Ok((
+                column.place,
+                chunk::encode(&self.table, column, &blocks, index)?,
+            ))
+        };
+        let mut chunks = self
+            .order
+            .iter()
+            .enumerate()
+            .map(encode)
+            .collect::<Result<Vec<_>>>()?;
         drop(blocks);
-        self.statistics.iter_mut().zip(&chunks).for_each(|(all, (_, chunk))| all.merge(&chunk.statistics));
+        self.statistics
+            .iter_mut()
+            .zip(&chunks)
+            .for_each(|(all, (_, chunk))| all.merge(&chunk.statistics));
         chunks.sort_by_key(|(place, _)| *place);
-        self.writer.inner_mut().reserve_exact(chunks.iter().map(|(_, chunk)| chunk.pages.len()).sum::<usize>() + b"PAR1".len());
+        self.writer.inner_mut().reserve_exact(
+            chunks
+                .iter()
+                .map(|(_, chunk)| chunk.pages.len())
+                .sum::<usize>()
+                + b"PAR1".len(),
+        );
         let mut group = self.writer.next_row_group()?;
         for (_, chunk) in chunks {
             group.append_column(&chunk.pages, chunk.about)?;
@@ -71,9 +104,21 @@ impl File for ParquetFile {
     }
 
     fn summary(&mut self) -> Option<Summary> {
-        let is_single = |column: &Column| self.table.schema.column(column.place).max_rep_level() == 0;
-        let columns = self.statistics.drain(..).zip(&self.order).filter(|(_, column)| is_single(column)).map(|(statistics, _)| statistics);
-        self.order.iter().any(|column| column.id.is_some()).then(|| Summary { rows: self.rows, columns: columns.collect() })
+        let is_single =
+            |column: &Column| self.table.schema.column(column.place).max_rep_level() == 0;
+        let columns = self
+            .statistics
+            .drain(..)
+            .zip(&self.order)
+            .filter(|(_, column)| is_single(column))
+            .map(|(statistics, _)| statistics);
+        self.order
+            .iter()
+            .any(|column| column.id.is_some())
+            .then(|| Summary {
+                rows: self.rows,
+                columns: columns.collect(),
+            })
     }
 
     fn held_bytes(&self) -> usize {

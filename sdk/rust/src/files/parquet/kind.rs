@@ -67,7 +67,10 @@ impl Kind {
                 wide_bytes: WIDE_BYTES as u8,
             },
             Given::Decimal(..) | Given::AnyDecimal | Given::String => Self::String,
-            Given::Bytes | Given::HexBytes => Self::Bytes { is_hex: *kind == Given::HexBytes, length: None },
+            Given::Bytes | Given::HexBytes => Self::Bytes {
+                is_hex: *kind == Given::HexBytes,
+                length: None,
+            },
             Given::Uuid => Self::Uuid,
             Given::Time(Clock::Date, _) => Self::Date,
             Given::Time(Clock::TimeOfDay, _) => Self::Time,
@@ -81,14 +84,32 @@ impl Kind {
     pub(super) fn physical(self) -> Physical {
         match self {
             Self::Boolean => Physical::BOOLEAN,
-            Self::Int | Self::Date | Self::Decimal { precision: ..=INT32_PRECISION, .. } => Physical::INT32,
-            Self::Long | Self::Time | Self::Timestamp | Self::LocalTimestamp | Self::Decimal { precision: ..=INT64_PRECISION, .. } => {
-                Physical::INT64
-            }
-            Self::Decimal { .. } | Self::Uuid | Self::Bytes { length: Some(_), .. } => Physical::FIXED_LEN_BYTE_ARRAY,
+            Self::Int
+            | Self::Date
+            | Self::Decimal {
+                precision: ..=INT32_PRECISION,
+                ..
+            } => Physical::INT32,
+            Self::Long
+            | Self::Time
+            | Self::Timestamp
+            | Self::LocalTimestamp
+            | Self::Decimal {
+                precision: ..=INT64_PRECISION,
+                ..
+            } => Physical::INT64,
+            Self::Decimal { .. }
+            | Self::Uuid
+            | Self::Bytes {
+                length: Some(_), ..
+            } => Physical::FIXED_LEN_BYTE_ARRAY,
             Self::Float => Physical::FLOAT,
             Self::Double => Physical::DOUBLE,
-            Self::String | Self::Json | Self::Bytes { .. } | Self::Nested(_) | Self::Unsupported => Physical::BYTE_ARRAY,
+            Self::String
+            | Self::Json
+            | Self::Bytes { .. }
+            | Self::Nested(_)
+            | Self::Unsupported => Physical::BYTE_ARRAY,
         }
     }
 
@@ -107,8 +128,14 @@ impl Kind {
 
     /// A column of this type.
     pub(super) fn field(self, name: &str, id: Option<i32>, repetition: Repetition) -> Result<Type> {
-        let length = self.width().filter(|_| self.physical() == Physical::FIXED_LEN_BYTE_ARRAY).map_or(-1, |bytes| bytes as i32);
-        let field = Type::primitive_type_builder(name, self.physical()).with_id(id).with_repetition(repetition).with_length(length);
+        let length = self
+            .width()
+            .filter(|_| self.physical() == Physical::FIXED_LEN_BYTE_ARRAY)
+            .map_or(-1, |bytes| bytes as i32);
+        let field = Type::primitive_type_builder(name, self.physical())
+            .with_id(id)
+            .with_repetition(repetition)
+            .with_length(length);
         match self {
             Self::Boolean
             | Self::Int
@@ -122,12 +149,17 @@ impl Kind {
             Self::Uuid => field.with_logical_type(Some(LogicalType::Uuid)),
             Self::String | Self::Json => field.with_logical_type(Some(LogicalType::String)),
             Self::Date => field.with_logical_type(Some(LogicalType::Date)),
-            Self::Timestamp | Self::LocalTimestamp => {
-                field.with_logical_type(Some(LogicalType::timestamp(self == Self::Timestamp, TimeUnit::MICROS)))
-            }
-            Self::Decimal { precision, scale, .. } => {
+            Self::Timestamp | Self::LocalTimestamp => field.with_logical_type(Some(
+                LogicalType::timestamp(self == Self::Timestamp, TimeUnit::MICROS),
+            )),
+            Self::Decimal {
+                precision, scale, ..
+            } => {
                 let (precision, scale) = (precision.into(), scale.into());
-                field.with_logical_type(Some(LogicalType::decimal(scale, precision))).with_precision(precision).with_scale(scale)
+                field
+                    .with_logical_type(Some(LogicalType::decimal(scale, precision)))
+                    .with_precision(precision)
+                    .with_scale(scale)
             }
         }
         .build()

@@ -1,7 +1,8 @@
 //! Lists, maps and structs, by "Nested Types" in Parquet's specification.
 //!
-//! Each single value inside them is a *leaf*, which the file stores as a column. A leaf's cell in a row has entries, and
-//! then the byte [`END`]. An entry is a repetition level, the definition level of what lies around the value, and a plain cell.
+//! Each single value inside them is a *leaf*, which the file stores as a column. A leaf's cell in a
+//! row has entries, and then the byte [`END`]. An entry is a repetition level, the definition level
+//! of what lies around the value, and a plain cell.
 
 mod shredder;
 
@@ -57,12 +58,20 @@ impl Tree {
     /// `whole` has the place of its first leaf, and the rules of all.
     pub(super) fn new(field: &Field, whole: Column, round: &[String]) -> Self {
         let mut leaves = Vec::new();
-        Self { root: Node::new(field, field.name.clone(), whole, round, &mut leaves, &mut 0), leaves }
+        Self {
+            root: Node::new(field, field.name.clone(), whole, round, &mut leaves, &mut 0),
+            leaves,
+        }
     }
 
     /// Appends a cell for each leaf.
     #[inline(never)]
-    pub(super) fn write(&self, cells: &Cells<'_>, value: Value<'_>, out: &mut Vec<u8>) -> Result<(), String> {
+    pub(super) fn write(
+        &self,
+        cells: &Cells<'_>,
+        value: Value<'_>,
+        out: &mut Vec<u8>,
+    ) -> Result<(), String> {
         let written = match value {
             Value::Json(text) => text,
             Value::Cell(text @ [_, ..]) => {
@@ -75,22 +84,39 @@ impl Tree {
         self.read(cells, written, out).map(drop)
     }
 
-    /// The same for the value that `json` begins with. It checks that value, and gives the bytes that it has read.
-    pub(super) fn read(&self, cells: &Cells<'_>, json: &str, out: &mut Vec<u8>) -> Result<usize, String> {
+    /// The same for the value that `json` begins with. It checks that value, and gives the bytes
+    /// that it has read.
+    pub(super) fn read(
+        &self,
+        cells: &Cells<'_>,
+        json: &str,
+        out: &mut Vec<u8>,
+    ) -> Result<usize, String> {
         shredder::shred(self, cells, json, out)
     }
 }
 
 impl Node {
-    fn new(field: &Field, path: String, mut whole: Column, round: &[String], leaves: &mut Vec<Column>, nodes: &mut usize) -> Self {
+    fn new(
+        field: &Field,
+        path: String,
+        mut whole: Column,
+        round: &[String],
+        leaves: &mut Vec<Column>,
+        nodes: &mut usize,
+    ) -> Self {
         whole.may_round |= round.contains(&path);
         let first = leaves.len();
         let mut inner = |field: &Field, path| Self::new(field, path, whole, round, leaves, nodes);
         let shape = match &field.content {
             Content::List(item) => Shape::List(inner(item, path.clone()).into()),
-            Content::Map(pair) => Shape::Map(pair.each_ref().map(|part| inner(part, path.clone())).into()),
+            Content::Map(pair) => {
+                Shape::Map(pair.each_ref().map(|part| inner(part, path.clone())).into())
+            }
             Content::Struct(all) => Shape::Struct(
-                all.iter().map(|part| inner(part, format!("{path}.{}", part.name))).collect(),
+                all.iter()
+                    .map(|part| inner(part, format!("{path}.{}", part.name)))
+                    .collect(),
                 Matcher::new(all.iter().map(|part| &*part.name)),
                 field.id.is_some(),
             ),
@@ -128,7 +154,11 @@ impl Node {
     /// The caller names the column.
     #[cold]
     fn blame(&self, why: &str) -> String {
-        if self.path.contains('.') { format!("in {}, {why}", self.path) } else { why.to_owned() }
+        if self.path.contains('.') {
+            format!("in {}, {why}", self.path)
+        } else {
+            why.to_owned()
+        }
     }
 
     /// The reason for a value of another shape.
@@ -141,10 +171,12 @@ impl Node {
         })
     }
 
-    /// The entries of a map. One whose keys are no strings comes as a list of objects with `key` and `value`.
+    /// The entries of a map. One whose keys are no strings comes as a list of objects with `key`
+    /// and `value`.
     fn entries<'a>(&self, written: &'a str) -> Result<Vec<(Cow<'a, str>, &'a str)>, String> {
         let pair = |item: &'a str| {
-            let [(first, key), (second, value)] = <[_; 2]>::try_from(Vec::from_iter(json::members(item.as_bytes()).ok()?)).ok()?;
+            let [(first, key), (second, value)] =
+                <[_; 2]>::try_from(Vec::from_iter(json::members(item.as_bytes()).ok()?)).ok()?;
             let key = if let weir_formats::Value::Text(text) = json::value(key)? {
                 text
             } else {
@@ -152,7 +184,11 @@ impl Node {
             };
             (first == "key" && second == "value").then_some((key, value))
         };
-        let entries = json::members(written.as_bytes()).ok().map(Iterator::collect);
-        entries.or_else(|| json::items(written.as_bytes()).ok()?.map(pair).collect()).ok_or_else(|| self.misfit())
+        let entries = json::members(written.as_bytes())
+            .ok()
+            .map(Iterator::collect);
+        entries
+            .or_else(|| json::items(written.as_bytes()).ok()?.map(pair).collect())
+            .ok_or_else(|| self.misfit())
     }
 }

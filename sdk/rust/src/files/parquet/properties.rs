@@ -1,6 +1,10 @@
 //! Compares each fast path with the plain one, on seeded input.
 
-#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test may stop at the first surprise")]
+#![allow(
+    clippy::unwrap_used,
+    clippy::indexing_slicing,
+    reason = "a test may stop at the first surprise"
+)]
 
 use std::cell::RefCell;
 
@@ -20,26 +24,53 @@ fn damaged(draw: &mut Rng, text: &str, letters: &[u8]) -> Vec<u8> {
     let mut bytes = text.as_bytes().to_vec();
     while draw.bool() && !bytes.is_empty() {
         let (at, letter) = (draw.usize(..bytes.len()), *draw.choice(letters).unwrap());
-        bytes.splice(at..at + draw.usize(..2), (draw.u8(..4) > 0).then_some(letter));
+        bytes.splice(
+            at..at + draw.usize(..2),
+            (draw.u8(..4) > 0).then_some(letter),
+        );
     }
     bytes
 }
 
 fn record(draw: &mut Rng) -> Vec<u8> {
-    let texts =
-        [r#""""#, r#""é b""#, r#""\"\\\/\b\f\n\r\t""#, r#""a\u00fc\u20AC""#, r#""\ud83d\ude00""#, r#""\ud83d""#, "1.50", "null", "[{}]"];
+    let texts = [
+        r#""""#,
+        r#""é b""#,
+        r#""\"\\\/\b\f\n\r\t""#,
+        r#""a\u00fc\u20AC""#,
+        r#""\ud83d\ude00""#,
+        r#""\ud83d""#,
+        "1.50",
+        "null",
+        "[{}]",
+    ];
     let mut fields = vec![
-        format!(r#""n":{}"#, draw.choice(["0", "-12", "1e3", "null", r#""7""#]).unwrap()),
+        format!(
+            r#""n":{}"#,
+            draw.choice(["0", "-12", "1e3", "null", r#""7""#]).unwrap()
+        ),
         format!(r#""s":{}"#, draw.choice(texts).unwrap()),
-        format!(r#""a name of more than sixteen bytes"{}{}"#, draw.choice([":", ": ", " :\t"]).unwrap(), draw.choice(texts).unwrap()),
-        format!(r#""t":"2026-03-01T12:0{}:0{}Z""#, draw.u8(..3), draw.u8(..3)),
+        format!(
+            r#""a name of more than sixteen bytes"{}{}"#,
+            draw.choice([":", ": ", " :\t"]).unwrap(),
+            draw.choice(texts).unwrap()
+        ),
+        format!(
+            r#""t":"2026-03-01T12:0{}:0{}Z""#,
+            draw.u8(..3),
+            draw.u8(..3)
+        ),
         format!(r#""{}":1"#, draw.choice(["other", "n", r"\u0073"]).unwrap()),
     ];
     fields.truncate(draw.usize(3..=5));
     if draw.bool() {
         draw.shuffle(&mut fields);
     }
-    damaged(draw, &format!("{{{}}}", fields.join(",")), b"\"\\,:{} 0u\n\xff")
+    damaged(
+        draw,
+        &format!("{{{}}}", fields.join(",")),
+        b"\"\\,:{} 0u\n\xff",
+    )
 }
 
 const COLUMNS: &str = r#""columns":{"n":"int","s":"string","a name of more than sixteen bytes":"json","t":"timestamp"}"#;
@@ -68,33 +99,77 @@ fn a_quick_cell_is_the_plain_cell() {
         "9999-12-31T12:30:00.5-01:30",
     ];
     let (mut draw, inputs, mut compared) = (Rng::with_seed(48), RefCell::default(), [0; 10]);
-    for keys in ["", r#","time_zone":"+05:45","time_unit":"ms""#, r#","decimal_mark":"comma""#] {
+    for keys in [
+        "",
+        r#","time_zone":"+05:45","time_unit":"ms""#,
+        r#","decimal_mark":"comma""#,
+    ] {
         let table = parquet("o", &format!("{columns}{keys}")).table.unwrap();
-        for text in numbers.iter().chain(&times).cycle().take(24_000).map(|text| damaged(&mut draw, text, b"0123456789.,-+: TZ/\xff")) {
+        for text in numbers
+            .iter()
+            .chain(&times)
+            .cycle()
+            .take(24_000)
+            .map(|text| damaged(&mut draw, text, b"0123456789.,-+: TZ/\xff"))
+        {
             for (_, column) in &table.columns {
-                let (cells, mut quick, mut plain) = (Cells(&table, &inputs), Vec::new(), Vec::new());
-                if cells.quick(column, Value::Text(&text), &mut quick).is_some() {
-                    assert_eq!(cells.cell(column, Value::Text(&text), &mut plain), Ok(()), "{}", text.escape_ascii());
+                let (cells, mut quick, mut plain) =
+                    (Cells(&table, &inputs), Vec::new(), Vec::new());
+                if cells
+                    .quick(column, Value::Text(&text), &mut quick)
+                    .is_some()
+                {
+                    assert_eq!(
+                        cells.cell(column, Value::Text(&text), &mut plain),
+                        Ok(()),
+                        "{}",
+                        text.escape_ascii()
+                    );
                     compared[column.place] += 1;
                 }
                 assert_eq!(quick, plain, "{} as {:?}", text.escape_ascii(), column.kind);
             }
         }
     }
-    assert_eq!(compared.iter().filter(|count| **count > 1000).count(), 9, "{compared:?}");
+    assert_eq!(
+        compared.iter().filter(|count| **count > 1000).count(),
+        9,
+        "{compared:?}"
+    );
 }
 
 #[test]
 fn fields_in_any_order_give_the_row_or_the_reason_of_the_full_parser() {
     let (mut draw, inputs) = (Rng::with_seed(48), RefCell::default());
-    for keys in ["", r#","unknown_fields":"ignore""#, r#","missing_fields":"reject""#] {
-        let (settings, records) = (parquet("o", &format!("{COLUMNS}{keys}")), Vec::from_iter((0..10_000).map(|_| record(&mut draw))));
-        let encoder = Encoder::new(settings.table.as_ref().unwrap(), &settings.prefix, None, &JSON).unwrap();
-        let (mut converter, mut taken) = (Converter::new(Cells(&encoder.table, &inputs), &encoder.mapping), 0);
+    for keys in [
+        "",
+        r#","unknown_fields":"ignore""#,
+        r#","missing_fields":"reject""#,
+    ] {
+        let (settings, records) = (
+            parquet("o", &format!("{COLUMNS}{keys}")),
+            Vec::from_iter((0..10_000).map(|_| record(&mut draw))),
+        );
+        let encoder = Encoder::new(
+            settings.table.as_ref().unwrap(),
+            &settings.prefix,
+            None,
+            &JSON,
+        )
+        .unwrap();
+        let (mut converter, mut taken) = (
+            Converter::new(Cells(&encoder.table, &inputs), &encoder.mapping),
+            0,
+        );
         for record in &records {
             let (mut quick, mut plain) = (Vec::new(), Vec::new());
             let quick = converter.append(Some(record), &mut quick).map(|()| quick);
-            assert_eq!(quick, converter.json(record, &mut plain).map(|()| plain), "{}", record.escape_ascii());
+            assert_eq!(
+                quick,
+                converter.json(record, &mut plain).map(|()| plain),
+                "{}",
+                record.escape_ascii()
+            );
             taken += usize::from(quick.is_ok());
         }
         assert!(taken > 1000);
@@ -104,13 +179,32 @@ fn fields_in_any_order_give_the_row_or_the_reason_of_the_full_parser() {
 #[test]
 fn a_remembered_stem_is_the_one_that_a_new_router_finds() {
     let mut draw = Rng::with_seed(48);
-    for prefix in ["{s}/{n}/%H%M", "{s}{other}/%S", "{s}/{s}/%s", "{a name of more than sixteen bytes}/%F"] {
+    for prefix in [
+        "{s}/{n}/%H%M",
+        "{s}{other}/%S",
+        "{s}/{s}/%s",
+        "{a name of more than sixteen bytes}/%F",
+    ] {
         let settings = parquet(prefix, &format!(r#"{COLUMNS},"time_field":"t""#));
-        let encoder = Encoder::new(settings.table.as_ref().unwrap(), &settings.prefix, Some("t"), &JSON).unwrap();
-        let (mut router, records) = (settings.router(&JSON).unwrap(), Vec::from_iter((0..3000).map(|_| record(&mut draw))));
+        let encoder = Encoder::new(
+            settings.table.as_ref().unwrap(),
+            &settings.prefix,
+            Some("t"),
+            &JSON,
+        )
+        .unwrap();
+        let (mut router, records) = (
+            settings.router(&JSON).unwrap(),
+            Vec::from_iter((0..3000).map(|_| record(&mut draw))),
+        );
         let rejections = with_batch(&records, |batch| {
             encoder.each_record(batch, &mut |_, seen, _| {
-                assert_eq!(router.stem_of(seen, 0), settings.router(&JSON)?.stem(seen.record, 0), "{}", seen.record.escape_ascii());
+                assert_eq!(
+                    router.stem_of(seen, 0),
+                    settings.router(&JSON)?.stem(seen.record, 0),
+                    "{}",
+                    seen.record.escape_ascii()
+                );
                 Ok(None)
             })
         });
@@ -123,13 +217,21 @@ fn a_batch_of_lines_has_the_bytes_of_its_single_records() {
     let mut draw = Rng::with_seed(48);
     let text = |records: &[Vec<u8>]| {
         let mut text = Vec::new();
-        let out = |bytes: &[u8]| std::io::Write::write_all(&mut text, bytes).map_err(crate::error::broken);
-        with_batch(records, |batch| lines::write::<Error>(batch, JSON.format, Separator::LineFeed, out)).unwrap();
+        let out = |bytes: &[u8]| {
+            std::io::Write::write_all(&mut text, bytes).map_err(crate::error::broken)
+        };
+        with_batch(records, |batch| {
+            lines::write::<Error>(batch, JSON.format, Separator::LineFeed, out)
+        })
+        .unwrap();
         text
     };
     for count in (0..9).cycle().take(1000) {
         let records = Vec::from_iter((0..count).map(|_| record(&mut draw)));
-        assert_eq!(text(&records), records.chunks(1).flat_map(text).collect::<Vec<_>>());
+        assert_eq!(
+            text(&records),
+            records.chunks(1).flat_map(text).collect::<Vec<_>>()
+        );
     }
 }
 
@@ -139,7 +241,13 @@ fn with_batch<T>(records: &[Vec<u8>], then: impl FnOnce(Batch<'_>) -> T) -> T {
         bytes.extend(record);
         ends.push(bytes.len() as u32);
     }
-    then(Batch { framing: Framing::Bare, count: ends.len() as u32, bytes: &bytes, ends: &ends, ..Batch::EMPTY })
+    then(Batch {
+        framing: Framing::Bare,
+        count: ends.len() as u32,
+        bytes: &bytes,
+        ends: &ends,
+        ..Batch::EMPTY
+    })
 }
 
 /// The longest have several pages, and a dictionary that fills up.
@@ -147,17 +255,49 @@ fn with_batch<T>(records: &[Vec<u8>], then: impl FnOnce(Batch<'_>) -> T) -> T {
 fn the_reader_of_the_parquet_crate_finds_each_value_in_runs_and_packed_bits() {
     let mut draw = Rng::with_seed(48);
     for count in (1..40).chain([503, 504, 505, 1024, 1025, 40_000]) {
-        let (mut number, most, change) = (0, 1 << draw.u8(1..12), if count > 2000 { 2 } else { draw.u8(1..30) });
+        let (mut number, most, change) = (
+            0,
+            1 << draw.u8(1..12),
+            if count > 2000 { 2 } else { draw.u8(1..30) },
+        );
         let mut row = |at: usize| {
-            number = if draw.u8(..change) == 0 { draw.i64(0..most + at as i64 * 9) } else { number };
+            number = if draw.u8(..change) == 0 {
+                draw.i64(0..most + at as i64 * 9)
+            } else {
+                number
+            };
             let list = format!("{:?}", vec![number; number as usize % 4]);
-            let values = [(number % 2 == 0).to_string(), at.to_string(), number.to_string(), format!("1{number:099}"), list];
-            values.map(|value| if number % 7 == 3 && draw.bool() { "null".to_owned() } else { value })
+            let values = [
+                (number % 2 == 0).to_string(),
+                at.to_string(),
+                number.to_string(),
+                format!("1{number:099}"),
+                list,
+            ];
+            values.map(|value| {
+                if number % 7 == 3 && draw.bool() {
+                    "null".to_owned()
+                } else {
+                    value
+                }
+            })
         };
         let rows: Vec<_> = (0..count).map(&mut row).collect();
-        let records: Vec<_> = rows.iter().map(|[a, b, c, d, e]| format!(r#"{{"a":{a},"b":{b},"c":{c},"d":{d},"e":{e}}}"#)).collect();
-        let (_, file) =
-            convert(r#""columns":{"a":"boolean","b":"long","c":"decimal(30,0)","d":"string","e":"list<int>"}"#, &JSON, &records);
-        assert!(read(file.unwrap()).1.into_iter().eq(rows.iter().map(|row| row.join("|"))), "{count} rows");
+        let records: Vec<_> = rows
+            .iter()
+            .map(|[a, b, c, d, e]| format!(r#"{{"a":{a},"b":{b},"c":{c},"d":{d},"e":{e}}}"#))
+            .collect();
+        let (_, file) = convert(
+            r#""columns":{"a":"boolean","b":"long","c":"decimal(30,0)","d":"string","e":"list<int>"}"#,
+            &JSON,
+            &records,
+        );
+        assert!(
+            read(file.unwrap())
+                .1
+                .into_iter()
+                .eq(rows.iter().map(|row| row.join("|"))),
+            "{count} rows"
+        );
     }
 }

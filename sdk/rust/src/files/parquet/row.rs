@@ -12,7 +12,8 @@ pub struct Row<'a> {
 }
 
 impl<'a> Row<'a> {
-    /// The value of a field outside of lists and maps, in Parquet's plain encoding without a length. `None` is null.
+    /// The value of a field outside of lists and maps, in Parquet's plain encoding without a
+    /// length. `None` is null.
     #[inline]
     pub fn value(&self, id: i32) -> Option<&'a [u8]> {
         let mut rest = self.bytes.get(LENGTH_BYTES..)?;
@@ -29,7 +30,13 @@ impl<'a> Row<'a> {
 /// Cuts values in the plain encoding apart, and leaves out their lengths.
 #[inline(always)]
 pub(super) fn values(mut plain: &[u8], width: Option<usize>) -> impl Iterator<Item = &[u8]> {
-    std::iter::from_fn(move || if plain.is_empty() { None } else { value(&mut plain, width) })
+    std::iter::from_fn(move || {
+        if plain.is_empty() {
+            None
+        } else {
+            value(&mut plain, width)
+        }
+    })
 }
 
 /// Takes the next cell from a row, and gives its last value.
@@ -43,7 +50,11 @@ fn last_value<'a>(row: &mut &'a [u8], column: &Column) -> Option<Option<&'a [u8]
                 _ => row.split_off_first()?,
             };
         }
-        last = if *row.split_off_first()? == NULL { None } else { Some(value(row, column.width)?) };
+        last = if *row.split_off_first()? == NULL {
+            None
+        } else {
+            Some(value(row, column.width)?)
+        };
         if !column.is_nested {
             return Some(last);
         }
@@ -54,7 +65,9 @@ fn last_value<'a>(row: &mut &'a [u8], column: &Column) -> Option<Option<&'a [u8]
 fn value<'a>(bytes: &mut &'a [u8], width: Option<usize>) -> Option<&'a [u8]> {
     let (length, rest) = match width {
         Some(width) => (width, *bytes),
-        None => bytes.split_first_chunk().map(|(length, rest)| (u32::from_le_bytes(*length) as usize, rest))?,
+        None => bytes
+            .split_first_chunk()
+            .map(|(length, rest)| (u32::from_le_bytes(*length) as usize, rest))?,
     };
     let (value, rest) = rest.split_at_checked(length)?;
     *bytes = rest;

@@ -1,4 +1,5 @@
-//! Parquet's hybrid of run lengths and bit packing, for levels and for the indexes into a dictionary.
+//! Parquet's hybrid of run lengths and bit packing, for levels and for the indexes into a
+//! dictionary.
 
 /// Numbers are packed in groups of this many.
 const GROUP: usize = 8;
@@ -19,17 +20,34 @@ pub(super) fn write_levels(levels: &[u8], most: i16, out: &mut Vec<u8>) {
     }
 }
 
-pub(super) fn write<N: Copy + PartialEq + Into<u32>>(mut numbers: &[N], bits: u32, out: &mut Vec<u8>) {
+pub(super) fn write<N: Copy + PartialEq + Into<u32>>(
+    mut numbers: &[N],
+    bits: u32,
+    out: &mut Vec<u8>,
+) {
     // A last group that is not whole is always packed.
-    let is_run_of = |group: &[N; GROUP], first: &N| group.iter().fold(true, |is_run, number| is_run & (number == first));
+    let is_run_of = |group: &[N; GROUP], first: &N| {
+        group
+            .iter()
+            .fold(true, |is_run, number| is_run & (number == first))
+    };
     while let Some(first) = numbers.first() {
         let whole = numbers.as_chunks::<GROUP>().0.iter();
-        let run = whole.clone().take(MAX_GROUPS).position(|group @ [first, ..]| is_run_of(group, first));
+        let run = whole
+            .clone()
+            .take(MAX_GROUPS)
+            .position(|group @ [first, ..]| is_run_of(group, first));
         let count = match run.unwrap_or(numbers.len().div_ceil(GROUP).min(MAX_GROUPS)) {
             0 => {
                 let count = whole.take_while(|group| is_run_of(group, first)).count() * GROUP;
                 write_header(count << 1, out);
-                out.extend((*first).into().to_le_bytes().into_iter().take(bits.div_ceil(8) as usize));
+                out.extend(
+                    (*first)
+                        .into()
+                        .to_le_bytes()
+                        .into_iter()
+                        .take(bits.div_ceil(8) as usize),
+                );
                 count
             }
             groups => {
@@ -44,12 +62,26 @@ pub(super) fn write<N: Copy + PartialEq + Into<u32>>(mut numbers: &[N], bits: u3
 
 /// The lowest bits come first, and zeros fill the last group.
 pub(super) fn pack<N: Copy + Into<u32>>(numbers: &[N], bits: u32, out: &mut Vec<u8>) {
-    let (end, mut word, mut used) = (out.len() + numbers.len().div_ceil(GROUP) * bits as usize, 0_u64, 0);
+    let (end, mut word, mut used) = (
+        out.len() + numbers.len().div_ceil(GROUP) * bits as usize,
+        0_u64,
+        0,
+    );
     // A group of small numbers fits one word.
-    let (groups, rest) = if bits <= u8::BITS { numbers.as_chunks::<GROUP>() } else { (&[][..], numbers) };
+    let (groups, rest) = if bits <= u8::BITS {
+        numbers.as_chunks::<GROUP>()
+    } else {
+        (&[][..], numbers)
+    };
     for group in groups {
         let end = out.len() + bits as usize;
-        out.extend(group.iter().rev().fold(0, |word, number| word << bits | u64::from((*number).into())).to_le_bytes());
+        out.extend(
+            group
+                .iter()
+                .rev()
+                .fold(0, |word, number| word << bits | u64::from((*number).into()))
+                .to_le_bytes(),
+        );
         out.truncate(end);
     }
     for number in rest {

@@ -1,4 +1,5 @@
-//! Counts and bounds the values of a column. A wrong bound makes readers skip rows, so a doubtful one is left out.
+//! Counts and bounds the values of a column. A wrong bound makes readers skip rows, so a doubtful
+//! one is left out.
 
 use parquet::basic::Type as Physical;
 use parquet::data_type::ByteArray;
@@ -34,7 +35,12 @@ pub struct Statistics {
 
 impl Statistics {
     pub(super) fn new(column: Column) -> Self {
-        Self { column, nulls: 0, nans: matches!(column.kind, Kind::Float | Kind::Double).then_some(0), extremes: None }
+        Self {
+            column,
+            nulls: 0,
+            nans: matches!(column.kind, Kind::Float | Kind::Double).then_some(0),
+            extremes: None,
+        }
     }
 
     /// The id of its field.
@@ -46,29 +52,58 @@ impl Statistics {
     pub(super) fn count_nans(&mut self, plain: &[u8]) {
         let Some(nans) = &mut self.nans else { return };
         *nans += match self.column.kind {
-            Kind::Float => plain.as_chunks().0.iter().filter(|value| f32::from_le_bytes(**value).is_nan()).count(),
-            _ => plain.as_chunks().0.iter().filter(|value| f64::from_le_bytes(**value).is_nan()).count(),
+            Kind::Float => plain
+                .as_chunks()
+                .0
+                .iter()
+                .filter(|value| f32::from_le_bytes(**value).is_nan())
+                .count(),
+            _ => plain
+                .as_chunks()
+                .0
+                .iter()
+                .filter(|value| f64::from_le_bytes(**value).is_nan())
+                .count(),
         } as u64;
     }
 
     pub(super) fn cover_plain(&mut self, plain: &[u8]) {
         // With a constant width, the compiler leaves out the checks of each value.
         match self.column.width {
-            Some(4) => self.cover(plain.as_chunks::<4>().0.iter().map(|value| value.as_slice())),
-            Some(8) => self.cover(plain.as_chunks::<8>().0.iter().map(|value| value.as_slice())),
+            Some(4) => self.cover(
+                plain
+                    .as_chunks::<4>()
+                    .0
+                    .iter()
+                    .map(|value| value.as_slice()),
+            ),
+            Some(8) => self.cover(
+                plain
+                    .as_chunks::<8>()
+                    .0
+                    .iter()
+                    .map(|value| value.as_slice()),
+            ),
             width => self.cover(row::values(plain, width)),
         }
     }
 
     fn cover<'a>(&mut self, values: impl Iterator<Item = &'a [u8]>) {
-        let (kind, own) = (self.column.kind, self.extremes.iter().flatten().map(Vec::as_slice));
+        let (kind, own) = (
+            self.column.kind,
+            self.extremes.iter().flatten().map(Vec::as_slice),
+        );
         let found = extremes(kind, values);
         let both = extremes(kind, own.chain(found.into_iter().flatten()));
-        self.extremes = both.map(|both| both.map(|value| value.get(..=BOUND_BYTES).unwrap_or(value).to_vec()));
+        self.extremes =
+            both.map(|both| both.map(|value| value.get(..=BOUND_BYTES).unwrap_or(value).to_vec()));
     }
 
     pub(super) fn merge(&mut self, other: &Self) {
-        (self.nulls, self.nans) = (self.nulls + other.nulls, self.nans.zip(other.nans).map(|(own, more)| own + more));
+        (self.nulls, self.nans) = (
+            self.nulls + other.nulls,
+            self.nans.zip(other.nans).map(|(own, more)| own + more),
+        );
         self.cover(other.extremes.iter().flatten().map(Vec::as_slice));
     }
 
@@ -77,17 +112,26 @@ impl Statistics {
         self.bounds_within(BOUND_BYTES)
     }
 
-    /// The same, with at most so many characters of a text, or bytes of a value without a fixed length.
+    /// The same, with at most so many characters of a text, or bytes of a value without a fixed
+    /// length.
     pub fn bounds_within(&self, length: usize) -> Option<[Vec<u8>; 2]> {
         let length = length.min(BOUND_BYTES);
-        let ([mut least, mut most], Column { kind, id, width, .. }) = (self.extremes.clone()?, self.column);
+        let (
+            [mut least, mut most],
+            Column {
+                kind, id, width, ..
+            },
+        ) = (self.extremes.clone()?, self.column);
         match kind {
             _ if self.nans > Some(0) || width > Some(BOUND_BYTES) => return None,
             // The readers of tables disagree about their order.
             Kind::Uuid if id.is_some() => return None,
             // Readers disagree about the order of the two zeros.
             Kind::Float | Kind::Double => {
-                for (bound, sign) in [(&mut least, 0x80), (&mut most, 0)].into_iter().filter(|(bound, _)| float(bound) == 0.0) {
+                for (bound, sign) in [(&mut least, 0x80), (&mut most, 0)]
+                    .into_iter()
+                    .filter(|(bound, _)| float(bound) == 0.0)
+                {
                     *bound.last_mut()? = sign;
                 }
             }
@@ -95,7 +139,8 @@ impl Statistics {
                 least = cut_text(&least, length).into();
                 let mut text = cut_text(&most, length);
                 if text.len() < most.len() {
-                    let next = std::iter::from_fn(|| text.pop()).find_map(|last| char::from_u32(u32::from(last) + 1))?;
+                    let next = std::iter::from_fn(|| text.pop())
+                        .find_map(|last| char::from_u32(u32::from(last) + 1))?;
                     most = format!("{text}{next}").into();
                 }
             }
@@ -111,7 +156,8 @@ impl Statistics {
         Some([least, most])
     }
 
-    /// For the footer. A chunk with a NaN has none, because a reader that trusts them would skip that row.
+    /// For the footer. A chunk with a NaN has none, because a reader that trusts them would skip
+    /// that row.
     pub(super) fn stored(&self) -> Option<Stored> {
         let bytes = |value: &[u8]| ByteArray::from(value.to_vec());
         Some(match self.column.kind.physical() {
@@ -127,11 +173,23 @@ impl Statistics {
     }
 
     fn typed<T>(&self, read: impl Fn(&[u8]) -> T) -> ValueStatistics<T> {
-        let (least, most) = self.bounds().map(|[least, most]| (read(&least), read(&most))).unzip();
-        let is_exact = self.extremes.as_ref().is_some_and(|both| both.iter().all(|value| value.len() <= BOUND_BYTES));
-        let is_number = matches!(self.column.kind.physical(), Physical::INT32 | Physical::INT64);
-        let statistics = ValueStatistics::new(least, most, None, Some(self.nulls), false).with_backwards_compatible_min_max(is_number);
-        statistics.with_min_is_exact(is_exact).with_max_is_exact(is_exact)
+        let (least, most) = self
+            .bounds()
+            .map(|[least, most]| (read(&least), read(&most)))
+            .unzip();
+        let is_exact = self
+            .extremes
+            .as_ref()
+            .is_some_and(|both| both.iter().all(|value| value.len() <= BOUND_BYTES));
+        let is_number = matches!(
+            self.column.kind.physical(),
+            Physical::INT32 | Physical::INT64
+        );
+        let statistics = ValueStatistics::new(least, most, None, Some(self.nulls), false)
+            .with_backwards_compatible_min_max(is_number);
+        statistics
+            .with_min_is_exact(is_exact)
+            .with_max_is_exact(is_exact)
     }
 }
 
@@ -139,13 +197,18 @@ fn extremes<'a>(kind: Kind, values: impl Iterator<Item = &'a [u8]>) -> Option<[&
     match (kind.physical(), kind) {
         (Physical::INT32 | Physical::INT64, _) => extremes_by(values, integer),
         (Physical::FLOAT | Physical::DOUBLE, _) => extremes_by(values, float),
-        (_, Kind::Decimal { .. }) => extremes_by(values, |value| (value.first().map(|sign| sign.cast_signed()), value)),
+        (_, Kind::Decimal { .. }) => extremes_by(values, |value| {
+            (value.first().map(|sign| sign.cast_signed()), value)
+        }),
         _ => extremes_by(values, |value| value),
     }
 }
 
 #[inline(always)]
-fn extremes_by<'a, K: Copy + PartialOrd>(mut values: impl Iterator<Item = &'a [u8]>, key: impl Fn(&'a [u8]) -> K) -> Option<[&'a [u8]; 2]> {
+fn extremes_by<'a, K: Copy + PartialOrd>(
+    mut values: impl Iterator<Item = &'a [u8]>,
+    key: impl Fn(&'a [u8]) -> K,
+) -> Option<[&'a [u8]; 2]> {
     let [mut least, mut most] = [values.next().map(|first| (key(first), first))?; 2];
     for value in values {
         match key(value) {
@@ -160,14 +223,27 @@ fn extremes_by<'a, K: Copy + PartialOrd>(mut values: impl Iterator<Item = &'a [u
 /// Reads a plain value of 32 or 64 bits.
 #[inline(always)]
 pub fn integer(value: &[u8]) -> i64 {
-    value.try_into().map_or_else(|_| value.try_into().map_or(0, i32::from_le_bytes).into(), i64::from_le_bytes)
+    value.try_into().map_or_else(
+        |_| value.try_into().map_or(0, i32::from_le_bytes).into(),
+        i64::from_le_bytes,
+    )
 }
 
 #[inline(always)]
 fn float(value: &[u8]) -> f64 {
-    value.try_into().map_or_else(|_| value.try_into().map_or(0.0, f32::from_le_bytes).into(), f64::from_le_bytes)
+    value.try_into().map_or_else(
+        |_| value.try_into().map_or(0.0, f32::from_le_bytes).into(),
+        f64::from_le_bytes,
+    )
 }
 
 fn cut_text(text: &[u8], characters: usize) -> String {
-    text.get(..BOUND_BYTES).unwrap_or(text).utf8_chunks().next().map_or("", |chunk| chunk.valid()).chars().take(characters).collect()
+    text.get(..BOUND_BYTES)
+        .unwrap_or(text)
+        .utf8_chunks()
+        .next()
+        .map_or("", |chunk| chunk.valid())
+        .chars()
+        .take(characters)
+        .collect()
 }

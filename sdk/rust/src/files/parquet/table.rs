@@ -26,8 +26,10 @@ use crate::table::{self, DecimalMark, Unknown, model};
 
 /// Each column of each row group takes memory until its file ends.
 const MAX_COLUMNS: usize = 2_000;
-pub(super) const NO_COLUMNS: &str = "`format: parquet` needs `columns`, such as `columns: { id: long, name: string }`, because the records have no types; \
-                          `weir check --connect --columns` guesses them from the first records";
+pub(super) const NO_COLUMNS: &str = "`format: parquet` needs `columns`, such as `columns: { id: \
+                                     long, name: string }`, because the records have no types; \
+                                     `weir check --connect --columns` guesses them from the first \
+                                     records";
 
 /// The `columns` key: names and types, in the order of the config.
 pub(in crate::files) struct Columns(Vec<(String, String)>);
@@ -109,14 +111,22 @@ pub(in crate::files) struct Table {
 
 impl Table {
     /// None for another format, which takes none of these keys.
-    pub(in crate::files) fn of(keys: &Keys, zone: &TimeZone, unit: Option<Unit>) -> Result<Option<Self>, Error> {
+    pub(in crate::files) fn of(
+        keys: &Keys,
+        zone: &TimeZone,
+        unit: Option<Unit>,
+    ) -> Result<Option<Self>, Error> {
         if !keys.is_parquet() {
-            return given_key(keys).map_or(Ok(None), |key| Err(refused(format!("`{key}` needs `format: parquet`"))));
+            return given_key(keys).map_or(Ok(None), |key| {
+                Err(refused(format!("`{key}` needs `format: parquet`")))
+            });
         }
         let types = match &keys.columns {
             _ if keys.is_for_table => typed(keys.columns.as_ref().map_or(&[], |given| &given.0))?,
             None if keys.column_units.is_some() => {
-                return Err(refused("`column_units` needs `columns`; in `types`, write for example `timestamp(ms)`"));
+                return Err(refused(
+                    "`column_units` needs `columns`; in `types`, write for example `timestamp(ms)`",
+                ));
             }
             None if schema::ask(false) => schema::Schema::default(),
             _ => declared(keys)?,
@@ -144,7 +154,10 @@ impl Table {
     }
 
     pub(in crate::files) fn with_codec(&self, codec: Codec) -> Result<Self, Error> {
-        Ok(Self { codec: compression(codec)?, ..self.clone() })
+        Ok(Self {
+            codec: compression(codec)?,
+            ..self.clone()
+        })
     }
 
     /// Its keys, as the model of tables needs them.
@@ -152,7 +165,11 @@ impl Table {
         let mut options = model::Options::default();
         options.rules.round = self.round.clone();
         options.rules.unknown_fields = self.unknown;
-        options.spelling = model::Spelling { time_unit: self.unit, date_order: self.order, decimal_mark: self.decimal_mark };
+        options.spelling = model::Spelling {
+            time_unit: self.unit,
+            date_order: self.order,
+            decimal_mark: self.decimal_mark,
+        };
         options.header = (input.format == crate::Format::Csv).then(|| input.columns.clone());
         options.declared = schema::table::declared();
         options
@@ -161,35 +178,72 @@ impl Table {
     /// The same rules for other columns.
     pub(super) fn with_types(&self, types: schema::Schema) -> Result<Self, Error> {
         let field = |schema::Column { name, kind, .. }: &schema::Column| {
-            Ok(Field::of(name, kind.as_ref().ok_or_else(|| refused(schema::untyped(name)))?))
+            Ok(Field::of(
+                name,
+                kind.as_ref()
+                    .ok_or_else(|| refused(schema::untyped(name)))?,
+            ))
         };
-        let fields = types.columns().iter().map(field).collect::<Result<Vec<_>, Error>>()?;
-        Ok(Self { types, ..self.with_fields(&fields)? })
+        let fields = types
+            .columns()
+            .iter()
+            .map(field)
+            .collect::<Result<Vec<_>, Error>>()?;
+        Ok(Self {
+            types,
+            ..self.with_fields(&fields)?
+        })
     }
 
     /// The same for the fields of a table format.
     pub(in crate::files) fn with_fields(&self, fields: &[Field]) -> Result<Self, Error> {
-        let (mut columns, mut trees, mut stored, mut defaults, mut place) = (Vec::new(), Vec::new(), Vec::new(), BTreeMap::new(), 0);
-        for field @ Field { name, id, required, .. } in fields {
-            let (kind, may_round, unit) =
-                (field.kind().unwrap_or(Kind::Nested(trees.len())), self.round.contains(name), self.units.get(name).copied());
-            let column = Column { place, kind, width: kind.width(), id: *id, required: *required, is_nested: false, may_round, unit };
+        let (mut columns, mut trees, mut stored, mut defaults, mut place) =
+            (Vec::new(), Vec::new(), Vec::new(), BTreeMap::new(), 0);
+        for field @ Field {
+            name, id, required, ..
+        } in fields
+        {
+            let (kind, may_round, unit) = (
+                field.kind().unwrap_or(Kind::Nested(trees.len())),
+                self.round.contains(name),
+                self.units.get(name).copied(),
+            );
+            let column = Column {
+                place,
+                kind,
+                width: kind.width(),
+                id: *id,
+                required: *required,
+                is_nested: false,
+                may_round,
+                unit,
+            };
             columns.push((name.clone(), column));
             if kind == Kind::Unsupported {
                 continue;
             }
             defaults.extend(field.default.clone().map(|default| (place, default)));
-            let tree = field.kind().is_none().then(|| Tree::new(field, column, &self.round));
+            let tree = field
+                .kind()
+                .is_none()
+                .then(|| Tree::new(field, column, &self.round));
             place += tree.as_ref().map_or(1, |tree| tree.leaves.len());
             if place > MAX_COLUMNS {
                 return Err(refused(format!(
-                    "the files would have more than {MAX_COLUMNS} columns; put rare fields into one column of the type json"
+                    "the files would have more than {MAX_COLUMNS} columns; put rare fields into \
+                     one column of the type json"
                 )));
             }
             trees.extend(tree);
             stored.push(field.stored().map_err(broken)?);
         }
-        Ok(Self { columns, defaults, trees: trees.into(), schema: descriptor(stored)?, ..self.clone() })
+        Ok(Self {
+            columns,
+            defaults,
+            trees: trees.into(),
+            schema: descriptor(stored)?,
+            ..self.clone()
+        })
     }
 
     /// The columns of the file that one of the table's has.
@@ -204,7 +258,9 @@ impl Table {
     /// The names of two columns that differ only in case.
     pub(super) fn same_but_for_case(&self) -> Option<(&String, &String)> {
         let mut seen = BTreeMap::new();
-        self.columns.iter().find_map(|(name, _)| Some((seen.insert(name.to_lowercase(), name)?, name)))
+        self.columns
+            .iter()
+            .find_map(|(name, _)| Some((seen.insert(name.to_lowercase(), name)?, name)))
     }
 }
 
@@ -218,7 +274,14 @@ fn compression(codec: Codec) -> Result<Compression, Error> {
 }
 
 fn descriptor(fields: Vec<Arc<Type>>) -> Result<Arc<SchemaDescriptor>, Error> {
-    Ok(SchemaDescriptor::new(Type::group_type_builder("schema").with_fields(fields).build().map_err(broken)?.into()).into())
+    Ok(SchemaDescriptor::new(
+        Type::group_type_builder("schema")
+            .with_fields(fields)
+            .build()
+            .map_err(broken)?
+            .into(),
+    )
+    .into())
 }
 
 fn given_key(keys: &Keys) -> Option<&'static str> {
@@ -231,27 +294,45 @@ fn given_key(keys: &Keys) -> Option<&'static str> {
         ("date_order", keys.date_order.is_some()),
         ("decimal_mark", keys.decimal_mark.is_some()),
     ];
-    given.into_iter().find_map(|(key, is_given)| is_given.then_some(key))
+    given
+        .into_iter()
+        .find_map(|(key, is_given)| is_given.then_some(key))
 }
 
 fn declared(keys: &Keys) -> Result<schema::Schema, Error> {
-    let Columns(given) = keys.columns.as_ref().filter(|given| !given.0.is_empty()).ok_or_else(|| refused(NO_COLUMNS))?;
+    let Columns(given) = keys
+        .columns
+        .as_ref()
+        .filter(|given| !given.0.is_empty())
+        .ok_or_else(|| refused(NO_COLUMNS))?;
     let round = keys.round.as_deref().unwrap_or_default();
-    if let Some(name) =
-        round.iter().find(|name| given.iter().all(|(column, _)| column != *name && !name.starts_with(&format!("{column}."))))
-    {
-        return Err(refused(format!("`round` names {name:?}, which is not in `columns`")));
+    if let Some(name) = round.iter().find(|name| {
+        given
+            .iter()
+            .all(|(column, _)| column != *name && !name.starts_with(&format!("{column}.")))
+    }) {
+        return Err(refused(format!(
+            "`round` names {name:?}, which is not in `columns`"
+        )));
     }
     let units = keys.column_units.clone().unwrap_or_default();
     for (name, unit) in &units {
-        let fits = |kind: &str| kind == "date" || kind.ends_with("timestamp") && *unit != ColumnUnit::Days;
-        if !given.iter().any(|(column, kind)| column == name && fits(kind)) {
+        let fits =
+            |kind: &str| kind == "date" || kind.ends_with("timestamp") && *unit != ColumnUnit::Days;
+        if !given
+            .iter()
+            .any(|(column, kind)| column == name && fits(kind))
+        {
             return Err(refused(format!(
-                "`column_units` names {name:?}, which must be a date in `columns`, or a timestamp with a unit below days"
+                "`column_units` names {name:?}, which must be a date in `columns`, or a timestamp \
+                 with a unit below days"
             )));
         }
         if keys.time_field.as_ref() == Some(name) {
-            return Err(refused(format!("{name:?} is the `time_field`; give its unit in `time_unit`, and not in `column_units`")));
+            return Err(refused(format!(
+                "{name:?} is the `time_field`; give its unit in `time_unit`, and not in \
+                 `column_units`"
+            )));
         }
     }
     typed(given)
@@ -267,10 +348,15 @@ fn typed(given: &[(String, String)]) -> Result<schema::Schema, Error> {
         _ if name.is_empty() => Err(refused("a column in `columns` has an empty name")),
         Ok(kind) if !kind.contains(&is_too_wide) => Ok(schema::Column::new(name, kind)),
         other => {
-            let advice = other
-                .err()
-                .unwrap_or_else(|| format!("write for example \"decimal(12,2)\", in quotes: 1 to {WIDE_PRECISION} digits in all"));
-            Err(refused(format!("column {name:?} cannot have the type {text:?}; {advice}")))
+            let advice = other.err().unwrap_or_else(|| {
+                format!(
+                    "write for example \"decimal(12,2)\", in quotes: 1 to {WIDE_PRECISION} digits \
+                     in all"
+                )
+            });
+            Err(refused(format!(
+                "column {name:?} cannot have the type {text:?}; {advice}"
+            )))
         }
     };
     given.iter().map(column).collect()

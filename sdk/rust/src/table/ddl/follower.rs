@@ -36,24 +36,45 @@ pub trait Syntax {
     fn change(&self, old: &Definition, new: &Definition) -> String;
 }
 
-/// Keeps one table in step with the records' types. In `begin`, a sink runs the statement of [`Follower::plan`] before it takes
-/// any lock. In `invoke`, it calls [`Follower::check`].
+/// Keeps one table in step with the records' types. In `begin`, a sink runs the statement of
+/// [`Follower::plan`] before it takes any lock. In `invoke`, it calls [`Follower::check`].
 pub struct Follower(Keeper);
 
 impl Follower {
     /// Call it in `open`, in every role. `None` unless one of the keys is set.
-    pub fn new(keys: Keys, rules: Rules, syntax: impl Syntax + 'static, setup: &Setup) -> Option<Self> {
+    pub fn new(
+        keys: Keys,
+        rules: Rules,
+        syntax: impl Syntax + 'static,
+        setup: &Setup,
+    ) -> Option<Self> {
         keys.are_set().then(|| {
-            let options = Options { needs_exact_names: true, ..Options::new(keys, Default::default(), rules, setup) };
+            let options = Options {
+                needs_exact_names: true,
+                ..Options::new(keys, Default::default(), rules, setup)
+            };
             Self(Keeper::new(options, BySyntax(syntax), setup))
         })
     }
 
-    /// Takes the table's columns, or none if it does not exist. In `begin`, the last call has those of the transaction.
+    /// Takes the table's columns, or none if it does not exist. In `begin`, the last call has those
+    /// of the transaction.
     pub fn see(&mut self, table: Vec<Definition>) {
-        let key = table.iter().filter(|old| old.is_key).map(|old| old.name.clone()).collect();
-        let column = |old: &Definition| Column { not_null: old.not_null, has_default: true, ..column(&old.name, &old.kind) };
-        self.0.see(Table { columns: table.iter().map(column).collect(), key, ..Table::default() });
+        let key = table
+            .iter()
+            .filter(|old| old.is_key)
+            .map(|old| old.name.clone())
+            .collect();
+        let column = |old: &Definition| Column {
+            not_null: old.not_null,
+            has_default: true,
+            ..column(&old.name, &old.kind)
+        };
+        self.0.see(Table {
+            columns: table.iter().map(column).collect(),
+            key,
+            ..Table::default()
+        });
     }
 
     /// See [`Keeper::open`].
@@ -85,15 +106,24 @@ impl<S: Syntax> Target for BySyntax<S> {
     }
 
     fn create(&self, table: &Table) -> Result<String, Error> {
-        self.0.create(&Vec::from_iter(table.columns.iter().map(|column| definition(column, table))))
+        self.0.create(&Vec::from_iter(
+            table.columns.iter().map(|column| definition(column, table)),
+        ))
     }
 
     fn add(&self, columns: &[Change]) -> String {
-        self.0.add(&Vec::from_iter(columns.iter().map(|change| definition(&change.new, &Table::default()))))
+        self.0.add(&Vec::from_iter(
+            columns
+                .iter()
+                .map(|change| definition(&change.new, &Table::default())),
+        ))
     }
 
     fn alter(&self, table: &Table, Change { old, new, .. }: &Change) -> String {
-        self.0.change(&definition(old.as_ref().unwrap_or(new), table), &definition(new, table))
+        self.0.change(
+            &definition(old.as_ref().unwrap_or(new), table),
+            &definition(new, table),
+        )
     }
 
     fn max_name_bytes(&self) -> usize {
@@ -101,8 +131,21 @@ impl<S: Syntax> Target for BySyntax<S> {
     }
 }
 
-fn definition(Column { name, sql, not_null, .. }: &Column, table: &Table) -> Definition {
-    Definition { name: name.clone(), kind: sql.clone(), not_null: *not_null, is_key: table.key.contains(name) }
+fn definition(
+    Column {
+        name,
+        sql,
+        not_null,
+        ..
+    }: &Column,
+    table: &Table,
+) -> Definition {
+    Definition {
+        name: name.clone(),
+        kind: sql.clone(),
+        not_null: *not_null,
+        is_key: table.key.contains(name),
+    }
 }
 
 /// Knows the usual names of SQL's types.
@@ -114,7 +157,11 @@ fn column(name: &str, sql: &str) -> Column {
     let mut words = lower.split(['(', ',', ')', ' ']);
     let base = words.next().unwrap_or_default();
     let sizes: Vec<u16> = words.filter_map(|size| size.parse().ok()).collect();
-    let integer = if lower.contains("unsigned") { Scalar::Unsigned } else { Scalar::Signed };
+    let integer = if lower.contains("unsigned") {
+        Scalar::Unsigned
+    } else {
+        Scalar::Signed
+    };
     let scalar = match (base, sizes.as_slice()) {
         ("boolean", _) => Scalar::Boolean,
         ("tinyint", _) => integer(8),

@@ -77,7 +77,9 @@ impl Domain {
         Self::Single(match kind {
             Type::List(item) => return Self::List(part("element", item).into()),
             Type::Map(value) => return Self::Map(part("value", value).into()),
-            Type::Struct(fields) => return Self::Struct(fields.iter().map(|(name, kind)| part(name, kind)).collect()),
+            Type::Struct(fields) => {
+                return Self::Struct(fields.iter().map(|(name, kind)| part(name, kind)).collect());
+            }
             Type::Boolean => Scalar::Boolean,
             Type::Int => Scalar::Signed(32),
             Type::Long => Scalar::Signed(64),
@@ -96,7 +98,11 @@ impl Domain {
 
     /// `None` if it is nested.
     pub fn scalar(&self) -> Option<Scalar> {
-        if let Self::Single(scalar) = self { Some(*scalar) } else { None }
+        if let Self::Single(scalar) = self {
+            Some(*scalar)
+        } else {
+            None
+        }
     }
 
     /// Whether this holds for one of its single values.
@@ -113,10 +119,13 @@ impl Domain {
         match (self, other) {
             (Self::Single(own), Self::Single(other)) => own.covers(*other),
             (Self::Single(Scalar::Json), _) => true,
-            (Self::List(own), Self::List(other)) | (Self::Map(own), Self::Map(other)) => own.domain.covers(&other.domain),
-            (Self::Struct(all), Self::Struct(some)) => {
-                some.iter().all(|part| all.iter().any(|own| own.name == part.name && own.domain.covers(&part.domain)))
+            (Self::List(own), Self::List(other)) | (Self::Map(own), Self::Map(other)) => {
+                own.domain.covers(&other.domain)
             }
+            (Self::Struct(all), Self::Struct(some)) => some.iter().all(|part| {
+                all.iter()
+                    .any(|own| own.name == part.name && own.domain.covers(&part.domain))
+            }),
             _ => false,
         }
     }
@@ -124,7 +133,9 @@ impl Domain {
     /// A type for its values and those of `kind`. Records of both may follow each other.
     pub(super) fn joined(&self, kind: &Type) -> Type {
         let (old, new) = match (self, kind, Column::of("", kind).domain) {
-            (Self::List(old), Type::List(item), _) => return Type::List(old.domain.joined(item).into()),
+            (Self::List(old), Type::List(item), _) => {
+                return Type::List(old.domain.joined(item).into());
+            }
             (Self::Single(old), _, Self::Single(new)) => (*old, new),
             _ => return kind.clone(),
         };
@@ -132,13 +143,17 @@ impl Domain {
             _ if new.covers(old) => kind.clone(),
             (_, _, Some(((old_whole, old_scale), (whole, scale)))) => {
                 let scale = scale.max(old_scale).max(0);
-                let digits = u16::try_from(whole.max(old_whole) + scale).ok().filter(|digits| *digits <= MAX_PRECISION);
-                digits.map_or(Type::AnyDecimal, |digits| Type::Decimal(digits, scale as u16))
+                let digits = u16::try_from(whole.max(old_whole) + scale)
+                    .ok()
+                    .filter(|digits| *digits <= MAX_PRECISION);
+                digits.map_or(Type::AnyDecimal, |digits| {
+                    Type::Decimal(digits, scale as u16)
+                })
             }
             // The column takes both as it is, so the statement only gives it the new meaning.
-            (Scalar::Text(None) | Scalar::Json, ..) | (_, Scalar::Json | Scalar::Uuid, _) | (Scalar::Time(..), Scalar::Time(..), _) => {
-                kind.clone()
-            }
+            (Scalar::Text(None) | Scalar::Json, ..)
+            | (_, Scalar::Json | Scalar::Uuid, _)
+            | (Scalar::Time(..), Scalar::Time(..), _) => kind.clone(),
             _ if Scalar::Double.covers(old) && Scalar::Double.covers(new) => Type::Double,
             _ if old.is_number() && new.is_number() => Type::AnyDecimal,
             (Scalar::Boolean, Scalar::Signed(_), _) => kind.clone(),
@@ -158,7 +173,15 @@ impl Domain {
 impl Scalar {
     /// Whether it is an integer, a decimal or a float.
     pub fn is_number(self) -> bool {
-        matches!(self, Self::Signed(_) | Self::Unsigned(_) | Self::Decimal(..) | Self::AnyDecimal | Self::Float | Self::Double)
+        matches!(
+            self,
+            Self::Signed(_)
+                | Self::Unsigned(_)
+                | Self::Decimal(..)
+                | Self::AnyDecimal
+                | Self::Float
+                | Self::Double
+        )
     }
 
     /// That of an integer.
@@ -183,13 +206,18 @@ impl Scalar {
             return own.contains(other.start()) && own.contains(other.end());
         }
         match (self, other) {
-            (Self::Decimal(digits, scale), _) => {
-                other.places().is_some_and(|(whole, decimals)| whole <= digits - scale && decimals <= scale)
-            }
+            (Self::Decimal(digits, scale), _) => other
+                .places()
+                .is_some_and(|(whole, decimals)| whole <= digits - scale && decimals <= scale),
             (Self::AnyDecimal, _) => other.is_number(),
-            (Self::Double, Self::Float | Self::Signed(..=32) | Self::Unsigned(..=32)) | (Self::Uuid, Self::UuidText) => true,
-            (Self::Text(most), Self::Text(length)) => most.unwrap_or(usize::MAX) >= length.unwrap_or(usize::MAX),
-            (Self::Time(clock, decimals), Self::Time(other, fewer)) => clock == other && decimals >= fewer,
+            (Self::Double, Self::Float | Self::Signed(..=32) | Self::Unsigned(..=32))
+            | (Self::Uuid, Self::UuidText) => true,
+            (Self::Text(most), Self::Text(length)) => {
+                most.unwrap_or(usize::MAX) >= length.unwrap_or(usize::MAX)
+            }
+            (Self::Time(clock, decimals), Self::Time(other, fewer)) => {
+                clock == other && decimals >= fewer
+            }
             _ => self == other,
         }
     }

@@ -11,7 +11,8 @@ use crate::schema::table::{self as host, Fit};
 use crate::schema::{self, Schema, Type};
 use crate::{Batch, Error, ErrorKind, Rejection, Role, Setup, context};
 
-pub(super) const DECLARE: &str = "give the pipeline a block `types`, for which `weir check --connect --columns` prints a guess";
+pub(super) const DECLARE: &str =
+    "give the pipeline a block `types`, for which `weir check --connect --columns` prints a guess";
 /// With more, the keeper compares the schemas again.
 const SCHEMAS_KEPT: usize = 256;
 
@@ -29,7 +30,9 @@ impl Statement {
     pub fn report(&self, outcome: Result<(), Error>) -> Result<(), Error> {
         let line = in_one_line(&self.sql);
         outcome.map_err(|error| match error.kind {
-            ErrorKind::Unavailable => error.while_doing(&format!("{line:.200} must wait")).with_cause(Cause::NewColumns),
+            ErrorKind::Unavailable => error
+                .while_doing(&format!("{line:.200} must wait"))
+                .with_cause(Cause::NewColumns),
             _ => error.with_advice(&format!("mend that, or have an administrator run: {line}")),
         })?;
         crate::info!("ran {line}");
@@ -49,7 +52,8 @@ impl Statement {
     }
 }
 
-/// In `begin`, a sink runs the statement of [`Keeper::plan`] before it takes any lock. Each batch goes through [`Keeper::pass`].
+/// In `begin`, a sink runs the statement of [`Keeper::plan`] before it takes any lock. Each batch
+/// goes through [`Keeper::pass`].
 pub struct Keeper {
     /// A deferred sink sets the header of each part.
     pub options: Options,
@@ -65,13 +69,19 @@ pub struct Keeper {
 impl Keeper {
     /// Call it in `open`, in every role.
     pub fn new(options: Options, target: impl Target + 'static, setup: &Setup) -> Self {
-        let wants_keys = (options.rules.is_keyed || options.sorts_by_key) && options.rules.key.is_empty();
+        let wants_keys =
+            (options.rules.is_keyed || options.sorts_by_key) && options.rules.key.is_empty();
         let has_types = options.follows() && schema::ask(wants_keys);
         Self::with_types(has_types, options, target, setup)
     }
 
     /// The same for a sink that asks for schemas itself.
-    pub fn with_types(has_types: bool, options: Options, target: impl Target + 'static, setup: &Setup) -> Self {
+    pub fn with_types(
+        has_types: bool,
+        options: Options,
+        target: impl Target + 'static,
+        setup: &Setup,
+    ) -> Self {
         if options.follows() {
             host::follow();
         } else {
@@ -95,13 +105,21 @@ impl Keeper {
         }
     }
 
-    /// For `open`, after [`Keeper::see`]. It runs nothing. False if the table may still change, so that the sink
-    /// cannot compare it with its input yet.
+    /// For `open`, after [`Keeper::see`]. It runs nothing. False if the table may still change, so
+    /// that the sink cannot compare it with its input yet.
     pub fn open(&self, setup: &Setup, schemas: &[Rc<Schema>]) -> Result<bool, Error> {
         let exists = !self.table.columns.is_empty();
         let is_coming = !exists && self.options.ddl.create;
-        if self.options.follows() && !self.has_types && !is_coming && setup.lane == 0 && !context::is_replay() {
-            crate::warn!("`create` and `add_columns` have no effect, because the records have no types; {DECLARE}");
+        if self.options.follows()
+            && !self.has_types
+            && !is_coming
+            && setup.lane == 0
+            && !context::is_replay()
+        {
+            crate::warn!(
+                "`create` and `add_columns` have no effect, because the records have no types; \
+                 {DECLARE}"
+            );
         }
         self.check_not_gone(schemas)?;
         if self.has_types && schemas.is_empty() && self.options.follows() {
@@ -114,84 +132,143 @@ impl Keeper {
             Some(statement) => {
                 schema::plan(&statement.sql);
                 statement.warn();
-                host::try_first_records(|schema, batch| self.check_declared(schema, batch, |_| false))?;
+                host::try_first_records(|schema, batch| {
+                    self.check_declared(schema, batch, |_| false)
+                })?;
             }
-            None => schemas.iter().for_each(|schema| warn_once(&self.compare(schema, &self.table).differences)),
+            None => schemas
+                .iter()
+                .for_each(|schema| warn_once(&self.compare(schema, &self.table).differences)),
         }
         Ok(due.is_none())
     }
 
     /// The answer to the host's look at a new schema.
     pub fn look(&self, schema: &Schema) -> Fit {
-        let Comparison { answer, watches, .. } = self.compare(schema, &self.table);
+        let Comparison {
+            answer, watches, ..
+        } = self.compare(schema, &self.table);
         match answer {
             Answer::Stop(_) => Fit::Stops,
             // Earlier records must not wait for a statement that one of these values will ask for.
-            Answer::Fits if self.screens.contains_key(&schema.id()) || !watches.iter().any(Watch::may_stop) => Fit::Fits,
+            Answer::Fits
+                if self.screens.contains_key(&schema.id())
+                    || !watches.iter().any(Watch::may_stop) =>
+            {
+                Fit::Fits
+            }
             _ => Fit::Changes,
         }
     }
 
     /// Whether `begin` needs no new look at the table.
     pub fn is_ready(&self, schemas: &[Rc<Schema>]) -> bool {
-        !self.options.follows() || !self.table.columns.is_empty() && matches!(self.plan(schemas), Ok(None))
+        !self.options.follows()
+            || !self.table.columns.is_empty() && matches!(self.plan(schemas), Ok(None))
     }
 
     /// What these schemas need.
     pub fn plan(&self, schemas: &[Rc<Schema>]) -> Result<Option<Statement>, Error> {
         self.check_not_gone(schemas)?;
-        let merged = self.table.columns.is_empty().then(|| schema::merged(schemas));
-        let unknown = schemas.iter().map(Rc::as_ref).filter(|schema| !self.screens.contains_key(&schema.id()));
+        let merged = self
+            .table
+            .columns
+            .is_empty()
+            .then(|| schema::merged(schemas));
+        let unknown = schemas
+            .iter()
+            .map(Rc::as_ref)
+            .filter(|schema| !self.screens.contains_key(&schema.id()));
         let mut table = self.table.clone();
         let (mut all_added, mut all_widened, mut warnings) = (Vec::new(), Vec::new(), Vec::new());
         for schema in merged.iter().chain(unknown) {
-            let Comparison { answer, differences, .. } = self.compare(schema, &table);
+            let Comparison {
+                answer,
+                differences,
+                ..
+            } = self.compare(schema, &table);
             warnings.extend(differences);
             match answer {
                 Answer::Fits => {}
                 Answer::Stop(why) => self.stop(why)?,
-                Answer::Create(ref new) => return Ok(Some(Statement { sql: self.target.create(new)?, answer, warnings })),
+                Answer::Create(ref new) => {
+                    return Ok(Some(Statement {
+                        sql: self.target.create(new)?,
+                        answer,
+                        warnings,
+                    }));
+                }
                 Answer::Change { add, widen } => {
-                    add.iter().chain(&widen).for_each(|change| table.apply(change));
+                    add.iter()
+                        .chain(&widen)
+                        .for_each(|change| table.apply(change));
                     all_added.extend(add);
                     all_widened.extend(widen);
                 }
             }
         }
         let addition = (!all_added.is_empty()).then(|| self.target.add(&all_added));
-        let sql = Vec::from_iter(addition.into_iter().chain(all_widened.iter().map(|change| self.target.alter(&table, change)))).join("; ");
-        Ok((!sql.is_empty()).then_some(Statement { sql, answer: Answer::Change { add: all_added, widen: all_widened }, warnings }))
+        let sql = Vec::from_iter(
+            addition.into_iter().chain(
+                all_widened
+                    .iter()
+                    .map(|change| self.target.alter(&table, change)),
+            ),
+        )
+        .join("; ");
+        Ok((!sql.is_empty()).then_some(Statement {
+            sql,
+            answer: Answer::Change {
+                add: all_added,
+                widen: all_widened,
+            },
+            warnings,
+        }))
     }
 
-    /// Lets `write` have the batch, in the spelling of the columns, and returns all rejections. The records that the
-    /// keeper has rejected are null there. It fails if the table must change first.
+    /// Lets `write` have the batch, in the spelling of the columns, and returns all rejections. The
+    /// records that the keeper has rejected are null there. It fails if the table must change
+    /// first.
     pub fn pass(
         &mut self,
         schema: Option<&Schema>,
         batch: Batch<'_>,
         write: impl FnOnce(Batch<'_>) -> Result<Vec<Rejection>, Error>,
     ) -> Result<Vec<Rejection>, Error> {
-        let Some(schema) = schema else { return write(batch) };
+        let Some(schema) = schema else {
+            return write(batch);
+        };
         if let Some(screen) = self.screens.get(&schema.id()) {
             return screen.pass(&self.options, batch, write);
         }
-        let Comparison { answer, differences, watches } = self.compare(schema, &self.table);
+        let Comparison {
+            answer,
+            differences,
+            watches,
+        } = self.compare(schema, &self.table);
         match answer {
             Answer::Fits => {}
             Answer::Stop(why) => self.stop(why)?,
             Answer::Create(_) | Answer::Change { .. } => {
                 let relation = &self.options.rules.relation;
-                return Err(unavailable(format!("{relation} gets them before the next transaction")).with_cause(Cause::NewColumns));
+                return Err(unavailable(format!(
+                    "{relation} gets them before the next transaction"
+                ))
+                .with_cause(Cause::NewColumns));
             }
         }
         warn_once(&differences);
         if self.screens.len() >= SCHEMAS_KEPT {
             self.screens.clear();
         }
-        self.screens.entry(schema.id()).or_insert(Screen::new(schema, watches)).pass(&self.options, batch, write)
+        self.screens
+            .entry(schema.id())
+            .or_insert(Screen::new(schema, watches))
+            .pass(&self.options, batch, write)
     }
 
-    /// For a probe's `open`, if the table is ready: passes the [first records](host::try_first_records) as a writer would.
+    /// For a probe's `open`, if the table is ready: passes the [first
+    /// records](host::try_first_records) as a writer would.
     pub fn try_first_records(
         &mut self,
         write: impl FnOnce(Option<&Schema>, Batch<'_>) -> Result<Vec<Rejection>, Error>,
@@ -200,18 +277,33 @@ impl Keeper {
             let mut rejections = self.pass(schema, batch, |batch| write(schema, batch))?;
             // A writer leaves these to the server.
             if self.target.enforces(&Type::Double) {
-                rejections
-                    .extend(Screen::against_words(&self.table.columns, &self.options).pass(&self.options, batch, |_| Ok(Vec::new()))?);
-                rejections.extend(self.check_declared(schema, batch, |kind| !matches!(kind, Type::Int | Type::Long | Type::Decimal(..)))?);
+                rejections.extend(
+                    Screen::against_words(&self.table.columns, &self.options).pass(
+                        &self.options,
+                        batch,
+                        |_| Ok(Vec::new()),
+                    )?,
+                );
+                rejections.extend(self.check_declared(schema, batch, |kind| {
+                    !matches!(kind, Type::Int | Type::Long | Type::Decimal(..))
+                })?);
             }
             Ok(rejections)
         })
     }
 
     /// Checks the values against their declared types, except for those that it `skips`.
-    fn check_declared(&self, schema: Option<&Schema>, batch: Batch<'_>, skips: fn(&Type) -> bool) -> Result<Vec<Rejection>, Error> {
-        let Some(schema) = schema else { return Ok(Vec::new()) };
-        Screen::without_table(schema, &self.options, skips).pass(&self.options, batch, |_| Ok(Vec::new()))
+    fn check_declared(
+        &self,
+        schema: Option<&Schema>,
+        batch: Batch<'_>,
+        skips: fn(&Type) -> bool,
+    ) -> Result<Vec<Rejection>, Error> {
+        let Some(schema) = schema else {
+            return Ok(Vec::new());
+        };
+        Screen::without_table(schema, &self.options, skips)
+            .pass(&self.options, batch, |_| Ok(Vec::new()))
     }
 
     fn compare(&self, schema: &Schema, table: &Table) -> Comparison {
@@ -223,7 +315,9 @@ impl Keeper {
         if !context::is_repair() || self.table.columns.is_empty() {
             return Err(refused(why));
         }
-        warn_once(&[format!("a repair takes its records as its first attempt did, although {why}")]);
+        warn_once(&[format!(
+            "a repair takes its records as its first attempt did, although {why}"
+        )]);
         Ok(())
     }
 
@@ -235,13 +329,15 @@ impl Keeper {
         let remedy = match self.compare(&schema::merged(schemas), &self.table).answer {
             // A rewind waits for decided records.
             Answer::Create(new) if self.options.is_deferred => format!(
-                "let the waiting records into a new table, stop Weir, drop that table, and {rewind}. For a new table, run: {}",
+                "let the waiting records into a new table, stop Weir, drop that table, and \
+                 {rewind}. For a new table, run: {}",
                 in_one_line(&self.target.create(&new)?)
             ),
             _ => format!("{rewind}. To go on without the earlier rows, create it yourself"),
         };
         let error = refused(format!(
-            "{} is gone, and this pipeline has filled it. Restore it, or rename it back. To load it again from the beginning, {remedy}",
+            "{} is gone, and this pipeline has filled it. Restore it, or rename it back. To load \
+             it again from the beginning, {remedy}",
             self.options.rules.relation
         ));
         Err(error.with_cause(Cause::DataLost))
@@ -254,7 +350,10 @@ fn in_one_line(sql: &str) -> String {
 
 fn warn_once(warnings: &[String]) {
     thread_local!(static GIVEN: RefCell<BTreeSet<String>> = const { RefCell::new(BTreeSet::new()) });
-    for warning in warnings.iter().filter(|warning| GIVEN.with_borrow_mut(|given| given.insert((*warning).clone()))) {
+    for warning in warnings
+        .iter()
+        .filter(|warning| GIVEN.with_borrow_mut(|given| given.insert((*warning).clone())))
+    {
         crate::warn!("{warning}");
     }
 }

@@ -17,7 +17,8 @@ const DEAD_LETTER_SINK: &str = "dead_letter";
 /// Flatten it into a sink's config, beside [`ddl::Keys`].
 #[derive(Clone, Default, Deserialize, JsonSchema)]
 pub struct Keys {
-    /// Widen a column for the records' types, if that loses nothing and does not rewrite the table. See docs/types.md.
+    /// Widen a column for the records' types, if that loses nothing and does not rewrite the table.
+    /// See docs/types.md.
     #[serde(default)]
     pub widen: bool,
     /// Lets a field fill a column of another name, such as after a rename at the source.
@@ -59,11 +60,13 @@ pub struct Options {
     pub header: Option<Vec<String>>,
     /// Whether a new table has a key for sorting, although it keeps each record.
     pub sorts_by_key: bool,
-    /// Whether the target parses the records itself, so that each field needs the name of its column.
+    /// Whether the target parses the records itself, so that each field needs the name of its
+    /// column.
     pub sends_records: bool,
     /// Whether records are decided before the sink sees them.
     pub is_deferred: bool,
-    /// Whether the records are dead letters. Most lack the rarer keys, so their table may lack those, too.
+    /// Whether the records are dead letters. Most lack the rarer keys, so their table may lack
+    /// those, too.
     pub(in crate::table) takes_letters: bool,
     /// For a released sink, which matches only CSV headers.
     pub(in crate::table) needs_exact_names: bool,
@@ -74,10 +77,19 @@ impl Options {
     pub fn new(ddl: ddl::Keys, keys: Keys, rules: Rules, setup: &Setup) -> Self {
         let header = (setup.input.format == Format::Csv).then(|| setup.input.columns.clone());
         let takes_letters = setup.sink == DEAD_LETTER_SINK;
-        Self { ddl, keys, rules, header, declared: crate::schema::table::declared(), takes_letters, ..Self::default() }
+        Self {
+            ddl,
+            keys,
+            rules,
+            header,
+            declared: crate::schema::table::declared(),
+            takes_letters,
+            ..Self::default()
+        }
     }
 
-    /// Whether the table follows the records. If not, a record that does not fit is rejected, and stops nothing.
+    /// Whether the table follows the records. If not, a record that does not fit is rejected, and
+    /// stops nothing.
     pub fn follows(&self) -> bool {
         self.ddl.are_set() || self.keys.widen
     }
@@ -87,14 +99,25 @@ impl Options {
             || self.header.is_some() && self.declared.iter().any(|name| bare(name) == bare(field))
     }
 
-    /// The schema's fields that can fill a column, each with the name that the config gives that column.
+    /// The schema's fields that can fill a column, each with the name that the config gives that
+    /// column.
     pub(super) fn fields<'a>(&'a self, schema: &'a Schema) -> Vec<(&'a str, &'a Column)> {
-        let Rules { columns, deleted, omit, .. } = &self.rules;
-        let named = schema.columns().iter().filter_map(|field| match columns.iter().find(|(_, from)| **from == field.name) {
-            // A column for the mark would make deletes soft.
-            None if deleted.as_ref() == Some(&field.name) => None,
-            mapped => Some((mapped.map_or(&field.name, |(column, _)| column), field)),
+        let Rules {
+            columns,
+            deleted,
+            omit,
+            ..
+        } = &self.rules;
+        let named = schema.columns().iter().filter_map(|field| {
+            match columns.iter().find(|(_, from)| **from == field.name) {
+                // A column for the mark would make deletes soft.
+                None if deleted.as_ref() == Some(&field.name) => None,
+                mapped => Some((mapped.map_or(&field.name, |(column, _)| column), field)),
+            }
         });
-        named.filter(|(column, _)| !omit.contains(column)).map(|(column, field)| (column.as_str(), field)).collect()
+        named
+            .filter(|(column, _)| !omit.contains(column))
+            .map(|(column, field)| (column.as_str(), field))
+            .collect()
     }
 }

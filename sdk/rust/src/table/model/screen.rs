@@ -1,4 +1,5 @@
-//! Looks at a batch before its sink does. A rejected record becomes null, so that the others keep their indexes.
+//! Looks at a batch before its sink does. A rejected record becomes null, so that the others keep
+//! their indexes.
 
 mod edit;
 
@@ -54,8 +55,15 @@ enum Objection {
 
 impl Watch {
     pub(super) fn new(field: &schema::Column, column: &str) -> Self {
-        let own = field.kind.as_ref().map_or_else(|| Column::new(column, "", Scalar::Other), |kind| Column::of(column, kind));
-        Self { field: field.name.clone(), own, ..Self::default() }
+        let own = field.kind.as_ref().map_or_else(
+            || Column::new(column, "", Scalar::Other),
+            |kind| Column::of(column, kind),
+        );
+        Self {
+            field: field.name.clone(),
+            own,
+            ..Self::default()
+        }
     }
 
     pub(super) fn if_needed(self) -> Option<Self> {
@@ -67,40 +75,79 @@ impl Watch {
         self.narrow.is_some() || self.numerals.is_some() || self.for_null.is_some()
     }
 
-    fn judge(&self, value: &Value<'_>, checker: Checker<'_>, options: &Options) -> Result<(), Objection> {
-        let Column { name, sql: kind, domain, .. } = &self.own;
+    fn judge(
+        &self,
+        value: &Value<'_>,
+        checker: Checker<'_>,
+        options: &Options,
+    ) -> Result<(), Objection> {
+        let Column {
+            name,
+            sql: kind,
+            domain,
+            ..
+        } = &self.own;
         let is_cell = options.header.is_some();
         let is_empty = is_cell && matches!(value, Value::Text(text) if text.is_empty());
-        let is_null = matches!(value, Value::Null | Value::Missing) || is_empty && domain.scalar() != Some(Scalar::Text(None));
+        let is_null = matches!(value, Value::Null | Value::Missing)
+            || is_empty && domain.scalar() != Some(Scalar::Text(None));
         if is_null && self.is_required {
-            return Err(Objection::Bad(format!("column {name}: the field is missing or null, but `types` says that it is required")));
+            return Err(Objection::Bad(format!(
+                "column {name}: the field is missing or null, but `types` says that it is required"
+            )));
         }
         if let Some(sql) = self.for_null.as_ref().filter(|_| *value == Value::Null) {
-            return Err(Objection::Misfit(format!("the column {name:?} cannot hold the value of a record, which is null; run: {sql}")));
+            return Err(Objection::Misfit(format!(
+                "the column {name:?} cannot hold the value of a record, which is null; run: {sql}"
+            )));
         }
         if is_null || is_empty {
             return Ok(());
         }
         if self.refuses_words && matches!(value, Value::Text(text) if is_word(text)) {
-            return Err(Objection::Bad(format!("column {name}: its type is {kind:.200}, and the value is a word")));
+            return Err(Objection::Bad(format!(
+                "column {name}: its type is {kind:.200}, and the value is a word"
+            )));
         }
         let as_declared = || match value {
             Value::Text(text) if self.takes_own_syntax && !text.starts_with('[') => Ok(()),
             Value::Text(text) if is_cell && domain.scalar() == Some(Scalar::Json) => {
-                json::check(text.as_bytes(), json::Depth::Any).map_err(|_| Fault { path: name.clone(), why: "the value is not valid JSON" })
+                json::check(text.as_bytes(), json::Depth::Any).map_err(|_| Fault {
+                    path: name.clone(),
+                    why: "the value is not valid JSON",
+                })
             }
-            _ => Checker { is_declared: true, checks_fields: options.rules.unknown_fields == Unknown::Reject, ..checker }
-                .check(&self.own, value),
+            _ => Checker {
+                is_declared: true,
+                checks_fields: options.rules.unknown_fields == Unknown::Reject,
+                ..checker
+            }
+            .check(&self.own, value),
         };
         if self.is_declared {
-            as_declared().map_err(|fault| Objection::Bad(format!("{fault}; its declared type is {kind:.200}")))?;
+            as_declared().map_err(|fault| {
+                Objection::Bad(format!("{fault}; its declared type is {kind:.200}"))
+            })?;
         }
-        let Err(Fault { path, .. }) = self.narrow.iter().chain(&self.numerals).try_for_each(|column| checker.check(column, value)) else {
+        let Err(Fault { path, .. }) = self
+            .narrow
+            .iter()
+            .chain(&self.numerals)
+            .try_for_each(|column| checker.check(column, value))
+        else {
             return Ok(());
         };
         // No other column would help a value that its own type does not hold. The sink rejects it.
-        let is_within = |part: &str| path.strip_prefix(part).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'));
-        match self.remedies.iter().find(|(part, _)| is_within(part)).filter(|_| checker.check(&self.own, value).is_ok()) {
+        let is_within = |part: &str| {
+            path.strip_prefix(part)
+                .is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
+        };
+        match self
+            .remedies
+            .iter()
+            .find(|(part, _)| is_within(part))
+            .filter(|_| checker.check(&self.own, value).is_ok())
+        {
             Some((part, remedy)) => Err(Objection::Misfit(format!("the column {part:?} {remedy}"))),
             None => Ok(()),
         }
@@ -117,19 +164,36 @@ pub(crate) struct Screen {
 
 impl Screen {
     pub(super) fn new(schema: &Schema, watches: Vec<Watch>) -> Self {
-        let counted = schema.filtered(|name| !watches.iter().any(|watch| watch.keeps_counts && watch.field == name));
-        Self { watches, counted, has_deletes: schema.get(DELETED).is_some() }
+        let counted = schema.filtered(|name| {
+            !watches
+                .iter()
+                .any(|watch| watch.keeps_counts && watch.field == name)
+        });
+        Self {
+            watches,
+            counted,
+            has_deletes: schema.get(DELETED).is_some(),
+        }
     }
 
-    /// For files and new tables, whose columns are those of the schema. `enforces` is as [`Target::enforces`](super::Target::enforces).
-    pub(crate) fn without_table(schema: &Schema, options: &Options, enforces: fn(&schema::Type) -> bool) -> Self {
+    /// For files and new tables, whose columns are those of the schema. `enforces` is as
+    /// [`Target::enforces`](super::Target::enforces).
+    pub(crate) fn without_table(
+        schema: &Schema,
+        options: &Options,
+        enforces: fn(&schema::Type) -> bool,
+    ) -> Self {
         let watch = |field: &schema::Column| {
             let is_declared = options.is_declared(&field.name);
             let watch = Watch {
                 is_key: field.key,
                 is_declared: is_declared && !enforces(field.kind.as_ref()?),
                 is_required: is_declared && field.required,
-                edit: schema.details().bits.contains(&field.name).then_some(Edit::ReverseBytes),
+                edit: schema
+                    .details()
+                    .bits
+                    .contains(&field.name)
+                    .then_some(Edit::ReverseBytes),
                 ..Watch::new(field, &field.name)
             };
             watch.if_needed()
@@ -141,10 +205,27 @@ impl Screen {
     pub(super) fn against_words(columns: &[Column], options: &Options) -> Self {
         let counts = |scalar: Scalar| scalar.is_number() || matches!(scalar, Scalar::Time(..));
         let watch = |column: &Column| {
-            let field = options.rules.columns.get(&column.name).unwrap_or(&column.name).clone();
-            Watch { field, own: column.clone(), refuses_words: true, ..Watch::default() }
+            let field = options
+                .rules
+                .columns
+                .get(&column.name)
+                .unwrap_or(&column.name)
+                .clone();
+            Watch {
+                field,
+                own: column.clone(),
+                refuses_words: true,
+                ..Watch::default()
+            }
         };
-        Self::new(&Schema::default(), columns.iter().filter(|column| column.domain.scalar().is_some_and(counts)).map(watch).collect())
+        Self::new(
+            &Schema::default(),
+            columns
+                .iter()
+                .filter(|column| column.domain.scalar().is_some_and(counts))
+                .map(watch)
+                .collect(),
+        )
     }
 
     /// Lets `write` have the batch, and returns all rejections.
@@ -154,8 +235,18 @@ impl Screen {
         batch: Batch<'_>,
         write: impl FnOnce(Batch<'_>) -> Result<Vec<Rejection>, Error>,
     ) -> Result<Vec<Rejection>, Error> {
-        let header = options.header.as_ref().map(|first| schema::table::header().unwrap_or_else(|| first.clone()));
-        let input = Input { format: if header.is_some() { Format::Csv } else { Format::Json }, columns: header.unwrap_or_default() };
+        let header = options
+            .header
+            .as_ref()
+            .map(|first| schema::table::header().unwrap_or_else(|| first.clone()));
+        let input = Input {
+            format: if header.is_some() {
+                Format::Csv
+            } else {
+                Format::Json
+            },
+            columns: header.unwrap_or_default(),
+        };
         let mut respelled = Respelled::default();
         let batch = respelled.of(batch, Some(&self.counted), &input);
         if self.watches.is_empty() {
@@ -163,39 +254,80 @@ impl Screen {
         }
         let mut edited = Edited::new(batch, &input);
         let own = self.look(options, batch, &input, &mut edited)?;
-        let all: BTreeMap<_, _> = write(edited.finish())?.into_iter().chain(own).map(|rejection| (rejection.index, rejection)).collect();
+        let all: BTreeMap<_, _> = write(edited.finish())?
+            .into_iter()
+            .chain(own)
+            .map(|rejection| (rejection.index, rejection))
+            .collect();
         Ok(all.into_values().collect())
     }
 
-    fn look(&self, options: &Options, batch: Batch<'_>, input: &Input, edited: &mut Edited<'_>) -> Result<Vec<Rejection>, Error> {
-        let mut picker = if input.format == Format::Csv { Picker::csv(input.columns.clone(), Rows::Exact) } else { Picker::json() };
-        let names = respell(&Vec::from_iter(self.watches.iter().map(|watch| watch.field.clone())), &input.columns);
-        let watched: Vec<_> =
-            self.watches.iter().zip(names).filter_map(|(watch, name)| Some((watch, picker.want(&Field::key(&name)).ok()?))).collect();
-        let mark = options.rules.deleted.as_deref().or(self.has_deletes.then_some(DELETED));
+    fn look(
+        &self,
+        options: &Options,
+        batch: Batch<'_>,
+        input: &Input,
+        edited: &mut Edited<'_>,
+    ) -> Result<Vec<Rejection>, Error> {
+        let mut picker = if input.format == Format::Csv {
+            Picker::csv(input.columns.clone(), Rows::Exact)
+        } else {
+            Picker::json()
+        };
+        let names = respell(
+            &Vec::from_iter(self.watches.iter().map(|watch| watch.field.clone())),
+            &input.columns,
+        );
+        let watched: Vec<_> = self
+            .watches
+            .iter()
+            .zip(names)
+            .filter_map(|(watch, name)| Some((watch, picker.want(&Field::key(&name)).ok()?)))
+            .collect();
+        let mark = options
+            .rules
+            .deleted
+            .as_deref()
+            .or(self.has_deletes.then_some(DELETED));
         let mark = mark.and_then(|mark| picker.want(&Field::key(mark)).ok());
-        let checker = Checker { spelling: options.spelling, round: &options.rules.round, ..Checker::default() };
+        let checker = Checker {
+            spelling: options.spelling,
+            round: &options.rules.round,
+            ..Checker::default()
+        };
         let mut rejections = Vec::new();
         let mut has_warned = false;
         'records: for (index, record) in batch.values()? {
             // The sink rejects what cannot be read.
-            let Some(Ok(fields)) = record.map(|record| picker.pick(record)) else { continue };
-            let deletes = mark.as_ref().and_then(|mark| boolean(&fields.bytes(mark).ok()??)) == Some(true);
+            let Some(Ok(fields)) = record.map(|record| picker.pick(record)) else {
+                continue;
+            };
+            let deletes = mark
+                .as_ref()
+                .and_then(|mark| boolean(&fields.bytes(mark).ok()??))
+                == Some(true);
             let mut edits = Vec::new();
             for (watch, slot) in &watched {
-                let Ok(value) = fields.get(slot) else { continue };
+                let Ok(value) = fields.get(slot) else {
+                    continue;
+                };
                 // A log keeps the other values of a delete, if it has some.
                 if deletes
                     && !watch.is_key
-                    && (options.rules.deleted.is_some() || matches!(value, Value::Missing | Value::Null) && !watch.renames)
+                    && (options.rules.deleted.is_some()
+                        || matches!(value, Value::Missing | Value::Null) && !watch.renames)
                 {
                     continue;
                 }
                 match watch.judge(&value, checker, options) {
                     Ok(()) => {}
-                    Err(Objection::Bad(why) | Objection::Misfit(why)) if crate::context::is_repair() => {
+                    Err(Objection::Bad(why) | Objection::Misfit(why))
+                        if crate::context::is_repair() =>
+                    {
                         if !std::mem::replace(&mut has_warned, true) {
-                            crate::warn!("a repair takes a record as its first attempt did, although {why}");
+                            crate::warn!(
+                                "a repair takes a record as its first attempt did, although {why}"
+                            );
                         }
                     }
                     Err(Objection::Misfit(why)) if options.follows() => return Err(refused(why)),
@@ -218,10 +350,28 @@ impl Screen {
     }
 }
 
-/// Whether text has no digit, and is none of the words that a server or a sink reads as a number or a time.
+/// Whether text has no digit, and is none of the words that a server or a sink reads as a number or
+/// a time.
 fn is_word(text: &str) -> bool {
-    const VALUES: [&str; 12] =
-        ["", "nan", "inf", "infinity", "true", "false", "epoch", "now", "today", "tomorrow", "yesterday", "allballs"];
-    let bare = text.trim().strip_prefix(['+', '-']).filter(|rest| !rest.is_empty()).unwrap_or(text.trim());
-    !text.contains(|letter: char| letter.is_ascii_digit()) && !VALUES.iter().any(|value| value.eq_ignore_ascii_case(bare))
+    const VALUES: [&str; 12] = [
+        "",
+        "nan",
+        "inf",
+        "infinity",
+        "true",
+        "false",
+        "epoch",
+        "now",
+        "today",
+        "tomorrow",
+        "yesterday",
+        "allballs",
+    ];
+    let bare = text
+        .trim()
+        .strip_prefix(['+', '-'])
+        .filter(|rest| !rest.is_empty())
+        .unwrap_or(text.trim());
+    !text.contains(|letter: char| letter.is_ascii_digit())
+        && !VALUES.iter().any(|value| value.eq_ignore_ascii_case(bare))
 }

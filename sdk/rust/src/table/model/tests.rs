@@ -1,4 +1,8 @@
-#![allow(clippy::unwrap_used, clippy::panic, reason = "a test may stop at the first surprise")]
+#![allow(
+    clippy::unwrap_used,
+    clippy::panic,
+    reason = "a test may stop at the first surprise"
+)]
 
 use weir_formats::json;
 
@@ -37,16 +41,32 @@ fn fields(text: &str) -> Schema {
         key: name.starts_with('*'),
         ..schema::Column::new(name.trim_matches('*'), kind.parse::<Type>().unwrap())
     };
-    text.split("; ").filter_map(|part| part.split_once(' ')).map(field).collect()
+    text.split("; ")
+        .filter_map(|part| part.split_once(' '))
+        .map(field)
+        .collect()
 }
 
 fn compared(table: &str, schema: &str) -> String {
-    let mut options = Options { rules: Rules { is_keyed: true, ..Rules::default() }, ..Options::default() };
+    let mut options = Options {
+        rules: Rules {
+            is_keyed: true,
+            ..Rules::default()
+        },
+        ..Options::default()
+    };
     options.ddl.create = true;
     options.ddl.add_columns = true;
     options.keys.widen = true;
-    let Answer::Create(table) = compare(&fields(table), &Table::default(), &options, &Plain).answer else { panic!("{table}") };
-    let Comparison { answer, differences, .. } = compare(&fields(schema), &table, &options, &Plain);
+    let Answer::Create(table) = compare(&fields(table), &Table::default(), &options, &Plain).answer
+    else {
+        panic!("{table}")
+    };
+    let Comparison {
+        answer,
+        differences,
+        ..
+    } = compare(&fields(schema), &table, &options, &Plain);
     match answer {
         Answer::Change { add, widen } => format!("add {}, widen {}", add.len(), widen.len()),
         other => format!("{other:?} {differences:?}"),
@@ -57,37 +77,101 @@ fn compared(table: &str, schema: &str) -> String {
 fn a_schema_fits_changes_the_table_or_stops() {
     for (table, schema, parts) in [
         ("*id int; n long", "*id int; n int", ["Fits", "[]"]),
-        ("*id int; user_id int", "*id int; userId int", ["Fits", "[]"]),
-        ("*id int; a int", "*id int; A int; a int", ["add 1", "widen 0"]),
-        ("*id int; n int", "*id int; n long; m int", ["add 1", "widen 1"]),
-        ("*id int; n int", "*id int; n string", ["Fits", "ALTER n string"]),
-        ("*id int; n decimal(6,1)", "*id int; n decimal(4,3)", ["Fits", "ALTER n decimal(8,3)"]),
-        ("*id int; shop int", "*id int; *shop int", ["Stop", "would replace each other"]),
-        ("*id int; *shop int", "*shop int; *id int", ["Fits", "Their order"]),
-        ("*id int; *shop int; n int", "*id int; n int", ["Stop", PLACEHOLDER]),
+        (
+            "*id int; user_id int",
+            "*id int; userId int",
+            ["Fits", "[]"],
+        ),
+        (
+            "*id int; a int",
+            "*id int; A int; a int",
+            ["add 1", "widen 0"],
+        ),
+        (
+            "*id int; n int",
+            "*id int; n long; m int",
+            ["add 1", "widen 1"],
+        ),
+        (
+            "*id int; n int",
+            "*id int; n string",
+            ["Fits", "ALTER n string"],
+        ),
+        (
+            "*id int; n decimal(6,1)",
+            "*id int; n decimal(4,3)",
+            ["Fits", "ALTER n decimal(8,3)"],
+        ),
+        (
+            "*id int; shop int",
+            "*id int; *shop int",
+            ["Stop", "would replace each other"],
+        ),
+        (
+            "*id int; *shop int",
+            "*shop int; *id int",
+            ["Fits", "Their order"],
+        ),
+        (
+            "*id int; *shop int; n int",
+            "*id int; n int",
+            ["Stop", PLACEHOLDER],
+        ),
     ] {
         let found = compared(table, schema);
-        assert!(parts.iter().all(|part| found.contains(part)), "{schema} into {table}: {found}");
+        assert!(
+            parts.iter().all(|part| found.contains(part)),
+            "{schema} into {table}: {found}"
+        );
     }
 }
 
 /// Otherwise old and new records would ask for each other's type in turn.
 #[test]
 fn the_advised_number_holds_both_types() {
-    let numbers = ["int", "long", "float", "double", "decimal(4,3)", "decimal(30,0)", "decimal"].map(|name| name.parse::<Type>().unwrap());
-    for (old, new) in numbers.iter().flat_map(|old| numbers.iter().map(move |new| (old, new))) {
+    let numbers = [
+        "int",
+        "long",
+        "float",
+        "double",
+        "decimal(4,3)",
+        "decimal(30,0)",
+        "decimal",
+    ]
+    .map(|name| name.parse::<Type>().unwrap());
+    for (old, new) in numbers
+        .iter()
+        .flat_map(|old| numbers.iter().map(move |new| (old, new)))
+    {
         let domain = |kind: &Type| Column::of("", kind).domain;
         let joined = domain(old).joined(new);
-        assert!([old, new].iter().all(|kind| domain(&joined).covers(&domain(kind))), "{old} and {new} give {joined}");
+        assert!(
+            [old, new]
+                .iter()
+                .all(|kind| domain(&joined).covers(&domain(kind))),
+            "{old} and {new} give {joined}"
+        );
     }
 }
 
 #[test]
 fn a_fault_has_its_path_and_round_takes_that() {
-    let column = Column::of("items", &"list<struct<price decimal(4,1), n int>>".parse().unwrap());
+    let column = Column::of(
+        "items",
+        &"list<struct<price decimal(4,1), n int>>".parse().unwrap(),
+    );
     let value = json::value(r#"[{"price":1,"n":1},{"price":0.25,"n":1.5}]"#).unwrap();
-    for (round, path) in [("", Some("items.price")), ("items.price", Some("items.n")), ("items", None)] {
-        let fault = Checker { round: &[round.into()], ..Checker::default() }.check(&column, &value).err();
+    for (round, path) in [
+        ("", Some("items.price")),
+        ("items.price", Some("items.n")),
+        ("items", None),
+    ] {
+        let fault = Checker {
+            round: &[round.into()],
+            ..Checker::default()
+        }
+        .check(&column, &value)
+        .err();
         assert_eq!(fault.map(|fault| fault.path).as_deref(), path);
     }
 }

@@ -30,13 +30,19 @@ struct Folder {
 impl ChangesSink for Folder {
     const NAME: &str = "my-sink";
     const SUMMARY: &str = "Keeps a copy of a table, with a file for each row.";
-    const NEEDS: &[(&str, &str)] = &[("wasi:filesystem/preopens", "The files are in the folder that `directory` names.")];
+    const NEEDS: &[(&str, &str)] = &[(
+        "wasi:filesystem/preopens",
+        "The files are in the folder that `directory` names.",
+    )];
     type Config = Config;
 
     fn open(Config { directory }: Config, _: &Setup) -> Result<Self, Error> {
         let path = PathBuf::from(&directory);
         if !path.is_dir() {
-            return Err(error::refused(format!("there is no folder {directory}; add `grant: {{ folders: {{ {directory}: ./out }} }}`")));
+            return Err(error::refused(format!(
+                "there is no folder {directory}; add `grant: {{ folders: {{ {directory}: ./out }} \
+                 }}`"
+            )));
         }
         let temporary = path.join(format!(".{:016x}.tmp", RandomState::new().hash_one(())));
         Ok(Self { path, temporary })
@@ -48,10 +54,14 @@ impl ChangesSink for Folder {
 
     /// Each row takes a sync, so a larger batch could exceed the limit of a call.
     fn profile(&self, default: Profile) -> Profile {
-        Profile { max_batch_records: 1000, ..default }
+        Profile {
+            max_batch_records: 1000,
+            ..default
+        }
     }
 
-    /// Replaces each row, durably. If your target refuses one, return a `Rejection` with its index in `changes`.
+    /// Replaces each row, durably. If your target refuses one, return a `Rejection` with its index
+    /// in `changes`.
     fn upsert(&mut self, changes: &[Change]) -> Result<Vec<Rejection>, Error> {
         for change in changes {
             // Through a hidden file, so that a reader never sees half a row.
@@ -67,7 +77,13 @@ impl ChangesSink for Folder {
     /// Removes each row, durably. A missing row is no error.
     fn delete(&mut self, changes: &[Change]) -> Result<Vec<Rejection>, Error> {
         for change in changes {
-            fs::remove_file(self.file_of(change)).or_else(|error| if error.kind() == ErrorKind::NotFound { Ok(()) } else { Err(error) })?;
+            fs::remove_file(self.file_of(change)).or_else(|error| {
+                if error.kind() == ErrorKind::NotFound {
+                    Ok(())
+                } else {
+                    Err(error)
+                }
+            })?;
         }
         File::open(&self.path)?.sync_all()?;
         Ok(Vec::new())

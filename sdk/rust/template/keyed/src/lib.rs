@@ -13,7 +13,8 @@ use weir_sdk::{Batch, Error, Profile, Rejection, Setup, Wishes, error};
 
 weir_sdk::export!(Keyed<Folder>);
 
-/// The fields are the keys of `config` in `weir.yaml`. Their comments describe them to the operator.
+/// The fields are the keys of `config` in `weir.yaml`. Their comments describe them to the
+/// operator.
 #[derive(serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct Config {
@@ -30,13 +31,19 @@ struct Folder {
 impl KeyedSink for Folder {
     const NAME: &str = "my-sink";
     const SUMMARY: &str = "Writes each record to a file of its own.";
-    const NEEDS: &[(&str, &str)] = &[("wasi:filesystem/preopens", "The files are in the folder that `directory` names.")];
+    const NEEDS: &[(&str, &str)] = &[(
+        "wasi:filesystem/preopens",
+        "The files are in the folder that `directory` names.",
+    )];
     type Config = Config;
 
     fn open(Config { directory }: Config, _: &Setup) -> Result<Self, Error> {
         let path = PathBuf::from(&directory);
         if !path.is_dir() {
-            return Err(error::refused(format!("there is no folder {directory}; add `grant: {{ folders: {{ {directory}: ./out }} }}`")));
+            return Err(error::refused(format!(
+                "there is no folder {directory}; add `grant: {{ folders: {{ {directory}: ./out }} \
+                 }}`"
+            )));
         }
         let temporary = path.join(format!(".{:016x}.tmp", RandomState::new().hash_one(())));
         Ok(Self { path, temporary })
@@ -48,7 +55,10 @@ impl KeyedSink for Folder {
 
     /// Each record takes a sync, so a larger batch could exceed the limit of a call.
     fn profile(&self, default: Profile) -> Profile {
-        Profile { max_batch_records: 1000, ..default }
+        Profile {
+            max_batch_records: 1000,
+            ..default
+        }
     }
 
     /// A compacted topic then gives whole batches.
@@ -61,8 +71,14 @@ impl KeyedSink for Folder {
         let mut rejections = Vec::new();
         for (index, value) in batch.values()? {
             match value {
-                None => rejections.push(Rejection { index, reason: "the value is null".into() }),
-                Some(value) if value.contains(&b'\n') => rejections.push(Rejection { index, reason: "the value has a line feed".into() }),
+                None => rejections.push(Rejection {
+                    index,
+                    reason: "the value is null".into(),
+                }),
+                Some(value) if value.contains(&b'\n') => rejections.push(Rejection {
+                    index,
+                    reason: "the value has a line feed".into(),
+                }),
                 Some(value) => self.write(&batch.id(index).hash(), value)?,
             }
         }

@@ -12,7 +12,8 @@ use weir_sdk::{Batch, Error, Rejection, Setup, Wishes, error};
 
 weir_sdk::export!(Staged<Folder>);
 
-/// The fields are the keys of `config` in `weir.yaml`. Their comments describe them to the operator.
+/// The fields are the keys of `config` in `weir.yaml`. Their comments describe them to the
+/// operator.
 #[derive(serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct Config {
@@ -27,13 +28,19 @@ struct Folder {
 impl StagedSink for Folder {
     const NAME: &str = "my-sink";
     const SUMMARY: &str = "Writes each transaction to a file, one record on each line.";
-    const NEEDS: &[(&str, &str)] = &[("wasi:filesystem/preopens", "The files are in the folder that `directory` names.")];
+    const NEEDS: &[(&str, &str)] = &[(
+        "wasi:filesystem/preopens",
+        "The files are in the folder that `directory` names.",
+    )];
     type Config = Config;
 
     fn open(Config { directory }: Config, _: &Setup) -> Result<Self, Error> {
         let path = PathBuf::from(&directory);
         if !path.is_dir() {
-            return Err(error::refused(format!("there is no folder {directory}; add `grant: {{ folders: {{ {directory}: ./out }} }}`")));
+            return Err(error::refused(format!(
+                "there is no folder {directory}; add `grant: {{ folders: {{ {directory}: ./out }} \
+                 }}`"
+            )));
         }
         Ok(Self { path })
     }
@@ -52,8 +59,14 @@ impl StagedSink for Folder {
         let (mut lines, mut rejections) = (Vec::new(), Vec::new());
         for (index, value) in batch.values()? {
             match value {
-                None => rejections.push(Rejection { index, reason: "the value is null".into() }),
-                Some(value) if value.contains(&b'\n') => rejections.push(Rejection { index, reason: "the value has a line feed".into() }),
+                None => rejections.push(Rejection {
+                    index,
+                    reason: "the value is null".into(),
+                }),
+                Some(value) if value.contains(&b'\n') => rejections.push(Rejection {
+                    index,
+                    reason: "the value has a line feed".into(),
+                }),
                 Some(value) => {
                     lines.extend_from_slice(value);
                     lines.push(b'\n');
@@ -69,7 +82,9 @@ impl StagedSink for Folder {
 
     /// Counts the hidden records.
     fn staged(&mut self, label: &str) -> Result<u64, Error> {
-        let Some(file) = unless_missing(File::open(self.hidden(label)))? else { return Ok(0) };
+        let Some(file) = unless_missing(File::open(self.hidden(label)))? else {
+            return Ok(0);
+        };
         let (mut file, mut lines) = (BufReader::with_capacity(64 << 10, file), 0);
         while let block @ [_, ..] = file.fill_buf()? {
             lines += block.iter().filter(|&&byte| byte == b'\n').count() as u64;

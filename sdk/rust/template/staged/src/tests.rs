@@ -17,7 +17,10 @@ fn records_show_once_and_only_after_the_commit() -> Result<(), Error> {
 
     assert_eq!(sink.commit("one", &handle)?, Verdict::Committed);
     assert_eq!(sink.commit("one", &handle)?, Verdict::AlreadyCommitted);
-    assert_eq!(fs::read_to_string(folder.path().join("one.jsonl"))?, "a\nb\nc\n");
+    assert_eq!(
+        fs::read_to_string(folder.path().join("one.jsonl"))?,
+        "a\nb\nc\n"
+    );
     Ok(())
 }
 
@@ -31,7 +34,9 @@ fn aborted_records_never_show() -> Result<(), Error> {
     sink.abort("one")?;
 
     assert_eq!(sink.commit("one", &handle)?, Verdict::Lost);
-    assert!(!folder.path().join("one.jsonl").exists() && !folder.path().join(".one.staged").exists());
+    assert!(
+        !folder.path().join("one.jsonl").exists() && !folder.path().join(".one.staged").exists()
+    );
     Ok(())
 }
 
@@ -39,16 +44,28 @@ fn aborted_records_never_show() -> Result<(), Error> {
 fn a_value_that_is_not_one_line_is_rejected() -> Result<(), Error> {
     let folder = tempfile::tempdir()?;
     let mut sink = testing::open::<Staged<Folder>>(json!({ "directory": folder.path() }))?;
-    let rejections = testing::deliver(&mut sink, "one", &testing::batch("orders", 0, [None, Some("a"), Some("b\nc")]))?;
+    let rejections = testing::deliver(
+        &mut sink,
+        "one",
+        &testing::batch("orders", 0, [None, Some("a"), Some("b\nc")]),
+    )?;
 
-    assert_eq!(rejections.iter().map(|rejection| rejection.index).collect::<Vec<_>>(), [0, 2]);
+    assert_eq!(
+        rejections
+            .iter()
+            .map(|rejection| rejection.index)
+            .collect::<Vec<_>>(),
+        [0, 2]
+    );
     assert_eq!(fs::read_to_string(folder.path().join("one.jsonl"))?, "a\n");
     Ok(())
 }
 
 #[test]
 fn a_missing_folder_is_refused() -> Result<(), Error> {
-    let sink = testing::open::<Staged<Folder>>(json!({ "directory": tempfile::tempdir()?.path().join("missing") }));
+    let sink = testing::open::<Staged<Folder>>(
+        json!({ "directory": tempfile::tempdir()?.path().join("missing") }),
+    );
     assert_eq!(sink.err().map(|error| error.kind), Some(ErrorKind::Refused));
     Ok(())
 }

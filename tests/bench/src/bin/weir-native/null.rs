@@ -5,7 +5,9 @@ mod counter;
 
 use weir_engine::{ErrorKind, Grants, NativeSink, RawError};
 use weir_protocol::{Label, Transaction, Verdict};
-use weir_records::{Batch, Description, Guarantee, OpenRequest, Prepared, Profile, Rejection, Role};
+use weir_records::{
+    Batch, Description, Guarantee, OpenRequest, Prepared, Profile, Rejection, Role,
+};
 
 use counter::Counter;
 
@@ -40,20 +42,40 @@ impl NativeSink for Null {
     }
 
     fn begin(&mut self, _: &Transaction) -> Result<(), RawError> {
-        if self.0.begin() { Ok(()) } else { Err(broken("a transaction is open")) }
+        if self.0.begin() {
+            Ok(())
+        } else {
+            Err(broken("a transaction is open"))
+        }
     }
 
-    fn invoke(&mut self, _: &Label, batch: &Batch, _: &Profile) -> Result<Vec<Rejection>, RawError> {
-        if self.0.invoke(batch.count) { Ok(Vec::new()) } else { Err(broken("no transaction is open")) }
+    fn invoke(
+        &mut self,
+        _: &Label,
+        batch: &Batch,
+        _: &Profile,
+    ) -> Result<Vec<Rejection>, RawError> {
+        if self.0.invoke(batch.count) {
+            Ok(Vec::new())
+        } else {
+            Err(broken("no transaction is open"))
+        }
     }
 
     fn precommit(&mut self, _: &Label) -> Result<Prepared, RawError> {
-        let records = self.0.precommit().ok_or_else(|| broken("no transaction is open"))?;
-        Ok(Prepared { handle: counter::handle(records), records: Some(records) })
+        let records = self
+            .0
+            .precommit()
+            .ok_or_else(|| broken("no transaction is open"))?;
+        Ok(Prepared {
+            handle: counter::handle(records),
+            records: Some(records),
+        })
     }
 
     fn commit(&mut self, transaction: &Transaction, handle: &[u8]) -> Result<Verdict, RawError> {
-        let told = counter::committed(transaction.label.as_str(), handle).ok_or_else(|| broken("the handle is not a number"))?;
+        let told = counter::committed(transaction.label.as_str(), handle)
+            .ok_or_else(|| broken("the handle is not a number"))?;
         tracing::info!("{told}");
         Ok(Verdict::Committed)
     }

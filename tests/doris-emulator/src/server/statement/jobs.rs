@@ -10,8 +10,8 @@ use super::{Outcome, Session, rules, show};
 use crate::table::{KeyType, TableSpec};
 use crate::transactions::{At, Manager};
 
-const JOB_COLUMNS: &str =
-    "JobId,TableName,CreateTime,FinishTime,IndexName,IndexId,OriginIndexId,SchemaVersion,TransactionId,State,Msg,Progress,Timeout";
+const JOB_COLUMNS: &str = "JobId,TableName,CreateTime,FinishTime,IndexName,IndexId,OriginIndexId,\
+                           SchemaVersion,TransactionId,State,Msg,Progress,Timeout";
 
 /// What a front end is doing. A restart loses it.
 pub(in crate::server) struct Statements {
@@ -29,7 +29,10 @@ struct Job {
 
 impl Default for Statements {
     fn default() -> Self {
-        Self { turns: Semaphore::new(2), jobs: Mutex::default() }
+        Self {
+            turns: Semaphore::new(2),
+            jobs: Mutex::default(),
+        }
     }
 }
 
@@ -41,9 +44,10 @@ impl Job {
 
 impl Statements {
     pub(in crate::server) fn finish_rewrites(&self, manager: &mut Manager, at: At<'_>) {
-        for job in
-            self.jobs().iter_mut().filter(|job| !job.is_finished && (!job.rewrites || at.now_ms >= job.began_ms + at.settings.rewrite_ms))
-        {
+        for job in self.jobs().iter_mut().filter(|job| {
+            !job.is_finished
+                && (!job.rewrites || at.now_ms >= job.began_ms + at.settings.rewrite_ms)
+        }) {
             job.is_finished = true;
             // The table may have been dropped.
             manager.alter_table(&job.spec.table, job.spec.clone()).ok();
@@ -61,10 +65,20 @@ impl Statements {
             } else {
                 "WAITING_TXN"
             };
-            let (table, end, timeout) = (&spec.table, job.is_finished.then_some("0"), if job.rewrites { "2592000" } else { "1" });
-            json!(["0", table, "0", end, table, "0", "0", "0", "0", state, "", null, timeout])
+            let (table, end, timeout) = (
+                &spec.table,
+                job.is_finished.then_some("0"),
+                if job.rewrites { "2592000" } else { "1" },
+            );
+            json!([
+                "0", table, "0", end, table, "0", "0", "0", "0", state, "", null, timeout
+            ])
         };
-        show::result(JOB_COLUMNS.split(','), "CHAR", self.jobs().iter().filter(|job| job.is_for(spec)).map(row))
+        show::result(
+            JOB_COLUMNS.split(','),
+            "CHAR",
+            self.jobs().iter().filter(|job| job.is_for(spec)).map(row),
+        )
     }
 
     fn jobs(&self) -> MutexGuard<'_, Vec<Job>> {
@@ -75,8 +89,15 @@ impl Statements {
 impl Session<'_> {
     pub(super) fn alter(&mut self, old: &TableSpec, change: Change) -> Outcome<()> {
         let statements = &self.state.statements;
-        if statements.jobs().iter().any(|job| job.is_for(old) && !job.is_finished) {
-            return Err(format!("Table[{}]'s state(SCHEMA_CHANGE) is not NORMAL. Do not allow doing ALTER ops", old.table));
+        if statements
+            .jobs()
+            .iter()
+            .any(|job| job.is_for(old) && !job.is_finished)
+        {
+            return Err(format!(
+                "Table[{}]'s state(SCHEMA_CHANGE) is not NORMAL. Do not allow doing ALTER ops",
+                old.table
+            ));
         }
         let mut spec = old.clone();
         spec.clauses.version += 1;
@@ -84,13 +105,19 @@ impl Session<'_> {
         match change {
             Change::Rename(table) => {
                 self.check_free(&table)?;
-                return self.manager.alter_table(&old.table, TableSpec { table, ..spec }).map_err(|it| self.text(&it));
+                return self
+                    .manager
+                    .alter_table(&old.table, TableSpec { table, ..spec })
+                    .map_err(|it| self.text(&it));
             }
             Change::Add(columns) => {
                 for column in columns {
                     rules::check_name(&column.name, self.at.settings)?;
                     if spec.find(&column.name).is_some() {
-                        return Err(format!("Can not add column which already exists in base table: {}", column.name));
+                        return Err(format!(
+                            "Can not add column which already exists in base table: {}",
+                            column.name
+                        ));
                     }
                     if spec.key_type == KeyType::Aggregate && column.aggregation.is_none() {
                         spec.keys.push(column.name.clone());
@@ -109,7 +136,12 @@ impl Session<'_> {
                 *column = *new;
             }
         }
-        statements.jobs().push(Job { spec, began_ms: self.at.now_ms, rewrites, is_finished: false });
+        statements.jobs().push(Job {
+            spec,
+            began_ms: self.at.now_ms,
+            rewrites,
+            is_finished: false,
+        });
         statements.finish_rewrites(self.manager, self.at);
         Ok(())
     }

@@ -1,4 +1,5 @@
-//! A small part of Doris's grammar: the recorded statements, and those that the sink runs or prints.
+//! A small part of Doris's grammar: the recorded statements, and those that the sink runs or
+//! prints.
 
 use super::Outcome;
 use crate::table::{Column, ColumnType, KeyType, TableSpec};
@@ -37,32 +38,55 @@ struct Parser<'a> {
 }
 
 pub(super) fn statement(db: &str, sql: &str) -> Outcome<Statement> {
-    let rest = sql.trim_start().strip_prefix("/*").and_then(|comment| comment.split_once("*/")).map_or(sql, |(_, rest)| rest);
+    let rest = sql
+        .trim_start()
+        .strip_prefix("/*")
+        .and_then(|comment| comment.split_once("*/"))
+        .map_or(sql, |(_, rest)| rest);
     let mut parser = Parser { db, rest };
     let statement = parser.statement()?;
-    if parser.rest.trim().is_empty() { Ok(statement) } else { Err(parser.mismatch()) }
+    if parser.rest.trim().is_empty() {
+        Ok(statement)
+    } else {
+        Err(parser.mismatch())
+    }
 }
 
 impl Parser<'_> {
     fn statement(&mut self) -> Outcome<Statement> {
         Ok(match () {
             () if self.skip("SELECT @@") => Statement::Variable(self.name()?),
-            () if self.skip("CREATE DATABASE IF NOT EXISTS") => Statement::CreateDatabase(self.name()?),
+            () if self.skip("CREATE DATABASE IF NOT EXISTS") => {
+                Statement::CreateDatabase(self.name()?)
+            }
             () if self.skip("CREATE TABLE") => Statement::Create(self.definition()?.into()),
-            () if self.skip("SHOW CREATE TABLE") => Statement::On(self.table()?, Action::ShowCreate),
-            () if self.skip("SHOW FULL COLUMNS FROM") => Statement::On(self.table()?, Action::ShowColumns),
-            () if self.skip("SHOW ALTER TABLE COLUMN WHERE TableName =") => Statement::On(self.text()?, Action::ShowJobs),
+            () if self.skip("SHOW CREATE TABLE") => {
+                Statement::On(self.table()?, Action::ShowCreate)
+            }
+            () if self.skip("SHOW FULL COLUMNS FROM") => {
+                Statement::On(self.table()?, Action::ShowColumns)
+            }
+            () if self.skip("SHOW ALTER TABLE COLUMN WHERE TableName =") => {
+                Statement::On(self.text()?, Action::ShowJobs)
+            }
             () if self.skip("DROP TABLE") => Statement::On(self.table()?, Action::Drop),
-            () if self.skip("ALTER TABLE") => Statement::On(self.table()?, Action::Alter(self.change()?)),
+            () if self.skip("ALTER TABLE") => {
+                Statement::On(self.table()?, Action::Alter(self.change()?))
+            }
             () if self.skip("INSERT INTO") => {
                 let (table, columns) = (self.table()?, self.list(Self::name)?);
                 if self.expect("SELECT")?.several(Self::name)? != columns {
                     return Err(self.mismatch());
                 }
-                Statement::On(table, Action::Insert(columns, self.expect("FROM")?.table()?))
+                Statement::On(
+                    table,
+                    Action::Insert(columns, self.expect("FROM")?.table()?),
+                )
             }
             () => {
-                let columns = self.expect("SELECT")?.several(|own| own.expect("CAST(")?.before("AS STRING)", Self::name))?;
+                let columns = self
+                    .expect("SELECT")?
+                    .several(|own| own.expect("CAST(")?.before("AS STRING)", Self::name))?;
                 Statement::On(self.expect("FROM")?.table()?, Action::Select(columns))
             }
         })
@@ -72,7 +96,14 @@ impl Parser<'_> {
         Ok(match () {
             () if self.skip("RENAME") => Change::Rename(self.name()?),
             () if self.skip("MODIFY COLUMN") => Change::Modify(self.column()?.into()),
-            () if self.expect("ADD COLUMN")?.rest.trim_start().starts_with('(') => Change::Add(self.list(Self::column)?),
+            () if self
+                .expect("ADD COLUMN")?
+                .rest
+                .trim_start()
+                .starts_with('(') =>
+            {
+                Change::Add(self.list(Self::column)?)
+            }
             () => Change::Add(vec![self.column()?]),
         })
     }
@@ -80,24 +111,35 @@ impl Parser<'_> {
     fn definition(&mut self) -> Outcome<TableSpec> {
         let mut spec = TableSpec::any(self.db, self.table()?);
         spec.columns = self.list(Self::column)?;
-        if let Some(model) =
-            [KeyType::Unique, KeyType::Duplicate, KeyType::Aggregate].into_iter().find(|model| self.skip(&format!("{model:?} KEY")))
+        if let Some(model) = [KeyType::Unique, KeyType::Duplicate, KeyType::Aggregate]
+            .into_iter()
+            .find(|model| self.skip(&format!("{model:?} KEY")))
         {
             (spec.key_type, spec.keys) = (model, self.list(Self::name)?);
         }
         let clauses = &mut spec.clauses;
         clauses.comment = self.after("COMMENT", Self::text)?.unwrap_or_default();
-        clauses.partitions =
-            self.after("AUTO PARTITION BY RANGE (date_trunc(", |own| Ok((own.before(",", Self::name)?, own.before(")) ()", Self::text)?)))?;
+        clauses.partitions = self.after("AUTO PARTITION BY RANGE (date_trunc(", |own| {
+            Ok((
+                own.before(",", Self::name)?,
+                own.before(")) ()", Self::text)?,
+            ))
+        })?;
         if !self.expect("DISTRIBUTED BY")?.skip("RANDOM") || spec.key_type == KeyType::Unique {
             clauses.hashed = self.expect("HASH")?.list(Self::name)?;
         }
         if !self.skip("BUCKETS AUTO") {
-            clauses.buckets = self.after("BUCKETS", Self::number)?.or(Some(DEFAULT_BUCKETS));
+            clauses.buckets = self
+                .after("BUCKETS", Self::number)?
+                .or(Some(DEFAULT_BUCKETS));
         }
-        let pairs = self.after("PROPERTIES", |own| own.list(|own| Ok((own.before("=", Self::text)?, own.text()?))))?;
+        let pairs = self.after("PROPERTIES", |own| {
+            own.list(|own| Ok((own.before("=", Self::text)?, own.text()?)))
+        })?;
         clauses.properties = pairs.into_iter().flatten().collect();
-        spec.sequence = spec.property("function_column.sequence_col").map(str::to_owned);
+        spec.sequence = spec
+            .property("function_column.sequence_col")
+            .map(str::to_owned);
         spec.has_sequence_type = spec.property("function_column.sequence_type").is_some();
         spec.merge_on_write = spec.property("enable_unique_key_merge_on_write") != Some("false");
         Ok(spec)
@@ -105,31 +147,66 @@ impl Parser<'_> {
 
     fn column(&mut self) -> Outcome<Column> {
         let name = self.name()?;
-        let mut column = Column { name, ..self.kind()? };
+        let mut column = Column {
+            name,
+            ..self.kind()?
+        };
         self.skip("KEY");
-        column.aggregation = ["SUM", "MIN", "MAX", "REPLACE", "BITMAP_UNION"].into_iter().find(|word| self.skip(word)).map(str::to_owned);
-        column.generated =
-            self.after("AS (", |own| Ok(format!("`{}` * {}", own.before("*", Self::name)?, own.before(")", Self::number)?)))?;
+        column.aggregation = ["SUM", "MIN", "MAX", "REPLACE", "BITMAP_UNION"]
+            .into_iter()
+            .find(|word| self.skip(word))
+            .map(str::to_owned);
+        column.generated = self.after("AS (", |own| {
+            Ok(format!(
+                "`{}` * {}",
+                own.before("*", Self::name)?,
+                own.before(")", Self::number)?
+            ))
+        })?;
         let is_bitmap = column.kind == ColumnType::Bitmap;
         column.nullable = self.skip("NULL") || !self.skip("NOT NULL") && !is_bitmap;
         column.auto_increment = self.skip("AUTO_INCREMENT");
-        column.default = self.after("DEFAULT", |own| own.text().or_else(|_| own.name()))?.or(is_bitmap.then(|| "\0".to_owned()));
+        column.default = self
+            .after("DEFAULT", |own| own.text().or_else(|_| own.name()))?
+            .or(is_bitmap.then(|| "\0".to_owned()));
         column.comment = self.after("COMMENT", Self::text)?.unwrap_or_default();
         Ok(column)
     }
 
     fn kind(&mut self) -> Outcome<Column> {
         let base = self.name()?.to_lowercase();
-        let known = if matches!(base.as_str(), "varchar" | "text") { "string" } else { &base };
+        let known = if matches!(base.as_str(), "varchar" | "text") {
+            "string"
+        } else {
+            &base
+        };
         let kind = serde_json::from_value(known.into()).map_err(|_| self.mismatch())?;
-        let mut column = Column { kind, nullable: true, ..Column::default() };
-        let sizes = if self.rest.starts_with('(') { self.list(Self::number)? } else { Vec::new() };
+        let mut column = Column {
+            kind,
+            nullable: true,
+            ..Column::default()
+        };
+        let sizes = if self.rest.starts_with('(') {
+            self.list(Self::number)?
+        } else {
+            Vec::new()
+        };
         match (base.as_str(), sizes.as_slice()) {
             ("varchar" | "char", &[length @ 1..=65_533]) => column.length = Some(length),
-            ("decimal", &[precision @ 1..=38, scale]) if scale <= precision => column.digits = Some((precision, scale)),
+            ("decimal", &[precision @ 1..=38, scale]) if scale <= precision => {
+                column.digits = Some((precision, scale))
+            }
             ("datetime", [] | [0..=6]) => column.decimals = Some(sizes.iter().sum()),
-            ("array" | "map", []) => column.parts = self.expect("<")?.before(">", |own| own.several(Self::kind))?,
-            ("struct", []) => column.parts = self.expect("<")?.before(">", |own| own.several(Self::field))?,
+            ("array" | "map", []) => {
+                column.parts = self
+                    .expect("<")?
+                    .before(">", |own| own.several(Self::kind))?
+            }
+            ("struct", []) => {
+                column.parts = self
+                    .expect("<")?
+                    .before(">", |own| own.several(Self::field))?
+            }
             (_, []) => {}
             _ => return Err(self.mismatch()),
         }
@@ -138,13 +215,20 @@ impl Parser<'_> {
 
     fn field(&mut self) -> Outcome<Column> {
         let name = self.before(":", Self::name)?.to_lowercase();
-        Ok(Column { name, ..self.kind()? })
+        Ok(Column {
+            name,
+            ..self.kind()?
+        })
     }
 
     /// It must be in the request's database.
     fn table(&mut self) -> Outcome<String> {
         let first = self.name()?;
-        if first == self.db && self.skip(".") { self.name() } else { Ok(first) }
+        if first == self.db && self.skip(".") {
+            self.name()
+        } else {
+            Ok(first)
+        }
     }
 
     fn list<T>(&mut self, item: impl Fn(&mut Self) -> Outcome<T>) -> Outcome<Vec<T>> {
@@ -160,7 +244,11 @@ impl Parser<'_> {
     }
 
     /// An optional clause.
-    fn after<T>(&mut self, words: &str, item: impl FnOnce(&mut Self) -> Outcome<T>) -> Outcome<Option<T>> {
+    fn after<T>(
+        &mut self,
+        words: &str,
+        item: impl FnOnce(&mut Self) -> Outcome<T>,
+    ) -> Outcome<Option<T>> {
         self.skip(words).then(|| item(self)).transpose()
     }
 
@@ -173,15 +261,27 @@ impl Parser<'_> {
     fn name(&mut self) -> Outcome<String> {
         let mut pieces = Vec::new();
         self.rest = self.rest.trim_start();
-        while let Some((piece, rest)) = self.rest.strip_prefix('`').and_then(|inside| inside.split_once('`')) {
+        while let Some((piece, rest)) = self
+            .rest
+            .strip_prefix('`')
+            .and_then(|inside| inside.split_once('`'))
+        {
             pieces.push(piece);
             self.rest = rest;
         }
         if !pieces.is_empty() {
             return Ok(pieces.join("`"));
         }
-        let word: String = self.rest.chars().take_while(|letter| letter.is_ascii_alphanumeric() || *letter == '_').collect();
-        if !word.is_empty() && self.skip(&word) { Ok(word) } else { Err(self.mismatch()) }
+        let word: String = self
+            .rest
+            .chars()
+            .take_while(|letter| letter.is_ascii_alphanumeric() || *letter == '_')
+            .collect();
+        if !word.is_empty() && self.skip(&word) {
+            Ok(word)
+        } else {
+            Err(self.mismatch())
+        }
     }
 
     fn number(&mut self) -> Outcome<usize> {
@@ -191,14 +291,21 @@ impl Parser<'_> {
     /// A backslash is dropped, and keeps the next letter as it is.
     fn text(&mut self) -> Outcome<String> {
         let mut letters = self.rest.trim_start().chars();
-        let quote = letters.next().filter(|mark| matches!(mark, '"' | '\'')).ok_or_else(|| self.mismatch())?;
+        let quote = letters
+            .next()
+            .filter(|mark| matches!(mark, '"' | '\''))
+            .ok_or_else(|| self.mismatch())?;
         let mut text = String::new();
         while let Some(letter) = letters.next() {
             if letter == quote {
                 self.rest = letters.as_str();
                 return Ok(text);
             }
-            text.extend(if letter == '\\' { letters.next() } else { Some(letter) });
+            text.extend(if letter == '\\' {
+                letters.next()
+            } else {
+                Some(letter)
+            });
         }
         Err(self.mismatch())
     }
@@ -206,13 +313,20 @@ impl Parser<'_> {
     /// Case and spacing do not count.
     fn skip(&mut self, words: &str) -> bool {
         let rest = words.split(' ').try_fold(self.rest, |rest, word| {
-            rest.trim_start().split_at_checked(word.len()).filter(|(found, _)| found.eq_ignore_ascii_case(word)).map(|(_, rest)| rest)
+            rest.trim_start()
+                .split_at_checked(word.len())
+                .filter(|(found, _)| found.eq_ignore_ascii_case(word))
+                .map(|(_, rest)| rest)
         });
         rest.map(|rest| self.rest = rest).is_some()
     }
 
     fn expect(&mut self, words: &str) -> Outcome<&mut Self> {
-        if self.skip(words) { Ok(self) } else { Err(self.mismatch()) }
+        if self.skip(words) {
+            Ok(self)
+        } else {
+            Err(self.mismatch())
+        }
     }
 
     fn mismatch(&self) -> String {

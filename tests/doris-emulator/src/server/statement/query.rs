@@ -16,12 +16,28 @@ type Row = BTreeMap<String, Box<RawValue>>;
 
 impl Session<'_> {
     pub(super) fn select(&mut self, spec: &TableSpec, columns: &[String]) -> Outcome {
-        let cells =
-            |row: Row| columns.iter().map(|name| row.get(name).and_then(|raw| value_of(raw).text().map(str::to_owned))).collect::<Value>();
-        Ok(show::result(columns.iter().map(String::as_str), "VARCHAR", self.rows(&spec.table, columns)?.into_iter().map(cells)))
+        let cells = |row: Row| {
+            columns
+                .iter()
+                .map(|name| {
+                    row.get(name)
+                        .and_then(|raw| value_of(raw).text().map(str::to_owned))
+                })
+                .collect::<Value>()
+        };
+        Ok(show::result(
+            columns.iter().map(String::as_str),
+            "VARCHAR",
+            self.rows(&spec.table, columns)?.into_iter().map(cells),
+        ))
     }
 
-    pub(super) fn insert(&mut self, spec: &TableSpec, columns: &[String], from: &str) -> Outcome<()> {
+    pub(super) fn insert(
+        &mut self,
+        spec: &TableSpec,
+        columns: &[String],
+        from: &str,
+    ) -> Outcome<()> {
         let rows = self.rows(from, columns)?;
         let label = random_label();
         let begin = Begin {
@@ -33,27 +49,54 @@ impl Session<'_> {
             backend: 0,
             format: RowFormat::Json,
         };
-        let (id, _) = self.manager.begin(begin, self.at).map_err(|it| self.text(&it))?;
+        let (id, _) = self
+            .manager
+            .begin(begin, self.at)
+            .map_err(|it| self.text(&it))?;
         let count = rows.len() as u64;
         let stored = self.state.store.create(id).and_then(|mut file| {
-            rows.into_iter().try_for_each(|row| file.append(&serde_json::to_vec(&with_defaults(row, spec))?))?;
+            rows.into_iter()
+                .try_for_each(|row| file.append(&serde_json::to_vec(&with_defaults(row, spec))?))?;
             file.finish()
         });
-        let outcome = transactions::Outcome { rows: count, stored_bytes: stored.map_err(|error| error.to_string())?, ..Default::default() };
-        self.manager.finish(self.db, id, &outcome, self.at).map(drop).map_err(|it| self.text(&it))
+        let outcome = transactions::Outcome {
+            rows: count,
+            stored_bytes: stored.map_err(|error| error.to_string())?,
+            ..Default::default()
+        };
+        self.manager
+            .finish(self.db, id, &outcome, self.at)
+            .map(drop)
+            .map_err(|it| self.text(&it))
     }
 
     fn rows(&mut self, table: &str, columns: &[String]) -> Outcome<Vec<Row>> {
-        let (spec, loads) = self.manager.visible(self.db, table, self.at).ok_or_else(|| format!("Unknown table '{table}'"))?;
+        let (spec, loads) = self
+            .manager
+            .visible(self.db, table, self.at)
+            .ok_or_else(|| format!("Unknown table '{table}'"))?;
         if let Some(name) = columns.iter().find(|name| spec.find(name).is_none()) {
             return Err(format!("Unknown column '{name}'"));
         }
-        let (reorders_loads, forgets_deletes) = (self.at.settings.reorders_loads, self.at.settings.forgets_deletes);
-        let view = View { store: self.state.store.clone(), spec, loads, rows_as: RowsAs::Objects, reorders_loads, forgets_deletes };
+        let (reorders_loads, forgets_deletes) = (
+            self.at.settings.reorders_loads,
+            self.at.settings.forgets_deletes,
+        );
+        let view = View {
+            store: self.state.store.clone(),
+            spec,
+            loads,
+            rows_as: RowsAs::Objects,
+            reorders_loads,
+            forgets_deletes,
+        };
         let mut rows = Vec::new();
         let read = view.write(&mut |line| {
             rows.push(
-                with_defaults(serde_json::from_slice(line)?, &view.spec).into_iter().filter(|(name, _)| columns.contains(name)).collect(),
+                with_defaults(serde_json::from_slice(line)?, &view.spec)
+                    .into_iter()
+                    .filter(|(name, _)| columns.contains(name))
+                    .collect(),
             );
             Ok(())
         });
@@ -62,6 +105,11 @@ impl Session<'_> {
 }
 
 fn with_defaults(row: Row, spec: &TableSpec) -> Row {
-    let default = |column: &Column| Some((column.name.clone(), to_raw_value(column.default.as_ref()?).ok()?));
+    let default = |column: &Column| {
+        Some((
+            column.name.clone(),
+            to_raw_value(column.default.as_ref()?).ok()?,
+        ))
+    };
     spec.columns.iter().filter_map(default).chain(row).collect()
 }

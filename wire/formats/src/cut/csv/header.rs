@@ -30,35 +30,73 @@ pub enum HeaderFound {
     Open,
 }
 
-/// Finds the first row within the first `limit` bytes. In a dialect without a header, it remains data.
-pub fn find_header(bytes: &[u8], last: bool, dialect: Dialect, limit: usize) -> Result<HeaderFound, Problem> {
+/// Finds the first row within the first `limit` bytes. In a dialect without a header, it remains
+/// data.
+pub fn find_header(
+    bytes: &[u8],
+    last: bool,
+    dialect: Dialect,
+    limit: usize,
+) -> Result<HeaderFound, Problem> {
     let encoding = match Encoding::of(bytes) {
         Some(encoding) => encoding,
         None if last => Encoding::Utf8,
         None => return Ok(HeaderFound::Open),
     };
-    let dialect = Dialect { encoding, ..dialect };
+    let dialect = Dialect {
+        encoding,
+        ..dialect
+    };
     let Encoding::Utf16 { big_endian } = encoding else {
-        let mark = if bytes.starts_with(BYTE_ORDER_MARK) { BYTE_ORDER_MARK.len() } else { 0 };
+        let mark = if bytes.starts_with(BYTE_ORDER_MARK) {
+            BYTE_ORDER_MARK.len()
+        } else {
+            0
+        };
         return find((bytes, mark), last, dialect, limit);
     };
     let decoded = Decoded::new(bytes, big_endian, true, last);
     let found = find((decoded.text.as_bytes(), 0), last, dialect, limit);
-    match found.map_err(|problem| Problem { at: decoded.outside(problem.at), ..problem })? {
-        HeaderFound::Header(header) => Ok(HeaderFound::Header(Header { length: decoded.outside(header.length), ..header })),
+    match found.map_err(|problem| Problem {
+        at: decoded.outside(problem.at),
+        ..problem
+    })? {
+        HeaderFound::Header(header) => Ok(HeaderFound::Header(Header {
+            length: decoded.outside(header.length),
+            ..header
+        })),
         other => Ok(other),
     }
 }
 
-fn find((bytes, mark): (&[u8], usize), last: bool, dialect: Dialect, limit: usize) -> Result<HeaderFound, Problem> {
-    let dialect = Dialect { returns: ends_in_returns(bytes.get(mark..).unwrap_or_default(), dialect.has_quotes()), ..dialect };
+fn find(
+    (bytes, mark): (&[u8], usize),
+    last: bool,
+    dialect: Dialect,
+    limit: usize,
+) -> Result<HeaderFound, Problem> {
+    let dialect = Dialect {
+        returns: ends_in_returns(bytes.get(mark..).unwrap_or_default(), dialect.has_quotes()),
+        ..dialect
+    };
     let mut start = mark;
     for _ in 0..dialect.skip_lines {
         let rest = bytes.get(start..).unwrap_or_default();
         match memchr::memchr(dialect.line_end(), rest) {
             Some(end) => start += end + 1,
-            None if rest.len() >= limit => return Err(Problem { at: start, kind: ProblemKind::TooLong { limit } }),
-            None => return Ok(if last { HeaderFound::Empty } else { HeaderFound::Open }),
+            None if rest.len() >= limit => {
+                return Err(Problem {
+                    at: start,
+                    kind: ProblemKind::TooLong { limit },
+                });
+            }
+            None => {
+                return Ok(if last {
+                    HeaderFound::Empty
+                } else {
+                    HeaderFound::Open
+                });
+            }
         }
     }
     loop {
@@ -66,26 +104,53 @@ fn find((bytes, mark): (&[u8], usize), last: bool, dialect: Dialect, limit: usiz
         start += blank_lines(bytes.get(start..).unwrap_or_default(), &dialect);
         let rest = bytes.get(start..).unwrap_or_default();
         if rest.is_empty() {
-            return Ok(if last { HeaderFound::Empty } else { HeaderFound::Open });
+            return Ok(if last {
+                HeaderFound::Empty
+            } else {
+                HeaderFound::Open
+            });
         }
         let mut rows = Rows::new(&dialect);
         let length = match rows.next(rest, last) {
             Row::Whole { length, .. } => length,
-            Row::Open { .. } if rest.len() >= limit => return Err(Problem { at: start, kind: ProblemKind::TooLong { limit } }),
-            Row::Open { quoted: true } if last => return Err(Problem { at: start, kind: ProblemKind::OpenQuote }),
+            Row::Open { .. } if rest.len() >= limit => {
+                return Err(Problem {
+                    at: start,
+                    kind: ProblemKind::TooLong { limit },
+                });
+            }
+            Row::Open { quoted: true } if last => {
+                return Err(Problem {
+                    at: start,
+                    kind: ProblemKind::OpenQuote,
+                });
+            }
             Row::Open { .. } => return Ok(HeaderFound::Open),
         };
         let row = content(rest.get(..length).unwrap_or(rest), &dialect);
         match said_separator(row) {
             Some(said) if said == dialect.separator => start += length,
-            Some(said) => return Err(Problem { at: start, kind: ProblemKind::OtherSeparator { said: said.into() } }),
+            Some(said) => {
+                return Err(Problem {
+                    at: start,
+                    kind: ProblemKind::OtherSeparator { said: said.into() },
+                });
+            }
             None => {
-                let names = names(row, &dialect).map_err(|problem| Problem { at: start + problem.at, ..problem })?;
+                let names = names(row, &dialect).map_err(|problem| Problem {
+                    at: start + problem.at,
+                    ..problem
+                })?;
                 // Without quotes, empty lines are data too, if there is only one column.
                 let data = if dialect.has_quotes() { start } else { before };
                 let length = if dialect.header { start + length } else { data };
                 let lines = line_feeds(bytes.get(..length).unwrap_or(bytes));
-                return Ok(HeaderFound::Header(Header { names, length, lines, dialect }));
+                return Ok(HeaderFound::Header(Header {
+                    names,
+                    length,
+                    lines,
+                    dialect,
+                }));
             }
         }
     }
@@ -93,7 +158,10 @@ fn find((bytes, mark): (&[u8], usize), last: bool, dialect: Dialect, limit: usiz
 
 /// The fields of the first row, as text.
 fn names(row: &[u8], dialect: &Dialect) -> Result<Vec<String>, Problem> {
-    std::str::from_utf8(row).map_err(|error| Problem { at: error.valid_up_to(), kind: ProblemKind::NotUtf8 })?;
+    std::str::from_utf8(row).map_err(|error| Problem {
+        at: error.valid_up_to(),
+        kind: ProblemKind::NotUtf8,
+    })?;
     if dialect.has_quotes() {
         return Ok(fields(row, dialect));
     }

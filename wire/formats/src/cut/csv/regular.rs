@@ -48,7 +48,8 @@ fn find_with<S: Simd>(simd: S, bytes: &[u8], shape: Shape, ends: &mut Vec<u32>) 
         let mut irregular = 0;
         if quotes | within != 0 {
             let quoted = odd_prefixes(quotes) ^ within;
-            irregular = quotes & quoted & !(bounds << 1 | may_open) | if shape.multiline { 0 } else { feeds & quoted };
+            irregular = quotes & quoted & !(bounds << 1 | may_open)
+                | if shape.multiline { 0 } else { feeds & quoted };
             feeds &= !quoted & below_lowest(irregular);
             separators &= !quoted;
             within = (quoted >> (WIDTH - 1)).wrapping_neg();
@@ -63,7 +64,8 @@ fn find_with<S: Simd>(simd: S, bytes: &[u8], shape: Shape, ends: &mut Vec<u32>) 
             }
             fields += (separators & below_lowest(feeds)).count_ones() as usize;
             // csv-core skips a byte order mark in front of any row.
-            let is_regular = fields == shape.fields && row.len() >= fields && !row.starts_with(BYTE_ORDER_MARK);
+            let is_regular =
+                fields == shape.fields && row.len() >= fields && !row.starts_with(BYTE_ORDER_MARK);
             if !is_regular || line.len() >= shape.row_bytes || ends.len() == shape.rows {
                 return has_returns;
             }
@@ -83,7 +85,9 @@ fn find_with<S: Simd>(simd: S, bytes: &[u8], shape: Shape, ends: &mut Vec<u32>) 
 /// Bit i is set if an odd number of the bits 0 to i are.
 #[inline(always)]
 fn odd_prefixes(bits: u64) -> u64 {
-    [1, 2, 4, 8, 16, 32].into_iter().fold(bits, |bits, shift| bits ^ bits << shift)
+    [1, 2, 4, 8, 16, 32]
+        .into_iter()
+        .fold(bits, |bits, shift| bits ^ bits << shift)
 }
 
 /// The bits below the lowest one that is set; all, if none is.

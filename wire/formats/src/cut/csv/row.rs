@@ -10,25 +10,54 @@ use crate::short::{append_first, is_same};
 pub(super) const NULL: &[u8] = b"\\N";
 
 /// Appends a row, without its end.
-pub(super) fn push_row(out: &mut Vec<u8>, row: &[u8], dialect: &Dialect) -> Result<(), ProblemKind> {
+pub(super) fn push_row(
+    out: &mut Vec<u8>,
+    row: &[u8],
+    dialect: &Dialect,
+) -> Result<(), ProblemKind> {
     if !dialect.has_quotes() {
         return super::unquoted::push_row(out, row, dialect);
     }
-    if dialect.null.is_none() && !row.iter().fold(false, |special, byte| special | matches!(byte, b'"' | b',' | b'\n' | b'\r')) {
+    if dialect.null.is_none()
+        && !row.iter().fold(false, |special, byte| {
+            special | matches!(byte, b'"' | b',' | b'\n' | b'\r')
+        })
+    {
         let separator = dialect.separator;
-        out.extend(row.iter().map(|byte| if *byte == separator { b',' } else { *byte }));
+        out.extend(
+            row.iter()
+                .map(|byte| if *byte == separator { b',' } else { *byte }),
+        );
         return Ok(());
     }
     // Few rows have a byte that needs quotes in a field without them.
-    let may_need_quotes = memchr3(if dialect.separator == b',' { b'\n' } else { b',' }, b'\n', b'\r', row).is_some();
+    let may_need_quotes = memchr3(
+        if dialect.separator == b',' {
+            b'\n'
+        } else {
+            b','
+        },
+        b'\n',
+        b'\r',
+        row,
+    )
+    .is_some();
     let mut start = 0;
     while let Some(rest) = row.get(start..) {
         let quoted = quoted_length(rest);
         let end = search::byte(row, start + quoted, dialect.separator);
         let field = row.get(start..end).unwrap_or_default();
         match quoted {
-            0 if dialect.null.as_deref().is_some_and(|null| is_same(null, field)) => out.extend_from_slice(NULL),
-            0 if may_need_quotes && memchr3(b',', b'\n', b'\r', field).is_some() => push_quoted(out, field),
+            0 if dialect
+                .null
+                .as_deref()
+                .is_some_and(|null| is_same(null, field)) =>
+            {
+                out.extend_from_slice(NULL)
+            }
+            0 if may_need_quotes && memchr3(b',', b'\n', b'\r', field).is_some() => {
+                push_quoted(out, field)
+            }
             // Usually a stray quote, which has joined this row with the ones up to the next quote.
             1.. if quoted < field.len() => return Err(ProblemKind::MisplacedQuote),
             _ => append_first(out, rest, field.len()),
@@ -86,19 +115,29 @@ mod tests {
         ] {
             assert_eq!(row(b';', None, given), expected, "{given:?}");
         }
-        assert_eq!(row(b'\t', None, "a\tb, c\t\"d\"\"\"\t"), "a,\"b, c\",\"d\"\"\",");
+        assert_eq!(
+            row(b'\t', None, "a\tb, c\t\"d\"\"\"\t"),
+            "a,\"b, c\",\"d\"\"\","
+        );
     }
 
     #[test]
     fn text_after_a_closing_quote_is_refused() {
         for row in [r#""a"b,"c;2"#, r#"1;"Weird" Al"#, "1;\"Blue\n2;\"Green"] {
-            assert_eq!(push_row(&mut Vec::new(), row.as_bytes(), &Dialect::new(b';', None)), Err(ProblemKind::MisplacedQuote), "{row}");
+            assert_eq!(
+                push_row(&mut Vec::new(), row.as_bytes(), &Dialect::new(b';', None)),
+                Err(ProblemKind::MisplacedQuote),
+                "{row}"
+            );
         }
     }
 
     #[test]
     fn what_means_null_does_so_without_quotes_only() {
         assert_eq!(row(b',', Some(""), r#"1,,"","#), r#"1,\N,"",\N"#);
-        assert_eq!(row(b'|', Some("NULL"), r#"NULL|"NULL"|null||NULLS"#), r#"\N,"NULL",null,,NULLS"#);
+        assert_eq!(
+            row(b'|', Some("NULL"), r#"NULL|"NULL"|null||NULLS"#),
+            r#"\N,"NULL",null,,NULLS"#
+        );
     }
 }

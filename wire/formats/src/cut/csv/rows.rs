@@ -27,7 +27,12 @@ pub(super) struct Rows {
 
 impl Rows {
     pub(super) fn new(dialect: &Dialect) -> Self {
-        Self { reader: reader(dialect), dialect: dialect.clone(), fields: vec![0; FIELD_BYTES], ends: vec![0; FIELD_ENDS] }
+        Self {
+            reader: reader(dialect),
+            dialect: dialect.clone(),
+            fields: vec![0; FIELD_BYTES],
+            ends: vec![0; FIELD_ENDS],
+        }
     }
 
     /// Parses the first row. At the end of a file, a row needs no line end.
@@ -43,24 +48,40 @@ impl Rows {
             if rest.is_empty() {
                 break;
             }
-            let (result, read, _, ended) = self.reader.read_record(rest, &mut self.fields, &mut self.ends);
+            let (result, read, _, ended) =
+                self.reader
+                    .read_record(rest, &mut self.fields, &mut self.ends);
             length += read;
             fields += ended;
             match result {
                 ReadRecordResult::Record => return Row::Whole { length, fields },
-                ReadRecordResult::InputEmpty | ReadRecordResult::OutputFull | ReadRecordResult::OutputEndsFull => {}
+                ReadRecordResult::InputEmpty
+                | ReadRecordResult::OutputFull
+                | ReadRecordResult::OutputEndsFull => {}
                 ReadRecordResult::End => break,
             }
         }
         // A line end ends the row, unless it is inside quotes.
-        let (result, _, _, ended) = self.reader.read_record(&[self.dialect.line_end()], &mut self.fields, &mut self.ends);
+        let (result, _, _, ended) =
+            self.reader
+                .read_record(&[self.dialect.line_end()], &mut self.fields, &mut self.ends);
         let quoted = result != ReadRecordResult::Record;
-        if last && !quoted { Row::Whole { length, fields: fields + ended } } else { Row::Open { quoted } }
+        if last && !quoted {
+            Row::Whole {
+                length,
+                fields: fields + ended,
+            }
+        } else {
+            Row::Open { quoted }
+        }
     }
 }
 
 fn reader(dialect: &Dialect) -> Reader {
-    ReaderBuilder::new().delimiter(dialect.separator).terminator(Terminator::Any(dialect.line_end())).build()
+    ReaderBuilder::new()
+        .delimiter(dialect.separator)
+        .terminator(Terminator::Any(dialect.line_end()))
+        .build()
 }
 
 /// The fields of a row, as text.
@@ -70,11 +91,16 @@ pub(super) fn fields(row: &[u8], dialect: &Dialect) -> Vec<String> {
     let mut ends = vec![0; row.len() + 2];
     let (_, _, written, some) = reader.read_record(row, &mut space, &mut ends);
     // At the end of input an empty read ends the last field.
-    let (_, _, _, rest) = reader.read_record(&[], space.get_mut(written..).unwrap_or_default(), ends.get_mut(some..).unwrap_or_default());
+    let (_, _, _, rest) = reader.read_record(
+        &[],
+        space.get_mut(written..).unwrap_or_default(),
+        ends.get_mut(some..).unwrap_or_default(),
+    );
     let mut columns = Vec::new();
     let mut start = 0;
     for end in ends.iter().take(some + rest) {
-        columns.push(String::from_utf8_lossy(space.get(start..*end).unwrap_or_default()).into_owned());
+        columns
+            .push(String::from_utf8_lossy(space.get(start..*end).unwrap_or_default()).into_owned());
         start = *end;
     }
     columns

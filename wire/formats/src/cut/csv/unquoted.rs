@@ -15,12 +15,23 @@ use super::rows::Row;
 pub(super) fn row(bytes: &[u8], last: bool, dialect: &Dialect) -> Row {
     let (mut length, mut fields) = (0, 1);
     loop {
-        length += field_length(bytes.get(length..).unwrap_or_default(), dialect, dialect.line_end());
+        length += field_length(
+            bytes.get(length..).unwrap_or_default(),
+            dialect,
+            dialect.line_end(),
+        );
         match bytes.get(length) {
             Some(byte) if *byte == dialect.separator => (length, fields) = (length + 1, fields + 1),
-            Some(_) => return Row::Whole { length: length + 1, fields },
+            Some(_) => {
+                return Row::Whole {
+                    length: length + 1,
+                    fields,
+                };
+            }
             // The last byte is a backslash, or a line end that a backslash has escaped.
-            None if length > bytes.len() || bytes.last() == Some(&dialect.line_end()) => return Row::Open { quoted: true },
+            None if length > bytes.len() || bytes.last() == Some(&dialect.line_end()) => {
+                return Row::Open { quoted: true };
+            }
             None if last => return Row::Whole { length, fields },
             None => return Row::Open { quoted: false },
         }
@@ -30,10 +41,16 @@ pub(super) fn row(bytes: &[u8], last: bool, dialect: &Dialect) -> Row {
 /// The bytes before the first separator or `end` that is not escaped. One more than there are, if
 /// the last byte begins an escape.
 fn field_length(bytes: &[u8], dialect: &Dialect, end: u8) -> usize {
-    let escape = if dialect.quoting == Quoting::Backslashes { b'\\' } else { end };
+    let escape = if dialect.quoting == Quoting::Backslashes {
+        b'\\'
+    } else {
+        end
+    };
     let mut at = 0;
     while let Some(rest) = bytes.get(at..) {
-        let Some(found) = memchr3(dialect.separator, end, escape, rest) else { return bytes.len() };
+        let Some(found) = memchr3(dialect.separator, end, escape, rest) else {
+            return bytes.len();
+        };
         if rest.get(found) != Some(&b'\\') {
             return at + found;
         }
@@ -54,7 +71,11 @@ pub(super) fn fields<'a>(row: &'a [u8], dialect: &'a Dialect) -> impl Iterator<I
 }
 
 /// Appends a row as the sinks take it, without its end.
-pub(super) fn push_row(out: &mut Vec<u8>, row: &[u8], dialect: &Dialect) -> Result<(), ProblemKind> {
+pub(super) fn push_row(
+    out: &mut Vec<u8>,
+    row: &[u8],
+    dialect: &Dialect,
+) -> Result<(), ProblemKind> {
     for (index, field) in fields(row, dialect).enumerate() {
         if index > 0 {
             out.push(b',');
@@ -64,7 +85,12 @@ pub(super) fn push_row(out: &mut Vec<u8>, row: &[u8], dialect: &Dialect) -> Resu
             continue;
         }
         let value = value(field, dialect)?;
-        if row.is_empty() || *value == *NULL || value.iter().any(|byte| matches!(byte, b'"' | b',' | b'\n' | b'\r')) {
+        if row.is_empty()
+            || *value == *NULL
+            || value
+                .iter()
+                .any(|byte| matches!(byte, b'"' | b',' | b'\n' | b'\r'))
+        {
             push_quoted(out, &value);
         } else {
             out.extend_from_slice(&value);
@@ -90,7 +116,11 @@ pub(super) fn value<'a>(field: &'a [u8], dialect: &Dialect) -> Result<Cow<'a, [u
             [b'\\', b't', rest @ ..] => (b'\t', rest),
             [b'\\', b'v', rest @ ..] => (0x0b, rest),
             [b'\\', b'x', digits @ ..] => number(digits, 16, 2)?,
-            [b'\\', byte @ (b'\\' | b'\'' | b'"' | b'\n' | b'\r'), rest @ ..] => (*byte, rest),
+            [
+                b'\\',
+                byte @ (b'\\' | b'\'' | b'"' | b'\n' | b'\r'),
+                rest @ ..,
+            ] => (*byte, rest),
             [b'\\', byte, rest @ ..] if *byte == dialect.separator => (*byte, rest),
             [b'\\', digits @ ..] => number(digits, 8, 3)?,
             [byte, rest @ ..] => (*byte, rest),
@@ -102,7 +132,16 @@ pub(super) fn value<'a>(field: &'a [u8], dialect: &Dialect) -> Result<Cow<'a, [u
 
 /// Reads a byte from one to `most` digits, and returns it with the remaining bytes.
 fn number(bytes: &[u8], radix: u32, most: usize) -> Result<(u8, &[u8]), ProblemKind> {
-    let digits = bytes.iter().take(most).map_while(|byte| char::from(*byte).to_digit(radix));
-    let (count, number) = digits.fold((0, 0), |(count, number), digit| (count + 1, number * radix + digit));
-    u8::try_from(number).ok().zip(bytes.get(count..)).filter(|_| count > 0).ok_or(ProblemKind::BadEscape)
+    let digits = bytes
+        .iter()
+        .take(most)
+        .map_while(|byte| char::from(*byte).to_digit(radix));
+    let (count, number) = digits.fold((0, 0), |(count, number), digit| {
+        (count + 1, number * radix + digit)
+    });
+    u8::try_from(number)
+        .ok()
+        .zip(bytes.get(count..))
+        .filter(|_| count > 0)
+        .ok_or(ProblemKind::BadEscape)
 }

@@ -45,7 +45,10 @@ fn tables() -> [[u8; 16]; 3] {
     let mut tables = [[0; 16]; 3];
     for (bit, pair) in WRONG_PAIRS.iter().enumerate() {
         for (table, set) in tables.iter_mut().zip(pair) {
-            table.iter_mut().enumerate().for_each(|(value, bits)| *bits |= ((set >> value & 1) as u8) << bit);
+            table
+                .iter_mut()
+                .enumerate()
+                .for_each(|(value, bits)| *bits |= ((set >> value & 1) as u8) << bit);
         }
     }
     tables
@@ -82,8 +85,11 @@ fn count_with<S: Simd>(simd: S, whole: &[u8], most: u32) -> Option<u32> {
             *padded.get_mut(rest.len() - 1)? = b' ';
             (padded.as_slice(), whole.len())
         };
-        let found =
-            if is_ascii { count_beginnings::<S, true>(simd, window, &tables) } else { count_beginnings::<S, false>(simd, window, &tables) };
+        let found = if is_ascii {
+            count_beginnings::<S, true>(simd, window, &tables)
+        } else {
+            count_beginnings::<S, false>(simd, window, &tables)
+        };
         match found {
             Some(more) if more <= most - lines => (lines, at) = (lines + more, next),
             None if is_ascii => is_ascii = false,
@@ -95,7 +101,11 @@ fn count_with<S: Simd>(simd: S, whole: &[u8], most: u32) -> Option<u32> {
 
 /// Counts the lines that begin in a window: context, then whole vectors. `None`: a byte is wrong.
 #[inline(always)]
-fn count_beginnings<S: Simd, const ASCII_ONLY: bool>(simd: S, window: &[u8], tables: &[[u8; 16]; 3]) -> Option<u32> {
+fn count_beginnings<S: Simd, const ASCII_ONLY: bool>(
+    simd: S,
+    window: &[u8],
+    tables: &[[u8; 16]; 3],
+) -> Option<u32> {
     let [first_high, first_low, second_high] = tables;
     let first_high = u8x64::block_splat(u8x16::from_slice(simd, first_high));
     let first_low = u8x64::block_splat(u8x16::from_slice(simd, first_low));
@@ -113,7 +123,8 @@ fn count_beginnings<S: Simd, const ASCII_ONLY: bool>(simd: S, window: &[u8], tab
             let pairs = first_high.swizzle_dyn_within_blocks(first >> 4)
                 & first_low.swizzle_dyn_within_blocks(first & 0xf)
                 & second_high.swizzle_dyn_within_blocks(second >> 4);
-            let third_or_fourth = back(simd, bytes, 2)?.saturating_sub(0xe0 - 0x80) | back(simd, bytes, 3)?.saturating_sub(0xf0 - 0x80);
+            let third_or_fourth = back(simd, bytes, 2)?.saturating_sub(0xe0 - 0x80)
+                | back(simd, bytes, 3)?.saturating_sub(0xf0 - 0x80);
             pairs ^ (third_or_fourth & 0x80)
         };
         rest = rest.get(WIDTH..)?;
@@ -125,7 +136,10 @@ fn count_beginnings<S: Simd, const ASCII_ONLY: bool>(simd: S, window: &[u8], tab
 /// Loads the vector that starts `distance` bytes earlier.
 #[inline(always)]
 fn back<S: Simd>(simd: S, bytes: &[u8; CONTEXT + WIDTH], distance: usize) -> Option<u8x64<S>> {
-    Some(u8x64::from_slice(simd, bytes.get(CONTEXT - distance..CONTEXT - distance + WIDTH)?))
+    Some(u8x64::from_slice(
+        simd,
+        bytes.get(CONTEXT - distance..CONTEXT - distance + WIDTH)?,
+    ))
 }
 
 #[cfg(test)]
@@ -135,30 +149,71 @@ mod tests {
     /// Counts `middle` between runs of digits. Their lengths vary the block's alignment.
     fn count(before: usize, middle: &[u8], behind: usize, most: u32) -> Option<u32> {
         let shift = (before + behind) % 65;
-        count_records([&vec![b'1'; shift + before], middle, &vec![b'2'; behind], b"\n"].concat().get(shift..)?, most)
+        count_records(
+            [
+                &vec![b'1'; shift + before],
+                middle,
+                &vec![b'2'; behind],
+                b"\n",
+            ]
+            .concat()
+            .get(shift..)?,
+            most,
+        )
     }
 
     #[test]
     fn a_blank_line_and_a_cut_character_are_noticed_at_every_place() {
         for before in 0..STRIDE + 4 * WIDTH {
-            for behind in [0, 1, 2, 70].into_iter().filter(|behind| before + behind >= 70) {
+            for behind in [0, 1, 2, 70]
+                .into_iter()
+                .filter(|behind| before + behind >= 70)
+            {
                 let with = |middle: &[u8]| count(before, middle, behind, 3);
-                assert_eq!(["0\n{}\n0", "ä\n€\n😀"].map(|good| with(good.as_bytes())), [Some(3); 2], "{before} {behind}");
-                for bad in [&b"0\n1\n2\n3"[..], b"0\n\n0", b"0\n ", b"0\n\r", b"0\n\t", b"\xc3", b"\xe2\x82", b"\xf0\x9f\x98", b"\x80"] {
+                assert_eq!(
+                    ["0\n{}\n0", "ä\n€\n😀"].map(|good| with(good.as_bytes())),
+                    [Some(3); 2],
+                    "{before} {behind}"
+                );
+                for bad in [
+                    &b"0\n1\n2\n3"[..],
+                    b"0\n\n0",
+                    b"0\n ",
+                    b"0\n\r",
+                    b"0\n\t",
+                    b"\xc3",
+                    b"\xe2\x82",
+                    b"\xf0\x9f\x98",
+                    b"\x80",
+                ] {
                     assert_eq!(with(bad), None, "{before} {bad:?} {behind}");
                 }
             }
-            assert_eq!([count(before, b"\n", 0, 9), count(0, b"\n", before, 9)], [None; 2], "{before}");
+            assert_eq!(
+                [count(before, b"\n", 0, 9), count(0, b"\n", before, 9)],
+                [None; 2],
+                "{before}"
+            );
         }
     }
 
     #[test]
     fn it_takes_for_utf8_exactly_what_std_does() {
         let later = [b'a', 0x80, 0xbf, 0xc3, 0xe2];
-        for pair in (0..=u16::MAX).map(u16::to_be_bytes).filter(|pair| !pair.contains(&b'\n')) {
-            for (third, fourth) in later.into_iter().flat_map(|third| later.map(|fourth| (third, fourth))) {
+        for pair in (0..=u16::MAX)
+            .map(u16::to_be_bytes)
+            .filter(|pair| !pair.contains(&b'\n'))
+        {
+            for (third, fourth) in later
+                .into_iter()
+                .flat_map(|third| later.map(|fourth| (third, fourth)))
+            {
                 let bytes = [pair, [third, fourth]].concat();
-                assert_eq!(count(70, &bytes, 0, 1).is_some(), std::str::from_utf8(&bytes).is_ok(), "{bytes:x?}");
+                assert_eq!(
+                    count(70, &bytes, 0, 1).is_some(),
+                    std::str::from_utf8(&bytes).is_ok(),
+                    "{bytes:x?}"
+                );
             }
         }
     }

@@ -17,38 +17,84 @@ impl Schema {
     }
 
     pub(in crate::decode) fn remarks(&self, inside: Option<&str>) -> Vec<(String, Remark)> {
-        let whole = (self.branches().len() > 1 && self.branch_field.is_none()).then(|| (String::new(), Remark::Branches));
-        let fields = self.fields(inside).iter().chain(self.branches().into_iter().flatten());
-        fields.filter_map(|field| Some((field.name.clone(), field.remark?))).chain(whole).collect()
+        let whole = (self.branches().len() > 1 && self.branch_field.is_none())
+            .then(|| (String::new(), Remark::Branches));
+        let fields = self
+            .fields(inside)
+            .iter()
+            .chain(self.branches().into_iter().flatten());
+        fields
+            .filter_map(|field| Some((field.name.clone(), field.remark?)))
+            .chain(whole)
+            .collect()
     }
 
     /// The records of a union at the top.
     fn branches(&self) -> Vec<&[Field]> {
-        let Node::Union(branches) = self.bare(&self.root) else { return Vec::new() };
+        let Node::Union(branches) = self.bare(&self.root) else {
+            return Vec::new();
+        };
         branches
             .iter()
-            .filter_map(|branch| if let Node::Record(fields) = self.bare(branch) { Some(fields.as_slice()) } else { None })
+            .filter_map(|branch| {
+                if let Node::Record(fields) = self.bare(branch) {
+                    Some(fields.as_slice())
+                } else {
+                    None
+                }
+            })
             .collect()
     }
 
     /// The fields of all. One has no type if they disagree.
     fn of_branches(&self) -> Vec<Column> {
         let walk = &mut Walk::default();
-        let all: Vec<_> = self.branches().into_iter().flat_map(|fields| self.describe(fields, walk)).collect();
+        let all: Vec<_> = self
+            .branches()
+            .into_iter()
+            .flat_map(|fields| self.describe(fields, walk))
+            .collect();
         let mut kinds = BTreeMap::new();
         for Column { name, kind, .. } in &all {
-            kinds.entry(name).or_insert(kind.as_ref()).take_if(|known| Some(*known) != kind.as_ref());
+            kinds
+                .entry(name)
+                .or_insert(kind.as_ref())
+                .take_if(|known| Some(*known) != kind.as_ref());
         }
-        let own = all.iter().filter_map(|column| Some(Column::new(&column.name, kinds.remove(&column.name)?.cloned())));
-        self.branch_field.iter().map(|name| Column::new(name, Type::String)).chain(own).collect()
+        let own = all.iter().filter_map(|column| {
+            Some(Column::new(
+                &column.name,
+                kinds.remove(&column.name)?.cloned(),
+            ))
+        });
+        self.branch_field
+            .iter()
+            .map(|name| Column::new(name, Type::String))
+            .chain(own)
+            .collect()
     }
 
     fn describe(&self, fields: &[Field], walk: &mut Walk) -> Vec<Column> {
-        let column = |Field { name, node, has_default, .. }: &Field| {
-            let branches = if let Node::Union(branches) = node { branches } else { std::slice::from_ref(node) };
+        let column = |Field {
+                          name,
+                          node,
+                          has_default,
+                          ..
+                      }: &Field| {
+            let branches = if let Node::Union(branches) = node {
+                branches
+            } else {
+                std::slice::from_ref(node)
+            };
             // A document can be `null`.
-            let required = !branches.iter().any(|branch| matches!(branch, Node::Null | Node::Document));
-            Column { required, has_default: *has_default, ..Column::new(name, self.kind(node, walk)) }
+            let required = !branches
+                .iter()
+                .any(|branch| matches!(branch, Node::Null | Node::Document));
+            Column {
+                required,
+                has_default: *has_default,
+                ..Column::new(name, self.kind(node, walk))
+            }
         };
         fields.iter().map(column).collect()
     }
@@ -63,14 +109,20 @@ impl Schema {
             Node::String(kind) => (**kind).clone(),
             Node::Temporal(temporal) => temporal.kind(),
             Node::Bytes(_, Meaning::Plain(spelling)) => (*spelling).into(),
-            Node::Bytes(_, Meaning::Decimal(scale, digits)) => describe::decimal(digits.map(Into::into), *scale),
+            Node::Bytes(_, Meaning::Decimal(scale, digits)) => {
+                describe::decimal(digits.map(Into::into), *scale)
+            }
             Node::Bytes(_, Meaning::BigDecimal) | Node::VariableDecimal => Type::AnyDecimal,
             Node::Bytes(_, Meaning::Uuid) => Type::Uuid,
             Node::Bytes(_, Meaning::Duration) | Node::Enum(_) => Type::String,
             Node::Array(item) => walk.collection(Type::List, |walk| self.kind(item, walk)),
             Node::Map(value) => walk.collection(Type::Map, |walk| self.kind(value, walk)),
-            Node::Record(fields) => walk.record(Some(fields.as_ptr().addr()), |walk| self.describe(fields, walk)),
-            Node::Null | Node::Document | Node::Union(_) | Node::Named(_) | Node::Branch(..) => Type::Json,
+            Node::Record(fields) => walk.record(Some(fields.as_ptr().addr()), |walk| {
+                self.describe(fields, walk)
+            }),
+            Node::Null | Node::Document | Node::Union(_) | Node::Named(_) | Node::Branch(..) => {
+                Type::Json
+            }
         }
     }
 }

@@ -27,12 +27,28 @@ impl<'a> Reader<'a> {
         out: &'a mut Vec<u8>,
         read: impl FnOnce(&mut Self) -> Step,
     ) -> Result<(), String> {
-        let mut reader = Self { named: &schema.named, input: Input(bytes), out, depth: 0, empty_values: 0 };
+        let mut reader = Self {
+            named: &schema.named,
+            input: Input(bytes),
+            out,
+            depth: 0,
+            empty_values: 0,
+        };
         let read = read(&mut reader).and_then(|()| reader.input.end());
-        read.map_err(|why| format!("its Avro cannot be read after byte {}: {why}", bytes.len() - reader.input.0.len()))
+        read.map_err(|why| {
+            format!(
+                "its Avro cannot be read after byte {}: {why}",
+                bytes.len() - reader.input.0.len()
+            )
+        })
     }
 
-    pub(super) fn each_field(&mut self, root: &Node, fields: &[Field], mut found: impl FnMut(&str, Range<usize>)) -> Step {
+    pub(super) fn each_field(
+        &mut self,
+        root: &Node,
+        fields: &[Field],
+        mut found: impl FnMut(&str, Range<usize>),
+    ) -> Step {
         if let Node::Union(branches) = root
             && matches!(self.input.choice(branches)?, None | Some(Node::Null))
         {
@@ -48,7 +64,10 @@ impl<'a> Reader<'a> {
 
     pub(super) fn value(&mut self, mut node: &Node) -> Step {
         if let Node::Union(branches) = node {
-            node = self.input.choice(branches)?.ok_or("a union has no such branch")?;
+            node = self
+                .input
+                .choice(branches)?
+                .ok_or("a union has no such branch")?;
         }
         let (input, out) = (&mut self.input, &mut *self.out);
         match node {
@@ -59,7 +78,9 @@ impl<'a> Reader<'a> {
                 _ => return Err("a boolean is neither 0 nor 1"),
             },
             Node::Int => out.extend_from_slice(itoa::Buffer::new().format(input.int()?).as_bytes()),
-            Node::Long => out.extend_from_slice(itoa::Buffer::new().format(input.long()?).as_bytes()),
+            Node::Long => {
+                out.extend_from_slice(itoa::Buffer::new().format(input.long()?).as_bytes())
+            }
             Node::Float => scalar::write_float(f32::from_le_bytes(input.array()?), out),
             Node::Double => scalar::write_float(f64::from_le_bytes(input.array()?), out),
             Node::String(_) => json::write_text(input.string()?, out),
@@ -71,12 +92,18 @@ impl<'a> Reader<'a> {
                 let scale = input.long()?;
                 scalar::write_decimal(input.bytes()?, scale, out)?;
             }
-            Node::Enum(symbols) => out.extend_from_slice(input.choice(symbols)?.ok_or("an enum has no such symbol")?),
+            Node::Enum(symbols) => {
+                out.extend_from_slice(input.choice(symbols)?.ok_or("an enum has no such symbol")?)
+            }
             Node::Array(item) => self.nested(*b"[]", |reader| reader.blocks(item, false))?,
             Node::Map(item) => self.nested(*b"{}", |reader| reader.blocks(item, true))?,
             Node::Record(fields) => self.nested(*b"{}", |reader| reader.fields(fields))?,
-            Node::Named(index) => self.value(self.named.get(*index).ok_or("a type is not defined")?)?,
-            Node::Branch(index, name) => self.nested(*b"{}", |reader| reader.named_fields(*index, name))?,
+            Node::Named(index) => {
+                self.value(self.named.get(*index).ok_or("a type is not defined")?)?
+            }
+            Node::Branch(index, name) => {
+                self.nested(*b"{}", |reader| reader.named_fields(*index, name))?
+            }
             Node::Union(_) => return Err("a union holds a union"),
         }
         Ok(())
@@ -102,7 +129,9 @@ impl<'a> Reader<'a> {
     }
 
     fn named_fields(&mut self, index: usize, name: &[u8]) -> Step {
-        let Some(Node::Record(fields)) = self.named.get(index) else { return Err("a type is not defined") };
+        let Some(Node::Record(fields)) = self.named.get(index) else {
+            return Err("a type is not defined");
+        };
         self.out.extend_from_slice(name);
         self.out.extend((!fields.is_empty()).then_some(b','));
         self.fields(fields)
@@ -140,7 +169,11 @@ impl<'a> Reader<'a> {
         }
         self.value(node)?;
         self.empty_values += usize::from(self.input.0.len() == left);
-        if self.empty_values > MAX_EMPTY_VALUES { Err("more than 65,536 of its values take no bytes") } else { Ok(()) }
+        if self.empty_values > MAX_EMPTY_VALUES {
+            Err("more than 65,536 of its values take no bytes")
+        } else {
+            Ok(())
+        }
     }
 }
 
@@ -154,9 +187,16 @@ fn write_bytes(bytes: &[u8], meaning: Meaning, out: &mut Vec<u8>) -> Step {
     match meaning {
         Meaning::Plain(spelling) => spelling.write(bytes, out),
         Meaning::Decimal(scale, _) => scalar::write_decimal(bytes, scale, out)?,
-        Meaning::BigDecimal => scalar::write_decimal(input.bytes()?, input.long()?, out).and(input.end())?,
-        Meaning::Uuid => json::write_text(&crate::spell_uuid(u128::from_be_bytes(input.array()?)), out),
-        Meaning::Duration => crate::decode::temporal::write_interval([input.array()?, input.array()?, input.array()?], out),
+        Meaning::BigDecimal => {
+            scalar::write_decimal(input.bytes()?, input.long()?, out).and(input.end())?
+        }
+        Meaning::Uuid => {
+            json::write_text(&crate::spell_uuid(u128::from_be_bytes(input.array()?)), out)
+        }
+        Meaning::Duration => crate::decode::temporal::write_interval(
+            [input.array()?, input.array()?, input.array()?],
+            out,
+        ),
     }
     Ok(())
 }
@@ -181,13 +221,17 @@ impl<'a> Input<'a> {
 
     #[inline]
     fn int(&mut self) -> Step<i32> {
-        self.long()?.try_into().map_err(|_| "an int has more than 32 bits")
+        self.long()?
+            .try_into()
+            .map_err(|_| "an int has more than 32 bits")
     }
 
     /// The one of `all` whose index comes next.
     #[inline]
     fn choice<'t, T>(&mut self, all: &'t [T]) -> Step<Option<&'t T>> {
-        Ok(usize::try_from(self.long()?).ok().and_then(|index| all.get(index)))
+        Ok(usize::try_from(self.long()?)
+            .ok()
+            .and_then(|index| all.get(index)))
     }
 
     #[inline]
@@ -214,6 +258,10 @@ impl<'a> Input<'a> {
     }
 
     fn end(&self) -> Step {
-        if self.0.is_empty() { Ok(()) } else { Err("bytes are left over") }
+        if self.0.is_empty() {
+            Ok(())
+        } else {
+            Err("bytes are left over")
+        }
     }
 }

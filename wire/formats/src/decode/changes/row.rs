@@ -27,14 +27,32 @@ pub struct Shaping {
 impl Shaping {
     /// A field's name in the row, unless it is left out.
     pub fn name<'a>(&self, given: &'a str) -> Option<Cow<'a, str>> {
-        let name: Cow<'_, str> = if self.lowers_names { given.to_lowercase().into() } else { given.into() };
-        (name != DELETED && !self.omit.iter().any(|omitted| omitted == given || *omitted == name)).then_some(name)
+        let name: Cow<'_, str> = if self.lowers_names {
+            given.to_lowercase().into()
+        } else {
+            given.into()
+        };
+        (name != DELETED
+            && !self
+                .omit
+                .iter()
+                .any(|omitted| omitted == given || *omitted == name))
+        .then_some(name)
     }
 
     /// One of the two rows in Debezium's envelope.
-    pub(super) fn write_image<'a>(&self, image: &[u8], envelope: Envelope<'a>, out: &mut Vec<u8>) -> Result<Change<'a>, String> {
+    pub(super) fn write_image<'a>(
+        &self,
+        image: &[u8],
+        envelope: Envelope<'a>,
+        out: &mut Vec<u8>,
+    ) -> Result<Change<'a>, String> {
         match image.split_last() {
-            Some((_, open)) if !self.lowers_names && self.omit.is_empty() && !placeholder::may_be_in(image, self.rules) => {
+            Some((_, open))
+                if !self.lowers_names
+                    && self.omit.is_empty()
+                    && !placeholder::may_be_in(image, self.rules) =>
+            {
                 out.extend_from_slice(open.trim_ascii_end());
                 close(envelope.is_delete(), out);
                 Ok(Change::Row(envelope))
@@ -43,27 +61,52 @@ impl Shaping {
         }
     }
 
-    /// A row that is marked already stays a delete. Debezium's unwrapping transform writes that mark as a
-    /// string.
-    pub(super) fn write_members<'a>(&self, members: Members<'_>, envelope: Envelope<'a>, out: &mut Vec<u8>) -> Result<Change<'a>, String> {
-        let is_mark = |name: &str| name == DELETED || self.lowers_names && name.eq_ignore_ascii_case(DELETED);
-        let is_delete =
-            envelope.is_delete() || members.iter().any(|(name, written)| is_mark(name) && matches!(*written, "true" | r#""true""#));
+    /// A row that is marked already stays a delete. Debezium's unwrapping transform writes that
+    /// mark as a string.
+    pub(super) fn write_members<'a>(
+        &self,
+        members: Members<'_>,
+        envelope: Envelope<'a>,
+        out: &mut Vec<u8>,
+    ) -> Result<Change<'a>, String> {
+        let is_mark =
+            |name: &str| name == DELETED || self.lowers_names && name.eq_ignore_ascii_case(DELETED);
+        let is_delete = envelope.is_delete()
+            || members
+                .iter()
+                .any(|(name, written)| is_mark(name) && matches!(*written, "true" | r#""true""#));
         let (mut old, mut taken): (Option<BTreeMap<_, _>>, _) = (None, BTreeSet::new());
         out.push(b'{');
         for (given, mut written) in members {
-            let Some(name) = self.name(&given) else { continue };
+            let Some(name) = self.name(&given) else {
+                continue;
+            };
             if self.lowers_names && !taken.insert(name.to_string()) {
-                return Err(format!("two fields become {} in lower case; list one of them under `omit`", quoted(&name)));
+                return Err(format!(
+                    "two fields become {} in lower case; list one of them under `omit`",
+                    quoted(&name)
+                ));
             }
             if placeholder::is(written, self.rules) {
-                let old =
-                    old.get_or_insert_with(|| envelope.before.and_then(|row| json::members(row).ok()).into_iter().flatten().collect());
-                match old.get(&*given).filter(|old| placeholder::may_stand_for(old, self.rules)) {
+                let old = old.get_or_insert_with(|| {
+                    envelope
+                        .before
+                        .and_then(|row| json::members(row).ok())
+                        .into_iter()
+                        .flatten()
+                        .collect()
+                });
+                match old
+                    .get(&*given)
+                    .filter(|old| placeholder::may_stand_for(old, self.rules))
+                {
                     _ if is_delete => continue,
                     Some(old) => written = old,
-                    // After a change of its key, a row comes as an insert. No stored value waits for it.
-                    None if self.omits_unchanged && matches!(envelope.op, None | Some(UPDATE)) => continue,
+                    // After a change of its key, a row comes as an insert. No stored value waits
+                    // for it.
+                    None if self.omits_unchanged && matches!(envelope.op, None | Some(UPDATE)) => {
+                        continue;
+                    }
                     None => return Ok(Change::Incomplete(quoted(&given))),
                 }
             }

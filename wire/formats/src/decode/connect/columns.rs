@@ -10,7 +10,10 @@ use crate::types::{Column, Type};
 
 impl Schema {
     pub(in crate::decode) fn columns(&self, inside: Option<&str>) -> Vec<Column> {
-        let (root, walk) = (self.text.parse::<Json>().unwrap_or_default(), &mut Walk::default());
+        let (root, walk) = (
+            self.text.parse::<Json>().unwrap_or_default(),
+            &mut Walk::default(),
+        );
         match row(&root, inside) {
             None | Some(Json::Null) => Vec::new(),
             Some(row) if text(row, "/type") == "struct" => self.describe(row, walk),
@@ -20,15 +23,24 @@ impl Schema {
 
     pub(in crate::decode) fn remarks(&self, inside: Option<&str>) -> Vec<(String, Remark)> {
         let root = self.text.parse::<Json>().unwrap_or_default();
-        let remark =
-            |field: &Json| Some((text(field, "/field").to_owned(), Remark::of_connect(text(field, "/name"), field.get("parameters"))?));
-        row(&root, inside).into_iter().flat_map(fields).filter_map(remark).collect()
+        let remark = |field: &Json| {
+            Some((
+                text(field, "/field").to_owned(),
+                Remark::of_connect(text(field, "/name"), field.get("parameters"))?,
+            ))
+        };
+        row(&root, inside)
+            .into_iter()
+            .flat_map(fields)
+            .filter_map(remark)
+            .collect()
     }
 
     fn describe(&self, record: &Json, walk: &mut Walk) -> Vec<Column> {
         let column = |field: &Json| Column {
             // A document can be `null`.
-            required: field.get("optional") != Some(&Json::Bool(true)) && text(field, "/name") != scalar::JSON,
+            required: field.get("optional") != Some(&Json::Bool(true))
+                && text(field, "/name") != scalar::JSON,
             has_default: field.get("default").is_some_and(|value| !value.is_null()),
             ..Column::new(text(field, "/field"), self.kind(field, walk))
         };
@@ -36,7 +48,11 @@ impl Schema {
     }
 
     fn kind(&self, schema: &Json, walk: &mut Walk) -> Type {
-        let inner = |key: &str, walk: &mut Walk| schema.get(key).map_or(Type::Json, |inner| self.kind(inner, walk));
+        let inner = |key: &str, walk: &mut Walk| {
+            schema
+                .get(key)
+                .map_or(Type::Json, |inner| self.kind(inner, walk))
+        };
         let parameter = |name: &str| text(schema, &format!("/parameters/{name}")).parse().ok();
         match (text(schema, "/type"), text(schema, "/name")) {
             ("boolean", _) => Type::Boolean,
@@ -46,15 +62,25 @@ impl Schema {
             ("float", _) => Type::Float,
             ("double", _) => Type::Double,
             ("string", name) => describe::text(name),
-            ("bytes", scalar::DECIMAL) => describe::decimal(parameter("connect.decimal.precision"), parameter("scale").unwrap_or_default()),
+            ("bytes", scalar::DECIMAL) => describe::decimal(
+                parameter("connect.decimal.precision"),
+                parameter("scale").unwrap_or_default(),
+            ),
             ("bytes", "") => self.bytes.into(),
             ("bytes", _) => Type::Bytes,
             ("struct", scalar::VARIABLE_DECIMAL) => Type::AnyDecimal,
             ("struct", _) => walk.record(None, |walk| self.describe(schema, walk)),
             ("array", _) => walk.collection(Type::List, |walk| inner("items", walk)),
-            ("map", _) if text(schema, "/keys/type") == "string" => walk.collection(Type::Map, |walk| inner("values", walk)),
+            ("map", _) if text(schema, "/keys/type") == "string" => {
+                walk.collection(Type::Map, |walk| inner("values", walk))
+            }
             ("map", _) => walk.collection(Type::List, |walk| {
-                walk.record(None, |walk| vec![Column::new("key", inner("keys", walk)), Column::new("value", inner("values", walk))])
+                walk.record(None, |walk| {
+                    vec![
+                        Column::new("key", inner("keys", walk)),
+                        Column::new("value", inner("values", walk)),
+                    ]
+                })
             }),
             _ => Type::Json,
         }
@@ -62,13 +88,22 @@ impl Schema {
 }
 
 fn row<'a>(root: &'a Json, inside: Option<&str>) -> Option<&'a Json> {
-    inside.map_or(Some(root), |name| fields(root).find(|field| text(field, "/field") == name))
+    inside.map_or(Some(root), |name| {
+        fields(root).find(|field| text(field, "/field") == name)
+    })
 }
 
 fn fields(record: &Json) -> impl Iterator<Item = &Json> {
-    record.get("fields").and_then(Json::as_array).into_iter().flatten()
+    record
+        .get("fields")
+        .and_then(Json::as_array)
+        .into_iter()
+        .flatten()
 }
 
 fn text<'a>(schema: &'a Json, pointer: &str) -> &'a str {
-    schema.pointer(pointer).and_then(Json::as_str).unwrap_or_default()
+    schema
+        .pointer(pointer)
+        .and_then(Json::as_str)
+        .unwrap_or_default()
 }

@@ -10,8 +10,12 @@ const UINT64_DIGITS: u16 = 20;
 impl Message<'_> {
     pub(in crate::decode) fn columns(self, inside: Option<&str>) -> Vec<Column> {
         match inside.map_or(Some(self), |name| self.inside(name)) {
-            Some(single) if single.known().is_some() => vec![Column::new("", single.kind(None, &mut Walk::default()))],
-            row => row.map(|row| row.describe(&mut Walk::default())).unwrap_or_default(),
+            Some(single) if single.known().is_some() => {
+                vec![Column::new("", single.kind(None, &mut Walk::default()))]
+            }
+            row => row
+                .map(|row| row.describe(&mut Walk::default()))
+                .unwrap_or_default(),
         }
     }
 
@@ -20,21 +24,27 @@ impl Message<'_> {
     }
 
     fn describe(self, walk: &mut Walk) -> Vec<Column> {
-        let column =
-            |field: &Field| Column { required: field.shape != Shape::Optional, ..Column::new(&field.name, self.of_field(field, walk)) };
+        let column = |field: &Field| Column {
+            required: field.shape != Shape::Optional,
+            ..Column::new(&field.name, self.of_field(field, walk))
+        };
         self.fields().iter().map(column).collect()
     }
 
     fn of_field(self, field: &Field, walk: &mut Walk) -> Type {
         match (field.shape, field.kind) {
-            (Shape::Map, Kind::Message(index)) => walk.collection(Type::Map, |walk| Self { index, ..self }.of_last_field(walk)),
+            (Shape::Map, Kind::Message(index)) => {
+                walk.collection(Type::Map, |walk| Self { index, ..self }.of_last_field(walk))
+            }
             (Shape::List, _) => walk.collection(Type::List, |walk| self.of_item(field, walk)),
             _ => self.of_item(field, walk),
         }
     }
 
     fn of_last_field(self, walk: &mut Walk) -> Type {
-        self.fields().last().map_or(Type::Json, |field| self.of_field(field, walk))
+        self.fields()
+            .last()
+            .map_or(Type::Json, |field| self.of_field(field, walk))
     }
 
     fn of_item(self, field: &Field, walk: &mut Walk) -> Type {
@@ -60,7 +70,9 @@ impl Message<'_> {
             Some(WellKnown::Date) => Type::time(Clock::Date),
             Some(WellKnown::TimeOfDay) => Type::time(Clock::TimeOfDay),
             Some(WellKnown::Duration) => Type::String,
-            Some(WellKnown::Decimal | WellKnown::VariableDecimal) => decimal.cloned().unwrap_or(Type::AnyDecimal),
+            Some(WellKnown::Decimal | WellKnown::VariableDecimal) => {
+                decimal.cloned().unwrap_or(Type::AnyDecimal)
+            }
         }
     }
 }

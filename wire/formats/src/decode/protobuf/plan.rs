@@ -2,7 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use protox::prost_reflect::{self as reflect, EnumDescriptor, ExtensionDescriptor, FieldDescriptor, MapKey, MessageDescriptor};
+use protox::prost_reflect::{
+    self as reflect, EnumDescriptor, ExtensionDescriptor, FieldDescriptor, MapKey,
+    MessageDescriptor,
+};
 
 use super::compile::Compiled;
 use super::wire::{FIXED_32, FIXED_64, SIZED, VARINT};
@@ -15,35 +18,78 @@ const NULL: &str = "null";
 /// The index of each message and each enum, by its full name.
 struct Indexes(BTreeMap<String, usize>);
 
-pub(super) fn schema(Compiled { file, words }: &Compiled, id: u64, choices: &Choices) -> Result<Schema, String> {
+pub(super) fn schema(
+    Compiled { file, words }: &Compiled,
+    id: u64,
+    choices: &Choices,
+) -> Result<Schema, String> {
     let pool = file.parent_pool();
-    let messages = pool.all_messages().map(|message| message.full_name().to_owned()).zip(0..);
-    let indexes = Indexes(messages.chain(pool.all_enums().map(|each| each.full_name().to_owned()).zip(0..)).collect());
-    // As for Confluent's Java classes, the entry of a map has an index only if the schema spells it out.
-    let is_written = |inner: &MessageDescriptor| !inner.is_map_entry() || words.as_ref().is_none_or(|words| words.contains(inner.name()));
+    let messages = pool
+        .all_messages()
+        .map(|message| message.full_name().to_owned())
+        .zip(0..);
+    let indexes = Indexes(
+        messages
+            .chain(
+                pool.all_enums()
+                    .map(|each| each.full_name().to_owned())
+                    .zip(0..),
+            )
+            .collect(),
+    );
+    // As for Confluent's Java classes, the entry of a map has an index only if the schema spells it
+    // out.
+    let is_written = |inner: &MessageDescriptor| {
+        !inner.is_map_entry()
+            || words
+                .as_ref()
+                .is_none_or(|words| words.contains(inner.name()))
+    };
     let plan = |message: MessageDescriptor| {
-        let mut fields: Vec<_> = message.fields().map(|field| indexes.field(&field, choices)).collect();
+        let mut fields: Vec<_> = message
+            .fields()
+            .map(|field| indexes.field(&field, choices))
+            .collect();
         if choices.extensions {
-            fields.extend(message.extensions().map(|extension| indexes.extension(&extension, choices)));
+            fields.extend(
+                message
+                    .extensions()
+                    .map(|extension| indexes.extension(&extension, choices)),
+            );
         }
         fields.sort_by_key(|field| field.number);
-        fields.iter_mut().skip(1).for_each(|field| field.label.insert(0, b','));
+        fields
+            .iter_mut()
+            .skip(1)
+            .for_each(|field| field.label.insert(0, b','));
         Plan {
             name: message.full_name().to_owned(),
             known: WellKnown::of(message.full_name(), &fields),
-            nested: message.child_messages().filter(is_written).map(|inner| indexes.of(inner.full_name())).collect(),
+            nested: message
+                .child_messages()
+                .filter(is_written)
+                .map(|inner| indexes.of(inner.full_name()))
+                .collect(),
             has_oneof: fields.iter().any(|field| field.oneof.is_some()),
             fields,
         }
     };
-    let top: Vec<_> = file.messages().map(|message| indexes.of(message.full_name())).collect();
+    let top: Vec<_> = file
+        .messages()
+        .map(|message| indexes.of(message.full_name()))
+        .collect();
     if top.is_empty() {
         return Err("it has no message".into());
     }
     // Google's own messages are extended by options, which no record holds.
-    let open: Vec<_> =
-        pool.all_messages().filter(|message| message.extension_ranges().len() > 0 && message.package_name() != "google.protobuf").collect();
-    let drops_extensions = !open.is_empty() && (!choices.extensions || open.iter().all(|message| message.extensions().len() == 0));
+    let open: Vec<_> = pool
+        .all_messages()
+        .filter(|message| {
+            message.extension_ranges().len() > 0 && message.package_name() != "google.protobuf"
+        })
+        .collect();
+    let drops_extensions = !open.is_empty()
+        && (!choices.extensions || open.iter().all(|message| message.extensions().len() == 0));
     Ok(Schema {
         id,
         drops_extensions,
@@ -56,9 +102,19 @@ pub(super) fn schema(Compiled { file, words }: &Compiled, id: u64, choices: &Cho
 
 /// Of several names for a number, the first counts.
 fn symbols(of: EnumDescriptor) -> BTreeMap<i32, Vec<u8>> {
-    let spell =
-        |name: &str| if of.full_name() == "google.protobuf.NullValue" { NULL.into() } else { serde_json::json!(name).to_string().into() };
-    of.enum_descriptor_proto().value.iter().rev().map(|value| (value.number(), spell(value.name()))).collect()
+    let spell = |name: &str| {
+        if of.full_name() == "google.protobuf.NullValue" {
+            NULL.into()
+        } else {
+            serde_json::json!(name).to_string().into()
+        }
+    };
+    of.enum_descriptor_proto()
+        .value
+        .iter()
+        .rev()
+        .map(|value| (value.number(), spell(value.name())))
+        .collect()
 }
 
 impl Indexes {
@@ -74,8 +130,15 @@ impl Indexes {
             () if field.supports_presence() => Shape::Optional,
             () => Shape::Plain,
         };
-        let oneof = written.oneof_index.filter(|_| !written.proto3_optional()).and_then(|index| index.try_into().ok());
-        let mut made = Field { oneof, decimal: decimal(field), ..self.plain(field.name(), field.number(), field.kind(), shape) };
+        let oneof = written
+            .oneof_index
+            .filter(|_| !written.proto3_optional())
+            .and_then(|index| index.try_into().ok());
+        let mut made = Field {
+            oneof,
+            decimal: decimal(field),
+            ..self.plain(field.name(), field.number(), field.kind(), shape)
+        };
         if choices.defaults && written.default_value.is_some() && oneof.is_none() {
             made.unset = default(field.default_value(), &field.kind(), choices.bytes);
         }
@@ -85,10 +148,25 @@ impl Indexes {
     /// It gets its full name if the message has its short one twice.
     fn extension(&self, extension: &ExtensionDescriptor, choices: &Choices) -> Field {
         let (message, short) = (extension.containing_message(), extension.name());
-        let is_taken =
-            message.get_field_by_name(short).is_some() || message.extensions().any(|other| other.name() == short && other != *extension);
-        let shape = if extension.is_list() { Shape::List } else { Shape::Optional };
-        let mut made = self.plain(if is_taken { extension.full_name() } else { short }, extension.number(), extension.kind(), shape);
+        let is_taken = message.get_field_by_name(short).is_some()
+            || message
+                .extensions()
+                .any(|other| other.name() == short && other != *extension);
+        let shape = if extension.is_list() {
+            Shape::List
+        } else {
+            Shape::Optional
+        };
+        let mut made = self.plain(
+            if is_taken {
+                extension.full_name()
+            } else {
+                short
+            },
+            extension.number(),
+            extension.kind(),
+            shape,
+        );
         if choices.defaults && extension.field_descriptor_proto().default_value.is_some() {
             made.unset = default(extension.default_value(), &extension.kind(), choices.bytes);
         }
@@ -102,7 +180,12 @@ impl Indexes {
             label: format!("{}:", serde_json::json!(name)).into(),
             unset: NULL.into(),
             number,
-            tag: number << 3 | u64::from(if let Kind::Number(_, wire_type) = kind { wire_type } else { SIZED }),
+            tag: number << 3
+                | u64::from(if let Kind::Number(_, wire_type) = kind {
+                    wire_type
+                } else {
+                    SIZED
+                }),
             kind,
             shape,
             oneof: None,
@@ -149,7 +232,12 @@ fn default(value: reflect::Value, kind: &reflect::Kind, spelling: Bytes) -> Vec<
         Value::F64(value) => scalar::write_float(value, &mut out),
         Value::String(value) => crate::json::write_text(&value, &mut out),
         Value::Bytes(value) => spelling.write(&value, &mut out),
-        Value::EnumNumber(number) => out = kind.as_enum().and_then(|of| symbols(of.clone()).remove(&number)).unwrap_or(NULL.into()),
+        Value::EnumNumber(number) => {
+            out = kind
+                .as_enum()
+                .and_then(|of| symbols(of.clone()).remove(&number))
+                .unwrap_or(NULL.into())
+        }
         Value::Message(_) | Value::List(_) | Value::Map(_) => out = NULL.into(),
     }
     out
@@ -157,8 +245,20 @@ fn default(value: reflect::Value, kind: &reflect::Kind, spelling: Bytes) -> Vec<
 
 fn decimal(field: &FieldDescriptor) -> Option<Type> {
     let options = field.options();
-    let (_, meta) = options.extensions().find(|(option, _)| option.full_name() == "confluent.field_meta")?;
+    let (_, meta) = options
+        .extensions()
+        .find(|(option, _)| option.full_name() == "confluent.field_meta")?;
     let parameters = meta.as_message()?.get_field_by_name("params")?;
-    let parameter = |name: &str| parameters.as_map()?.get(&MapKey::String(name.into()))?.as_str()?.parse().ok();
-    Some(describe::decimal(parameter("precision"), parameter("scale")?))
+    let parameter = |name: &str| {
+        parameters
+            .as_map()?
+            .get(&MapKey::String(name.into()))?
+            .as_str()?
+            .parse()
+            .ok()
+    };
+    Some(describe::decimal(
+        parameter("precision"),
+        parameter("scale")?,
+    ))
 }

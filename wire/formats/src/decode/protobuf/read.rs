@@ -1,5 +1,6 @@
-//! Walks one record along its schema. Fields come in any order and any number of times, so it first lists the values
-//! of a message, and then writes each field. Each listed value has taken two bytes of the record.
+//! Walks one record along its schema. Fields come in any order and any number of times, so it first
+//! lists the values of a message, and then writes each field. Each listed value has taken two bytes
+//! of the record.
 
 mod ordered;
 
@@ -30,7 +31,8 @@ pub(super) struct Reader<'a> {
     schema: &'a Schema,
     /// Those of the current message, behind those of the messages around it.
     values: Vec<Value<'a>>,
-    /// Likewise for maps: where each written entry begins, where its value begins, and where it ends.
+    /// Likewise for maps: where each written entry begins, where its value begins, and where it
+    /// ends.
     entries: Vec<[usize; 3]>,
     out: &'a mut Vec<u8>,
     depth: usize,
@@ -40,11 +42,22 @@ pub(super) struct Reader<'a> {
 
 impl<'a> Reader<'a> {
     pub(super) fn new(schema: &'a Schema, out: &'a mut Vec<u8>) -> Self {
-        Self { schema, values: Vec::new(), entries: Vec::new(), out, depth: 0, is_ordered: true }
+        Self {
+            schema,
+            values: Vec::new(),
+            entries: Vec::new(),
+            out,
+            depth: 0,
+            is_ordered: true,
+        }
     }
 
     pub(super) fn read_object(mut self, message: usize, bytes: &'a [u8]) -> Result<(), String> {
-        if self.try_ordered(message, bytes) { Ok(()) } else { self.read(message, bytes, Self::object) }
+        if self.try_ordered(message, bytes) {
+            Ok(())
+        } else {
+            self.read(message, bytes, Self::object)
+        }
     }
 
     pub(super) fn read(
@@ -54,22 +67,43 @@ impl<'a> Reader<'a> {
         write: impl FnOnce(&mut Self, &'a Plan, Values) -> Step,
     ) -> Result<(), String> {
         self.values.reserve(USUAL_VALUES);
-        self.values.push(Value { bytes, ..Value::default() });
-        self.inside(message, 0..1, write).map_err(|why| format!("its Protobuf cannot be read: {why}"))
+        self.values.push(Value {
+            bytes,
+            ..Value::default()
+        });
+        self.inside(message, 0..1, write)
+            .map_err(|why| format!("its Protobuf cannot be read: {why}"))
     }
 
     /// Lists the values of a message by field. Several parts make one message.
-    fn inside(&mut self, message: usize, parts: Values, write: impl FnOnce(&mut Self, &'a Plan, Values) -> Step) -> Step {
-        let (plan, start) = (self.schema.messages.get(message).ok_or("a message is not defined")?, self.values.len());
+    fn inside(
+        &mut self,
+        message: usize,
+        parts: Values,
+        write: impl FnOnce(&mut Self, &'a Plan, Values) -> Step,
+    ) -> Step {
+        let (plan, start) = (
+            self.schema
+                .messages
+                .get(message)
+                .ok_or("a message is not defined")?,
+            self.values.len(),
+        );
         self.depth += 1;
         if self.depth > MAX_DEPTH {
             return Err("it is nested more than 100 levels deep");
         }
-        parts.into_iter().try_for_each(|part| self.list(plan, Input(self.value(part).bytes)))?;
+        parts
+            .into_iter()
+            .try_for_each(|part| self.list(plan, Input(self.value(part).bytes)))?;
         if plan.has_oneof {
             self.choose(plan, start);
         }
-        if let Some(own) = self.values.get_mut(start..).filter(|own| !own.is_sorted_by_key(|value| value.field)) {
+        if let Some(own) = self
+            .values
+            .get_mut(start..)
+            .filter(|own| !own.is_sorted_by_key(|value| value.field))
+        {
             own.sort_by_key(|value| value.field);
         }
         write(self, plan, start..self.values.len())?;
@@ -87,13 +121,21 @@ impl<'a> Reader<'a> {
             let usual = number.checked_sub(1).ok_or("a field has the number 0")? as usize;
             let index = match plan.fields.get(usual) {
                 Some(field) if field.number == number => usual,
-                _ => plan.fields.binary_search_by_key(&number, |field| field.number).unwrap_or(usize::MAX),
+                _ => plan
+                    .fields
+                    .binary_search_by_key(&number, |field| field.number)
+                    .unwrap_or(usize::MAX),
             };
-            let Some(field) = plan.fields.get(index) else { continue };
+            let Some(field) = plan.fields.get(index) else {
+                continue;
+            };
             if tag != field.tag && (value.wire_type, field.shape) != (SIZED, Shape::List) {
                 return Err(MISFIT);
             }
-            self.values.push(Value { field: index as u32, ..value });
+            self.values.push(Value {
+                field: index as u32,
+                ..value
+            });
         }
         Ok(())
     }
@@ -101,13 +143,22 @@ impl<'a> Reader<'a> {
     /// A member of a `oneof` clears all that came before it in other members.
     fn choose(&mut self, plan: &Plan, start: usize) {
         const CLEARED: u32 = u32::MAX;
-        let (own, oneof) = (self.values.split_at_mut(start).1, |value: &Value<'_>| plan.fields.get(value.field as usize)?.oneof);
-        if own.iter().filter_map(oneof).is_sorted_by(|one, next| one < next) {
+        let (own, oneof) = (self.values.split_at_mut(start).1, |value: &Value<'_>| {
+            plan.fields.get(value.field as usize)?.oneof
+        });
+        if own
+            .iter()
+            .filter_map(oneof)
+            .is_sorted_by(|one, next| one < next)
+        {
             return;
         }
         let mut chosen = BTreeMap::new();
         for value in own.iter_mut().rev() {
-            if let Some(last) = oneof(value).map(|oneof| chosen.entry(oneof).or_insert(value.field)).filter(|last| **last != value.field) {
+            if let Some(last) = oneof(value)
+                .map(|oneof| chosen.entry(oneof).or_insert(value.field))
+                .filter(|last| **last != value.field)
+            {
                 (*last, value.field) = (CLEARED, CLEARED);
             }
         }
@@ -117,17 +168,36 @@ impl<'a> Reader<'a> {
         let only = match plan.known {
             None => return self.fields(plan, values, |_, _| ()),
             Some(WellKnown::Wrapper | WellKnown::Document) => 0,
-            Some(WellKnown::Value) => values.clone().next().map_or(0, |first| self.value(first).field),
+            Some(WellKnown::Value) => values
+                .clone()
+                .next()
+                .map_or(0, |first| self.value(first).field),
             Some(known) => {
                 let own = self.values.get(values).unwrap_or_default();
-                return known.write(|field| own.iter().rfind(|value| value.field == field).copied().unwrap_or_default(), self.out);
+                return known.write(
+                    |field| {
+                        own.iter()
+                            .rfind(|value| value.field == field)
+                            .copied()
+                            .unwrap_or_default()
+                    },
+                    self.out,
+                );
             }
         };
-        self.field(plan.fields.get(only as usize).ok_or(MISFIT)?, self.take(only, &mut values))
+        self.field(
+            plan.fields.get(only as usize).ok_or(MISFIT)?,
+            self.take(only, &mut values),
+        )
     }
 
     #[inline]
-    pub(super) fn fields(&mut self, plan: &'a Plan, mut values: Values, mut found: impl FnMut(&str, Range<usize>)) -> Step {
+    pub(super) fn fields(
+        &mut self,
+        plan: &'a Plan,
+        mut values: Values,
+        mut found: impl FnMut(&str, Range<usize>),
+    ) -> Step {
         self.out.push(b'{');
         for (index, field) in (0..).zip(&plan.fields) {
             append(self.out, &field.label);
@@ -170,7 +240,11 @@ impl<'a> Reader<'a> {
     fn single(&mut self, kind: Kind, values: Values) -> Step {
         let last = self.last(values.clone());
         match kind {
-            Kind::Message(message) if values.len() == 1 && self.try_ordered(message, last.bytes) => Ok(()),
+            Kind::Message(message)
+                if values.len() == 1 && self.try_ordered(message, last.bytes) =>
+            {
+                Ok(())
+            }
             Kind::Message(message) => self.inside(message, values, Self::object),
             _ => self.scalar(kind, last),
         }
@@ -178,14 +252,20 @@ impl<'a> Reader<'a> {
 
     #[inline(always)]
     fn last(&self, mut values: Values) -> Value<'a> {
-        values.next_back().map(|at| self.value(at)).unwrap_or_default()
+        values
+            .next_back()
+            .map(|at| self.value(at))
+            .unwrap_or_default()
     }
 
     #[inline(always)]
     fn scalar(&mut self, kind: Kind, value: Value<'_>) -> Step {
         match kind {
             Kind::Number(number, _) => self.number(number, value.bits),
-            Kind::String => json::write_text(json::utf8(value.bytes).map_err(|_| "a string is not UTF-8")?, self.out),
+            Kind::String => json::write_text(
+                json::utf8(value.bytes).map_err(|_| "a string is not UTF-8")?,
+                self.out,
+            ),
             Kind::Bytes => self.schema.bytes.write(value.bytes, self.out),
             Kind::Message(_) => return Err(MISFIT),
         }
@@ -195,7 +275,15 @@ impl<'a> Reader<'a> {
     fn items(&mut self, kind: Kind, values: Values) -> Step {
         self.out.push(b'[');
         for at in values {
-            if let (Kind::Number(number, wire_type), Value { wire_type: SIZED, bytes, .. }) = (kind, self.value(at)) {
+            if let (
+                Kind::Number(number, wire_type),
+                Value {
+                    wire_type: SIZED,
+                    bytes,
+                    ..
+                },
+            ) = (kind, self.value(at))
+            {
                 self.packed(number, wire_type, bytes)?;
             } else {
                 self.single(kind, at..at + 1)?;
@@ -219,8 +307,12 @@ impl<'a> Reader<'a> {
         let map = self.open_map();
         for at in values {
             self.inside(entry, at..at + 1, |reader, plan, mut own| {
-                let [key, value] = plan.fields.as_slice() else { return Err(MISFIT) };
-                reader.entry(key.kind, reader.last(reader.take(0, &mut own)), |reader| reader.single(value.kind, own))
+                let [key, value] = plan.fields.as_slice() else {
+                    return Err(MISFIT);
+                };
+                reader.entry(key.kind, reader.last(reader.take(0, &mut own)), |reader| {
+                    reader.single(value.kind, own)
+                })
             })?;
         }
         self.close_map(map);
@@ -230,7 +322,10 @@ impl<'a> Reader<'a> {
     #[inline(always)]
     fn open_map(&mut self) -> OpenMap {
         self.out.push(b'{');
-        OpenMap { start: self.out.len(), outer: self.entries.len() }
+        OpenMap {
+            start: self.out.len(),
+            outer: self.entries.len(),
+        }
     }
 
     /// The key becomes a string.
@@ -255,7 +350,10 @@ impl<'a> Reader<'a> {
         if !own.is_sorted_by(|one, next| label(one) < label(next)) {
             own.sort_by_key(label);
             let mut sorted = Vec::with_capacity(written.len() - start);
-            for &[begin, _, end] in own.chunk_by(|one, next| label(one) == label(next)).filter_map(<[_]>::last) {
+            for &[begin, _, end] in own
+                .chunk_by(|one, next| label(one) == label(next))
+                .filter_map(<[_]>::last)
+            {
                 sorted.extend_from_slice(written.get(begin..end).unwrap_or_default());
             }
             self.out.truncate(start);
@@ -268,11 +366,18 @@ impl<'a> Reader<'a> {
     fn number(&mut self, number: Number, bits: u64) {
         let (mut digits, out) = (itoa::Buffer::new(), &mut *self.out);
         let whole = match number {
-            Number::Boolean => return out.extend_from_slice(if bits == 0 { b"false" } else { b"true" }),
+            Number::Boolean => {
+                return out.extend_from_slice(if bits == 0 { b"false" } else { b"true" });
+            }
             Number::Float => return scalar::write_float(f32::from_bits(bits as u32), out),
             Number::Double => return scalar::write_float(f64::from_bits(bits), out),
             Number::Uint64 => return out.extend_from_slice(digits.format(bits).as_bytes()),
-            Number::Enum(index) => match self.schema.enums.get(index).and_then(|names| names.get(&(bits as i32))) {
+            Number::Enum(index) => match self
+                .schema
+                .enums
+                .get(index)
+                .and_then(|names| names.get(&(bits as i32)))
+            {
                 Some(name) => return out.extend_from_slice(name),
                 None => return json::write_text(digits.format(bits as i32), out),
             },
@@ -296,6 +401,10 @@ impl<'a> Reader<'a> {
     }
 
     fn check_size(&self) -> Step {
-        if self.out.len() > MAX_OUTPUT_BYTES { Err(TOO_LARGE) } else { Ok(()) }
+        if self.out.len() > MAX_OUTPUT_BYTES {
+            Err(TOO_LARGE)
+        } else {
+            Ok(())
+        }
     }
 }

@@ -44,8 +44,19 @@ impl<'a> Input<'a> {
             FIXED_32 => u32::from_le_bytes(self.array()?).into(),
             _ => return Err("a field is a group, or has an unknown wire type"),
         };
-        let bytes = if wire_type == SIZED { self.0.split_off(..bits.try_into().unwrap_or(usize::MAX)).ok_or(TOO_SHORT)? } else { &[] };
-        Ok(Value { field: 0, wire_type, bits, bytes })
+        let bytes = if wire_type == SIZED {
+            self.0
+                .split_off(..bits.try_into().unwrap_or(usize::MAX))
+                .ok_or(TOO_SHORT)?
+        } else {
+            &[]
+        };
+        Ok(Value {
+            field: 0,
+            wire_type,
+            bits,
+            bytes,
+        })
     }
 
     #[inline(always)]

@@ -28,47 +28,100 @@ struct Shape {
 
 impl Shape {
     fn of(column: &Column) -> Self {
-        Self { bytes: column.bytes.len(), ends: column.ends.to_vec(), absent: column.absent.to_vec() }
+        Self {
+            bytes: column.bytes.len(),
+            ends: column.ends.to_vec(),
+            absent: column.absent.to_vec(),
+        }
     }
 
     /// Takes its bytes from the beginning of `rest`.
     fn fill(self, rest: &mut Bytes) -> Option<Column> {
         let bytes = (self.bytes <= rest.len()).then(|| rest.split_to(self.bytes))?;
-        Some(Column { bytes, ends: self.ends.into(), absent: self.absent.into() })
+        Some(Column {
+            bytes,
+            ends: self.ends.into(),
+            absent: self.absent.into(),
+        })
     }
 }
 
 pub(super) fn encode(batch: &Batch) -> io::Result<Vec<Bytes>> {
-    let ends = batch.ends.clone().ok_or_else(|| io::Error::other("a batch does not say where its records end"))?;
-    let values = Column { bytes: batch.bytes.clone(), ends, absent: batch.absent.clone().unwrap_or_default() };
+    let ends = batch
+        .ends
+        .clone()
+        .ok_or_else(|| io::Error::other("a batch does not say where its records end"))?;
+    let values = Column {
+        bytes: batch.bytes.clone(),
+        ends,
+        absent: batch.absent.clone().unwrap_or_default(),
+    };
     let head = Head {
         first: batch.first,
         has_line_feeds: batch.framing == Framing::LineFeed,
         values: Shape::of(&values),
         keys: batch.keys.as_ref().map(Shape::of),
         timestamps: batch.timestamps.as_deref().map(<[i64]>::to_vec),
-        headers: batch.headers.as_ref().map(|headers| (headers.ends.to_vec(), Shape::of(&headers.names), Shape::of(&headers.values))),
+        headers: batch.headers.as_ref().map(|headers| {
+            (
+                headers.ends.to_vec(),
+                Shape::of(&headers.names),
+                Shape::of(&headers.values),
+            )
+        }),
     };
-    let mut pieces = vec![Bytes::from(postcard::to_stdvec(&head).map_err(io::Error::other)?), values.bytes];
-    let headers = batch.headers.iter().flat_map(|headers| [&headers.names, &headers.values]);
-    pieces.extend(batch.keys.iter().chain(headers).map(|column| column.bytes.clone()));
+    let mut pieces = vec![
+        Bytes::from(postcard::to_stdvec(&head).map_err(io::Error::other)?),
+        values.bytes,
+    ];
+    let headers = batch
+        .headers
+        .iter()
+        .flat_map(|headers| [&headers.names, &headers.values]);
+    pieces.extend(
+        batch
+            .keys
+            .iter()
+            .chain(headers)
+            .map(|column| column.bytes.clone()),
+    );
     Ok(pieces)
 }
 
 /// Takes one batch from the beginning of `rest`.
 pub(super) fn decode(split: &SplitId, rest: &mut Bytes) -> Option<Batch> {
-    let (head, left) = postcard::take_from_bytes::<Head>(&rest[..]).map(|(head, left)| (head, left.len())).ok()?;
+    let (head, left) = postcard::take_from_bytes::<Head>(&rest[..])
+        .map(|(head, left)| (head, left.len()))
+        .ok()?;
     let head_bytes = rest.len() - left;
     rest.advance(head_bytes);
-    let (values, framing) = (head.values.fill(rest)?, if head.has_line_feeds { Framing::LineFeed } else { Framing::Bare });
-    let mut batch = Batch::new(split.clone(), head.first, values.count(), framing, values.bytes, Some(values.ends));
+    let (values, framing) = (
+        head.values.fill(rest)?,
+        if head.has_line_feeds {
+            Framing::LineFeed
+        } else {
+            Framing::Bare
+        },
+    );
+    let mut batch = Batch::new(
+        split.clone(),
+        head.first,
+        values.count(),
+        framing,
+        values.bytes,
+        Some(values.ends),
+    );
     batch.absent = Some(values.absent).filter(|absent| !absent.is_empty());
     batch.timestamps = head.timestamps.map(Into::into);
     if let Some(keys) = head.keys {
         batch.keys = Some(keys.fill(rest)?);
     }
     if let Some((ends, names, values)) = head.headers {
-        batch.headers = Some(HeaderColumns { ends: ends.into(), names: names.fill(rest)?, values: values.fill(rest)? });
+        batch.headers = Some(HeaderColumns {
+            ends: ends.into(),
+            names: names.fill(rest)?,
+            values: values.fill(rest)?,
+        });
     }
     Some(batch)
 }

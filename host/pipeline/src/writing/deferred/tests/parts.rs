@@ -9,29 +9,62 @@ use crate::base::settings::CheckpointConfig;
 
 #[test]
 fn a_part_is_filled_across_batches_gaps_and_splits() {
-    let batches = [text("a", 0, &["1", "2"]), text("a", 2, &["3"]), text("a", 7, &["4", "5"]), text("b", 9, &["6"])];
-    let parts = cut(PartLimits { records: 4, bytes: 100 }, batches);
+    let batches = [
+        text("a", 0, &["1", "2"]),
+        text("a", 2, &["3"]),
+        text("a", 7, &["4", "5"]),
+        text("b", 9, &["6"]),
+    ];
+    let parts = cut(
+        PartLimits {
+            records: 4,
+            bytes: 100,
+        },
+        batches,
+    );
     assert_eq!(runs(&parts), ["a0+3 a7+1", "a8+1 b9+1"]);
-    assert_eq!((&parts[0][0].bytes[..], parts[0][0].ends.as_deref()), (&b"1\n2\n3\n"[..], Some(&[2, 4, 6][..])));
+    assert_eq!(
+        (&parts[0][0].bytes[..], parts[0][0].ends.as_deref()),
+        (&b"1\n2\n3\n"[..], Some(&[2, 4, 6][..]))
+    );
 }
 
 #[test]
 fn line_feeds_do_not_count_and_a_longer_record_goes_alone() {
     let values = ["ab", "cd", "", "e", "long!", "", "fghi"];
     for batch in [text("a", 0, &values), bare("a", 0, &values.map(Some))] {
-        assert_eq!(runs(&cut(PartLimits { records: 100, bytes: 4 }, [batch])), ["a0+3", "a3+1", "a4+1", "a5+2"]);
+        assert_eq!(
+            runs(&cut(
+                PartLimits {
+                    records: 100,
+                    bytes: 4
+                },
+                [batch]
+            )),
+            ["a0+3", "a3+1", "a4+1", "a5+2"]
+        );
     }
 }
 
 #[test]
 fn keys_and_headers_count_and_stay_with_their_records() {
-    let metadata = Metadata { key: Some(&b"kk"[..]), timestamp: 5, headers: vec![[Some(&b"n"[..]), Some(&b"v"[..])]] };
+    let metadata = Metadata {
+        key: Some(&b"kk"[..]),
+        timestamp: 5,
+        headers: vec![[Some(&b"n"[..]), Some(&b"v"[..])]],
+    };
     let batches = (0..3).map(|first| {
         let mut batch = BatchBuilder::default();
         batch.push(Some(&b"x"[..]), Some(&metadata));
         batch.finish(split("a"), first)
     });
-    let parts = cut(PartLimits { records: 100, bytes: 14 }, batches);
+    let parts = cut(
+        PartLimits {
+            records: 100,
+            bytes: 14,
+        },
+        batches,
+    );
     assert_eq!(runs(&parts), ["a0+2", "a2+1"]);
     assert_eq!(parts[0][0].metadata(1).as_ref(), Some(&metadata));
 }
@@ -39,12 +72,20 @@ fn keys_and_headers_count_and_stay_with_their_records() {
 #[test]
 fn an_epoch_ends_at_a_thousand_parts_or_256_mib() {
     let shortened = |records, bytes, (most_records, most_bytes)| {
-        let checkpoint = CheckpointConfig { interval: Duration::from_secs(5), records: most_records, bytes: most_bytes };
-        let CheckpointConfig { records, bytes, .. } = PartLimits { records, bytes }.shorten(checkpoint);
+        let checkpoint = CheckpointConfig {
+            interval: Duration::from_secs(5),
+            records: most_records,
+            bytes: most_bytes,
+        };
+        let CheckpointConfig { records, bytes, .. } =
+            PartLimits { records, bytes }.shorten(checkpoint);
         (records.unwrap(), bytes.unwrap())
     };
     assert_eq!(shortened(1, 100, (None, None)), (1_000, 100_000));
-    assert_eq!(shortened(1_000, 1 << 20, (None, Some(4 << 30))), (1_000_000, 256 << 20));
+    assert_eq!(
+        shortened(1_000, 1 << 20, (None, Some(4 << 30))),
+        (1_000_000, 256 << 20)
+    );
     assert_eq!(shortened(1_000, 1 << 20, (Some(7), Some(9))), (7, 9));
 }
 

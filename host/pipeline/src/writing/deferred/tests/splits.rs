@@ -10,7 +10,10 @@ use crate::writing::deferred::verdict::{AfterError, Begin, Later, Noted, Stored}
 use crate::writing::deferred::{Note, Notes};
 
 const EPOCH: Epoch = Epoch(1);
-const STAYS_WHOLE: AfterError = AfterError::Refuse { is_doubtful: true, may_note_wait: false };
+const STAYS_WHOLE: AfterError = AfterError::Refuse {
+    is_doubtful: true,
+    may_note_wait: false,
+};
 
 fn refusal(cause: Option<Cause>) -> PluginError {
     PluginError::new("hook", Call::Send, codes::PLUGIN_BAD_DATA, "the answer").with_cause(cause)
@@ -21,7 +24,9 @@ fn outage(cause: Option<Cause>) -> PluginError {
 }
 
 fn after_a_clean_refusal(stored: &Stored) -> AfterError {
-    stored.after_error(&refusal(Some(Cause::StoredNothing)), true).1
+    stored
+        .after_error(&refusal(Some(Cause::StoredNothing)), true)
+        .1
 }
 
 fn pipeline() -> PipelineId {
@@ -29,7 +34,9 @@ fn pipeline() -> PipelineId {
 }
 
 fn ledger() -> Arc<dyn Ledger> {
-    Arc::new(MemoryLedger::new("aaaaaaaaaaaaa".to_owned().try_into().unwrap()))
+    Arc::new(MemoryLedger::new(
+        "aaaaaaaaaaaaa".to_owned().try_into().unwrap(),
+    ))
 }
 
 /// Starts a generation. The first one decides [`EPOCH`].
@@ -43,19 +50,32 @@ async fn host(ledger: &Arc<dyn Ledger>, generation: u64) -> Result<Notes, Ledger
         window: None,
         past: Past::default(),
     };
-    ledger.raise_generation(&pipeline(), Generation(generation - 1), &manifest).await.unwrap();
+    ledger
+        .raise_generation(&pipeline(), Generation(generation - 1), &manifest)
+        .await
+        .unwrap();
     let notes = Notes::new(ledger.clone(), pipeline());
-    notes.load(Generation(generation), if generation == 1 { Epoch(0) } else { EPOCH }).await?;
+    notes
+        .load(
+            Generation(generation),
+            if generation == 1 { Epoch(0) } else { EPOCH },
+        )
+        .await?;
     Ok(notes)
 }
 
 #[test]
 fn a_target_that_may_have_stored_some_records_gets_no_halves() {
     assert_eq!(after_a_clean_refusal(&Stored::Nothing), AfterError::Split);
-    assert_eq!(Stored::Nothing.after_error(&refusal(None), true).1, STAYS_WHOLE);
+    assert_eq!(
+        Stored::Nothing.after_error(&refusal(None), true).1,
+        STAYS_WHOLE
+    );
     let (stored, step) = Stored::Nothing.after_error(&refusal(Some(Cause::PartlyStored)), true);
     assert_eq!(step, STAYS_WHOLE);
-    assert!(matches!(stored.begin(Noted::Nothing), Begin::Recall(answer) if answer.known_cause() == Some(Cause::PartlyStored)));
+    assert!(
+        matches!(stored.begin(Noted::Nothing), Begin::Recall(answer) if answer.known_cause() == Some(Cause::PartlyStored))
+    );
 }
 
 #[test]
@@ -63,8 +83,17 @@ fn one_lost_answer_keeps_only_that_piece_whole() {
     let (after_a_loss, step) = Stored::Nothing.after_error(&outage(None), true);
     assert_eq!(step, AfterError::Retry);
     for stored in [after_a_loss, Stored::Nothing.after_success()] {
-        assert_eq!(after_a_clean_refusal(&stored), AfterError::Refuse { is_doubtful: true, may_note_wait: true });
-        assert_eq!(after_a_clean_refusal(&Stored::untried(stored.later())), AfterError::Split);
+        assert_eq!(
+            after_a_clean_refusal(&stored),
+            AfterError::Refuse {
+                is_doubtful: true,
+                may_note_wait: true
+            }
+        );
+        assert_eq!(
+            after_a_clean_refusal(&Stored::untried(stored.later())),
+            AfterError::Split
+        );
     }
     let (never_arrived, _) = Stored::Nothing.after_error(&outage(Some(Cause::StoredNothing)), true);
     assert_eq!(after_a_clean_refusal(&never_arrived), AfterError::Split);
@@ -73,10 +102,16 @@ fn one_lost_answer_keeps_only_that_piece_whole() {
 #[tokio::test]
 async fn all_pieces_of_an_earlier_host_count_as_sent() {
     let ledger = ledger();
-    assert_eq!(host(&ledger, 1).await.unwrap().sent_before(EPOCH), Later::Unsent);
+    assert_eq!(
+        host(&ledger, 1).await.unwrap().sent_before(EPOCH),
+        Later::Unsent
+    );
     let first = Stored::untried(host(&ledger, 2).await.unwrap().sent_before(EPOCH));
     let second = Stored::untried(first.after_success().later());
-    assert_eq!([&first, &second].map(after_a_clean_refusal), [STAYS_WHOLE; 2]);
+    assert_eq!(
+        [&first, &second].map(after_a_clean_refusal),
+        [STAYS_WHOLE; 2]
+    );
 }
 
 #[tokio::test]
@@ -87,7 +122,10 @@ async fn a_later_host_never_sends_a_split_piece_whole() {
     first.sync().await.unwrap();
     let second = host(&ledger, 2).await.unwrap();
     for sent_key in ["key", "new-key"] {
-        assert!(matches!(Stored::untried(second.sent_before(EPOCH)).begin(second.about("key", sent_key)), Begin::Halve));
+        assert!(matches!(
+            Stored::untried(second.sent_before(EPOCH)).begin(second.about("key", sent_key)),
+            Begin::Halve
+        ));
     }
 }
 
@@ -98,26 +136,53 @@ async fn a_replaced_host_cannot_split() {
     host(&ledger, 2).await.unwrap();
     replaced.add(Note::Split, "key", EPOCH);
     for _retry in 0..2 {
-        assert!(matches!(replaced.sync().await, Err(LedgerError::Fenced { .. })));
+        assert!(matches!(
+            replaced.sync().await,
+            Err(LedgerError::Fenced { .. })
+        ));
     }
-    assert!(matches!(host(&ledger, 3).await.unwrap().about("key", "key"), Noted::Nothing));
+    assert!(matches!(
+        host(&ledger, 3).await.unwrap().about("key", "key"),
+        Noted::Nothing
+    ));
 }
 
 #[test]
 fn the_pieces_behind_one_that_waited_can_be_split_after_a_restart() {
     let (_, step) = Stored::Nothing.after_error(&refusal(Some(Cause::StoredNothing)), false);
-    assert_eq!(step, AfterError::Refuse { is_doubtful: false, may_note_wait: true });
+    assert_eq!(
+        step,
+        AfterError::Refuse {
+            is_doubtful: false,
+            may_note_wait: true
+        }
+    );
     let waited = Stored::untried(Later::MaybeSent).having_waited();
     assert_ne!(after_a_clean_refusal(&waited), AfterError::Split);
-    assert_eq!(after_a_clean_refusal(&Stored::untried(waited.later())), AfterError::Split);
+    assert_eq!(
+        after_a_clean_refusal(&Stored::untried(waited.later())),
+        AfterError::Split
+    );
 }
 
 #[tokio::test]
 async fn an_unreadable_note_stops_the_pipeline() {
-    for text in ["split", "split 1", "split key", "split key -1", "quartered key 1"] {
+    for text in [
+        "split",
+        "split 1",
+        "split key",
+        "split key -1",
+        "quartered key 1",
+    ] {
         let ledger = ledger();
         host(&ledger, 1).await.unwrap();
-        ledger.write_notes(&pipeline(), Generation(1), &[text.to_owned()], &[]).await.unwrap();
-        assert!(matches!(host(&ledger, 2).await, Err(LedgerError::Corrupt { message }) if message.contains(text)), "{text}");
+        ledger
+            .write_notes(&pipeline(), Generation(1), &[text.to_owned()], &[])
+            .await
+            .unwrap();
+        assert!(
+            matches!(host(&ledger, 2).await, Err(LedgerError::Corrupt { message }) if message.contains(text)),
+            "{text}"
+        );
     }
 }

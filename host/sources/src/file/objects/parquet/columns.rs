@@ -2,7 +2,8 @@
 
 use parquet::column::reader::{ColumnReader, ColumnReaderImpl, get_column_reader};
 use parquet::data_type::{
-    BoolType, ByteArrayType, DataType, DoubleType, FixedLenByteArrayType, FloatType, Int32Type, Int64Type, Int96Type,
+    BoolType, ByteArrayType, DataType, DoubleType, FixedLenByteArrayType, FloatType, Int32Type,
+    Int64Type, Int96Type,
 };
 use parquet::errors::Result;
 use parquet::schema::types::ColumnDescPtr;
@@ -47,7 +48,8 @@ macro_rules! with_typed {
 pub(super) struct Column {
     values: Values,
     meaning: Meaning,
-    /// Each has an entry for every value, null and empty list, unless the schema makes them all zero.
+    /// Each has an entry for every value, null and empty list, unless the schema makes them all
+    /// zero.
     definitions: Vec<i16>,
     repetitions: Vec<i16>,
     entries: usize,
@@ -58,7 +60,10 @@ pub(super) struct Column {
 impl Column {
     pub(super) fn new(descriptor: ColumnDescPtr, pages: Pages, meaning: Meaning) -> Self {
         fn typed<T: DataType>(reader: ColumnReaderImpl<T>) -> Typed<T> {
-            Typed { reader, values: Vec::new() }
+            Typed {
+                reader,
+                values: Vec::new(),
+            }
         }
         let is_half_float = is_half_float(descriptor.self_type());
         let values = match get_column_reader(descriptor, Box::new(pages)) {
@@ -69,10 +74,20 @@ impl Column {
             ColumnReader::FloatColumnReader(reader) => Values::Float(typed(reader)),
             ColumnReader::DoubleColumnReader(reader) => Values::Double(typed(reader)),
             ColumnReader::ByteArrayColumnReader(reader) => Values::Bytes(typed(reader)),
-            ColumnReader::FixedLenByteArrayColumnReader(reader) if is_half_float => Values::HalfFloat(typed(reader)),
+            ColumnReader::FixedLenByteArrayColumnReader(reader) if is_half_float => {
+                Values::HalfFloat(typed(reader))
+            }
             ColumnReader::FixedLenByteArrayColumnReader(reader) => Values::Fixed(typed(reader)),
         };
-        Self { values, meaning, definitions: Vec::new(), repetitions: Vec::new(), entries: 0, next_entry: 0, next_value: 0 }
+        Self {
+            values,
+            meaning,
+            definitions: Vec::new(),
+            repetitions: Vec::new(),
+            entries: 0,
+            next_entry: 0,
+            next_value: 0,
+        }
     }
 
     /// Replaces the rows that it holds by the next ones.
@@ -87,12 +102,17 @@ impl Column {
         if self.repetitions.first().is_some_and(|first| *first != 0) {
             return Err(refused("a row begins within a list"));
         }
-        if found == rows { Ok(()) } else { Err(refused("a column has fewer rows than its row group")) }
+        if found == rows {
+            Ok(())
+        } else {
+            Err(refused("a column has fewer rows than its row group"))
+        }
     }
 
     /// Whether all that it holds was written.
     pub(super) fn is_used_up(&self) -> bool {
-        self.next_entry == self.entries && self.next_value == with_typed!(&self.values, typed => typed.values.len())
+        self.next_entry == self.entries
+            && self.next_value == with_typed!(&self.values, typed => typed.values.len())
     }
 
     /// `None` if it has no value left.
@@ -104,21 +124,40 @@ impl Column {
         match &self.values {
             Values::Int(typed) => {
                 let value = *typed.values.get(at)?;
-                return Some(
-                    meaning
-                        .write_integer(if matches!(meaning, Meaning::Unsigned) { value.cast_unsigned().into() } else { value.into() }, out),
-                );
+                return Some(meaning.write_integer(
+                    if matches!(meaning, Meaning::Unsigned) {
+                        value.cast_unsigned().into()
+                    } else {
+                        value.into()
+                    },
+                    out,
+                ));
             }
             Values::Long(typed) => return Some(meaning.write_integer(*typed.values.get(at)?, out)),
-            Values::Bytes(typed) => return Some(meaning.write_bytes(typed.values.get(at)?.data(), out)),
-            Values::Fixed(typed) => return Some(meaning.write_bytes(typed.values.get(at)?.data(), out)),
-            Values::Boolean(typed) => out.extend_from_slice(if *typed.values.get(at)? { b"true" } else { b"false" }),
+            Values::Bytes(typed) => {
+                return Some(meaning.write_bytes(typed.values.get(at)?.data(), out));
+            }
+            Values::Fixed(typed) => {
+                return Some(meaning.write_bytes(typed.values.get(at)?.data(), out));
+            }
+            Values::Boolean(typed) => out.extend_from_slice(if *typed.values.get(at)? {
+                b"true"
+            } else {
+                b"false"
+            }),
             Values::Float(typed) => write_float(*typed.values.get(at)?, out),
             Values::Double(typed) => write_float(*typed.values.get(at)?, out),
-            Values::HalfFloat(typed) => write_float(half::f16::from_le_bytes(typed.values.get(at)?.data().try_into().ok()?).to_f32(), out),
+            Values::HalfFloat(typed) => write_float(
+                half::f16::from_le_bytes(typed.values.get(at)?.data().try_into().ok()?).to_f32(),
+                out,
+            ),
             Values::Int96(typed) => {
                 let [low, high, day] = *typed.values.get(at)?.data().first_chunk()?;
-                write_int96(day.cast_signed(), (u64::from(high) << 32 | u64::from(low)).cast_signed(), out);
+                write_int96(
+                    day.cast_signed(),
+                    (u64::from(high) << 32 | u64::from(low)).cast_signed(),
+                    out,
+                );
             }
         }
         Some(Ok(()))
@@ -165,12 +204,22 @@ impl RowWriter<'_> {
                 self.out.push(b'}');
                 Some(())
             }
-            Shape::List(levels, item) => self.write_items(node, *levels, *b"[]", |writer| writer.write(item)),
-            Shape::Map(levels, pair) => self.write_items(node, *levels, *b"{}", |writer| writer.write_pair(pair)),
+            Shape::List(levels, item) => {
+                self.write_items(node, *levels, *b"[]", |writer| writer.write(item))
+            }
+            Shape::Map(levels, pair) => {
+                self.write_items(node, *levels, *b"{}", |writer| writer.write_pair(pair))
+            }
         }
     }
 
-    fn write_items(&mut self, node: &Node, levels: Levels, brackets: [u8; 2], item: impl Fn(&mut Self) -> Option<()>) -> Option<()> {
+    fn write_items(
+        &mut self,
+        node: &Node,
+        levels: Levels,
+        brackets: [u8; 2],
+        item: impl Fn(&mut Self) -> Option<()>,
+    ) -> Option<()> {
         let first = self.columns.get(node.columns.start)?;
         if *first.definitions.get(first.next_entry)? < levels.definition {
             return self.write_absent(node, &brackets);
@@ -201,7 +250,10 @@ impl RowWriter<'_> {
     }
 
     fn write_absent(&mut self, node: &Node, text: &[u8]) -> Option<()> {
-        self.columns.get_mut(node.columns.clone())?.iter_mut().for_each(|column| column.next_entry += 1);
+        self.columns
+            .get_mut(node.columns.clone())?
+            .iter_mut()
+            .for_each(|column| column.next_entry += 1);
         self.out.extend_from_slice(text);
         Some(())
     }

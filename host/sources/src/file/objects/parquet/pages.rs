@@ -31,11 +31,17 @@ pub(super) struct Window {
 
 impl Window {
     pub(super) fn read(contents: &Contents, range: Range<u64>) -> Result<Self, SourceError> {
-        Ok(Self { start: range.start, bytes: contents.read(range)? })
+        Ok(Self {
+            start: range.start,
+            bytes: contents.read(range)?,
+        })
     }
 
     pub(super) fn get(&self, range: Range<u64>) -> Option<Bytes> {
-        let (start, end) = (range.start.checked_sub(self.start)? as usize, range.end.checked_sub(self.start)? as usize);
+        let (start, end) = (
+            range.start.checked_sub(self.start)? as usize,
+            range.end.checked_sub(self.start)? as usize,
+        );
         (start <= end && end <= self.bytes.len()).then(|| self.bytes.slice(start..end))
     }
 }
@@ -67,12 +73,18 @@ impl Chunk {
     fn get(&self, start: u64, length: u64) -> Result<Bytes> {
         let until = |length: u64| start..start.saturating_add(length).min(self.end).max(start);
         let mut window = lock(&self.window);
-        if let Some(bytes) = window.get(until(length)).or_else(|| until(length).is_empty().then(Bytes::new)) {
+        if let Some(bytes) = window
+            .get(until(length))
+            .or_else(|| until(length).is_empty().then(Bytes::new))
+        {
             return Ok(bytes);
         }
         // The next header comes with the page.
-        *window = Window::read(&self.file.contents, until(self.step.max(length + 1024))).map_err(|error| self.file.fail(error))?;
-        window.get(until(length)).ok_or_else(|| refused("a column lies beyond the end of the file"))
+        *window = Window::read(&self.file.contents, until(self.step.max(length + 1024)))
+            .map_err(|error| self.file.fail(error))?;
+        window
+            .get(until(length))
+            .ok_or_else(|| refused("a column lies beyond the end of the file"))
     }
 }
 
@@ -88,7 +100,11 @@ impl ChunkReader for Source {
     type T = Header;
 
     fn get_read(&self, start: u64) -> Result<Header> {
-        Ok(Header { chunk: self.0.clone(), start, next: start })
+        Ok(Header {
+            chunk: self.0.clone(),
+            start,
+            next: start,
+        })
     }
 
     fn get_bytes(&self, start: u64, length: usize) -> Result<Bytes> {
@@ -108,7 +124,11 @@ impl io::Read for Header {
         if self.next == self.start && is_too_large(&self.chunk.get(self.start, SIZES_BYTES)?) {
             return Err(io::Error::other("a page has more than 512 MiB"));
         }
-        let length = self.chunk.get(self.next, space.len() as u64)?.as_ref().read(space)?;
+        let length = self
+            .chunk
+            .get(self.next, space.len() as u64)?
+            .as_ref()
+            .read(space)?;
         self.next += length as u64;
         Ok(length)
     }
@@ -116,7 +136,12 @@ impl io::Read for Header {
 
 fn is_too_large(header: &[u8]) -> bool {
     let mut largest = 0;
-    Thrift(header).fields(|thrift, id, _| thrift.integer().filter(|_| id <= 3).map(|number| largest = largest.max(number)));
+    Thrift(header).fields(|thrift, id, _| {
+        thrift
+            .integer()
+            .filter(|_| id <= 3)
+            .map(|number| largest = largest.max(number))
+    });
     largest > MAX_PAGE_BYTES
 }
 
@@ -124,15 +149,40 @@ pub(super) struct Pages(SerializedPageReader<Source>);
 
 impl Pages {
     /// `window` may have some of the chunk's bytes.
-    pub(super) fn new(file: &Arc<File>, column: &ColumnChunkMetaData, rows: usize, window: &Window, step: u64) -> Result<Self> {
+    pub(super) fn new(
+        file: &Arc<File>,
+        column: &ColumnChunkMetaData,
+        rows: usize,
+        window: &Window,
+        step: u64,
+    ) -> Result<Self> {
         match column.compression() {
-            Compression::BROTLI(_) => return Err(refused("it is compressed with Brotli; use snappy, gzip, zstd or lz4")),
-            Compression::LZO => return Err(refused("it is compressed with LZO; use snappy, gzip, zstd or lz4")),
-            _ if column.file_path().is_some_and(|path| !path.is_empty()) => return Err(refused("its columns lie in other files")),
+            Compression::BROTLI(_) => {
+                return Err(refused(
+                    "it is compressed with Brotli; use snappy, gzip, zstd or lz4",
+                ));
+            }
+            Compression::LZO => {
+                return Err(refused(
+                    "it is compressed with LZO; use snappy, gzip, zstd or lz4",
+                ));
+            }
+            _ if column.file_path().is_some_and(|path| !path.is_empty()) => {
+                return Err(refused("its columns lie in other files"));
+            }
             _ => {}
         }
-        let column = &column.clone().into_builder().set_dictionary_page_offset(dictionary(column)).build()?;
-        let chunk = Chunk { file: file.clone(), end: extent(column).end, step, window: Mutex::new(window.clone()) };
+        let column = &column
+            .clone()
+            .into_builder()
+            .set_dictionary_page_offset(dictionary(column))
+            .build()?;
+        let chunk = Chunk {
+            file: file.clone(),
+            end: extent(column).end,
+            step,
+            window: Mutex::new(window.clone()),
+        };
         SerializedPageReader::new(Arc::new(Source(Arc::new(chunk))), column, rows, None).map(Self)
     }
 }
@@ -140,9 +190,14 @@ impl Pages {
 impl PageReader for Pages {
     fn get_next_page(&mut self) -> Result<Option<Page>> {
         match self.0.get_next_page()? {
-            Some(page) if page.num_values() > MAX_PAGE_VALUES => Err(refused("a page has more than 268 million values")),
+            Some(page) if page.num_values() > MAX_PAGE_VALUES => {
+                Err(refused("a page has more than 268 million values"))
+            }
             // The crate makes room for all its values at once.
-            Some(page) if page.is_dictionary_page() && page.num_values() as usize > 8 * page.buffer().len() => {
+            Some(page)
+                if page.is_dictionary_page()
+                    && page.num_values() as usize > 8 * page.buffer().len() =>
+            {
                 Err(refused("a dictionary has fewer bytes than its values need"))
             }
             page => Ok(page),
@@ -172,12 +227,16 @@ impl Iterator for Pages {
 
 /// Some writers say 0 for a column without one.
 fn dictionary(column: &ColumnChunkMetaData) -> Option<i64> {
-    column.dictionary_page_offset().filter(|offset| *offset != 0)
+    column
+        .dictionary_page_offset()
+        .filter(|offset| *offset != 0)
 }
 
 /// The bytes of a column chunk.
 pub(super) fn extent(column: &ColumnChunkMetaData) -> Range<u64> {
-    let start = dictionary(column).unwrap_or(column.data_page_offset()).unsigned_abs();
+    let start = dictionary(column)
+        .unwrap_or(column.data_page_offset())
+        .unsigned_abs();
     start..start.saturating_add(column.compressed_size().unsigned_abs())
 }
 
@@ -189,8 +248,19 @@ pub(super) fn refused(why: &str) -> ParquetError {
 mod tests {
     #[test]
     fn a_page_is_refused_by_the_size_in_its_header() {
-        let header = |size: &[u8]| [&[0x15, 0, 0x15], size, &[0x15, 2, 0x15, 0xfe, 0xff, 0xff, 0xff, 0x0f]].concat();
-        assert!(!super::is_too_large(&header(&[0x80, 0x80, 0x80, 0x80, 0x04])));
-        assert!(super::is_too_large(&header(&[0x82, 0x80, 0x80, 0x80, 0x04])));
+        let header = |size: &[u8]| {
+            [
+                &[0x15, 0, 0x15],
+                size,
+                &[0x15, 2, 0x15, 0xfe, 0xff, 0xff, 0xff, 0x0f],
+            ]
+            .concat()
+        };
+        assert!(!super::is_too_large(&header(&[
+            0x80, 0x80, 0x80, 0x80, 0x04
+        ])));
+        assert!(super::is_too_large(&header(&[
+            0x82, 0x80, 0x80, 0x80, 0x04
+        ])));
     }
 }

@@ -1,5 +1,5 @@
-//! Says how a schema's columns make up JSON, and gives that its types. The rules for old lists and maps are those of
-//! Parquet's specification.
+//! Says how a schema's columns make up JSON, and gives that its types. The rules for old lists and
+//! maps are those of Parquet's specification.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -49,13 +49,19 @@ impl Plan {
     pub(super) fn of(root: &Element) -> Result<Self, String> {
         let mut meanings = Vec::new();
         let row = fields(root, Levels::default(), &mut meanings)?;
-        let Shape::Struct(nodes) = &row.shape else { return Err("it has no columns".to_owned()) };
+        let Shape::Struct(nodes) = &row.shape else {
+            return Err("it has no columns".to_owned());
+        };
         let column = |(field, (_, node)): (&std::sync::Arc<Element>, &(_, Node))| Column {
             // A document can be `null`.
             required: node.defined_at.is_none() && node.kind != Type::Json,
             ..Column::new(field.name(), node.kind.clone())
         };
-        Ok(Self { schema: root.get_fields().iter().zip(nodes).map(column).collect(), row, meanings })
+        Ok(Self {
+            schema: root.get_fields().iter().zip(nodes).map(column).collect(),
+            row,
+            meanings,
+        })
     }
 }
 
@@ -65,7 +71,17 @@ fn field(element: &Element, around: Levels, meanings: &mut Vec<Meaning>) -> Resu
         Repetition::REQUIRED => content(element, around, meanings),
         Repetition::OPTIONAL => {
             let definition = around.definition + 1;
-            Ok(Node { defined_at: Some(definition), ..content(element, Levels { definition, ..around }, meanings)? })
+            Ok(Node {
+                defined_at: Some(definition),
+                ..content(
+                    element,
+                    Levels {
+                        definition,
+                        ..around
+                    },
+                    meanings,
+                )?
+            })
         }
         Repetition::REPEATED => Ok(list(around, content(element, around.repeated(), meanings)?)),
     }
@@ -77,42 +93,90 @@ fn content(element: &Element, around: Levels, meanings: &mut Vec<Meaning>) -> Re
     if element.is_primitive() {
         let meaning = meaning(element);
         meanings.push(meaning);
-        return Ok(Node { shape: Shape::Value, defined_at: None, columns: first..first + 1, kind: meaning.kind(plain_kind(element)) });
+        return Ok(Node {
+            shape: Shape::Value,
+            defined_at: None,
+            columns: first..first + 1,
+            kind: meaning.kind(plain_kind(element)),
+        });
     }
     if matches!(info.logical_type_ref(), Some(LogicalType::Variant(_))) {
-        return Err(format!("the column `{}` is a VARIANT; write it as JSON", element.name()));
+        return Err(format!(
+            "the column `{}` is a VARIANT; write it as JSON",
+            element.name()
+        ));
     }
     let is_list = info.converted_type() == ConvertedType::LIST;
-    let is_map = matches!(info.converted_type(), ConvertedType::MAP | ConvertedType::MAP_KEY_VALUE);
+    let is_map = matches!(
+        info.converted_type(),
+        ConvertedType::MAP | ConvertedType::MAP_KEY_VALUE
+    );
     let repeated = match element.get_fields() {
         [only] if (is_list || is_map) && is_repeated(only) => only,
-        _ => return fields(element, Levels { depth: around.depth + 1, ..around }, meanings),
-    };
-    let is_item = is_list && (repeated.name() == "array" || repeated.name() == format!("{}_tuple", element.name()));
-    let inside = around.repeated();
-    match if repeated.is_group() { repeated.get_fields() } else { &[] } {
-        [key, value] if is_map && key.is_primitive() && !is_repeated(key) => {
-            let pair = [field(key, inside, meanings)?, field(value, inside, meanings)?];
-            let kind = inside.nest(Type::Map(pair[1].kind.clone().into()));
-            Ok(Node { shape: Shape::Map(inside, pair.into()), defined_at: None, columns: first..meanings.len(), kind })
+        _ => {
+            return fields(
+                element,
+                Levels {
+                    depth: around.depth + 1,
+                    ..around
+                },
+                meanings,
+            );
         }
-        [item] if !is_item && !is_repeated(item) => Ok(list(around, field(item, inside, meanings)?)),
+    };
+    let is_item = is_list
+        && (repeated.name() == "array" || repeated.name() == format!("{}_tuple", element.name()));
+    let inside = around.repeated();
+    match if repeated.is_group() {
+        repeated.get_fields()
+    } else {
+        &[]
+    } {
+        [key, value] if is_map && key.is_primitive() && !is_repeated(key) => {
+            let pair = [
+                field(key, inside, meanings)?,
+                field(value, inside, meanings)?,
+            ];
+            let kind = inside.nest(Type::Map(pair[1].kind.clone().into()));
+            Ok(Node {
+                shape: Shape::Map(inside, pair.into()),
+                defined_at: None,
+                columns: first..meanings.len(),
+                kind,
+            })
+        }
+        [item] if !is_item && !is_repeated(item) => {
+            Ok(list(around, field(item, inside, meanings)?))
+        }
         _ => Ok(list(around, content(repeated, inside, meanings)?)),
     }
 }
 
 fn list(around: Levels, item: Node) -> Node {
     let (inside, columns) = (around.repeated(), item.columns.clone());
-    Node { kind: inside.nest(Type::List(item.kind.clone().into())), shape: Shape::List(inside, item.into()), defined_at: None, columns }
+    Node {
+        kind: inside.nest(Type::List(item.kind.clone().into())),
+        shape: Shape::List(inside, item.into()),
+        defined_at: None,
+        columns,
+    }
 }
 
 fn fields(group: &Element, inside: Levels, meanings: &mut Vec<Meaning>) -> Result<Node, String> {
-    let (first, mut names, mut nodes, mut kinds) = (meanings.len(), BTreeSet::new(), Vec::new(), Vec::new());
+    let (first, mut names, mut nodes, mut kinds) =
+        (meanings.len(), BTreeSet::new(), Vec::new(), Vec::new());
     for element in group.get_fields() {
         if !names.insert(element.name()) {
             return Err(format!("two columns have the name `{}`", element.name()));
         }
-        let (mut before, node) = (if nodes.is_empty() { b"{".to_vec() } else { Vec::new() }, field(element, inside, meanings)?);
+        let (mut before, node) = (
+            if nodes.is_empty() {
+                b"{".to_vec()
+            } else {
+                Vec::new()
+            },
+            field(element, inside, meanings)?,
+        );
         json::write_name(element.name(), &mut before);
         kinds.push((element.name().to_owned(), node.kind.clone()));
         nodes.push((before, node));
@@ -120,16 +184,29 @@ fn fields(group: &Element, inside: Levels, meanings: &mut Vec<Meaning>) -> Resul
     if nodes.is_empty() {
         return Err(format!("`{}` has no columns", group.name()));
     }
-    Ok(Node { shape: Shape::Struct(nodes), defined_at: None, columns: first..meanings.len(), kind: inside.nest(Type::Struct(kinds)) })
+    Ok(Node {
+        shape: Shape::Struct(nodes),
+        defined_at: None,
+        columns: first..meanings.len(),
+        kind: inside.nest(Type::Struct(kinds)),
+    })
 }
 
 impl Levels {
     fn repeated(self) -> Self {
-        Self { definition: self.definition + 1, repetition: self.repetition + 1, depth: self.depth + 1 }
+        Self {
+            definition: self.definition + 1,
+            repetition: self.repetition + 1,
+            depth: self.depth + 1,
+        }
     }
 
     fn nest(self, kind: Type) -> Type {
-        if self.depth > MAX_DEPTH { Type::Json } else { kind }
+        if self.depth > MAX_DEPTH {
+            Type::Json
+        } else {
+            kind
+        }
     }
 }
 
@@ -144,7 +221,9 @@ pub(super) fn is_half_float(element: &Element) -> bool {
 fn plain_kind(element: &Element) -> Type {
     match element.get_physical_type() {
         // Such a column has only nulls.
-        _ if element.get_basic_info().logical_type_ref() == Some(&LogicalType::Unknown) => Type::String,
+        _ if element.get_basic_info().logical_type_ref() == Some(&LogicalType::Unknown) => {
+            Type::String
+        }
         _ if is_half_float(element) => Type::Float,
         Stored::BOOLEAN => Type::Boolean,
         Stored::INT32 => Type::Int,
@@ -165,13 +244,17 @@ fn meaning(element: &Element) -> Meaning {
     };
     let info = element.get_basic_info();
     match (info.logical_type_ref(), info.converted_type()) {
-        (Some(LogicalType::Timestamp(time)), _) if time.is_adjusted_to_u_t_c => Meaning::Instant(unit(&time.unit)),
+        (Some(LogicalType::Timestamp(time)), _) if time.is_adjusted_to_u_t_c => {
+            Meaning::Instant(unit(&time.unit))
+        }
         (Some(LogicalType::Timestamp(time)), _) => Meaning::Local(unit(&time.unit)),
         (Some(LogicalType::Time(time)), _) => Meaning::Time(unit(&time.unit)),
         (Some(LogicalType::Uuid), _) => Meaning::Uuid,
         (_, ConvertedType::UTF8 | ConvertedType::ENUM) => Meaning::Text,
         (_, ConvertedType::JSON) => Meaning::Document,
-        (_, ConvertedType::DECIMAL) => Meaning::Decimal(element.get_precision(), element.get_scale().max(0)),
+        (_, ConvertedType::DECIMAL) => {
+            Meaning::Decimal(element.get_precision(), element.get_scale().max(0))
+        }
         (_, ConvertedType::DATE) => Meaning::Date,
         (_, ConvertedType::TIME_MILLIS) => Meaning::Time(Unit::Milli),
         (_, ConvertedType::TIME_MICROS) => Meaning::Time(Unit::Micro),

@@ -21,10 +21,12 @@ use crate::file::errors::stop;
 use crate::file::objects::lock;
 use crate::file::objects::store::Contents;
 
-/// One request fetches the row groups that lie within so many bytes. The columns of a larger one share them.
+/// One request fetches the row groups that lie within so many bytes. The columns of a larger one
+/// share them.
 const READ_BYTES: u64 = 16 * 1024 * 1024;
 const SMALLEST_READ_BYTES: u64 = 64 * 1024;
-/// The columns hold at most so many rows, and fewer if those would give more than so many bytes of JSON.
+/// The columns hold at most so many rows, and fewer if those would give more than so many bytes of
+/// JSON.
 const HELD_ROWS: usize = 1024;
 const HELD_BYTES: usize = 1024 * 1024;
 
@@ -65,13 +67,29 @@ impl Rows {
         has_schema: bool,
     ) -> Result<Self, SourceError> {
         let (metadata, window) = footer::read(&contents)?;
-        let plan = Plan::of(metadata.file_metadata().schema()).map_err(|why| refusal(&contents.entry.name, why))?;
-        let own =
-            metadata.row_groups().iter().enumerate().filter(|(_, group)| group.num_rows() != 0 && bytes.contains(&extent(group).start));
-        let end = own.clone().map(|(_, group)| extent(group).end).max().unwrap_or(0);
-        let (groups, schema) = (own.map(|(index, _)| index).rev().collect(), has_schema.then(|| Arc::new(plan.schema.clone())));
-        let (file, (columns, unloaded, held, loaded, waiting)) =
-            (Arc::new(File { contents, failure: Default::default() }), Default::default());
+        let plan = Plan::of(metadata.file_metadata().schema())
+            .map_err(|why| refusal(&contents.entry.name, why))?;
+        let own = metadata
+            .row_groups()
+            .iter()
+            .enumerate()
+            .filter(|(_, group)| group.num_rows() != 0 && bytes.contains(&extent(group).start));
+        let end = own
+            .clone()
+            .map(|(_, group)| extent(group).end)
+            .max()
+            .unwrap_or(0);
+        let (groups, schema) = (
+            own.map(|(index, _)| index).rev().collect(),
+            has_schema.then(|| Arc::new(plan.schema.clone())),
+        );
+        let (file, (columns, unloaded, held, loaded, waiting)) = (
+            Arc::new(File {
+                contents,
+                failure: Default::default(),
+            }),
+            Default::default(),
+        );
         let mut rows = Self {
             file,
             metadata,
@@ -102,7 +120,12 @@ impl Rows {
         let (mut out, mut ends) = (batch_buffer(&[]), Vec::new());
         while ends.len() < limits.records.max(1) as usize {
             let start = out.len();
-            let Some(flaw) = self.write_row(&mut out).map_err(|error| self.explain(error))? else { break };
+            let Some(flaw) = self
+                .write_row(&mut out)
+                .map_err(|error| self.explain(error))?
+            else {
+                break;
+            };
             let is_undecodable = flaw.is_some() || out.len() - start >= longest;
             if start > 0 && (is_undecodable || out.len() >= limits.bytes) {
                 self.waiting = Some((out.split_off(start), flaw));
@@ -114,13 +137,24 @@ impl Rows {
             out.push(b'\n');
             ends.push(out.len() as u32);
             if start == 0 {
-                out.reserve((2 * out.len()).saturating_mul(self.held + self.unloaded).min(limits.bytes + 2 * out.len()));
+                out.reserve(
+                    (2 * out.len())
+                        .saturating_mul(self.held + self.unloaded)
+                        .min(limits.bytes + 2 * out.len()),
+                );
             }
         }
         if ends.is_empty() {
             return Ok(Read::End);
         }
-        let batch = Batch::new(self.split.clone(), self.next, ends.len() as u32, Framing::LineFeed, out.into(), Some(ends.into()));
+        let batch = Batch::new(
+            self.split.clone(),
+            self.next,
+            ends.len() as u32,
+            Framing::LineFeed,
+            out.into(),
+            Some(ends.into()),
+        );
         self.next += u64::from(batch.count);
         Ok(Read::Batch(batch).with_schema(self.schema.as_ref()))
     }
@@ -136,43 +170,67 @@ impl Rows {
             return Ok(None);
         }
         let (start, disagree) = (out.len(), || refused("its columns contradict each other"));
-        let mut writer = RowWriter { columns: &mut self.columns, limit: start + self.max_record, out, bad_value: None };
+        let mut writer = RowWriter {
+            columns: &mut self.columns,
+            limit: start + self.max_record,
+            out,
+            bad_value: None,
+        };
         writer.write(&self.plan.row).ok_or_else(disagree)?;
         let flaw = writer.bad_value;
         self.loaded.1 += out.len() - start;
         self.held -= 1;
-        if self.held == 0 && !self.columns.iter().all(Column::is_used_up) { Err(disagree()) } else { Ok(Some(flaw)) }
+        if self.held == 0 && !self.columns.iter().all(Column::is_used_up) {
+            Err(disagree())
+        } else {
+            Ok(Some(flaw))
+        }
     }
 
-    /// Loads up to `most` rows. Returns false if none is left. The first loads are short, because rows can be large.
+    /// Loads up to `most` rows. Returns false if none is left. The first loads are short, because
+    /// rows can be large.
     fn load(&mut self, most: usize) -> Result<bool, ParquetError> {
         if self.unloaded == 0 && !self.begin_group()? {
             return Ok(false);
         }
         let (rows, bytes) = self.loaded;
-        let fitting = (HELD_BYTES * rows / bytes.max(1)).min(8 * rows).clamp(1, HELD_ROWS);
+        let fitting = (HELD_BYTES * rows / bytes.max(1))
+            .min(8 * rows)
+            .clamp(1, HELD_ROWS);
         self.held = fitting.min(self.unloaded).min(most);
-        self.columns.iter_mut().try_for_each(|column| column.load(self.held))?;
+        self.columns
+            .iter_mut()
+            .try_for_each(|column| column.load(self.held))?;
         (self.unloaded, self.loaded) = (self.unloaded - self.held, (self.held, 0));
         Ok(true)
     }
 
     fn begin_group(&mut self) -> Result<bool, ParquetError> {
         self.columns.clear();
-        let Some(group) = self.groups.pop().map(|index| self.metadata.row_group(index)) else { return Ok(false) };
+        let Some(group) = self
+            .groups
+            .pop()
+            .map(|index| self.metadata.row_group(index))
+        else {
+            return Ok(false);
+        };
         let bytes = extent(group);
         self.unloaded = group.num_rows().try_into()?;
         if self.window.get(bytes.clone()).is_none() {
             self.window = Window::default();
             if bytes.end - bytes.start <= READ_BYTES {
-                let window = Window::read(&self.file.contents, bytes.start..self.end.min(bytes.start + READ_BYTES));
+                let window = Window::read(
+                    &self.file.contents,
+                    bytes.start..self.end.min(bytes.start + READ_BYTES),
+                );
                 self.window = window.map_err(|error| self.file.fail(error))?;
             }
         }
         let step = (READ_BYTES / group.num_columns().max(1) as u64).max(SMALLEST_READ_BYTES);
         for (column, meaning) in group.columns().iter().zip(&self.plan.meanings) {
             let pages = Pages::new(&self.file, column, self.unloaded, &self.window, step)?;
-            self.columns.push(Column::new(column.column_descr_ptr(), pages, *meaning));
+            self.columns
+                .push(Column::new(column.column_descr_ptr(), pages, *meaning));
         }
         Ok(true)
     }
@@ -197,11 +255,23 @@ impl Rows {
         let error = match flaw.filter(|_| !is_cut) {
             Some((index, why)) => {
                 let column = self.metadata.file_metadata().schema_descr().column(index);
-                stop(codes::PARQUET_VALUE, format!("{place}, column {}: {why}. The value is shown in base64", column.path()))
+                stop(
+                    codes::PARQUET_VALUE,
+                    format!(
+                        "{place}, column {}: {why}. The value is shown in base64",
+                        column.path()
+                    ),
+                )
             }
-            None => stop(codes::RECORD_TOO_LONG, format!("{place}: the row is longer than {longest} bytes of JSON")),
+            None => stop(
+                codes::RECORD_TOO_LONG,
+                format!("{place}: the row is longer than {longest} bytes of JSON"),
+            ),
         };
-        let kept = row.get(..MAX_UNDECODABLE_BYTES.min(longest)).filter(|_| is_cut).unwrap_or(row);
+        let kept = row
+            .get(..MAX_UNDECODABLE_BYTES.min(longest))
+            .filter(|_| is_cut)
+            .unwrap_or(row);
         Undecodable {
             split: self.split.clone(),
             record,
@@ -214,15 +284,18 @@ impl Rows {
     }
 
     fn explain(&self, error: ParquetError) -> SourceError {
-        lock(&self.file.failure).take().unwrap_or_else(|| match error {
-            ParquetError::General(why) => refusal(self.name(), why),
-            other => refusal(self.name(), other),
-        })
+        lock(&self.file.failure)
+            .take()
+            .unwrap_or_else(|| match error {
+                ParquetError::General(why) => refusal(self.name(), why),
+                other => refusal(self.name(), other),
+            })
     }
 }
 
 /// The bytes of a row group.
 fn extent(group: &RowGroupMetaData) -> Range<u64> {
     let chunks = group.columns().iter().map(pages::extent);
-    chunks.clone().map(|chunk| chunk.start).min().unwrap_or(0)..chunks.map(|chunk| chunk.end).max().unwrap_or(0)
+    chunks.clone().map(|chunk| chunk.start).min().unwrap_or(0)
+        ..chunks.map(|chunk| chunk.end).max().unwrap_or(0)
 }

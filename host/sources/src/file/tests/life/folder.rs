@@ -133,7 +133,10 @@ impl LogFolder {
 
     fn wrote(&mut self, line: String, file: &File) {
         let inode = file.metadata().unwrap().ino();
-        let name = self.all().into_iter().find(|path| fs::metadata(path).unwrap().ino() == inode);
+        let name = self
+            .all()
+            .into_iter()
+            .find(|path| fs::metadata(path).unwrap().ino() == inode);
         if let Some(name) = name {
             self.is_in(&line, &name);
         }
@@ -159,14 +162,21 @@ impl LogFolder {
     /// Every file.
     fn all(&self) -> Vec<PathBuf> {
         let folders = [self.base.clone(), self.base.join("old")];
-        let entries = folders.iter().flat_map(|folder| fs::read_dir(folder).unwrap()).map(|entry| entry.unwrap().path());
+        let entries = folders
+            .iter()
+            .flat_map(|folder| fs::read_dir(folder).unwrap())
+            .map(|entry| entry.unwrap().path());
         entries.filter(|path| path.is_file()).collect()
     }
 
     /// The program opens its log, and writes its banner.
     fn open_log(&mut self) {
         wait_a_tick();
-        self.log = OpenOptions::new().create(true).append(true).open(self.base.join("app.log")).unwrap();
+        self.log = OpenOptions::new()
+            .create(true)
+            .append(true)
+            .open(self.base.join("app.log"))
+            .unwrap();
         let log = self.log.try_clone().unwrap();
         self.stamp(&log);
         if self.has_banner {
@@ -176,23 +186,51 @@ impl LogFolder {
 
     /// The rotated files, newest first.
     fn rotated(&self) -> Vec<(usize, PathBuf)> {
-        let number = |path: &PathBuf| path.file_name()?.to_str()?.strip_prefix("app.log.")?.split('.').next()?.parse().ok();
-        let here = fs::read_dir(&self.base).unwrap().map(|entry| entry.unwrap().path());
-        let mut all: Vec<(usize, PathBuf)> = here.filter_map(|path| Some((number(&path)?, path))).collect();
+        let number = |path: &PathBuf| {
+            path.file_name()?
+                .to_str()?
+                .strip_prefix("app.log.")?
+                .split('.')
+                .next()?
+                .parse()
+                .ok()
+        };
+        let here = fs::read_dir(&self.base)
+            .unwrap()
+            .map(|entry| entry.unwrap().path());
+        let mut all: Vec<(usize, PathBuf)> = here
+            .filter_map(|path| Some((number(&path)?, path)))
+            .collect();
         all.sort();
         all
     }
 
     fn shift(&mut self) {
         for (number, path) in self.rotated().into_iter().rev() {
-            let packed = if path.extension().is_some_and(|extension| extension == "gz") { ".gz" } else { "" };
-            fs::rename(&path, self.base.join(format!("app.log.{}{packed}", number + 1))).unwrap();
+            let packed = if path.extension().is_some_and(|extension| extension == "gz") {
+                ".gz"
+            } else {
+                ""
+            };
+            fs::rename(
+                &path,
+                self.base.join(format!("app.log.{}{packed}", number + 1)),
+            )
+            .unwrap();
         }
     }
 
     /// Applies an event to the folder. `is_delivered`: all data read has been delivered.
     pub(super) fn take(&mut self, step: Step, chance: &mut Chance, is_delivered: bool) {
-        if !matches!(step, Step::LateLine | Step::Compress | Step::MoveAway | Step::Touch | Step::DeleteOldest | Step::SameWords) {
+        if !matches!(
+            step,
+            Step::LateLine
+                | Step::Compress
+                | Step::MoveAway
+                | Step::Touch
+                | Step::DeleteOldest
+                | Step::SameWords
+        ) {
             self.perhaps_doubled.extend(self.cut_short.drain(..));
         }
         let log_path = self.base.join("app.log");
@@ -202,7 +240,10 @@ impl LogFolder {
                 let log = self.log.try_clone().unwrap();
                 for _ in 0..=chance.below(6) {
                     self.lines += 1;
-                    self.write(&log, format!("line {} {}", self.lines, "x".repeat(chance.below(60))));
+                    self.write(
+                        &log,
+                        format!("line {} {}", self.lines, "x".repeat(chance.below(60))),
+                    );
                 }
             }
             Step::LateLine => {
@@ -223,7 +264,10 @@ impl LogFolder {
                 self.open_log();
             }
             Step::Compress => {
-                let plain = self.rotated().into_iter().rfind(|(_, path)| path.extension().is_none_or(|extension| extension != "gz"));
+                let plain = self
+                    .rotated()
+                    .into_iter()
+                    .rfind(|(_, path)| path.extension().is_none_or(|extension| extension != "gz"));
                 if let Some((_, path)) = plain {
                     if chance.below(2) == 0 {
                         self.before = None;
@@ -243,7 +287,9 @@ impl LogFolder {
                     self.lines += 1;
                     let line = format!("behind a hole {}", self.lines);
                     let writer = File::options().write(true).open(&log_path).unwrap();
-                    writer.write_all_at(format!("{line}\n").as_bytes(), size).unwrap();
+                    writer
+                        .write_all_at(format!("{line}\n").as_bytes(), size)
+                        .unwrap();
                     self.stamp(&writer);
                     self.wrote(line, &writer);
                 } else if self.has_banner && chance.below(2) == 0 {
@@ -253,7 +299,11 @@ impl LogFolder {
             Step::MoveAway => {
                 if first.exists() {
                     self.moves += 1;
-                    fs::rename(&first, self.base.join(format!("old/app.log.{}", 100 + self.moves))).unwrap();
+                    fs::rename(
+                        &first,
+                        self.base.join(format!("old/app.log.{}", 100 + self.moves)),
+                    )
+                    .unwrap();
                 }
             }
             Step::ReplaceLonger | Step::ReplaceSame => {
@@ -276,21 +326,29 @@ impl LogFolder {
                 if let Some((_, oldest)) = rotated.last().filter(|_| rotated.len() > 2) {
                     // The host cannot miss lines that it never saw, or failed to record before it
                     // was killed.
-                    let unknown: BTreeSet<&String> = self.unseen.iter().chain(&self.unkept).collect();
-                    let lost: Vec<String> = lines_of(oldest).into_iter().filter(|line| unknown.contains(line)).collect();
+                    let unknown: BTreeSet<&String> =
+                        self.unseen.iter().chain(&self.unkept).collect();
+                    let lost: Vec<String> = lines_of(oldest)
+                        .into_iter()
+                        .filter(|line| unknown.contains(line))
+                        .collect();
                     self.excused.extend(lost);
                     fs::remove_file(oldest).unwrap();
                 }
             }
             Step::SameWords => {
                 if is_delivered && self.unseen.is_empty() {
-                    for path in self.all().into_iter().filter(|path| path.extension().is_some_and(|extension| extension == "json")) {
+                    for path in self.all().into_iter().filter(|path| {
+                        path.extension()
+                            .is_some_and(|extension| extension == "json")
+                    }) {
                         fs::remove_file(path).unwrap();
                     }
                 }
                 self.results += 1;
                 wait_a_tick();
-                let result = File::create(self.base.join(format!("{}.json", self.results))).unwrap();
+                let result =
+                    File::create(self.base.join(format!("{}.json", self.results))).unwrap();
                 self.write(&result, r#"{"ok":1}"#.to_owned());
             }
             step => panic!("{step:?} does not happen to the folder"),
@@ -320,10 +378,16 @@ impl LogFolder {
         let lines = lines_of(&path);
         let lost = (1 + chance.below(4)).min(lines.len().saturating_sub(1));
         if lost > 0 && !fs::read(&path).unwrap().starts_with(b"\0") {
-            let bytes: usize = lines[lines.len() - lost..].iter().map(|line| line.len() + 1).sum();
-            self.excused.extend(lines[lines.len() - lost..].iter().cloned());
+            let bytes: usize = lines[lines.len() - lost..]
+                .iter()
+                .map(|line| line.len() + 1)
+                .sum();
+            self.excused
+                .extend(lines[lines.len() - lost..].iter().cloned());
             self.cut_short = lines[..lines.len() - lost].to_vec();
-            self.log.set_len(self.log.metadata().unwrap().len() - bytes as u64).unwrap();
+            self.log
+                .set_len(self.log.metadata().unwrap().len() - bytes as u64)
+                .unwrap();
             let log = self.log.try_clone().unwrap();
             self.stamp(&log);
         }
@@ -341,7 +405,10 @@ impl LogFolder {
         fs::remove_dir_all(&self.base).unwrap();
         self.base = new;
         self.before = None;
-        self.log = OpenOptions::new().append(true).open(self.base.join("app.log")).unwrap();
+        self.log = OpenOptions::new()
+            .append(true)
+            .open(self.base.join("app.log"))
+            .unwrap();
         self.note(format!("MoveProject: {}", self.shown()));
     }
 }
@@ -355,16 +422,30 @@ fn wait_a_tick() {
 fn copy(from: &Path, to: &Path) {
     fs::copy(from, to).unwrap();
     let times = FileTimes::new().set_modified(fs::metadata(from).unwrap().modified().unwrap());
-    File::options().write(true).open(to).unwrap().set_times(times).unwrap();
+    File::options()
+        .write(true)
+        .open(to)
+        .unwrap()
+        .set_times(times)
+        .unwrap();
 }
 
 /// As `gzip` does: the times are kept, and the plain file goes.
 fn compress(path: &Path) {
     let mut packed = path.as_os_str().to_owned();
     packed.push(".gz");
-    fs::write(&packed, super::super::compressed::compress(".gz", &fs::read(path).unwrap())).unwrap();
+    fs::write(
+        &packed,
+        super::super::compressed::compress(".gz", &fs::read(path).unwrap()),
+    )
+    .unwrap();
     let times = FileTimes::new().set_modified(fs::metadata(path).unwrap().modified().unwrap());
-    File::options().write(true).open(&packed).unwrap().set_times(times).unwrap();
+    File::options()
+        .write(true)
+        .open(&packed)
+        .unwrap()
+        .set_times(times)
+        .unwrap();
     fs::remove_file(path).unwrap();
 }
 
@@ -372,9 +453,14 @@ fn lines_of(path: &Path) -> Vec<String> {
     let mut bytes = fs::read(path).unwrap();
     if path.extension().is_some_and(|extension| extension == "gz") {
         let mut plain = Vec::new();
-        flate2::read::MultiGzDecoder::new(&*bytes).read_to_end(&mut plain).unwrap();
+        flate2::read::MultiGzDecoder::new(&*bytes)
+            .read_to_end(&mut plain)
+            .unwrap();
         bytes = plain;
     }
     let text = String::from_utf8(bytes).unwrap();
-    text.trim_start_matches('\0').lines().map(str::to_owned).collect()
+    text.trim_start_matches('\0')
+        .lines()
+        .map(str::to_owned)
+        .collect()
 }

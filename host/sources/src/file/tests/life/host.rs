@@ -39,10 +39,21 @@ impl Host {
         let warnings = Warnings::default();
         let mut config = FileSourceConfig::new("app.log", FileFormat::Lines).followed();
         config.path = Patterns(vec!["app.log".to_owned(), "*.json".to_owned()]);
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .build()
+            .unwrap();
         let (decided, sighting, running, delivered) = (Positions::new(), None, None, Vec::new());
-        let mut host =
-            Self { runtime, warnings: warnings.clone(), config, state: FileState::default(), decided, sighting, running, delivered };
+        let mut host = Self {
+            runtime,
+            warnings: warnings.clone(),
+            config,
+            state: FileState::default(),
+            decided,
+            sighting,
+            running,
+            delivered,
+        };
         host.start(folder);
         (host, warnings)
     }
@@ -53,7 +64,9 @@ impl Host {
 
     /// Whether all data read has been delivered.
     pub(super) fn sees_all(&self) -> bool {
-        self.running.as_ref().is_some_and(|running| running.pending.is_empty())
+        self.running
+            .as_ref()
+            .is_some_and(|running| running.pending.is_empty())
     }
 
     pub(super) fn delivered(&self) -> impl Iterator<Item = &str> {
@@ -69,9 +82,15 @@ impl Host {
 
     /// Begins a generation.
     fn begin(&mut self, folder: &LogFolder) {
-        let mut source = FileSource::new(self.config.clone(), folder.path(), 1, self.state.clone()).unwrap();
+        let mut source =
+            FileSource::new(self.config.clone(), folder.path(), 1, self.state.clone()).unwrap();
         source.recall(&self.decided, self.sighting.as_deref());
-        self.running = Some(Running { source, positions: self.decided.clone(), readers: BTreeMap::new(), pending: Vec::new() });
+        self.running = Some(Running {
+            source,
+            positions: self.decided.clone(),
+            readers: BTreeMap::new(),
+            pending: Vec::new(),
+        });
     }
 
     /// Scans the folder and reads the available data. Optionally saves the sighting in the ledger.
@@ -80,15 +99,29 @@ impl Host {
         if !self.is_up() {
             return;
         }
-        let before = self.running.as_ref().map(|running| running.positions.clone());
+        let before = self
+            .running
+            .as_ref()
+            .map(|running| running.positions.clone());
         let error = self.try_look();
         if let (Some(before), Some(running)) = (before, &self.running) {
-            let moved = running.positions.iter().filter(|(split, position)| before.get(*split) != Some(*position));
+            let moved = running
+                .positions
+                .iter()
+                .filter(|(split, position)| before.get(*split) != Some(*position));
             let shown = moved.map(|(split, position)| {
-                let from = before.get(split).map(|position| place(position)["offset"].to_string()).unwrap_or_default();
+                let from = before
+                    .get(split)
+                    .map(|position| place(position)["offset"].to_string())
+                    .unwrap_or_default();
                 format!(
                     "{} {from}..{} of {split}",
-                    place(position)["path"].as_str().unwrap().rsplit('/').next().unwrap(),
+                    place(position)["path"]
+                        .as_str()
+                        .unwrap()
+                        .rsplit('/')
+                        .next()
+                        .unwrap(),
                     place(position)["offset"]
                 )
             });
@@ -100,7 +133,10 @@ impl Host {
             self.warnings.add(format!("{code}: {error}"));
             // The operator abandons the split that the error names, and the pipeline continues from
             // its last decision.
-            let split = error.message.rsplit_once("(split ").and_then(|(_, split)| split.strip_suffix(')'));
+            let split = error
+                .message
+                .rsplit_once("(split ")
+                .and_then(|(_, split)| split.strip_suffix(')'));
             if let Some(split) = split {
                 self.config.abandon.push(split.to_owned());
             }
@@ -118,7 +154,11 @@ impl Host {
         let running = self.running.as_mut()?;
         let (warnings, runtime, decided) = (self.warnings.clone(), &self.runtime, &self.decided);
         tracing::subscriber::with_default(warnings, || {
-            scan::update(std::sync::Arc::make_mut(&mut running.source.decided), decided).unwrap();
+            scan::update(
+                std::sync::Arc::make_mut(&mut running.source.decided),
+                decided,
+            )
+            .unwrap();
             // On this thread, whose warnings are collected.
             let found = running.source.scanner.discover(&running.source.decided);
             let splits = match found {
@@ -152,7 +192,11 @@ impl Host {
     }
 
     pub(super) fn stop_or_start(&mut self, folder: &mut LogFolder) {
-        if self.is_up() { self.stop(folder) } else { self.start(folder) }
+        if self.is_up() {
+            self.stop(folder)
+        } else {
+            self.start(folder)
+        }
     }
 
     pub(super) fn stop(&mut self, folder: &mut LogFolder) {
@@ -193,8 +237,13 @@ impl Running {
             self.positions.insert(split.clone(), reader.position());
             match read {
                 Read::Batch(batch) => {
-                    let lines = batch.bytes.strip_suffix(b"\n").unwrap().split(|byte| *byte == b'\n');
-                    self.pending.extend(lines.map(|line| String::from_utf8_lossy(line).into_owned()));
+                    let lines = batch
+                        .bytes
+                        .strip_suffix(b"\n")
+                        .unwrap()
+                        .split(|byte| *byte == b'\n');
+                    self.pending
+                        .extend(lines.map(|line| String::from_utf8_lossy(line).into_owned()));
                 }
                 Read::Skipped => panic!("a file has no gaps"),
                 Read::Undecodable(bad) => return Err(bad.error),

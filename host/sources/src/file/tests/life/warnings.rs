@@ -31,7 +31,8 @@ impl Visit for Text {
 
 impl Subscriber for Warnings {
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
-        *metadata.level() <= Level::WARN || metadata.target().starts_with("weir") && std::env::var_os("WEIR_TRACE").is_some()
+        *metadata.level() <= Level::WARN
+            || metadata.target().starts_with("weir") && std::env::var_os("WEIR_TRACE").is_some()
     }
 
     fn event(&self, event: &Event<'_>) {

@@ -5,43 +5,93 @@ use super::*;
 const REJECT: &str = r#","unknown_fields":"reject""#;
 
 fn table(columns: &[&str]) -> Step {
-    let columns: Vec<_> = columns.iter().map(|name| serde_json::json!({ "name": name, "type": "INT" })).collect();
+    let columns: Vec<_> = columns
+        .iter()
+        .map(|name| serde_json::json!({ "name": name, "type": "INT" }))
+        .collect();
     answer(&serde_json::json!({ "msg": "success", "code": 0, "data": { "properties": columns, "keysType": "UNIQUE_KEYS" } }).to_string())
 }
 
 /// A writer with an open load into a table of `id` and `v`.
 fn writing(more: &str) -> (Instance<TwoPhase<Script>>, Script) {
-    let script = Script::new([integrated(), table(&["id", "v"]), to_be(), load(&success(1))]);
+    let script = Script::new([
+        integrated(),
+        table(&["id", "v"]),
+        to_be(),
+        load(&success(1)),
+    ]);
     let (mut sink, _) = instance(&setup(Role::Writer, Format::Json, more), script.clone()).unwrap();
     sink.begin(transaction()).unwrap();
     (sink, script)
 }
 
 fn rejected(sink: &mut Instance<TwoPhase<Script>>, batch: &RecordBatch) -> Vec<u32> {
-    sink.invoke(LABEL, batch).unwrap().iter().map(|rejection| rejection.index).collect()
+    sink.invoke(LABEL, batch)
+        .unwrap()
+        .iter()
+        .map(|rejection| rejection.index)
+        .collect()
 }
 
 fn opened(format: Format, header: &[&str], more: &str, steps: Vec<Step>) -> Result<(), String> {
     let mut setup = setup(Role::Writer, format, more);
     setup.input.columns = header.iter().map(|name| (*name).to_owned()).collect();
     let error = |error: Error| format!("{:?}: {}", error.kind, error.message);
-    instance(&setup, Script::new(steps)).map(drop).map_err(error)
+    instance(&setup, Script::new(steps))
+        .map(drop)
+        .map_err(error)
 }
 
 #[test]
 fn a_record_with_text_behind_its_object_is_rejected() {
     let good = r#"{"id":1,"v":"}{"}"#;
-    for more in ["", r#","unknown_fields":"ignore""#, r#","load_headers":{"jsonpaths":"[]"}"#] {
+    for more in [
+        "",
+        r#","unknown_fields":"ignore""#,
+        r#","load_headers":{"jsonpaths":"[]"}"#,
+    ] {
         let (mut sink, script) = writing(more);
-        let batch = lines(&[good, good, &good.repeat(2), good, r#"{"id":1} x"#, "{\"id\":1} \r", r#"{"id":1},"#, good]);
+        let batch = lines(&[
+            good,
+            good,
+            &good.repeat(2),
+            good,
+            r#"{"id":1} x"#,
+            "{\"id\":1} \r",
+            r#"{"id":1},"#,
+            good,
+        ]);
         assert_eq!(rejected(&mut sink, &batch), [2, 4, 6]);
-        assert_eq!(script.body(), format!("{good}\n{good}\n{good}\n{{\"id\":1}} \r\n{good}\n"));
+        assert_eq!(
+            script.body(),
+            format!("{good}\n{good}\n{good}\n{{\"id\":1}} \r\n{good}\n")
+        );
     }
     // Messages of Kafka: an empty one, one of two lines, and one object on two lines.
     let (mut sink, script) = writing("");
-    let values = Column { bytes: b"{}\n{}{\n}".to_vec(), ends: vec![0, 5, 8], absent: vec![] };
-    assert_eq!(rejected(&mut sink, &RecordBatch { framing: Framing::Bare, values, ..lines(&["", "", ""]) }), [0, 1]);
-    assert_eq!((script.body().as_str(), sink.precommit(LABEL).unwrap().records), ("{ }\n", Some(1)));
+    let values = Column {
+        bytes: b"{}\n{}{\n}".to_vec(),
+        ends: vec![0, 5, 8],
+        absent: vec![],
+    };
+    assert_eq!(
+        rejected(
+            &mut sink,
+            &RecordBatch {
+                framing: Framing::Bare,
+                values,
+                ..lines(&["", "", ""])
+            }
+        ),
+        [0, 1]
+    );
+    assert_eq!(
+        (
+            script.body().as_str(),
+            sink.precommit(LABEL).unwrap().records
+        ),
+        ("{ }\n", Some(1))
+    );
 }
 
 #[test]
@@ -54,21 +104,46 @@ fn the_keys_of_every_record_are_checked() {
         (REJECT, r#"{"id":1,"V":2}"#, &[200]),
         (REJECT, r#"{"\u0076":{"colour":2}}"#, &[]),
         (r#","unknown_fields":"ignore""#, r#"{"id":1,"V":2}"#, &[]),
-        (r#","unknown_fields":"reject","columns":"id,v,w,x=f(y,z)""#, r#"{"id":1,"w":2}"#, &[]),
-        (r#","unknown_fields":"reject","columns":"id,v,w,x=f(y,z)""#, r#"{"id":1,"x":2}"#, &[200]),
-        (r#","unknown_fields":"reject","load_headers":{"hidden_columns":"__DORIS_DELETE_SIGN__"}"#, r#"{"__DORIS_DELETE_SIGN__":1}"#, &[]),
-        (r#","unknown_fields":"reject","load_headers":{"hidden_columns":"__DORIS_DELETE_SIGN__"}"#, r#"{"deleted":1}"#, &[200]),
+        (
+            r#","unknown_fields":"reject","columns":"id,v,w,x=f(y,z)""#,
+            r#"{"id":1,"w":2}"#,
+            &[],
+        ),
+        (
+            r#","unknown_fields":"reject","columns":"id,v,w,x=f(y,z)""#,
+            r#"{"id":1,"x":2}"#,
+            &[200],
+        ),
+        (
+            r#","unknown_fields":"reject","load_headers":{"hidden_columns":"__DORIS_DELETE_SIGN__"}"#,
+            r#"{"__DORIS_DELETE_SIGN__":1}"#,
+            &[],
+        ),
+        (
+            r#","unknown_fields":"reject","load_headers":{"hidden_columns":"__DORIS_DELETE_SIGN__"}"#,
+            r#"{"deleted":1}"#,
+            &[200],
+        ),
         (REJECT, r#"{"id":1,"__DORIS_DELETE_SIGN__":1}"#, &[200]),
     ] {
         let (mut sink, _) = writing(more);
         assert_eq!(rejected(&mut sink, &lines(&usual)), [0; 0]);
         for _ in 0..2 {
-            assert_eq!(rejected(&mut sink, &with(record)), expected, "{more} {record}");
+            assert_eq!(
+                rejected(&mut sink, &with(record)),
+                expected,
+                "{more} {record}"
+            );
         }
     }
     let (mut sink, _) = writing("");
     sink.invoke(LABEL, &lines(&usual)).unwrap();
-    assert!(sink.invoke(LABEL, &with(r#"{"id":1,"V":2}"#)).unwrap_err().message.contains("`V` differs from the column `v`"));
+    assert!(
+        sink.invoke(LABEL, &with(r#"{"id":1,"V":2}"#))
+            .unwrap_err()
+            .message
+            .contains("`V` differs from the column `v`")
+    );
 }
 
 #[test]
@@ -77,8 +152,15 @@ fn a_column_that_was_added_during_a_load_makes_it_begin_again() {
         let (mut sink, script) = writing(more);
         script.pause(2_000);
         script.then([table(&["id", "v", "colour"])]);
-        let error = sink.invoke(LABEL, &lines(&[r#"{"id":1,"colour":2}"#])).unwrap_err();
-        assert!(error.kind == ErrorKind::Unavailable && error.message.contains("has got the column colour"), "{}", error.message);
+        let error = sink
+            .invoke(LABEL, &lines(&[r#"{"id":1,"colour":2}"#]))
+            .unwrap_err();
+        assert!(
+            error.kind == ErrorKind::Unavailable
+                && error.message.contains("has got the column colour"),
+            "{}",
+            error.message
+        );
         assert_eq!(script.body(), "");
     }
 }
@@ -88,7 +170,10 @@ fn a_load_begins_with_the_columns_that_were_added_or_dropped_before() {
     let (mut sink, script) = writing(REJECT);
     let batch = lines(&[r#"{"id":1,"v":2}"#, r#"{"id":1,"colour":2}"#]);
     assert_eq!(rejected(&mut sink, &batch), [1]);
-    for (pause_ms, columns, expected) in [(2_000, &["id", "v", "colour"][..], &[][..]), (60_000, &["id", "colour"], &[0])] {
+    for (pause_ms, columns, expected) in [
+        (2_000, &["id", "v", "colour"][..], &[][..]),
+        (60_000, &["id", "colour"], &[0]),
+    ] {
         sink.precommit(LABEL).unwrap();
         script.pause(pause_ms);
         script.then([table(columns), to_be(), load(&success(2))]);
@@ -101,28 +186,64 @@ fn a_load_begins_with_the_columns_that_were_added_or_dropped_before() {
 fn nothing_is_rejected_or_passed_without_a_current_schema() {
     let (mut sink, script) = writing(REJECT);
     script.pause(2_000);
-    script.then([Step::Fail(unreachable("fe1:8030")), Step::Fail(unreachable("fe2:8030"))]);
-    assert_eq!(sink.invoke(LABEL, &lines(&[r#"{"colour":2}"#])).unwrap_err().kind, ErrorKind::Unavailable);
-    let denied = answer(r#"{"msg":"Unauthorized","code":401,"data":"Access denied; you need the Select_priv privilege"}"#);
-    assert!(opened(Format::Json, &[], REJECT, vec![integrated(), denied]).unwrap_err().contains("grant the user SELECT"));
+    script.then([
+        Step::Fail(unreachable("fe1:8030")),
+        Step::Fail(unreachable("fe2:8030")),
+    ]);
+    assert_eq!(
+        sink.invoke(LABEL, &lines(&[r#"{"colour":2}"#]))
+            .unwrap_err()
+            .kind,
+        ErrorKind::Unavailable
+    );
+    let denied = answer(
+        r#"{"msg":"Unauthorized","code":401,"data":"Access denied; you need the Select_priv privilege"}"#,
+    );
+    assert!(
+        opened(Format::Json, &[], REJECT, vec![integrated(), denied])
+            .unwrap_err()
+            .contains("grant the user SELECT")
+    );
     let mapped = r#","unknown_fields":"reject","load_headers":{"jsonpaths":"[]"}"#;
-    assert!(opened(Format::Json, &[], mapped, vec![]).unwrap_err().contains("`jsonpaths`"));
+    assert!(
+        opened(Format::Json, &[], mapped, vec![])
+            .unwrap_err()
+            .contains("`jsonpaths`")
+    );
 }
 
 #[test]
 fn a_partial_update_needs_its_columns() {
     let target = || vec![integrated(), table(&["id", "v"])];
-    for header in [r#""partial_columns":"TRUE""#, r#""unique_key_update_mode":"UPDATE_FIXED_COLUMNS""#] {
+    for header in [
+        r#""partial_columns":"TRUE""#,
+        r#""unique_key_update_mode":"UPDATE_FIXED_COLUMNS""#,
+    ] {
         let more = format!(r#","load_headers":{{{header}}}"#);
         for format in [Format::Json, Format::Csv] {
             let error = opened(format, &[], &more, vec![]).unwrap_err();
-            assert!(error.contains("Refused: ") && error.contains("`columns`") && error.contains("FLEXIBLE"), "{error}");
+            assert!(
+                error.contains("Refused: ")
+                    && error.contains("`columns`")
+                    && error.contains("FLEXIBLE"),
+                "{error}"
+            );
             opened(format, &[], &format!(r#"{more},"columns":"id""#), target()).unwrap();
         }
         opened(Format::Csv, &["id"], &more, target()).unwrap();
-        instance(&setup(Role::Committer, Format::Json, &more), Script::default()).unwrap();
+        instance(
+            &setup(Role::Committer, Format::Json, &more),
+            Script::default(),
+        )
+        .unwrap();
     }
-    opened(Format::Json, &[], r#","load_headers":{"partial_columns":"false"}"#, target()).unwrap();
+    opened(
+        Format::Json,
+        &[],
+        r#","load_headers":{"partial_columns":"false"}"#,
+        target(),
+    )
+    .unwrap();
 }
 
 #[test]
@@ -130,15 +251,43 @@ fn hidden_columns_leave_the_checks_of_csv_on() {
     let hidden = r#","load_headers":{"hidden_columns":"__DORIS_DELETE_SIGN__"}"#;
     let target = || vec![integrated(), table(&["id", "v"])];
     for more in ["", hidden] {
-        opened(Format::Csv, &["id", "__DORIS_DELETE_SIGN__"], more, target()).unwrap();
-        assert!(opened(Format::Csv, &["id", "w", "__DORIS_DELETE_SIGN__"], more, target()).unwrap_err().contains("has no column w;"));
+        opened(
+            Format::Csv,
+            &["id", "__DORIS_DELETE_SIGN__"],
+            more,
+            target(),
+        )
+        .unwrap();
+        assert!(
+            opened(
+                Format::Csv,
+                &["id", "w", "__DORIS_DELETE_SIGN__"],
+                more,
+                target()
+            )
+            .unwrap_err()
+            .contains("has no column w;")
+        );
     }
-    opened(Format::Csv, &["id", "w"], r#","unknown_fields":"ignore""#, target()).unwrap();
-    let error = opened(Format::Json, &[], &format!(r#"{hidden},"columns":"id,v""#), vec![]).unwrap_err();
+    opened(
+        Format::Csv,
+        &["id", "w"],
+        r#","unknown_fields":"ignore""#,
+        target(),
+    )
+    .unwrap();
+    let error = opened(
+        Format::Json,
+        &[],
+        &format!(r#"{hidden},"columns":"id,v""#),
+        vec![],
+    )
+    .unwrap_err();
     assert!(error.contains("Doris ignores `hidden_columns`"), "{error}");
 
     let script = Script::new(target().into_iter().chain([to_be(), load(&success(1))]));
-    let (mut sink, _) = instance(&setup(Role::Writer, Format::Csv, hidden), script.clone()).unwrap();
+    let (mut sink, _) =
+        instance(&setup(Role::Writer, Format::Csv, hidden), script.clone()).unwrap();
     sink.begin(transaction()).unwrap();
     sink.invoke(LABEL, &lines(&["1,,0"])).unwrap();
     assert_eq!(script.body(), "1\x1f\\N\x1f0\x1e");

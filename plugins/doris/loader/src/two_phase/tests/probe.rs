@@ -6,8 +6,14 @@ const SCHEMA: &str = r#"{"msg":"success","code":0,"data":{"properties":[{"name":
 
 fn probe(columns: &[&str], more: &str, steps: Vec<Step>) -> (Option<Error>, Script) {
     let script = Script::new(steps);
-    let input = Input { format: Format::Csv, columns: columns.iter().map(|name| (*name).to_owned()).collect() };
-    let setup = Setup { input, ..setup(Role::Probe, Format::Csv, more) };
+    let input = Input {
+        format: Format::Csv,
+        columns: columns.iter().map(|name| (*name).to_owned()).collect(),
+    };
+    let setup = Setup {
+        input,
+        ..setup(Role::Probe, Format::Csv, more)
+    };
     let error = instance(&setup, script.clone()).err();
     script.assert_used_up();
     (error, script)
@@ -48,7 +54,13 @@ fn a_probe_finds_what_would_stop_the_run() {
     assert_eq!(error.unwrap().kind, ErrorKind::Refused);
     let (error, _) = probe(&["id", "price"], "", vec![answer(SCHEMA), answer(SCHEMA)]);
     let error = error.unwrap();
-    assert!(error.kind == ErrorKind::Refused && error.message.contains("price") && error.message.contains("Amount"), "{}", error.message);
+    assert!(
+        error.kind == ErrorKind::Refused
+            && error.message.contains("price")
+            && error.message.contains("Amount"),
+        "{}",
+        error.message
+    );
     let (error, _) = probe(&[], "", vec![Step::Fail(not_granted("fe1:8030"))]);
     assert_eq!(error.unwrap().kind, ErrorKind::Refused);
     let (error, _) = probe(
@@ -57,31 +69,62 @@ fn a_probe_finds_what_would_stop_the_run() {
         vec![
             answer(SCHEMA),
             answer(SCHEMA),
-            answer(r#"{"status":"FAILED","msg":"Access denied; you need (at least one of) the (LOAD) privilege(s) for this operation"}"#),
+            answer(
+                r#"{"status":"FAILED","msg":"Access denied; you need (at least one of) the (LOAD) privilege(s) for this operation"}"#,
+            ),
         ],
     );
     assert_eq!(error.unwrap().kind, ErrorKind::Refused);
-    let old = vec![answer(SCHEMA), answer(SCHEMA), to_be(), answer(r#"{"status":"FAILED","msg":"No transaction id selected."}"#)];
+    let old = vec![
+        answer(SCHEMA),
+        answer(SCHEMA),
+        to_be(),
+        answer(r#"{"status":"FAILED","msg":"No transaction id selected."}"#),
+    ];
     let (error, _) = probe(&[], "", old);
     assert!(error.unwrap().message.contains("2.1"));
     let down: TransportError = unreachable("fe2:8030");
     let no_such = "transaction not found, label=weir-probe";
-    let steps = vec![answer(SCHEMA), Step::Fail(down.clone()), to_be(), to_be_2pc(), two_phase("ANALYSIS_ERROR", no_such)];
-    let steps = steps.into_iter().chain([state("UNKNOWN"), Step::Fail(down)]).collect();
+    let steps = vec![
+        answer(SCHEMA),
+        Step::Fail(down.clone()),
+        to_be(),
+        to_be_2pc(),
+        two_phase("ANALYSIS_ERROR", no_such),
+    ];
+    let steps = steps
+        .into_iter()
+        .chain([state("UNKNOWN"), Step::Fail(down)])
+        .collect();
     let (error, _) = probe(&["id"], "", steps);
     assert!(error.is_none(), "one front end is enough: {error:?}");
 }
 
 /// The steps after a valid schema.
 fn fine() -> Vec<Step> {
-    vec![to_be(), to_be_2pc(), integrated(), state("UNKNOWN"), state("UNKNOWN")]
+    vec![
+        to_be(),
+        to_be_2pc(),
+        integrated(),
+        state("UNKNOWN"),
+        state("UNKNOWN"),
+    ]
 }
 
 #[test]
 fn a_probe_does_not_need_the_right_to_read_the_table() {
-    let denied = "Access denied; you need (at least one of) the Admin_priv,Select_priv privilege(s) for this operation";
-    let unseen = || answer(&format!(r#"{{"msg":"Unauthorized","code":401,"data":"{denied}","count":0}}"#));
-    let (error, _) = probe(&["id", "price"], "", [unseen(), unseen()].into_iter().chain(fine()).collect());
+    let denied = "Access denied; you need (at least one of) the Admin_priv,Select_priv \
+                  privilege(s) for this operation";
+    let unseen = || {
+        answer(&format!(
+            r#"{{"msg":"Unauthorized","code":401,"data":"{denied}","count":0}}"#
+        ))
+    };
+    let (error, _) = probe(
+        &["id", "price"],
+        "",
+        [unseen(), unseen()].into_iter().chain(fine()).collect(),
+    );
     assert!(error.is_none(), "{error:?}");
 }
 
@@ -89,18 +132,38 @@ fn a_probe_does_not_need_the_right_to_read_the_table() {
 fn keys_of_json_are_compared_by_exact_case_where_they_are_known() {
     let probe = |keys: &[&str], more: &str, steps: Vec<Step>| {
         let script = Script::new([answer(SCHEMA), answer(SCHEMA)].into_iter().chain(steps));
-        let input = Input { format: Format::Json, columns: keys.iter().map(|name| (*name).to_owned()).collect() };
-        let error = instance(&Setup { input, ..setup(Role::Probe, Format::Json, more) }, script.clone()).err();
+        let input = Input {
+            format: Format::Json,
+            columns: keys.iter().map(|name| (*name).to_owned()).collect(),
+        };
+        let error = instance(
+            &Setup {
+                input,
+                ..setup(Role::Probe, Format::Json, more)
+            },
+            script.clone(),
+        )
+        .err();
         script.assert_used_up();
         error
     };
     let error = probe(&["id", "amount"], "", vec![]).unwrap();
-    assert!(error.kind == ErrorKind::Refused && error.message.contains("`amount` differs from the column `Amount`"), "{}", error.message);
+    assert!(
+        error.kind == ErrorKind::Refused
+            && error
+                .message
+                .contains("`amount` differs from the column `Amount`"),
+        "{}",
+        error.message
+    );
     for (keys, more) in [
         (&["id", "Amount"][..], ""),
         (&["id", "goes_nowhere"], ""),
         (&[], ""),
-        (&["id", "amount"], r#","load_headers":{"jsonpaths":"[\"$.id\",\"$.amount\"]"}"#),
+        (
+            &["id", "amount"],
+            r#","load_headers":{"jsonpaths":"[\"$.id\",\"$.amount\"]"}"#,
+        ),
     ] {
         let error = probe(keys, more, fine());
         assert!(error.is_none(), "{keys:?}: {error:?}");
@@ -109,7 +172,13 @@ fn keys_of_json_are_compared_by_exact_case_where_they_are_known() {
 
 #[test]
 fn a_probe_refuses_decoupled_storage() {
-    let steps = vec![answer(SCHEMA), answer(SCHEMA), to_be(), to_be_2pc(), two_phase("Success", "label [weir-probe] abort successfully.")];
+    let steps = vec![
+        answer(SCHEMA),
+        answer(SCHEMA),
+        to_be(),
+        to_be_2pc(),
+        two_phase("Success", "label [weir-probe] abort successfully."),
+    ];
     let (error, _) = probe(&["id"], "", steps);
     assert!(error.unwrap().message.contains("decoupled"));
 }
@@ -117,28 +186,76 @@ fn a_probe_refuses_decoupled_storage() {
 #[test]
 fn a_follower_that_cannot_pass_on_the_password_is_explained() {
     let bad = || answer(r#"{"msg":"Error","code":1,"data":"Bad authority","count":0}"#);
-    let (error, _) = probe(&["id"], "", vec![answer(SCHEMA), answer(SCHEMA), to_be(), to_be_2pc(), integrated(), bad(), bad()]);
+    let (error, _) = probe(
+        &["id"],
+        "",
+        vec![
+            answer(SCHEMA),
+            answer(SCHEMA),
+            to_be(),
+            to_be_2pc(),
+            integrated(),
+            bad(),
+            bad(),
+        ],
+    );
     let error = error.unwrap();
-    assert!(error.message.contains("name every front end in `fe`, or change the password"), "{}", error.message);
+    assert!(
+        error
+            .message
+            .contains("name every front end in `fe`, or change the password"),
+        "{}",
+        error.message
+    );
 }
 
 #[test]
 fn a_probe_finds_a_master_that_cannot_be_asked() {
     let to_master = || redirect("http://10.0.0.1:8030", "/api/shop/get_load_state");
     let no_such = "transaction not found, label=weir-probe";
-    let before = || vec![answer(SCHEMA), answer(SCHEMA), to_be(), to_be_2pc(), two_phase("ANALYSIS_ERROR", no_such)];
+    let before = || {
+        vec![
+            answer(SCHEMA),
+            answer(SCHEMA),
+            to_be(),
+            to_be_2pc(),
+            two_phase("ANALYSIS_ERROR", no_such),
+        ]
+    };
     let (error, _) = probe(
         &["id"],
         "",
         before()
             .into_iter()
-            .chain([to_master(), Step::Fail(not_granted("10.0.0.1:8030")), to_master(), Step::Fail(not_granted("10.0.0.1:8030"))])
+            .chain([
+                to_master(),
+                Step::Fail(not_granted("10.0.0.1:8030")),
+                to_master(),
+                Step::Fail(not_granted("10.0.0.1:8030")),
+            ])
             .collect(),
     );
     let error = error.unwrap();
     assert_eq!(error.kind, ErrorKind::Refused);
-    assert!(error.message.contains("add `10.0.0.1:8030`"), "{}", error.message);
-    let (error, _) =
-        probe(&["id"], "", before().into_iter().chain([to_master(), Step::Fail(not_granted("10.0.0.1:8030")), state("UNKNOWN")]).collect());
-    assert!(error.is_none(), "the master is the other front end: {error:?}");
+    assert!(
+        error.message.contains("add `10.0.0.1:8030`"),
+        "{}",
+        error.message
+    );
+    let (error, _) = probe(
+        &["id"],
+        "",
+        before()
+            .into_iter()
+            .chain([
+                to_master(),
+                Step::Fail(not_granted("10.0.0.1:8030")),
+                state("UNKNOWN"),
+            ])
+            .collect(),
+    );
+    assert!(
+        error.is_none(),
+        "the master is the other front end: {error:?}"
+    );
 }

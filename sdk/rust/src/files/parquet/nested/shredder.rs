@@ -1,4 +1,5 @@
-//! Takes a nested value apart, in one pass over its JSON. Each leaf has its own buffer, so the order of a struct's fields does not matter.
+//! Takes a nested value apart, in one pass over its JSON. Each leaf has its own buffer, so the
+//! order of a struct's fields does not matter.
 
 use std::borrow::Cow;
 use std::cell::RefCell;
@@ -46,13 +47,20 @@ struct Levels {
 impl Levels {
     /// Those inside a value that is not null.
     fn present(self, node: &Node) -> Self {
-        Self { definition: self.definition + u8::from(!node.required), ..self }
+        Self {
+            definition: self.definition + u8::from(!node.required),
+            ..self
+        }
     }
 
     /// Those of an item, from those inside its list or map.
     fn item(self, index: usize) -> Self {
         Self {
-            repetition: if index == 0 { self.repetition } else { self.depth + 1 },
+            repetition: if index == 0 {
+                self.repetition
+            } else {
+                self.depth + 1
+            },
             definition: self.definition + 1,
             depth: self.depth + 1,
         }
@@ -61,7 +69,12 @@ impl Levels {
 
 /// See [`Tree::read`].
 #[inline(never)]
-pub(super) fn shred(tree: &Tree, cells: &Cells<'_>, json: &str, out: &mut Vec<u8>) -> Result<usize, String> {
+pub(super) fn shred(
+    tree: &Tree,
+    cells: &Cells<'_>,
+    json: &str,
+    out: &mut Vec<u8>,
+) -> Result<usize, String> {
     BUFFERS.with_borrow_mut(|buffers| {
         // A tree has no more leaves than nodes.
         if buffers.seen_in.len() <= tree.root.number {
@@ -69,7 +82,8 @@ pub(super) fn shred(tree: &Tree, cells: &Cells<'_>, json: &str, out: &mut Vec<u8
             buffers.seen_in.resize(tree.root.number + 1, 0);
         }
         let mut cursor = Cursor::new(json);
-        let result = Shredder { cells, buffers }.add_nested(&tree.root, &mut cursor, Levels::default());
+        let result =
+            Shredder { cells, buffers }.add_nested(&tree.root, &mut cursor, Levels::default());
         for entries in buffers.entries.iter_mut().take(tree.leaves.len()) {
             append(out, entries);
             out.push(END);
@@ -89,23 +103,37 @@ impl Shredder<'_> {
     /// Takes the cursor's next value.
     #[inline(always)]
     fn add(&mut self, node: &Node, cursor: &mut Cursor<'_>, levels: Levels) -> Result<(), String> {
-        let Shape::Leaf(column) = &node.shape else { return self.add_nested(node, cursor, levels) };
-        let ((written, is_plain), Buffers { entries, text, .. }) = (cursor.value().ok_or_else(|| node.misfit())?, &mut *self.buffers);
-        match value_of(written, is_plain, column.kind == Kind::Json, text).ok_or_else(|| node.blame(NOT_UNICODE))? {
+        let Shape::Leaf(column) = &node.shape else {
+            return self.add_nested(node, cursor, levels);
+        };
+        let ((written, is_plain), Buffers { entries, text, .. }) = (
+            cursor.value().ok_or_else(|| node.misfit())?,
+            &mut *self.buffers,
+        );
+        match value_of(written, is_plain, column.kind == Kind::Json, text)
+            .ok_or_else(|| node.blame(NOT_UNICODE))?
+        {
             Value::Null => self.add_null(node, levels),
             value => leaf(self.cells, entries, node, value, levels).map_err(|why| node.blame(why)),
         }
     }
 
     #[inline(never)]
-    fn add_nested(&mut self, node: &Node, cursor: &mut Cursor<'_>, levels: Levels) -> Result<(), String> {
+    fn add_nested(
+        &mut self,
+        node: &Node,
+        cursor: &mut Cursor<'_>,
+        levels: Levels,
+    ) -> Result<(), String> {
         let (inside, mut count) = (levels.present(node), 0);
         match (&node.shape, cursor.peek()) {
             (_, Some(b'n')) => {
                 cursor.value().ok_or_else(|| node.misfit())?;
                 return self.add_null(node, levels);
             }
-            (Shape::Struct(fields, names, _), Some(b'{')) => return self.add_struct(node, fields, names, cursor, inside),
+            (Shape::Struct(fields, names, _), Some(b'{')) => {
+                return self.add_struct(node, fields, names, cursor, inside);
+            }
             (Shape::List(item), Some(b'[')) => {
                 cursor.enter();
                 while cursor.has_more(b']').ok_or_else(|| node.misfit())? {
@@ -115,10 +143,19 @@ impl Shredder<'_> {
             }
             (Shape::Map(pair), _) => {
                 let ([key, value], mut seen) = (&**pair, BTreeSet::new());
-                for (name, written) in node.entries(cursor.value().ok_or_else(|| node.misfit())?.0)? {
-                    leaf(self.cells, &mut self.buffers.entries, key, Value::Text(name.as_bytes()), inside.item(count))?;
+                for (name, written) in
+                    node.entries(cursor.value().ok_or_else(|| node.misfit())?.0)?
+                {
+                    leaf(
+                        self.cells,
+                        &mut self.buffers.entries,
+                        key,
+                        Value::Text(name.as_bytes()),
+                        inside.item(count),
+                    )?;
                     self.add_written(value, written, inside.item(count))?;
-                    seen.replace(name).map_or(Ok(()), |name| Err(twice(&name)))?;
+                    seen.replace(name)
+                        .map_or(Ok(()), |name| Err(twice(&name)))?;
                     count += 1;
                 }
             }
@@ -130,13 +167,23 @@ impl Shredder<'_> {
         Ok(())
     }
 
-    fn add_struct(&mut self, node: &Node, fields: &[Node], names: &Matcher, cursor: &mut Cursor<'_>, inside: Levels) -> Result<(), String> {
+    fn add_struct(
+        &mut self,
+        node: &Node,
+        fields: &[Node],
+        names: &Matcher,
+        cursor: &mut Cursor<'_>,
+        inside: Levels,
+    ) -> Result<(), String> {
         self.buffers.structs += 1;
         let (this, mut next, mut found, mut others) = (self.buffers.structs, 0, 0, Vec::new());
         cursor.enter();
         while cursor.has_more(b'}').ok_or_else(|| node.misfit())? {
             // Fields usually come in their order.
-            if !fields.get(next).is_some_and(|field| cursor.pass_label(&field.label)) {
+            if !fields
+                .get(next)
+                .is_some_and(|field| cursor.pass_label(&field.label))
+            {
                 match find_field(names, cursor, &mut others).ok_or_else(|| node.misfit())? {
                     Some(place) => next = place,
                     None => continue,
@@ -149,27 +196,49 @@ impl Shredder<'_> {
             self.add(field, cursor, inside)?;
             (next, found) = (next + 1, found + 1);
         }
-        if found < fields.len() || !others.is_empty() { self.end_struct(node, others, this, inside) } else { Ok(()) }
+        if found < fields.len() || !others.is_empty() {
+            self.end_struct(node, others, this, inside)
+        } else {
+            Ok(())
+        }
     }
 
     /// Takes the members without a field of their name, and fills the missing fields.
     #[inline(never)]
-    fn end_struct(&mut self, node: &Node, others: Others<'_>, this: u64, inside: Levels) -> Result<(), String> {
-        let Shape::Struct(fields, names, may_differ) = &node.shape else { return Err(node.misfit()) };
+    fn end_struct(
+        &mut self,
+        node: &Node,
+        others: Others<'_>,
+        this: u64,
+        inside: Levels,
+    ) -> Result<(), String> {
+        let Shape::Struct(fields, names, may_differ) = &node.shape else {
+            return Err(node.misfit());
+        };
         for (name, written) in others {
-            let is_free =
-                |place| *may_differ && fields.get(place).is_some_and(|field: &Node| self.buffers.seen_in.get(field.number) != Some(&this));
-            match names.other(&name, is_free).and_then(|place| fields.get(place)) {
+            let is_free = |place| {
+                *may_differ
+                    && fields.get(place).is_some_and(|field: &Node| {
+                        self.buffers.seen_in.get(field.number) != Some(&this)
+                    })
+            };
+            match names
+                .other(&name, is_free)
+                .and_then(|place| fields.get(place))
+            {
                 Some(field) => {
                     self.see(field, this);
                     self.add_written(field, written, inside)?;
                 }
                 None if self.cells.0.unknown == Unknown::Reject => {
-                    return Err(
-                        node.blame(&format!("its field {name:?} {NO_COLUMN}; add it to the struct, or set `unknown_fields: ignore`"))
-                    );
+                    return Err(node.blame(&format!(
+                        "its field {name:?} {NO_COLUMN}; add it to the struct, or set \
+                         `unknown_fields: ignore`"
+                    )));
                 }
-                None => warn_of_dropped(&format!("{}.{name}", node.path), || "to write it, add it to the struct".into()),
+                None => warn_of_dropped(&format!("{}.{name}", node.path), || {
+                    "to write it, add it to the struct".into()
+                }),
             }
         }
         for field in fields {
@@ -183,7 +252,10 @@ impl Shredder<'_> {
     /// False if the struct of this number has had the field before.
     #[inline(always)]
     fn see(&mut self, field: &Node, number: u64) -> bool {
-        self.buffers.seen_in.get_mut(field.number).is_some_and(|last| std::mem::replace(last, number) != number)
+        self.buffers
+            .seen_in
+            .get_mut(field.number)
+            .is_some_and(|last| std::mem::replace(last, number) != number)
     }
 
     #[inline(never)]
@@ -193,7 +265,10 @@ impl Shredder<'_> {
 
     fn add_null(&mut self, node: &Node, levels: Levels) -> Result<(), String> {
         if node.required {
-            return Err(format!("its part {:?} is required, but is missing or null", node.name));
+            return Err(format!(
+                "its part {:?} is required, but is missing or null",
+                node.name
+            ));
         }
         self.stop(node, levels);
         Ok(())
@@ -201,14 +276,24 @@ impl Shredder<'_> {
 
     /// No leaf inside the node has a value.
     fn stop(&mut self, node: &Node, levels: Levels) {
-        let leaves = self.buffers.entries.get_mut(node.leaves.clone()).into_iter().flatten();
+        let leaves = self
+            .buffers
+            .entries
+            .get_mut(node.leaves.clone())
+            .into_iter()
+            .flatten();
         leaves.for_each(|out| out.extend([levels.repetition, levels.definition, NULL]));
     }
 }
 
-/// Passes a name, and gives the place of its field. A member without one goes into `others`. `None` is a mistake in the JSON.
+/// Passes a name, and gives the place of its field. A member without one goes into `others`. `None`
+/// is a mistake in the JSON.
 #[inline(never)]
-fn find_field<'a>(names: &Matcher, cursor: &mut Cursor<'a>, others: &mut Others<'a>) -> Option<Option<usize>> {
+fn find_field<'a>(
+    names: &Matcher,
+    cursor: &mut Cursor<'a>,
+    others: &mut Others<'a>,
+) -> Option<Option<usize>> {
     let name = cursor.name()?;
     let place = names.exact(&name);
     if place.is_none() {
@@ -218,10 +303,20 @@ fn find_field<'a>(names: &Matcher, cursor: &mut Cursor<'a>, others: &mut Others<
 }
 
 #[inline(never)]
-fn leaf(cells: &Cells<'_>, entries: &mut [Vec<u8>], node: &Node, value: Value<'_>, levels: Levels) -> Result<(), &'static str> {
-    let (Shape::Leaf(column), Some(out)) = (&node.shape, entries.get_mut(node.leaves.start)) else { return Err("a leaf is missing") };
+fn leaf(
+    cells: &Cells<'_>,
+    entries: &mut [Vec<u8>],
+    node: &Node,
+    value: Value<'_>,
+    levels: Levels,
+) -> Result<(), &'static str> {
+    let (Shape::Leaf(column), Some(out)) = (&node.shape, entries.get_mut(node.leaves.start)) else {
+        return Err("a leaf is missing");
+    };
     out.extend([levels.repetition, levels.definition]);
-    cells.quick(column, value, out).map_or_else(|| cells.cell(column, value, out), Ok)
+    cells
+        .quick(column, value, out)
+        .map_or_else(|| cells.cell(column, value, out), Ok)
 }
 
 fn twice(name: &str) -> String {

@@ -6,8 +6,18 @@ use crate::table::model::{Change, Column, PLACEHOLDER};
 impl<'a> Comparer<'a> {
     /// The fields of the records' key, in its order. A part of a key is no key.
     pub(super) fn own_key(&self) -> Vec<Pair<'a>> {
-        let find = |name: String| self.pairs.iter().copied().find(|pair| pair.field.name == name);
-        self.schema.key().into_iter().map(find).collect::<Option<_>>().unwrap_or_default()
+        let find = |name: String| {
+            self.pairs
+                .iter()
+                .copied()
+                .find(|pair| pair.field.name == name)
+        };
+        self.schema
+            .key()
+            .into_iter()
+            .map(find)
+            .collect::<Option<_>>()
+            .unwrap_or_default()
     }
 
     pub(super) fn compare_keys(&mut self) -> Result<(), String> {
@@ -18,34 +28,60 @@ impl<'a> Comparer<'a> {
         if !rules.is_keyed || !rules.key.is_empty() || own.is_empty() || own == *stored {
             return Ok(());
         }
-        let has_new_column = pairs.iter().any(|pair| pair.column.is_none()) && self.options.ddl.add_columns;
+        let has_new_column =
+            pairs.iter().any(|pair| pair.column.is_none()) && self.options.ddl.add_columns;
         if stored.is_empty() && !has_new_column {
             return Ok(());
         }
-        let differs = format!("the records have the key {own:?}, and {} has {stored:?}", rules.relation);
+        let differs = format!(
+            "the records have the key {own:?}, and {} has {stored:?}",
+            rules.relation
+        );
         let is_within_stored = own.iter().all(|name| stored.contains(name));
         let has_all_stored = stored.iter().all(|name| own.contains(name));
         let remedy = self.rekey(&pairs, &own);
         // The key of a record that is no change may only choose its partition.
         if !is_within_stored && (has_all_stored || has_new_column || rules.deleted.is_some()) {
             return Err(format!(
-                "{differs}, so different rows would replace each other. If the table's key is right, name it in `key`. Otherwise {remedy}"
+                "{differs}, so different rows would replace each other. If the table's key is \
+                 right, name it in `key`. Otherwise {remedy}"
             ));
         }
         self.differences.push(if has_all_stored {
-            format!("{differs}. Their order matters only for the speed of queries; to change it, {remedy}")
+            format!(
+                "{differs}. Their order matters only for the speed of queries; to change it, \
+                 {remedy}"
+            )
         } else {
-            format!("{differs}, so a change can miss its row. If these records are not older than the table's key, {remedy}")
+            format!(
+                "{differs}, so a change can miss its row. If these records are not older than the \
+                 table's key, {remedy}"
+            )
         });
         Ok(())
     }
 
     fn rekey(&self, pairs: &[Pair<'_>], key: &[String]) -> String {
         let change = |pair: &Pair<'_>| {
-            let new = self.define(*pair, key).ok().or_else(|| pair.column.cloned())?;
-            Some(Change { outer: Vec::new(), old: pair.column.cloned(), new: Column { not_null: true, ..new } })
+            let new = self
+                .define(*pair, key)
+                .ok()
+                .or_else(|| pair.column.cloned())?;
+            Some(Change {
+                outer: Vec::new(),
+                old: pair.column.cloned(),
+                new: Column {
+                    not_null: true,
+                    ..new
+                },
+            })
         };
-        match pairs.iter().map(change).collect::<Option<Vec<_>>>().and_then(|changes| self.target.rekey(self.table, &changes)) {
+        match pairs
+            .iter()
+            .map(change)
+            .collect::<Option<Vec<_>>>()
+            .and_then(|changes| self.target.rekey(self.table, &changes))
+        {
             Some(sql) if pairs.iter().any(|pair| pair.column.is_none()) => with_placeholder(&sql),
             Some(sql) => format!("run: {sql}"),
             None => "give the table that key, or copy into a new table".to_owned(),
@@ -54,8 +90,19 @@ impl<'a> Comparer<'a> {
 
     /// For records that are older than a column of the key.
     pub(super) fn needs_default(&self, lacks: &str, old: &Column) -> String {
-        let change = Change { outer: Vec::new(), old: Some(old.clone()), new: Column { has_default: true, ..old.clone() } };
-        format!("{lacks}, which is part of the key of {}; {}", self.relation(), with_placeholder(&self.target.alter(self.table, &change)))
+        let change = Change {
+            outer: Vec::new(),
+            old: Some(old.clone()),
+            new: Column {
+                has_default: true,
+                ..old.clone()
+            },
+        };
+        format!(
+            "{lacks}, which is part of the key of {}; {}",
+            self.relation(),
+            with_placeholder(&self.target.alter(self.table, &change))
+        )
     }
 }
 

@@ -11,45 +11,90 @@ use crate::table::model::{Change, Column, Options, Table};
 
 impl<'a> Comparer<'a> {
     pub(super) fn new_table(&self) -> Result<Table, String> {
-        let Options { rules, ddl, sorts_by_key, .. } = self.options;
+        let Options {
+            rules,
+            ddl,
+            sorts_by_key,
+            ..
+        } = self.options;
         let pairs = self.lacking()?;
         if pairs.is_empty() {
-            return Err(format!("{} does not exist, and these records have no types; create it, or {DECLARE}", rules.relation));
+            return Err(format!(
+                "{} does not exist, and these records have no types; create it, or {DECLARE}",
+                rules.relation
+            ));
         }
-        if let Some(name) = rules.key.iter().chain(&rules.version).find(|name| pairs.iter().all(|pair| pair.name != *name)) {
-            return Err(format!("the records have no type for {name:?}; correct `key` or `version`, or declare it under `types`"));
+        if let Some(name) = rules
+            .key
+            .iter()
+            .chain(&rules.version)
+            .find(|name| pairs.iter().all(|pair| pair.name != *name))
+        {
+            return Err(format!(
+                "the records have no type for {name:?}; correct `key` or `version`, or declare it \
+                 under `types`"
+            ));
         }
         let key = match &rules.key {
             _ if !rules.is_keyed && !sorts_by_key => Vec::new(),
-            given if given.is_empty() => self.own_key().into_iter().map(|pair| pair.name.to_owned()).collect(),
+            given if given.is_empty() => self
+                .own_key()
+                .into_iter()
+                .map(|pair| pair.name.to_owned())
+                .collect(),
             given => given.clone(),
         };
-        if rules.is_keyed && (key.is_empty() || key.iter().any(|name| pairs.iter().all(|pair| pair.name != name))) {
+        if rules.is_keyed
+            && (key.is_empty()
+                || key
+                    .iter()
+                    .any(|name| pairs.iter().all(|pair| pair.name != name)))
+        {
             return Err(format!(
-                "{} needs a key, and the records have none, or only a part of it; name its columns in `key`",
+                "{} needs a key, and the records have none, or only a part of it; name its \
+                 columns in `key`",
                 rules.relation
             ));
         }
         // A tombstone that is kept as a row has only its key.
-        let keeps_required = !ddl.add_columns && (rules.is_keyed || self.schema.get(DELETED).is_none());
+        let keeps_required =
+            !ddl.add_columns && (rules.is_keyed || self.schema.get(DELETED).is_none());
         let define = |pair: &Pair<'_>| {
-            let is_needed = key.iter().chain(&rules.version).any(|name| name == pair.name);
-            Ok(Column { not_null: is_needed || pair.field.required && keeps_required, ..self.define(*pair, &key)? })
+            let is_needed = key
+                .iter()
+                .chain(&rules.version)
+                .any(|name| name == pair.name);
+            Ok(Column {
+                not_null: is_needed || pair.field.required && keeps_required,
+                ..self.define(*pair, &key)?
+            })
         };
-        Ok(Table { columns: pairs.iter().map(define).collect::<Result<_, String>>()?, key, ..Table::default() })
+        Ok(Table {
+            columns: pairs.iter().map(define).collect::<Result<_, String>>()?,
+            key,
+            ..Table::default()
+        })
     }
 
     pub(super) fn add_columns(&mut self) -> Result<(), String> {
         let Options { rules, ddl, .. } = self.options;
         // The first record may have been a tombstone, which has only a key and metadata.
-        let is_own =
-            |old: &Column| self.table.key.contains(&old.name) || self.field_of(old).is_some_and(|field| field.metadata || field.key);
+        let is_own = |old: &Column| {
+            self.table.key.contains(&old.name)
+                || self
+                    .field_of(old)
+                    .is_some_and(|field| field.metadata || field.key)
+        };
         let may_add = ddl.add_columns || ddl.create && self.table.columns.iter().all(is_own);
         if !may_add && (rules.unknown_fields == Unknown::Ignore || self.options.takes_letters) {
             return Ok(());
         }
         for pair @ Pair { field, name, .. } in self.lacking()? {
-            self.add.push(Change { outer: Vec::new(), old: None, new: self.define(pair, &[])? });
+            self.add.push(Change {
+                outer: Vec::new(),
+                old: None,
+                new: self.define(pair, &[])?,
+            });
             let why = match field.kind {
                 _ if field.has_default => "has a default",
                 _ if field.required => "is required",
@@ -58,8 +103,9 @@ impl<'a> Comparer<'a> {
                 _ => continue,
             };
             self.differences.push(format!(
-                "the new column {name:?} {why} at the source, which sends no changes for its older rows. If {} has such rows, they stay NULL \
-                 until you update them there, or take a new snapshot",
+                "the new column {name:?} {why} at the source, which sends no changes for its \
+                 older rows. If {} has such rows, they stay NULL until you update them there, or \
+                 take a new snapshot",
                 rules.relation
             ));
         }
@@ -75,33 +121,59 @@ impl<'a> Comparer<'a> {
 
     /// The fields without a column.
     fn lacking(&self) -> Result<Vec<Pair<'a>>, String> {
-        let is_dropped = |pair: &Pair<'_>| pair.field.kind.is_none() && self.options.rules.unknown_fields == Unknown::Ignore;
-        let lacking: Vec<_> = self.pairs.iter().copied().filter(|pair| pair.column.is_none() && !is_dropped(pair)).collect();
+        let is_dropped = |pair: &Pair<'_>| {
+            pair.field.kind.is_none() && self.options.rules.unknown_fields == Unknown::Ignore
+        };
+        let lacking: Vec<_> = self
+            .pairs
+            .iter()
+            .copied()
+            .filter(|pair| pair.column.is_none() && !is_dropped(pair))
+            .collect();
         if !lacking.is_empty() && self.table.columns.len() + lacking.len() > MAX_COLUMNS {
             return Err(format!(
-                "{} would get more than {MAX_COLUMNS} columns; leave fields out, or gather them in one of the type json",
+                "{} would get more than {MAX_COLUMNS} columns; leave fields out, or gather them \
+                 in one of the type json",
                 self.relation()
             ));
         }
         Ok(lacking)
     }
 
-    pub(super) fn define(&self, Pair { field, name, .. }: Pair<'_>, key: &[String]) -> Result<Column, String> {
+    pub(super) fn define(
+        &self,
+        Pair { field, name, .. }: Pair<'_>,
+        key: &[String],
+    ) -> Result<Column, String> {
         let most = self.target.max_name_bytes();
         // A server may cut a long name, and then never show the column.
-        if !(1..=most).contains(&name.len()) || name.contains(char::is_control) && most < usize::MAX {
+        if !(1..=most).contains(&name.len()) || name.contains(char::is_control) && most < usize::MAX
+        {
             return Err(format!(
-                "{name:?} cannot name a column, which takes 1 to {most} bytes without control characters; rename the field"
+                "{name:?} cannot name a column, which takes 1 to {most} bytes without control \
+                 characters; rename the field"
             ));
         }
-        let kind = field.kind.as_ref().ok_or_else(|| schema::untyped(&field.name))?;
+        let kind = field
+            .kind
+            .as_ref()
+            .ok_or_else(|| schema::untyped(&field.name))?;
         Ok(self.target.column(name, kind, &self.key_types(name, key)))
     }
 
     /// The types of a key's columns, if it has this one. A column without a field counts as text.
     pub(super) fn key_types(&self, column: &str, key: &[String]) -> Vec<&'a Type> {
         static TEXT: Type = Type::String;
-        let kind = |name: &String| self.pairs.iter().find(|pair| pair.name == name).and_then(|pair| pair.field.kind.as_ref());
-        if key.iter().any(|name| name == column) { key.iter().map(|name| kind(name).unwrap_or(&TEXT)).collect() } else { Vec::new() }
+        let kind = |name: &String| {
+            self.pairs
+                .iter()
+                .find(|pair| pair.name == name)
+                .and_then(|pair| pair.field.kind.as_ref())
+        };
+        if key.iter().any(|name| name == column) {
+            key.iter().map(|name| kind(name).unwrap_or(&TEXT)).collect()
+        } else {
+            Vec::new()
+        }
     }
 }

@@ -26,13 +26,16 @@ impl Edit {
         let mut out = Vec::new();
         let text = match (self, value) {
             (_, Value::Missing | Value::Null) => return None,
-            (Self::ReverseBytes, Value::Text(text)) => {
-                BASE64.encode(&Vec::from_iter(bytes::from_base64(text.as_bytes())?.into_iter().rev()))
-            }
+            (Self::ReverseBytes, Value::Text(text)) => BASE64.encode(&Vec::from_iter(
+                bytes::from_base64(text.as_bytes())?.into_iter().rev(),
+            )),
             (Self::SpellUuid, Value::Text(text)) => {
-                Some(spell_uuid(u128::from_be_bytes(uuid(text.as_bytes())?))).filter(|new| new != text)?
+                Some(spell_uuid(u128::from_be_bytes(uuid(text.as_bytes())?)))
+                    .filter(|new| new != text)?
             }
-            (Self::TextToDocument, Value::Text(text)) if text.trim_start().starts_with(['{', '[']) => {
+            (Self::TextToDocument, Value::Text(text))
+                if text.trim_start().starts_with(['{', '[']) =>
+            {
                 json::check(text.as_bytes(), json::Depth::Any).ok()?;
                 json::write_compact(text.as_bytes(), &mut out);
                 return Some(out);
@@ -44,7 +47,11 @@ impl Edit {
             }
             _ => return None,
         };
-        let write = if format == Format::Csv { csv::write } else { json::write };
+        let write = if format == Format::Csv {
+            csv::write
+        } else {
+            json::write
+        };
         write(&Value::Text(text.into()), &mut out);
         Some(out)
     }
@@ -59,7 +66,15 @@ pub(super) struct Edited<'a> {
 
 impl<'a> Edited<'a> {
     pub(super) fn new(batch: Batch<'a>, input: &'a Input) -> Self {
-        Self { batch, input, copy: Column { bytes: Vec::new(), ends: Vec::new(), absent: Vec::new() } }
+        Self {
+            batch,
+            input,
+            copy: Column {
+                bytes: Vec::new(),
+                ends: Vec::new(),
+                absent: Vec::new(),
+            },
+        }
     }
 
     pub(super) fn remove(&mut self, index: u32) {
@@ -76,7 +91,11 @@ impl<'a> Edited<'a> {
         let out = &mut self.copy.bytes;
         if self.input.format == Format::Csv {
             for (name, written) in self.input.columns.iter().zip(csv::split(record).flatten()) {
-                out.extend_from_slice(edit_of(name).and_then(|(_, new)| new.as_deref()).unwrap_or(written));
+                out.extend_from_slice(
+                    edit_of(name)
+                        .and_then(|(_, new)| new.as_deref())
+                        .unwrap_or(written),
+                );
                 out.push(b',');
             }
             out.pop();
@@ -84,8 +103,15 @@ impl<'a> Edited<'a> {
             out.push(b'{');
             for (name, written) in json::members(record).into_iter().flatten() {
                 let edit = edit_of(&name);
-                json::write_name(edit.filter(|(watch, _)| watch.renames).map_or(&*name, |(watch, _)| &watch.own.name), out);
-                out.extend_from_slice(edit.and_then(|(_, new)| new.as_deref()).unwrap_or(written.as_bytes()));
+                json::write_name(
+                    edit.filter(|(watch, _)| watch.renames)
+                        .map_or(&*name, |(watch, _)| &watch.own.name),
+                    out,
+                );
+                out.extend_from_slice(
+                    edit.and_then(|(_, new)| new.as_deref())
+                        .unwrap_or(written.as_bytes()),
+                );
             }
             out.push(b'}');
         }
@@ -97,7 +123,12 @@ impl<'a> Edited<'a> {
             return self.batch;
         }
         self.copy_up_to(self.batch.count);
-        Batch { bytes: &self.copy.bytes, ends: &self.copy.ends, absent: &self.copy.absent, ..self.batch }
+        Batch {
+            bytes: &self.copy.bytes,
+            ends: &self.copy.ends,
+            absent: &self.copy.absent,
+            ..self.batch
+        }
     }
 
     fn copy_up_to(&mut self, end: u32) {
@@ -111,7 +142,9 @@ impl<'a> Edited<'a> {
     }
 
     fn end_record(&mut self) {
-        self.copy.bytes.extend((self.batch.framing == Framing::LineFeed).then_some(b'\n'));
+        self.copy
+            .bytes
+            .extend((self.batch.framing == Framing::LineFeed).then_some(b'\n'));
         self.copy.ends.push(self.copy.bytes.len() as u32);
     }
 }
