@@ -48,10 +48,10 @@ use weir_protocol::Code;
 pub use args::Cli;
 pub use markdown::markdown;
 
-use crate::config::{Report, editor_schema};
 use crate::error::{Exit, code};
-use crate::supervisor::RunError;
 use crate::telemetry;
+use weir_config::{Report, editor_schema};
+use weir_service::supervisor::RunError;
 
 use args::Command;
 use output::Output;

@@ -13,30 +13,13 @@
 #![warn(clippy::indexing_slicing, clippy::string_slice, clippy::unreachable)]
 
 pub mod cli;
-pub mod config;
 
 mod built_in;
-mod endpoints;
-pub mod ledger;
-mod spool_folder;
-mod state_store;
-pub mod supervisor;
 
-pub mod admin;
-pub mod connect;
-mod evaluate;
-mod sample;
-pub mod verify;
-mod window_status;
-mod worker;
-
-mod clock;
 pub mod error;
 #[cfg(feature = "faults")]
 pub mod faults;
 mod fetch;
-mod servers;
 mod signals;
 pub mod telemetry;
 mod tunables;
-mod units;

@@ -153,7 +153,7 @@ fn each_list_of_the_built_in_sinks_is_whole() {
         ("docs/configuration.md", "* `plugin`: The plugin:", " or "),
         ("docs/errors/README.md", "plugins are `", "."),
         ("host/runtime/Cargo.toml", "extended-description", "\n"),
-        ("host/runtime/src/config/worker.rs", "The plugin:", " or "),
+        ("host/config/src/worker.rs", "The plugin:", " or "),
     ] {
         let text = read(page);
         assert!(text.contains(beginning), "{page} lacks {beginning:?}");

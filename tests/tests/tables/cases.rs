@@ -11,7 +11,7 @@ use super::target::{KINDS, Kind};
 pub(super) fn read<const N: usize>(name: &str) -> Vec<[String; N]> {
     // `weir verify` has the values built in.
     let folder = if name == "values" {
-        "host/runtime/src/verify/table"
+        "host/verify/src/table"
     } else {
         "tests/data/tables"
     };

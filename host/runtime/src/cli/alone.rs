@@ -1,18 +1,18 @@
 //! Runs one pipeline within a command, while no host holds the ledger.
 
 use tokio::sync::{Notify, watch};
+use weir_config::Config;
 use weir_pipeline::checkpoint::Checkpoints;
 use weir_pipeline::lease::Wait;
 use weir_pipeline::progress::Progress;
 use weir_pipeline::shutdown;
 use weir_protocol::PipelineId;
+use weir_service::endpoints::{Plugins, pipelines};
+use weir_service::supervisor::{self, Outcome, RunOptions};
 
 use super::Failure;
 use super::run::no_signals;
-use crate::config::Config;
-use crate::endpoints::{Plugins, pipelines};
 use crate::signals::{self, Hangups};
-use crate::supervisor::{self, Outcome, RunOptions};
 
 /// How it has ended.
 pub(super) struct Ran {

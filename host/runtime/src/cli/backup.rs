@@ -7,17 +7,17 @@ use std::io::{self, BufWriter};
 use std::path::Path;
 
 use serde_json::json;
+use weir_config::{Draft, LedgerConfig, ProcessVariables, state_folder_beside};
 use weir_ledger::{BackupError, PipelineSummary, PostgresLedger, PostgresReader, SqliteLedger};
 use weir_pipeline::deferred::is_deferred;
 use weir_protocol::PipelineFacts;
+use weir_service::units::counted;
 
 use super::Failure;
 use super::args::BackupArgs;
 use super::ledger::{history, look, missing, refused};
 use super::output::Output;
-use crate::config::{Draft, LedgerConfig, ProcessVariables, state_folder_beside};
 use crate::error::{Exit, code};
-use crate::units::counted;
 use state::NotCopied;
 
 /// How often to copy the ledger if a running host removes a file that the copy needs.

@@ -1,18 +1,18 @@
 //! `weir check`.
 
 use serde_json::{Value, json};
+use weir_config::Config;
 use weir_records::{Guarantee, Profile};
+use weir_service::connect::{Findings, configs, connect, stay_offline};
+use weir_service::endpoints::{Configured, Plugins};
+use weir_service::units::time;
 
 use super::Failure;
 use super::args::CheckArgs;
 use super::columns::guess_columns;
 use super::load::load;
 use super::output::{Output, table};
-use crate::config::Config;
-use crate::connect::{Findings, configs, connect, stay_offline};
-use crate::endpoints::{Configured, Plugins};
 use crate::error::Exit;
-use crate::units::time;
 
 /// Reports all errors, and lists the sinks of a valid configuration.
 pub(super) async fn check(args: CheckArgs, output: Output) -> Result<Exit, Failure> {

@@ -5,12 +5,12 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use weir_config::{Draft, ProcessVariables};
+use weir_service::admin;
 
 use super::Failure;
 use super::args::CheckpointArgs;
 use super::output::Output;
-use crate::admin;
-use crate::config::{Draft, ProcessVariables};
 use crate::error::{Exit, code};
 
 /// How long to wait for the answer after the host's timeout.

@@ -3,6 +3,8 @@
 use serde::Serialize;
 use serde_json::json;
 use weir_protocol::{PipelineFacts, PipelineId};
+use weir_service::supervisor::Outcome;
+use weir_service::units::counted;
 use weir_steps::window::format_time;
 
 use super::alone::{Ran, run_alone};
@@ -12,8 +14,6 @@ use super::load::{load, selected};
 use super::output::Output;
 use super::{Failure, run};
 use crate::error::{Exit, code};
-use crate::supervisor::Outcome;
-use crate::units::counted;
 
 pub(super) async fn close(args: CloseArgs, output: Output) -> Result<Exit, Failure> {
     let (mut config, plugins) = load(&args.config.config, &args.engine).await?;

@@ -5,19 +5,19 @@
 use std::path::Path;
 
 use serde_json::{Map, Value, json};
+use weir_config::{Config, PipelineConfig, SinkConfig};
 use weir_protocol::PipelineId;
 use weir_records::Format;
 use weir_records::schema::{self, Type};
 use weir_records::source::SourceError;
+use weir_service::connect::Problem;
+use weir_service::evaluate::evaluate;
+use weir_service::sample::{self, Sample, Wanted};
+use weir_service::units::counted;
 use weir_steps::guess::{Column, Guess, Reading};
 
 use super::output::Output;
-use crate::config::{Config, PipelineConfig, SinkConfig};
-use crate::connect::Problem;
 use crate::error::{Exit, code};
-use crate::evaluate::evaluate;
-use crate::sample::{self, Sample, Wanted};
-use crate::units::counted;
 
 /// The most records that are read from any other source.
 const RECORDS: usize = 1000;

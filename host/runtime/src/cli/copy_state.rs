@@ -7,17 +7,18 @@ use std::io;
 use std::path::Path;
 
 use serde_json::json;
+use weir_config::StatePlace;
+use weir_config::{Draft, LedgerConfig, ProcessVariables};
 use weir_pipeline::window::{FileName, StateStore, is_whole, needed_files};
 use weir_protocol::PipelineState;
+use weir_service::state_store::Stores;
+use weir_service::units::counted;
 
 use super::Failure;
 use super::args::CopyStateArgs;
 use super::ledger::{history, look, open, refused, unknown_pipeline};
 use super::output::Output;
-use crate::config::{Draft, LedgerConfig, ProcessVariables};
 use crate::error::{Exit, code};
-use crate::state_store::{StatePlace, Stores};
-use crate::units::counted;
 
 pub(super) async fn copy_state(args: CopyStateArgs, output: Output) -> Result<Exit, Failure> {
     let (draft, id) = (

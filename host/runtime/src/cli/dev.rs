@@ -12,14 +12,13 @@ use std::process::Command;
 use clap::Args;
 use tokio::signal::unix::{SignalKind, signal};
 use weir_protocol::PipelineId;
+use weir_service::clock;
 
 use super::Failure;
 use super::args::FileArgs;
 use super::output::Output;
 use super::run::no_signals;
-use crate::clock;
 use crate::error::{Exit, code};
-
 use child::Child;
 use saves::Saves;
 use scratch::Scratch;

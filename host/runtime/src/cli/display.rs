@@ -6,12 +6,11 @@ use std::time::Duration;
 use indicatif::{MultiProgress, ProgressBar, ProgressStyle};
 use tokio::sync::watch;
 use tokio::time::Instant;
+use weir_pipeline::progress::{PipelineProgress, PipelineState, Progress};
 use weir_protocol::PipelineId;
 use weir_records::secrets::hide;
-
-use crate::clock;
-use crate::units::{grouped, size};
-use weir_pipeline::progress::{PipelineProgress, PipelineState, Progress};
+use weir_service::clock;
+use weir_service::units::{grouped, size};
 
 const RATE_WINDOW: Duration = Duration::from_secs(2);
 /// The longest time between redraws, so that the spinner moves during a stall.

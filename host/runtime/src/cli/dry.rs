@@ -3,19 +3,19 @@
 use std::path::Path;
 
 use serde_json::{Map, Value, json};
+use weir_config::PipelineConfig;
 use weir_protocol::PipelineId;
 use weir_records::secrets::hide;
 use weir_records::source::SourceError;
+use weir_service::evaluate::{Trace, evaluate, text};
+use weir_service::sample::{self, Sample, Wanted};
+use weir_service::units::counted;
 
 use super::Failure;
 use super::args::RunArgs;
 use super::load::{load, selected};
 use super::output::{Output, labelled};
-use crate::config::PipelineConfig;
 use crate::error::Exit;
-use crate::evaluate::{Trace, evaluate, text};
-use crate::sample::{self, Sample, Wanted};
-use crate::units::counted;
 
 const RECORDS: usize = 10;
 const LABEL_WIDTH: usize = 8;

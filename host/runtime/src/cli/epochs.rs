@@ -4,19 +4,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
+use weir_config::{Draft, ProcessVariables};
 use weir_ledger::Times;
 use weir_protocol::window::StateChange;
 use weir_protocol::{
     Answer, Decision, Label, PipelineFacts, PreparedHandle, Replacement, SinkId, Verdict,
 };
+use weir_service::units::{grouped, size};
 
 use super::Failure;
 use super::args::EpochsArgs;
 use super::ledger::{history, look, refused};
 use super::output::{Output, table};
-use crate::config::{Draft, ProcessVariables};
 use crate::error::Exit;
-use crate::units::{grouped, size};
 
 /// Shows a pipeline's decisions.
 pub(super) async fn epochs(args: EpochsArgs, output: Output) -> Result<Exit, Failure> {

@@ -1,10 +1,10 @@
 //! `weir explain`.
 
 use serde_json::json;
+use weir_config::nearest;
 
 use super::Failure;
 use super::output::{Output, table};
-use crate::config::nearest;
 use crate::error::{Exit, all_codes, code, pages};
 
 /// Prints the page of an error code, or lists all codes.
@@ -37,7 +37,7 @@ pub(super) fn explain(asked: Option<&str>, output: Output) -> Result<Exit, Failu
             .filter(|text| text.split('-').any(|word| word == asked))
             .collect();
         let help = match nearest(&asked, codes.iter().map(|code| code.text)) {
-            _ if !longer.is_empty() => format!("write {}", crate::config::list(longer.into_iter())),
+            _ if !longer.is_empty() => format!("write {}", weir_config::list(longer.into_iter())),
             Some(near) => format!("write `{near}`"),
             None => "`weir explain` lists all codes".to_owned(),
         };

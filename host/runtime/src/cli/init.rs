@@ -15,12 +15,12 @@ use std::io::{self, ErrorKind, Write as _};
 use std::path::Path;
 
 use serde_json::json;
+use weir_config::{DEFAULT_PLUGINS, list};
 
 use super::Failure;
 use super::args::{DEFAULT_CONFIG, EngineArgs, InitArgs};
 use super::load::{catalog, refused};
 use super::output::Output;
-use crate::config::{DEFAULT_PLUGINS, list};
 use crate::error::{Exit, code};
 
 const CONFIG: &str = include_str!("init.yaml");

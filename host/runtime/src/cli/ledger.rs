@@ -2,16 +2,17 @@
 
 use std::sync::Arc;
 
+use weir_config::LedgerConfig;
 use weir_ledger::{Ledger, LedgerError, LedgerReader};
-use weir_protocol::window::WindowState;
-use weir_protocol::{PipelineFacts, PipelineId, PipelineState};
-
-use super::Failure;
-use crate::config::LedgerConfig;
-use crate::error::{Exit, code};
-use crate::{ledger, supervisor};
 use weir_pipeline::lease::Lease;
 use weir_pipeline::stop::Stop;
+use weir_protocol::window::WindowState;
+use weir_protocol::{PipelineFacts, PipelineId, PipelineState};
+use weir_service::ledger;
+use weir_service::supervisor;
+
+use super::Failure;
+use crate::error::{Exit, code};
 
 /// Opens an existing ledger read-only.
 pub(super) async fn look(config: &LedgerConfig) -> Result<Box<dyn LedgerReader>, Failure> {
@@ -84,9 +85,9 @@ pub(super) fn unknown_pipeline<'a>(
     place: &str,
     known: impl Iterator<Item = &'a str> + Clone,
 ) -> Failure {
-    let help = match crate::config::nearest(pipeline.as_str(), known.clone()) {
+    let help = match weir_config::nearest(pipeline.as_str(), known.clone()) {
         Some(near) => format!("did you mean `{near}`?"),
-        None => format!("it has {}", crate::config::list(known)),
+        None => format!("it has {}", weir_config::list(known)),
     };
     let message = format!("{place} has no pipeline `{pipeline}`; {help}");
     Failure::Coded {

@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
+use weir_config::catalog::LoadedPlugins;
+use weir_config::{Config, DEFAULT_PLUGINS, Draft, PipelineConfig, ProcessVariables};
 use weir_engine::{AnyPlugin, Engine, EngineError, EngineOptions, Plugin};
 use weir_protocol::{Hash, PipelineId};
 use weir_records::codes;
@@ -12,8 +14,6 @@ use super::Failure;
 use super::args::{DEFAULT_CONFIG, EngineArgs};
 use super::ledger::unknown_pipeline;
 use crate::built_in;
-use crate::config::catalog::LoadedPlugins;
-use crate::config::{Config, DEFAULT_PLUGINS, Draft, PipelineConfig, ProcessVariables};
 use crate::error::Exit;
 
 /// Reads and checks a configuration, and loads the plugins that it names.
@@ -34,7 +34,7 @@ pub(super) async fn refuse_foreign_ledger(config: &Config) -> Result<(), Failure
         return Ok(());
     }
     let unreadable = super::ledger::refused;
-    let Some(reader) = crate::ledger::open_reader(&config.ledger)
+    let Some(reader) = weir_service::ledger::open_reader(&config.ledger)
         .await
         .map_err(unreadable)?
     else {

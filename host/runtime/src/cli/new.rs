@@ -8,14 +8,13 @@ mod update;
 use std::path::Path;
 
 use serde_json::json;
+use weir_config::list;
 use weir_engine::limits::MAX_NAME_BYTES;
 
 use super::Failure;
 use super::args::{Language, NewArgs, Pattern};
 use super::output::Output;
-use crate::config::list;
 use crate::error::{Exit, code};
-
 use files::{Files, name_of};
 
 /// The folder of a project that holds the SDK.

@@ -4,10 +4,10 @@ use std::io::{self, IsTerminal, Write};
 use std::sync::OnceLock;
 
 use serde_json::json;
+use weir_config::Report;
 use weir_records::secrets::hide;
 
 use super::Failure;
-use crate::config::Report;
 use crate::error::{Exit, code};
 
 /// The first error of a write to stdout.

@@ -5,6 +5,7 @@ mod add;
 use serde_json::{Value, json};
 use weir_engine::{AnyPlugin, StepDescription};
 use weir_records::Description;
+use weir_service::units::size;
 
 use super::Failure;
 use super::args::{InspectArgs, PluginsArgs, PluginsCommand};
@@ -13,7 +14,6 @@ use super::load::{load_plugin, packaged_folder, plugin_folder, refused, start};
 use super::output::{Output, table};
 use crate::built_in;
 use crate::error::Exit;
-use crate::units::size;
 
 pub(super) use add::AddArgs;
 

@@ -5,16 +5,16 @@ use std::collections::BTreeSet;
 use std::convert::Infallible;
 
 use tokio::sync::{Notify, watch};
+use weir_config::Config;
 use weir_pipeline::host::Pipelines;
 use weir_protocol::PipelineId;
+use weir_service::connect::{configs, try_sinks};
+use weir_service::endpoints::{Configured, SourceStates, pipelines};
 
 use super::Failure;
 use super::args::EngineArgs;
 use super::load::{Loaded, load_draft};
 use super::watch::Watcher;
-use crate::config::Config;
-use crate::connect::{configs, try_sinks};
-use crate::endpoints::{Configured, SourceStates, pipelines};
 use crate::error::code;
 
 /// Holds the configuration that is in force.

@@ -17,9 +17,12 @@ use std::sync::Arc;
 
 use clap::{Args, ValueEnum};
 use serde::Serialize;
+use weir_config::{Config, PipelineConfig};
 use weir_ledger::letters::Discard;
 use weir_ledger::queues::{Queue, Queues, Taken};
 use weir_protocol::{PipelineId, SinkId};
+use weir_service::endpoints::Configured;
+use weir_service::units::counted;
 
 use super::Failure;
 use super::args::{ConfigArgs, EngineArgs};
@@ -27,10 +30,7 @@ use super::confirm::confirm;
 use super::ledger::{look, open, refused};
 use super::load::{load, refuse_foreign_ledger, selected};
 use super::output::Output;
-use crate::config::{Config, PipelineConfig};
-use crate::endpoints::Configured;
 use crate::error::{Exit, code};
-use crate::units::counted;
 use left_out::{LeftOut, Reason};
 pub(super) use list::list;
 use open::OpenLetters;

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use clap::Args;
 use serde::Serialize;
 use serde_json::json;
+use weir_config::{Draft, LedgerConfig, ProcessVariables};
 use weir_ledger::{Ledger, LedgerReader, Times};
 use weir_pipeline::deferred::is_deferred;
 use weir_pipeline::lease::Lease;
@@ -14,6 +15,8 @@ use weir_pipeline::queue;
 use weir_pipeline::rewind::start_over;
 use weir_pipeline::stop::Stop;
 use weir_protocol::{Answer, Epoch, PipelineFacts, PipelineId, PreparedHandle, Resolution, SinkId};
+use weir_service::supervisor::Outcome;
+use weir_service::units::counted;
 
 use super::Failure;
 use super::alone::run_alone;
@@ -23,10 +26,7 @@ use super::ledger::{alone, history, look, open, refused};
 use super::load::{load, selected};
 use super::output::Output;
 use super::rewind::{not_done, stopped};
-use crate::config::{Draft, LedgerConfig, ProcessVariables};
 use crate::error::{Exit, code};
-use crate::supervisor::Outcome;
-use crate::units::counted;
 
 #[derive(Debug, Args)]
 pub(super) struct ResetArgs {

@@ -4,23 +4,23 @@
 use std::sync::Arc;
 
 use serde_json::json;
+use weir_config::{Draft, LedgerConfig, ProcessVariables};
 use weir_ledger::{Ledger, LedgerError, Times};
-use weir_protocol::{Answer, Label, PipelineFacts, PipelineId, ProtocolError, Resolution};
-
-use super::Failure;
-use super::args::{FoundAs, RekeyArgs, ResolveArgs, part_key};
-use super::confirm::confirm;
-use super::ledger::{alone, history, look, open, refused};
-use super::output::Output;
-use crate::config::{Draft, LedgerConfig, ProcessVariables};
-use crate::error::{Exit, code};
-use crate::units::grouped;
 use weir_pipeline::deferred::{Note, is_deferred};
 use weir_pipeline::ids;
 use weir_pipeline::lease::Lease;
 use weir_pipeline::owed::{Owed, OwedState, OwedTransaction};
 use weir_pipeline::progress::PipelineState;
 use weir_pipeline::standing::HostStatus;
+use weir_protocol::{Answer, Label, PipelineFacts, PipelineId, ProtocolError, Resolution};
+use weir_service::units::grouped;
+
+use super::Failure;
+use super::args::{FoundAs, RekeyArgs, ResolveArgs, part_key};
+use super::confirm::confirm;
+use super::ledger::{alone, history, look, open, refused};
+use super::output::Output;
+use crate::error::{Exit, code};
 
 /// Records the answer.
 pub(super) async fn resolve(args: ResolveArgs, output: Output) -> Result<Exit, Failure> {

@@ -5,22 +5,22 @@ use std::io;
 use std::sync::Arc;
 
 use serde_json::json;
+use weir_config::{Draft, ProcessVariables};
 use weir_ledger::{Ledger, LedgerReader};
+use weir_pipeline::lease::Lease;
+use weir_pipeline::rewind::{RewindError, set_back};
+use weir_pipeline::stop::Stop;
 use weir_protocol::decide::{CannotRewind, Rewind, rewind, rewindable};
 use weir_protocol::{Epoch, PipelineFacts};
+use weir_service::state_store::Stores;
+use weir_service::units::grouped;
 
 use super::Failure;
 use super::args::RewindArgs;
 use super::confirm::confirm;
 use super::ledger::{alone, history, look, open};
 use super::output::Output;
-use crate::config::{Draft, ProcessVariables};
 use crate::error::{Exit, code};
-use crate::state_store::Stores;
-use crate::units::grouped;
-use weir_pipeline::lease::Lease;
-use weir_pipeline::rewind::{RewindError, set_back};
-use weir_pipeline::stop::Stop;
 
 pub(super) async fn set_pipeline_back(args: RewindArgs, output: Output) -> Result<Exit, Failure> {
     let draft = Draft::read(&args.config.config, &ProcessVariables)?;

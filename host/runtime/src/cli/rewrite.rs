@@ -5,10 +5,12 @@ use std::num::NonZeroU64;
 use std::time::Duration;
 
 use serde_json::json;
+use weir_config::{Draft, ProcessVariables};
 use weir_pipeline::codes::REWRITE_REFUSED;
 use weir_pipeline::owed::{Owed, OwedState, OwedTransaction};
 use weir_pipeline::rewrite::{self, Candidate, Noted};
 use weir_protocol::{Label, PipelineId, Transaction};
+use weir_service::units::grouped;
 
 use super::Failure;
 use super::args::{ConfigArgs, label};
@@ -16,9 +18,7 @@ use super::confirm::confirm;
 use super::ledger::{history, look, open, refused};
 use super::output::Output;
 use super::resolve::not_open;
-use crate::config::{Draft, ProcessVariables};
 use crate::error::Exit;
-use crate::units::grouped;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct RewriteArgs {

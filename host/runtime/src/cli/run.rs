@@ -5,6 +5,14 @@ use std::io::{self, IsTerminal};
 use indicatif::MultiProgress;
 use serde_json::json;
 use tokio::sync::{Notify, watch};
+use weir_pipeline::checkpoint::Checkpoints;
+use weir_pipeline::lease::Wait;
+use weir_pipeline::progress::Progress;
+use weir_pipeline::shutdown;
+use weir_pipeline::stop::{Stop, Then};
+use weir_service::admin;
+use weir_service::supervisor::{self, Outcome, RunOptions};
+use weir_service::units::{counted, grouped};
 
 use super::Failure;
 use super::args::RunArgs;
@@ -13,16 +21,8 @@ use super::load::{load_draft, refuse_foreign_ledger, selected};
 use super::output::Output;
 use super::reload::Reloader;
 use super::watch::Watcher;
-use crate::admin;
 use crate::error::{Exit, code};
 use crate::signals::{self, Hangups};
-use crate::supervisor::{self, Outcome, RunOptions};
-use crate::units::{counted, grouped};
-use weir_pipeline::checkpoint::Checkpoints;
-use weir_pipeline::lease::Wait;
-use weir_pipeline::progress::Progress;
-use weir_pipeline::shutdown;
-use weir_pipeline::stop::{Stop, Then};
 
 /// Runs the pipelines and reports their progress.
 pub(super) async fn run(
@@ -41,8 +41,14 @@ pub(super) async fn run(
         None => None,
     };
     let (progress, watched) = watch::channel(Progress::default());
-    let server = listener
-        .map(|listener| tokio::spawn(admin::serve(listener, watched.clone(), checkpoints.clone())));
+    let server = listener.map(|listener| {
+        tokio::spawn(admin::serve(
+            listener,
+            watched.clone(),
+            checkpoints.clone(),
+            crate::error::pages::remedy,
+        ))
+    });
     let shown = !args.no_progress && io::stderr().is_terminal();
     let display = shown.then(|| tokio::spawn(display::show(watched.clone(), display)));
     let wait = if args.no_wait {
@@ -63,7 +69,7 @@ pub(super) async fn run(
     let mut is_late = false;
     let time_limit = async {
         if let Some(limit) = args.time_limit {
-            crate::clock::sleep(limit.into()).await;
+            weir_service::clock::sleep(limit.into()).await;
             tracing::warn!("stopping: the time limit of {limit} is over");
             is_late = true;
             stopper.finish();

@@ -4,21 +4,21 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use weir_config::{Draft, ProcessVariables};
 use weir_ledger::{Holder, LedgerReader, Times};
+use weir_pipeline::owed::Owed;
+use weir_pipeline::standing::{HostStatus, PipelineStatus};
+use weir_pipeline::window::WindowProgress;
 use weir_protocol::{Epoch, PipelineFacts, PipelineId, SinkId};
+use weir_service::units::{ago, counted, grouped, time};
+use weir_service::window_status;
 
 use super::Failure;
 use super::args::StatusArgs;
 use super::epochs::{dead_letters, delivered};
 use super::ledger::{history, look, refused, unknown_pipeline, window_state};
 use super::output::{Output, table};
-use crate::config::{Draft, ProcessVariables};
 use crate::error::{Exit, code};
-use crate::units::{ago, counted, grouped, time};
-use crate::window_status;
-use weir_pipeline::owed::Owed;
-use weir_pipeline::standing::{HostStatus, PipelineStatus};
-use weir_pipeline::window::WindowProgress;
 
 pub(super) async fn status(args: StatusArgs, output: Output) -> Result<Exit, Failure> {
     let draft = Draft::read(&args.config.config, &ProcessVariables)?;

@@ -4,17 +4,17 @@ mod records;
 
 use serde::Serialize;
 use serde_json::json;
+use weir_config::{PipelineConfig, Test};
 use weir_records::source::SourceError;
+use weir_service::evaluate::{evaluate, text};
+use weir_service::units::counted;
 use weir_sources::Rehearsed;
 
 use super::Failure;
 use super::args::TestArgs;
 use super::load::{load, selected};
 use super::output::{Output, labelled};
-use crate::config::{PipelineConfig, Test};
 use crate::error::{Exit, code};
-use crate::evaluate::{evaluate, text};
-use crate::units::counted;
 
 const LABEL_WIDTH: usize = 10;
 

@@ -3,17 +3,17 @@
 use std::time::Duration;
 
 use serde_json::json;
+use weir_config::{Draft, ProcessVariables};
+use weir_pipeline::owed::{
+    Owed, OwedState, OwedSweep, OwedTransaction, SweptSink, UndecidedTransaction,
+};
+use weir_service::units::{ago, grouped, time};
 
 use super::Failure;
 use super::args::TransactionsArgs;
 use super::ledger::{history, look, refused};
 use super::output::{Output, table};
-use crate::config::{Draft, ProcessVariables};
 use crate::error::Exit;
-use crate::units::{ago, grouped, time};
-use weir_pipeline::owed::{
-    Owed, OwedState, OwedSweep, OwedTransaction, SweptSink, UndecidedTransaction,
-};
 
 /// Rounds an age up, because the table shows whole seconds.
 const SECOND: Duration = Duration::from_secs(1);

@@ -3,17 +3,17 @@
 use std::path::Path;
 
 use serde_json::json;
+use weir_config::{ProcessVariables, list, nearest, verify};
 use weir_engine::{AnyPlugin, Plugin, StepPlugin};
 use weir_protocol::Hash;
 use weir_records::text::clean_line;
+use weir_verify::{Case, CaseReport, Outcome, Suite, Trouble, Unchecked, all, deferred, steps};
 
 use super::Failure;
 use super::args::VerifyArgs;
 use super::load::load_plugin;
 use super::output::Output;
-use crate::config::{ProcessVariables, list, nearest, verify};
 use crate::error::{Exit, code};
-use crate::verify::{Case, CaseReport, Outcome, Suite, Trouble, Unchecked, all, deferred, steps};
 
 /// The lines of a plugin's log that a failed case shows, and the bytes of each.
 const SHOWN_LOG_LINES: usize = 8;

@@ -10,8 +10,8 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::clock;
-use crate::config::{Draft, ProcessVariables, Report};
+use weir_config::{Draft, ProcessVariables, Report};
+use weir_service::clock;
 
 /// The time between two looks at the files.
 const POLL: Duration = Duration::from_millis(500);

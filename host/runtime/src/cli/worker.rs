@@ -8,16 +8,16 @@ use std::pin::pin;
 use std::time::Duration;
 
 use tokio::sync::mpsc;
+use weir_config::ProcessVariables;
+use weir_config::worker::{self, Connection, Options};
+use weir_service::worker::answers::Answer;
+use weir_service::worker::requests::{FrameReader, Open, Request};
+use weir_service::worker::{Worker, WorkerError};
 
 use super::Failure;
 use super::args::EngineArgs;
 use super::load;
-use crate::config::ProcessVariables;
-use crate::config::worker::{self, Connection, Options};
 use crate::error::{Exit, code};
-use crate::worker::answers::Answer;
-use crate::worker::requests::{FrameReader, Open, Request};
-use crate::worker::{Worker, WorkerError};
 
 /// Requests that are read while the plugin works on an earlier one.
 const READ_AHEAD: usize = 2;

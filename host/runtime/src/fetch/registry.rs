@@ -4,13 +4,13 @@
 use regex_lite::Regex;
 use serde::Deserialize;
 use url::Url;
+use weir_config::pin;
 use weir_engine::limits::MAX_COMPONENT_BYTES;
 use weir_protocol::Hash;
 
 use super::client::Client;
 use super::logins::{self, HUB_HOSTS, Login};
 use super::{Access, check_size};
-use crate::config::pin;
 
 /// The size that the distribution specification asks clients to take.
 const MAX_MANIFEST_BYTES: u64 = 4 << 20;

@@ -105,7 +105,7 @@ fn every_shell_gets_a_script_that_completes_and_an_editor_the_schema() {
         assert!(weir(&["completions", shell]).contains("epochs"), "{shell}");
     }
     let schema: serde_json::Value = serde_json::from_str(&weir(&["schema"])).unwrap();
-    assert_eq!(schema, weir::config::editor_schema());
+    assert_eq!(schema, weir_config::editor_schema());
     let short = serde_json::json!({ "pipelines": { "a": { "source": "kafka://k:9092/t", "sinks": { "b": { "plugin": "file" } } } } });
     assert!(jsonschema::is_valid(&schema, &short));
     assert!(

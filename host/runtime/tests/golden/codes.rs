@@ -50,7 +50,7 @@ fn the_manual_has_the_remedies_that_messages_show() {
         {
             manual.replace_range(
                 start..end,
-                weir::config::reference::wrap(&paragraph, "").trim_end(),
+                weir_config::reference::wrap(&paragraph, "").trim_end(),
             );
         }
     }

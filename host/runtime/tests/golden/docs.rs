@@ -1,6 +1,6 @@
 //! Documentation that is made from the code.
 
-use weir::config::reference;
+use weir_config::reference;
 
 #[test]
 fn the_reference_of_the_configuration_is_made_from_its_types() {

@@ -3,14 +3,15 @@
 use std::path::Path;
 use std::{fs, io};
 
+use weir_config::StatePlace;
+use weir_config::{Draft, LedgerConfig, state_folder_beside};
 use weir_pipeline::window::needed_files;
 use weir_protocol::{PipelineFacts, PipelineState};
+use weir_service::state_store::Stores;
 
 use super::not_made;
 use crate::cli::Failure;
 use crate::cli::ledger::refused;
-use crate::config::{Draft, LedgerConfig, state_folder_beside};
-use crate::state_store::{StatePlace, Stores};
 
 /// Why the files were not copied. None of the copies remains.
 pub(super) enum NotCopied {

@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use weir_protocol::Hash;
+use weir_service::clock;
 
 use crate::cli::new::products::is_product;
 use crate::cli::watch::{Stamps, stamps, writers};
-use crate::clock;
 
 /// The time between two looks. Changed files must also stay the same for so long.
 const POLL: Duration = Duration::from_millis(50);

@@ -4,10 +4,11 @@ use std::fs::{self, File, TryLockError};
 use std::io;
 use std::path::{Path, PathBuf};
 
+use weir_config::StatePlace;
+use weir_config::{Config, LedgerConfig, SinkConfig};
+
 use super::not_possible;
 use crate::cli::Failure;
-use crate::config::{Config, LedgerConfig, SinkConfig};
-use crate::state_store::StatePlace;
 
 const NAME: &str = ".weir-dev";
 

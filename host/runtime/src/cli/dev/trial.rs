@@ -2,8 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
+use weir_config::{Draft, PipelineConfig, ProcessVariables};
 use weir_engine::Compiler;
 use weir_protocol::PipelineId;
+use weir_service::units::size;
 use weir_sources::SourceConfig;
 
 use super::scratch::Scratch;
@@ -13,9 +15,7 @@ use crate::cli::args::EngineArgs;
 use crate::cli::load::{Loaded, load_draft_with, selected};
 use crate::cli::output::Output;
 use crate::cli::{Failure, run};
-use crate::config::{Draft, PipelineConfig, ProcessVariables};
 use crate::error::Exit;
-use crate::units::size;
 
 /// How many of the written files are named.
 const SHOWN_FILES: usize = 10;

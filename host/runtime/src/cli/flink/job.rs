@@ -5,6 +5,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use serde_json::json;
+use weir_config::flink::{JobOptions, WHY_NOT_DEFERRED};
+use weir_config::{Draft, LedgerConfig, ProcessVariables, SourceConfig, list};
 use weir_pipeline::reconfigured;
 use weir_pipeline::stop::Stop;
 use weir_protocol::past::Destination;
@@ -12,6 +14,8 @@ use weir_protocol::{
     Delivery, Manifest, PipelineFacts, PipelineId, PipelineState, Positions, SinkId,
 };
 use weir_records::Guarantee;
+use weir_service::connect::try_sinks;
+use weir_service::endpoints::Configured;
 use weir_sources::SourceKind as _;
 use weir_sources::kafka::{Handover, KafkaSourceConfig, Reached, Subscription};
 use weir_steps::position;
@@ -21,10 +25,6 @@ use super::not_possible;
 use crate::cli::Failure;
 use crate::cli::ledger::{refused, unknown_pipeline};
 use crate::cli::load::{Loaded, load_draft, plugin_file};
-use crate::config::flink::{JobOptions, WHY_NOT_DEFERRED};
-use crate::config::{Draft, LedgerConfig, ProcessVariables, SourceConfig, list};
-use crate::connect::try_sinks;
-use crate::endpoints::Configured;
 use crate::error::{Exit, code};
 
 /// Keys and their values.
@@ -108,7 +108,7 @@ impl Job {
     }
 
     pub(super) async fn stored(&self) -> Result<Stored, Failure> {
-        let Some(ledger) = crate::ledger::open_existing(&self.ledger)
+        let Some(ledger) = weir_service::ledger::open_existing(&self.ledger)
             .await
             .map_err(refused)?
         else {

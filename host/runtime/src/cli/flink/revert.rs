@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use serde_json::json;
+use weir_config::{Draft, ProcessVariables};
 use weir_ledger::Ledger;
 use weir_pipeline::lease::Lease;
 use weir_pipeline::moving::Moving;
@@ -17,7 +18,6 @@ use crate::cli::Failure;
 use crate::cli::confirm::confirm;
 use crate::cli::ledger::{self, alone, history};
 use crate::cli::output::Output;
-use crate::config::{Draft, ProcessVariables};
 use crate::error::Exit;
 
 pub(super) async fn revert(args: &RevertArgs, output: Output) -> Result<Exit, Failure> {

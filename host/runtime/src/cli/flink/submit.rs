@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use serde_json::json;
+use weir_config::{list, passwords};
 use weir_ledger::Ledger;
 use weir_pipeline::lease::Lease;
 use weir_pipeline::moving::{Moving, require_settled};
@@ -19,7 +20,6 @@ use super::{cannot_move, not_possible};
 use crate::cli::Failure;
 use crate::cli::ledger::{self, alone, refused};
 use crate::cli::output::Output;
-use crate::config::{list, passwords};
 use crate::error::{Exit, code};
 
 pub(super) async fn submit(args: &SubmitArgs, output: Output) -> Result<Exit, Failure> {
@@ -132,7 +132,7 @@ async fn depart(
             .as_deref()
             .is_some_and(has_new_folder)
     {
-        let ledger = crate::ledger::open(config).await.map_err(refused)?;
+        let ledger = weir_service::ledger::open(config).await.map_err(refused)?;
         alone(ledger, config, async |ledger, lease| {
             record(ledger, lease, beginnings).await
         })

@@ -1,8 +1,9 @@
 //! The keys of `weir init --from s3://…`. The URL's query and the usual variables of AWS's tools
 //! give them.
 
+use weir_config::{ProcessVariables, Variables as _};
+
 use super::text::{Line, Written};
-use crate::config::{ProcessVariables, Variables as _};
 
 /// Each key, and the variables that can have its value.
 const OF_STORE: [(&str, [&str; 2]); 2] = [

@@ -5,13 +5,13 @@ use std::path::Path;
 
 use serde::Deserialize;
 use serde_json::{Map, Value};
+use weir_config::example::{example, flow};
+use weir_config::hints::Hint;
+use weir_config::reach::Reach;
 use weir_engine::{Grants, Plugin, Remedy};
 
 use super::bucket;
 use super::text::Line;
-use crate::config::example::{example, flow};
-use crate::config::hints::Hint;
-use crate::config::reach::Reach;
 
 /// The keys to begin with. The value `NAME` stands for the pipeline's name.
 #[derive(Deserialize)]

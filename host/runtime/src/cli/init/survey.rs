@@ -6,6 +6,8 @@ use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::{Value, json};
 use weir_records::Format;
 use weir_records::source::{MAX_RECORD_BYTES, Source, SourceError};
+use weir_service::sample::{self, Sample, Wanted};
+use weir_service::units::{counted, grouped, size};
 use weir_sources::file::layout::{FirstFile, Header, Layout, Table};
 use weir_sources::{SourceConfig, codes};
 use weir_steps::guess::{Column, Guess, Habits, Reading};
@@ -13,8 +15,6 @@ use weir_steps::names::plain;
 
 use super::text::{Line, values};
 use crate::error::code;
-use crate::sample::{self, Sample, Wanted};
-use crate::units::{counted, grouped, size};
 
 /// Files are read up to so many bytes of records.
 const MAX_BYTES: u64 = 1 << 30;
@@ -135,7 +135,7 @@ impl Survey {
         folder: &Path,
         mut reading: Reading,
     ) -> Result<Self, SourceError> {
-        let config = crate::config::short_source::parse(url)
+        let config = weir_config::short_source::parse(url)
             .ok_or_else(|| no_table("write the topic as kafka://HOST:PORT/TOPIC?KEY=VALUE"))?;
         let (config, line) = (parse(config)?, Line::new("source", url));
         if config.kind().has_schemas() {

@@ -5,10 +5,10 @@ use percent_encoding::percent_decode_str;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 use url::Url;
+use weir_config::hints::Hint;
 
 use super::servers::Listing;
 use crate::cli::Failure;
-use crate::config::hints::Hint;
 use crate::error::{Exit, code};
 
 /// The schemes that are not the name of their sink.

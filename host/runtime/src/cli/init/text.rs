@@ -2,9 +2,8 @@
 //! text.
 
 use serde_json::Value;
-
-use crate::config::example::flow;
-use crate::config::{ProcessVariables, Variables as _};
+use weir_config::example::flow;
+use weir_config::{ProcessVariables, Variables as _};
 
 /// One key, with a comment on a doubt.
 pub(super) struct Line {

@@ -6,7 +6,12 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
 use serde_json::{Map, Value, json};
+use weir_config::hints::Hint as _;
+use weir_config::insert::{NotAdded, add_pipeline};
+use weir_config::reach::Reach;
+use weir_config::{ProcessVariables, Variables as _};
 use weir_records::secrets::is_secret_name;
+use weir_service::units::counted;
 use weir_steps::guess::{Column, Reading};
 use weir_steps::names::plain;
 use weir_steps::{Mark, Order};
@@ -19,12 +24,7 @@ use super::{argument, installed, not_written};
 use crate::cli::Failure;
 use crate::cli::args::InitArgs;
 use crate::cli::output::Output;
-use crate::config::hints::Hint as _;
-use crate::config::insert::{NotAdded, add_pipeline};
-use crate::config::reach::Reach;
-use crate::config::{ProcessVariables, Variables as _};
 use crate::error::{Exit, code};
-use crate::units::counted;
 
 pub(super) async fn init(
     args: &InitArgs,

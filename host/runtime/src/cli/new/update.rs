@@ -4,6 +4,7 @@ use std::path::Path;
 use std::{fs, io};
 
 use serde_json::json;
+use weir_config::list;
 
 use super::SDK_FOLDER;
 use super::files::{Files, name_of};
@@ -11,7 +12,6 @@ use super::receipt::{self, Receipt};
 use crate::cli::Failure;
 use crate::cli::args::Language;
 use crate::cli::output::Output;
-use crate::config::list;
 use crate::error::{Exit, code};
 
 /// The SDK's folder while it is written, and while it is replaced.

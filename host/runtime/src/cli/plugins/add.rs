@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde_json::json;
+use weir_config::pin;
 use weir_engine::AnyPlugin;
 use weir_protocol::{Code, Hash};
 
@@ -15,7 +16,6 @@ use crate::cli::Failure;
 use crate::cli::args::{ConfigArgs, EngineArgs};
 use crate::cli::load::{plugin_file, plugin_folder, refused, start};
 use crate::cli::output::Output;
-use crate::config::pin;
 use crate::error::{Exit, code};
 use crate::fetch::{Access, fetch};
 
@@ -179,7 +179,7 @@ fn install(folder: &Path, file: &Path, bytes: &[u8]) -> io::Result<()> {
     let hidden = folder.join(format!(
         ".adding-{:016x}",
         u64::from_be_bytes(
-            crate::clock::random().map_err(|error| io::Error::other(error.to_string()))?
+            weir_service::clock::random().map_err(|error| io::Error::other(error.to_string()))?
         )
     ));
     let mut new = File::create_new(&hidden)?;

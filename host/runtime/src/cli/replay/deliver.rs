@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
+use weir_config::{Config, PipelineConfig};
 use weir_ledger::Holder;
 use weir_ledger::queues::{Queue, Queues};
 use weir_pipeline::checkpoint::Checkpoints;
@@ -13,15 +14,14 @@ use weir_pipeline::progress::{PipelineState, Progress};
 use weir_pipeline::shutdown::{self, Shutdown};
 use weir_pipeline::standing::HostStatus;
 use weir_protocol::PipelineId;
+use weir_service::clock;
+use weir_service::endpoints::{Plugins, pipelines};
+use weir_service::supervisor::{self, Outcome, RunOptions};
 
 use super::{Failure, LeftOut, incomplete, letters, queues_of};
 use crate::cli::ledger::{look, refused};
 use crate::cli::run::no_signals;
-use crate::clock;
-use crate::config::{Config, PipelineConfig};
-use crate::endpoints::{Plugins, pipelines};
 use crate::signals::{self, Hangups};
-use crate::supervisor::{self, Outcome, RunOptions};
 
 const PAUSE: Duration = Duration::from_secs(1);
 /// After so many pauses, a host has seen the queues, and its status is new.

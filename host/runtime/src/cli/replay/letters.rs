@@ -12,10 +12,10 @@ use weir_pipeline::dead_letters::Stage;
 use weir_protocol::{Hash, Label, Positions, Refusal};
 use weir_records::batch::{Metadata, UNKNOWN_TIMESTAMP};
 use weir_records::source::SourceError;
+use weir_service::sample::Sample;
 use weir_sources::{SourceConfig, SourceState};
 
 use super::{Failure, LeftOut, Reason, incomplete};
-use crate::sample::Sample;
 
 /// A table's export has null for a missing key.
 #[derive(Clone, Deserialize)]

@@ -7,12 +7,12 @@ use serde::Serialize;
 use serde_json::json;
 use weir_protocol::SinkId;
 use weir_records::text::clean_line;
+use weir_service::units::{counted, grouped};
 
 use super::open::Open;
 use super::{Failure, Found, LettersArgs};
 use crate::cli::output::{Output, table};
 use crate::error::Exit;
-use crate::units::{counted, grouped};
 
 /// The table shows so many bytes of a reason, and so many reasons. JSON has all.
 const REASON_BYTES: usize = 400;

@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use weir_ledger::letters::{Book, Closed, Listed, State, Unlisted, name, short_reason};
 use weir_ledger::queues::{Queue, Queues};
 use weir_protocol::{Hash, PipelineFacts, Refusal, SinkId};
+use weir_service::endpoints::Configured;
+use weir_service::units::counted;
 
 use super::letters::Letter;
 use super::reading::{Again, Reading};
 use super::{Failure, LettersArgs, Risk, queues_of};
 use crate::cli::ledger::refused;
-use crate::endpoints::Configured;
-use crate::units::counted;
 
 /// One refusal of a record that is neither replayed nor discarded.
 pub(super) struct Open {

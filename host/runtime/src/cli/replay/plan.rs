@@ -5,19 +5,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde::Deserialize;
+use weir_config::hints::Hint;
 use weir_ledger::queues::{Entry, Queue, Queues};
 use weir_pipeline::Endpoints as _;
 use weir_pipeline::dead_letters::Stage;
 use weir_pipeline::queue::{self, QueueSource, Records};
 use weir_protocol::{PipelineId, SinkId};
 use weir_records::{Format, Input};
+use weir_service::endpoints::Configured;
 use weir_steps::{Chain, Inputs};
 
 use super::letters::Letter;
 use super::open::Open;
 use super::{Failure, LeftOut, Reason, ReplayArgs, Risk, incomplete};
-use crate::config::hints::Hint;
-use crate::endpoints::Configured;
 
 /// A followed folder may have no file with a header.
 const HEADER_PATIENCE: Duration = Duration::from_secs(5);

@@ -7,10 +7,10 @@ use std::path::Path;
 use weir_pipeline::Endpoints as _;
 use weir_protocol::{Epoch, PipelineFacts, Positions};
 use weir_records::source::SourceError;
+use weir_service::endpoints::Configured;
+use weir_service::sample::{self, Unread};
 
 use super::letters::Letter;
-use crate::endpoints::Configured;
-use crate::sample::{self, Unread};
 
 /// Whether it does.
 #[derive(Clone, Copy, PartialEq, Eq)]

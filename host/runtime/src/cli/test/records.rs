@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
+use weir_config::list;
 use weir_records::source::SourceError;
 use weir_records::step::Step as _;
 use weir_records::{Format, Input};
+use weir_service::evaluate::Record;
 use weir_steps::format::Convert;
 
-use crate::config::list;
 use crate::error::code;
-use crate::evaluate::Record;
 
 /// JSON below this depth is compared as text.
 const MAX_DEPTH: usize = 128;

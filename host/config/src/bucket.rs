@@ -1,0 +1,16 @@
+//! The keys of `state.s3`.
+
+use schemars::JsonSchema;
+use serde::Deserialize;
+
+/// A bucket for the state files, in S3 or a store like it. Pipelines can share it. See docs/s3.md.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct StateS3 {
+    #[serde(flatten)]
+    pub shared: weir_s3::Config,
+    /// A PEM file of certificate authorities to trust in addition to the public ones.
+    #[serde(default, skip_serializing)]
+    #[schemars(with = "String")]
+    pub ca_file: Option<String>,
+}

@@ -1,0 +1,215 @@
+//! Expands a pipeline with `each` into one pipeline for each name. This comes before the variables,
+//! and the copies lose the key. So a longer list changes no other pipeline in a reload.
+
+use std::collections::BTreeSet;
+
+use weir_protocol::Code;
+
+use super::node::{Entry, Node, Place, Segment, Value, descend_mut};
+use super::report::ConfigError;
+use crate::codes;
+
+const KEY: &str = "each";
+/// For all lists of a file together.
+const MAX_NAMES: usize = 1000;
+
+pub(super) fn expand(root: &mut Node, errors: &mut Vec<ConfigError>) {
+    let Some(Node {
+        value: Value::Map(pipelines),
+        ..
+    }) = descend_mut(root, &[Segment::Key("pipelines".to_owned())])
+    else {
+        return;
+    };
+    let plain = pipelines
+        .iter()
+        .filter(|pipeline| pipeline.node.get(KEY).is_none());
+    let mut expansion = Expansion {
+        taken: plain.map(|pipeline| pipeline.key.clone()).collect(),
+        names: 0,
+        errors,
+    };
+    *pipelines = std::mem::take(pipelines)
+        .into_iter()
+        .flat_map(|pipeline| expansion.copies(pipeline))
+        .collect();
+}
+
+struct Expansion<'a> {
+    /// The names of the pipelines so far.
+    taken: BTreeSet<String>,
+    names: usize,
+    errors: &'a mut Vec<ConfigError>,
+}
+
+impl Expansion<'_> {
+    fn copies(&mut self, mut template: Entry) -> Vec<Entry> {
+        let Value::Map(keys) = &mut template.node.value else {
+            return vec![template];
+        };
+        let Some(list) = keys
+            .iter()
+            .position(|entry| entry.key == KEY)
+            .map(|index| keys.remove(index))
+        else {
+            return vec![template];
+        };
+        // The other keys are checked also if the list is of no use.
+        let mut sample = template.clone();
+        let is_used = substitute(&mut sample.node, KEY);
+        self.names += list.node.items();
+        let problem = match list.node.items() {
+            0 => Some((
+                "`each` takes a list of names",
+                "write one such as `each: [items, stock]`",
+            )),
+            _ if self.names > MAX_NAMES => Some((
+                "the lists of `each` have more than 1,000 names",
+                "divide them among several hosts",
+            )),
+            _ if !is_used && !list.node.list().iter().all(Node::is_map) => Some((
+                "the pipeline does not use `${each}`, so its copies would be the same",
+                "put it into the topic and the table",
+            )),
+            _ => None,
+        };
+        if let Some((message, help)) = problem {
+            self.refuse(
+                &template,
+                list.key_place,
+                codes::CONFIG_BAD_VALUE,
+                message.to_owned(),
+                help,
+            );
+            return vec![sample];
+        }
+        let copies: Vec<Entry> = list
+            .node
+            .list()
+            .iter()
+            .filter_map(|name| self.copy(&template, name))
+            .collect();
+        if copies.is_empty() {
+            vec![sample]
+        } else {
+            copies
+        }
+    }
+
+    fn copy(&mut self, template: &Entry, item: &Node) -> Option<Entry> {
+        let (name, own) = match item.entries() {
+            [] => (item.text().map(|text| text.text.as_str()), None),
+            [Entry { key, node, .. }] if node.is_map() && node.get(KEY).is_none() => {
+                (Some(key.as_str()), Some(node))
+            }
+            _ => {
+                let help = "write a name, or one name with keys of the pipeline, such as `items: \
+                            { lanes: 2 }`";
+                self.refuse(
+                    template,
+                    item.place,
+                    codes::CONFIG_BAD_VALUE,
+                    "this is not an entry of `each`".to_owned(),
+                    help,
+                );
+                return None;
+            }
+        };
+        // These are the characters of a topic's name. None of them can end a string in a program.
+        let Some(name) = name.filter(|name| weir_sources::kafka::is_topic_name(name)) else {
+            let help = "write letters, digits, `.`, `_` and `-`, without variables; put a number \
+                        in quotes";
+            self.refuse(
+                template,
+                item.place,
+                codes::CONFIG_BAD_NAME,
+                "this is not a name for `each`".to_owned(),
+                help,
+            );
+            return None;
+        };
+        let key = format!(
+            "{}-{}",
+            template.key,
+            name.to_ascii_lowercase().replace('.', "_")
+        );
+        if !self.taken.insert(key.clone()) {
+            let help = "remove this name, or move it to a pipeline with another name";
+            self.refuse(
+                template,
+                item.place,
+                codes::CONFIG_BAD_NAME,
+                format!("there is a pipeline {key} already"),
+                help,
+            );
+            return None;
+        }
+        let mut node = template.node.clone();
+        own.into_iter().for_each(|own| merge(&mut node, own));
+        substitute(&mut node, name);
+        Some(Entry {
+            key,
+            key_place: item.place,
+            node,
+        })
+    }
+
+    fn refuse(&mut self, template: &Entry, place: Place, code: Code, message: String, help: &str) {
+        let path = format!("pipelines.{}.{KEY}", template.key);
+        self.errors.push(ConfigError {
+            code,
+            message,
+            help: help.to_owned(),
+            place: Some(place),
+            path,
+        });
+    }
+}
+
+/// Mappings merge key by key, and null removes a key. Any other value replaces the old one.
+fn merge(node: &mut Node, own: &Node) {
+    let (Value::Map(entries), Value::Map(others)) = (&mut node.value, &own.value) else {
+        return node.clone_from(own);
+    };
+    for other in others {
+        match entries.iter_mut().find(|entry| entry.key == other.key) {
+            _ if other.node.value == Value::Null => entries.retain(|entry| entry.key != other.key),
+            Some(entry) => merge(&mut entry.node, &other.node),
+            None => entries.push(other.clone()),
+        }
+    }
+}
+
+/// Replaces the variables in every string value, except after a `$`. Returns true if it found one.
+fn substitute(node: &mut Node, name: &str) -> bool {
+    match &mut node.value {
+        Value::Text(text) => {
+            let replace = |part: &str| {
+                part.replace("${each}", name)
+                    .replace("${each.lower}", &name.to_ascii_lowercase())
+            };
+            let replaced = text
+                .text
+                .split("$${")
+                .map(replace)
+                .collect::<Vec<_>>()
+                .join("$${");
+            std::mem::replace(&mut text.text, replaced) != text.text
+        }
+        Value::List(items) => {
+            items
+                .iter_mut()
+                .map(|item| usize::from(substitute(item, name)))
+                .sum::<usize>()
+                > 0
+        }
+        Value::Map(entries) => {
+            entries
+                .iter_mut()
+                .map(|entry| usize::from(substitute(&mut entry.node, name)))
+                .sum::<usize>()
+                > 0
+        }
+        Value::Null | Value::Bool(_) | Value::Number(_) => false,
+    }
+}

@@ -1,0 +1,481 @@
+//! Turns JSON Schema errors into messages that show the bad value and how to fix it. A schema can
+//! improve them with `title` ("is not …"), `x-weir-write` (advice), `description` and `examples`.
+
+use jsonschema::ValidationError;
+use jsonschema::error::{TypeKind, ValidationErrorKind as Kind};
+use serde_json::Value as Json;
+use weir_protocol::Code;
+
+use super::example::{example, flow};
+use super::node::{Node, Segment, Value, descend};
+use super::passwords::masked;
+use super::schema::segments;
+use super::spelling::{list, nearest};
+use crate::codes;
+
+/// A message, its help, and its path from the root of the checked value.
+pub(crate) struct Explained {
+    pub code: Code,
+    pub message: String,
+    pub help: String,
+    pub(crate) segments: Vec<Segment>,
+    /// Whether the error points at the key instead of the value.
+    pub(crate) at_key: bool,
+    /// Whether the error depends on the value. If so, a missing variable in the value suppresses
+    /// it.
+    pub(crate) about_value: bool,
+}
+
+/// Explains one schema error. An error that names several keys gives one message per key.
+pub(crate) fn explain(
+    schema: &Json,
+    error: &ValidationError<'_>,
+    root: &Node,
+    file: &str,
+) -> Vec<Explained> {
+    let at = segments(error.instance_path());
+    let Some((node, _)) = descend(root, &at) else {
+        return Vec::new();
+    };
+    let place = Site {
+        document: schema,
+        schema: enclosing(schema, error),
+        node,
+        at,
+        file,
+    };
+    match error.kind() {
+        Kind::AdditionalProperties { unexpected } | Kind::UnevaluatedProperties { unexpected } => {
+            unexpected
+                .iter()
+                .map(|key| place.unknown_key(key))
+                .collect()
+        }
+        Kind::Required { property } => {
+            vec![place.missing_key(property.as_str().unwrap_or_default())]
+        }
+        Kind::PropertyNames { error } => {
+            vec![place.bad_name(error.instance().as_str().unwrap_or_default())]
+        }
+        Kind::AnyOf { context } | Kind::OneOfNotValid { context } => {
+            place.branches(schema, context, root)
+        }
+        Kind::Type { kind } => vec![place.wrong_type(kind)],
+        kind => vec![place.bad_value(kind, error)],
+    }
+}
+
+/// Follows the evaluation path to the subschema that holds the failed keyword.
+fn enclosing<'s>(schema: &'s Json, error: &ValidationError<'_>) -> &'s Json {
+    let mut path = segments(error.evaluation_path());
+    path.pop();
+    let mut at = schema;
+    for segment in path {
+        let next = match (&segment, at) {
+            (Segment::Key(key), _) if key == "$ref" => at
+                .get("$ref")
+                .and_then(Json::as_str)
+                .and_then(|r| schema.pointer(r.trim_start_matches('#'))),
+            (Segment::Key(key), _) => at.get(key),
+            (Segment::Item(index), _) => at.get(index),
+        };
+        match next {
+            Some(next) => at = next,
+            None => return &Json::Null,
+        }
+    }
+    at
+}
+
+/// Where a schema refuses a value.
+struct Site<'a> {
+    /// The whole schema, which references point into.
+    document: &'a Json,
+    schema: &'a Json,
+    node: &'a Node,
+    at: Vec<Segment>,
+    file: &'a str,
+}
+
+impl Site<'_> {
+    fn said(&self, code: Code, message: String, help: String) -> Explained {
+        let at_key = matches!(
+            self.node.value,
+            Value::Map(_) | Value::List(_) | Value::Null
+        );
+        Explained {
+            code,
+            message,
+            help,
+            segments: self.at.clone(),
+            at_key,
+            about_value: true,
+        }
+    }
+
+    fn keyword(&self, name: &str) -> Option<&str> {
+        self.schema.get(name).and_then(Json::as_str)
+    }
+
+    /// The keys that the schema knows here.
+    fn keys(&self) -> Vec<&str> {
+        self.schema
+            .get("properties")
+            .and_then(Json::as_object)
+            .map(|keys| keys.keys().map(String::as_str).collect())
+            .unwrap_or_default()
+    }
+
+    fn unknown_key(&self, key: &str) -> Explained {
+        let keys = self.keys();
+        let help = match nearest(key, keys.iter().copied()) {
+            _ if key == "type" && keys.contains(&"plugin") => {
+                "write `plugin`, and put the sink's own keys under `config`".to_owned()
+            }
+            Some(near) => format!("write `{near}`"),
+            None if keys.is_empty() => "remove it".to_owned(),
+            None => format!("remove it; the keys here are {}", list(keys)),
+        };
+        let mut segments = self.at.clone();
+        segments.push(Segment::Key(key.to_owned()));
+        Explained {
+            code: codes::CONFIG_UNKNOWN_KEY,
+            // Without a space after its colon, `password:text` is one key.
+            message: format!("unknown key `{}`", masked(key)),
+            help,
+            segments,
+            at_key: true,
+            about_value: false,
+        }
+    }
+
+    fn missing_key(&self, key: &str) -> Explained {
+        let property = self
+            .schema
+            .get("properties")
+            .and_then(|p| p.get(key))
+            .unwrap_or(&Json::Null);
+        let example = property.get("examples").and_then(|e| e.get(0)).map(flow);
+        let about = property
+            .get("description")
+            .and_then(Json::as_str)
+            .map(|text| format!(". {}", first_sentence(text)))
+            .unwrap_or_default();
+        let help = match example {
+            _ if key == "plugin" && self.node.entries().iter().any(|entry| entry.key == "type") => {
+                "rename `type` to `plugin`".to_owned()
+            }
+            Some(example) => format!("add `{key}: {example}`{about}"),
+            None => format!("add `{key}`{about}"),
+        };
+        Explained {
+            code: codes::CONFIG_MISSING_KEY,
+            message: format!("`{key}` is missing"),
+            help,
+            segments: self.at.clone(),
+            at_key: true,
+            about_value: false,
+        }
+    }
+
+    fn bad_name(&self, name: &str) -> Explained {
+        let mut segments = self.at.clone();
+        segments.push(Segment::Key(name.to_owned()));
+        Explained {
+            code: codes::CONFIG_BAD_NAME,
+            message: format!("`{name}` is not a valid name"),
+            help: "use at most 63 lower-case letters, digits, `-` and `_`, and begin with a \
+                   letter or a digit"
+                .to_owned(),
+            segments,
+            at_key: true,
+            about_value: false,
+        }
+    }
+
+    fn wrong_type(&self, kind: &TypeKind) -> Explained {
+        let types = match kind {
+            TypeKind::Single(one) => type_name(&one.to_string()).to_owned(),
+            TypeKind::Multiple(set) => {
+                let names: Vec<&str> = set.iter().map(|one| type_name(&one.to_string())).collect();
+                names.join(" or ")
+            }
+        };
+        let expected = self.keyword("title").map_or(types.clone(), str::to_owned);
+        let quote = types == "a string"
+            && matches!(self.node.value, Value::Number(_) | Value::Bool(_))
+            && self.keyword("pattern").is_none();
+        let help = match self.keyword("x-weir-write") {
+            _ if quote => "put it in quotes".to_owned(),
+            Some(_) => self.how_to(&types),
+            None => self.takes(&types),
+        };
+        let message = match self.node.value {
+            Value::Null => format!("the value is missing; expected {expected}"),
+            _ => format!("{} is not {expected}", self.shown()),
+        };
+        self.said(codes::CONFIG_WRONG_TYPE, message, help)
+    }
+
+    /// Names the key and its type, with an example if the schema gives one.
+    fn takes(&self, types: &str) -> String {
+        let (advice, prefix) = match self.at.as_slice() {
+            [.., Segment::Key(key)] => (format!("`{key}` takes {types}"), format!("{key}: ")),
+            [.., Segment::Key(key), Segment::Item(_)] => (
+                format!("each item of `{key}` must be {types}"),
+                String::new(),
+            ),
+            _ => (format!("write {types}"), String::new()),
+        };
+        match example(self.document, self.schema) {
+            Some(value) => format!("{advice}, for example `{prefix}{value}`"),
+            None => advice,
+        }
+    }
+
+    fn shown(&self) -> String {
+        self.node.shown(self.file)
+    }
+
+    /// Advice for the user, in the schema's words if it has any.
+    fn how_to(&self, fallback: &str) -> String {
+        let about = self
+            .keyword("x-weir-write")
+            .or_else(|| self.keyword("description").map(first_sentence));
+        let examples = self.schema.get("examples").and_then(Json::as_array);
+        let examples = examples
+            .map(|all| {
+                all.iter()
+                    .map(|e| format!("`{}`", flow(e)))
+                    .collect::<Vec<_>>()
+                    .join(" or ")
+            })
+            .filter(|e| !e.is_empty());
+        match (about, examples) {
+            (Some(about), Some(examples)) => format!("{about}, such as {examples}"),
+            (Some(about), None) => about.to_owned(),
+            (None, Some(examples)) => format!("write a value such as {examples}"),
+            (None, None) => format!("write {fallback}"),
+        }
+    }
+
+    /// Explains a value that fits no branch. Reports the errors of a branch with the right type, or
+    /// else lists the allowed types.
+    fn branches(
+        &self,
+        schema: &Json,
+        context: &[Vec<ValidationError<'static>>],
+        root: &Node,
+    ) -> Vec<Explained> {
+        if let Some(options) = options(context) {
+            return vec![self.not_an_option(&options)];
+        }
+        let of_another_type = |branch: &&Vec<ValidationError<'static>>| {
+            branch.iter().any(|e| {
+                matches!(e.kind(), Kind::Type { .. }) && segments(e.instance_path()) == self.at
+            })
+        };
+        if let Some(best) = context
+            .iter()
+            .filter(|branch| !of_another_type(branch))
+            .min_by_key(|branch| branch.len())
+        {
+            let explained: Vec<Explained> = best
+                .iter()
+                .flat_map(|error| explain(schema, error, root, self.file))
+                .collect();
+            if !explained.is_empty() {
+                return explained;
+            }
+        }
+        let types: Vec<String> = context
+            .iter()
+            .flatten()
+            .filter_map(|e| match e.kind() {
+                Kind::Type {
+                    kind: TypeKind::Single(one),
+                } => Some(type_name(&one.to_string()).to_owned()),
+                _ => None,
+            })
+            .collect();
+        let allowed = self
+            .keyword("title")
+            .map_or_else(|| types.join(" or "), str::to_owned);
+        vec![self.said(
+            codes::CONFIG_WRONG_TYPE,
+            format!("{} is not {allowed}", self.shown()),
+            self.how_to(&types.join(" or ")),
+        )]
+    }
+
+    fn bad_value(&self, kind: &Kind, error: &ValidationError<'_>) -> Explained {
+        let shown = self.shown();
+        let (message, help) = match kind {
+            Kind::Pattern { pattern } => match self.keyword("title") {
+                Some(title) => (format!("{shown} is not {title}"), self.how_to(title)),
+                None => (
+                    format!("{shown} does not match the pattern `{pattern}`"),
+                    self.how_to("a value that matches"),
+                ),
+            },
+            Kind::Enum { options } => {
+                return self
+                    .not_an_option(options.as_array().map(Vec::as_slice).unwrap_or_default());
+            }
+            Kind::Constant { expected_value } => (
+                format!("{shown} is not allowed"),
+                format!("write `{}`", written(expected_value)),
+            ),
+            Kind::Minimum { limit } => (
+                format!("{shown} is too small"),
+                format!("write at least {limit}"),
+            ),
+            Kind::Maximum { limit } => (
+                format!("{shown} is too large"),
+                format!("write at most {limit}"),
+            ),
+            Kind::ExclusiveMinimum { limit } => (
+                format!("{shown} is too small"),
+                format!("write more than {limit}"),
+            ),
+            Kind::ExclusiveMaximum { limit } => (
+                format!("{shown} is too large"),
+                format!("write less than {limit}"),
+            ),
+            Kind::MinLength { limit: 1 } => {
+                ("the value is empty".to_owned(), self.how_to("something"))
+            }
+            Kind::MinLength { limit } => (
+                format!("{shown} is too short"),
+                format!("write at least {limit} characters"),
+            ),
+            Kind::MaxLength { limit } => (
+                format!("{shown} is too long"),
+                format!("write at most {limit} characters"),
+            ),
+            Kind::MinItems { limit: 1 } => (
+                "the value is empty".to_owned(),
+                self.how_to("at least one item"),
+            ),
+            Kind::MinItems { limit } => (
+                "too few items".to_owned(),
+                format!("write at least {limit}"),
+            ),
+            Kind::MaxItems { limit } => (
+                "too many items".to_owned(),
+                format!("write at most {limit}"),
+            ),
+            Kind::UniqueItems => (
+                "the list has a duplicate item".to_owned(),
+                "remove one of the two".to_owned(),
+            ),
+            Kind::MinProperties { limit } => match self.keys() {
+                keys if keys.is_empty() => (
+                    "the value is empty".to_owned(),
+                    self.how_to(&format!("at least {limit}")),
+                ),
+                keys => (
+                    "the value is empty".to_owned(),
+                    format!("add {} of {}", number(*limit), list(keys)),
+                ),
+            },
+            Kind::MaxProperties { limit } => match self.keys() {
+                keys if keys.is_empty() => {
+                    ("too many keys".to_owned(), format!("keep at most {limit}"))
+                }
+                keys => (
+                    "too many keys".to_owned(),
+                    format!("keep {} of {}", number(*limit), list(keys)),
+                ),
+            },
+            Kind::OneOfMultipleValid { .. } => (
+                "the value matches several forms, but only one is allowed".to_owned(),
+                self.how_to("one of them"),
+            ),
+            Kind::Format { format } => (
+                format!("{shown} does not have the format {format}"),
+                self.how_to(format),
+            ),
+            // Without the value, which may come from a variable.
+            _ => (
+                error.masked_with(shown.as_str()).to_string(),
+                self.how_to("another value"),
+            ),
+        };
+        self.said(codes::CONFIG_BAD_VALUE, message, help)
+    }
+
+    fn not_an_option(&self, options: &[Json]) -> Explained {
+        let words: Vec<String> = options.iter().map(written).collect();
+        let near = self
+            .node
+            .text()
+            .and_then(|text| nearest(&text.text, words.iter().map(String::as_str)));
+        let help = match near {
+            Some(near) => format!("write `{near}`"),
+            None if words.len() == 1 => format!("write {}", list(words.iter().map(String::as_str))),
+            None => format!("write one of {}", list(words.iter().map(String::as_str))),
+        };
+        let message = match words.as_slice() {
+            [word] => format!("{} is not `{word}`, the only allowed value", self.shown()),
+            words => format!(
+                "{} is not one of {}",
+                self.shown(),
+                list(words.iter().map(String::as_str))
+            ),
+        };
+        self.said(codes::CONFIG_BAD_VALUE, message, help)
+    }
+}
+
+/// The allowed words, if the branches are constants, as schemars generates them for an enum.
+fn options(context: &[Vec<ValidationError<'static>>]) -> Option<Vec<Json>> {
+    let word = |error: &ValidationError<'static>| match error.kind() {
+        Kind::Constant { expected_value } => Some(vec![expected_value.as_ref().clone()]),
+        Kind::Enum { options } => options.as_array().cloned(),
+        _ => None,
+    };
+    let branches: Option<Vec<Vec<Json>>> = context
+        .iter()
+        .map(|branch| branch.iter().find_map(word))
+        .collect();
+    branches
+        .map(|branches| branches.concat())
+        .filter(|words| !words.is_empty())
+}
+
+/// A string without quotes, or any other value as JSON.
+pub(crate) fn written(value: &Json) -> String {
+    match value {
+        Json::String(text) => text.clone(),
+        other => other.to_string(),
+    }
+}
+
+fn number(limit: u64) -> String {
+    if limit == 1 {
+        "one".to_owned()
+    } else {
+        limit.to_string()
+    }
+}
+
+fn first_sentence(text: &str) -> &str {
+    let text = text.split("\n\n").next().unwrap_or(text);
+    match text.find(". ") {
+        Some(end) => text.get(..end).unwrap_or(text),
+        None => text.trim_end_matches('.'),
+    }
+}
+
+fn type_name(name: &str) -> &'static str {
+    match name {
+        "string" => "a string",
+        "integer" => "a whole number",
+        "number" => "a number",
+        "boolean" => "`true` or `false`",
+        "array" => "a list",
+        "object" => "a mapping",
+        _ => "nothing",
+    }
+}

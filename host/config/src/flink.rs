@@ -1,0 +1,385 @@
+//! What of a pipeline can run on Flink, and the options that its workers get.
+//!
+//! The lists name the keys that are known to work there. Every other key is refused, also one that
+//! a later version adds.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::{Map, Value as Json, json};
+use weir_protocol::{PipelineId, SinkId};
+use weir_records::Guarantee;
+
+use super::catalog::Catalog;
+use super::check::{Draft, keys, under};
+use super::node::{Node, Segment, descend};
+use super::yaml;
+use crate::codes;
+
+/// `time` and `state` need a window, which gets the error. A worker has no spools.
+const PIPELINE: &[&str] = &[
+    "source",
+    "steps",
+    "types",
+    "time",
+    "state",
+    "spool",
+    "tests",
+    "lanes",
+    "checkpoint",
+    "delivery",
+    "restart",
+    "sinks",
+    "dead_letter",
+    "record_ids",
+    "same_target",
+    "abandon",
+];
+/// The keys of a Kafka source that a worker needs to decode values, or that its schema requires.
+const DECODING: &str = "brokers format columns validate tombstones schema_prefix metadata \
+                        registry changes key_field key_format whole_key unchanged omit names \
+                        bytes timeout abandon";
+/// Those that Flink's client needs.
+const CONNECTING: &str =
+    "brokers group client_id tls ca_file cert_file key_file sasl discover_every timeout";
+/// Those that the job's description covers.
+const READING: &str = "topics pattern start follow";
+const CHECKPOINT: &[&str] = &["interval"];
+const SOURCE: &[&str] = &["kafka"];
+const DELIVERIES: &[&str] = &["exactly-once", "at-least-once"];
+const STEP: &[&str] = &[
+    "filter", "map", "format", "plugin", "sha256", "config", "limits",
+];
+const SINK: &[&str] = &["plugin", "sha256", "config", "grant", "limits"];
+const LETTER_LIMITS: &[&str] = &["stop_after", "stop_at_share", "window"];
+/// Where Flink's Kafka connector keeps Kafka's classes.
+const KAFKA_PACKAGE: &str = "org.apache.flink.kafka.shaded.org.apache.kafka.common";
+
+/// Why a deferred sink is at-least-once on Flink.
+pub const WHY_NOT_DEFERRED: &str = "a checkpoint does not hold its records, and a replay after a \
+                                    failure cuts other parts, which have other keys";
+
+const REMOVE: &str = "remove it, or keep this pipeline on a host";
+
+/// The parts of a job that come from the file's text. Variables in them are not expanded, so that
+/// the job holds no secret.
+#[derive(Debug, Default)]
+pub struct JobOptions {
+    /// The option `yaml` of each sink's workers.
+    pub sinks: BTreeMap<SinkId, String>,
+    /// The Kafka properties for the source's login.
+    pub login: Vec<(&'static str, String)>,
+    /// The source's keys for a `LOGIN` frame, if those properties cannot say it all.
+    pub connection: Option<String>,
+    /// The keys whose secret is in the file itself, and so in the job.
+    pub literal_secrets: BTreeSet<String>,
+}
+
+impl Draft {
+    /// Adds an error for each key of a pipeline that cannot run on Flink.
+    pub fn refuse_for_flink(&mut self, pipeline: &PipelineId) {
+        let at = &pipeline_path(pipeline);
+        self.refuse_other_keys(at, &[PIPELINE], REMOVE);
+        self.refuse_other_keys(
+            &under(at, "checkpoint"),
+            &[CHECKPOINT],
+            "remove it; on Flink only `interval` ends an epoch",
+        );
+        self.refuse_other_keys(
+            &under(at, "source"),
+            &[SOURCE],
+            "only a pipeline with a `kafka` source can move",
+        );
+        self.refuse_other_keys(
+            &under(&under(at, "source"), "kafka"),
+            &[&kafka_keys()],
+            REMOVE,
+        );
+        for sink in keys(self.node(&under(at, "sinks"))) {
+            self.refuse_other_keys(&under(&under(at, "sinks"), &sink), &[SINK], REMOVE);
+        }
+        self.refuse_for_worker(at);
+    }
+
+    /// Refuses the deferred sink at `at_sink`. The caller has found that the delivery is
+    /// exactly-once.
+    pub(super) fn refuse_deferred_for_flink(&mut self, at_sink: &[Segment], catalog: &dyn Catalog) {
+        let at = under(at_sink, "plugin");
+        let Some(plugin) = self.section::<String>(&at) else {
+            return;
+        };
+        if catalog
+            .facts(&plugin)
+            .and_then(Result::ok)
+            .is_some_and(|facts| facts.guarantee() == Guarantee::Deferred)
+        {
+            let message = format!(
+                "plugin {plugin} is deferred, so it cannot give exactly-once on Flink: \
+                 {WHY_NOT_DEFERRED}"
+            );
+            self.refuse::<()>(
+                &at,
+                codes::CONFIG_GUARANTEE,
+                message,
+                "set `delivery` to `at-least-once`, or use a transactional sink",
+            );
+        }
+    }
+
+    /// Refuses the steps, delivery and dead-letter keys below `at` that a worker cannot honour.
+    pub(super) fn refuse_for_worker(&mut self, at: &[Segment]) {
+        for step in self.items(&under(at, "steps")) {
+            let has_window = self.node(&under(&step, "window")).is_some();
+            let help = if has_window {
+                "let Flink SQL add up the records; see \"Windows\" in docs/flink.md for an example"
+            } else {
+                REMOVE
+            };
+            self.refuse_other_keys(&step, &[STEP], help);
+        }
+        self.refuse_other_keys(&under(at, "dead_letter"), &[SINK, LETTER_LIMITS], REMOVE);
+        self.refuse_other_values(at, "delivery", DELIVERIES);
+    }
+
+    fn refuse_other_keys(&mut self, at: &[Segment], known: &[&[&str]], help: &str) {
+        for key in keys(self.node(at))
+            .into_iter()
+            .filter(|key| !known.concat().contains(&key.as_str()))
+        {
+            // A misspelt key has its error already.
+            let at = under(at, &key);
+            if self.clean(&at) {
+                self.refuse::<()>(
+                    &at,
+                    codes::CONFIG_NOT_ON_FLINK,
+                    format!("`{key}` cannot run on Flink"),
+                    help,
+                );
+            }
+        }
+    }
+
+    fn refuse_other_values(&mut self, at: &[Segment], key: &str, known: &[&str]) {
+        let at = under(at, key);
+        let Some(node) = self.node(&at).filter(|node| {
+            self.clean(&at) && node.text().is_none_or(|text| !known.contains(&&*text.text))
+        }) else {
+            return;
+        };
+        let (message, known) = (
+            format!("{} as `{key}` cannot run on Flink", node.shown(&self.text)),
+            super::list(known.iter().copied()),
+        );
+        self.refuse::<()>(
+            &at,
+            codes::CONFIG_NOT_ON_FLINK,
+            message,
+            &format!("Flink can run {known}"),
+        );
+    }
+
+    /// Meaningful only if the file has no errors. Without `keeps_variables`, those of the source
+    /// are expanded, except in its logins.
+    pub fn job_options(&self, pipeline: &PipelineId, keeps_variables: bool) -> Option<JobOptions> {
+        let (at, mut written) = (
+            pipeline_path(pipeline),
+            yaml::parse(&self.text, &mut Vec::new())?,
+        );
+        super::short_source::expand(&mut written);
+        super::each::expand(&mut written, &mut Vec::new());
+        let (written, source) = (
+            descend(&written, &at)?.0,
+            self.node(&at)?.get("source")?.get("kafka")?,
+        );
+        let escaped = |expanded: Json| {
+            serde_json::from_str::<Json>(&expanded.to_string().replace("${", "$${")).ok()
+        };
+        let value = |key: &str| match keeps_variables || ["sasl", "registry"].contains(&key) {
+            true => Some(written.get("source")?.get("kafka")?.get(key)?.to_json()),
+            false => escaped(source.get(key)?.to_json()),
+        };
+        let of_source = |keys: &str| {
+            Json::Object(
+                keys.split(' ')
+                    .filter_map(|key| Some((key.to_owned(), value(key)?)))
+                    .collect(),
+            )
+        };
+        let mut shared = Map::from_iter([
+            ("kafka".to_owned(), of_source(DECODING)),
+            ("folder".to_owned(), escaped(json!(self.folder.to_str()?))?),
+        ]);
+        shared.extend(
+            ["steps", "types", "dead_letter"]
+                .into_iter()
+                .filter_map(|key| Some((key.to_owned(), written.get(key)?.to_json()))),
+        );
+        let mut sinks = BTreeMap::new();
+        for (index, sink) in written.get("sinks")?.entries().iter().enumerate() {
+            let mut options = shared.clone();
+            options.extend(
+                sink.node
+                    .entries()
+                    .iter()
+                    .map(|entry| (entry.key.clone(), entry.node.to_json())),
+            );
+            options.insert("drop_unreadable".to_owned(), (index > 0).into());
+            sinks.insert(sink.key.parse().ok()?, Json::Object(options).to_string());
+        }
+        let login = source
+            .get("sasl")
+            .map_or(Some(Vec::new()), login)
+            .filter(|_| !keeps_variables);
+        let connection = login
+            .is_none()
+            .then(|| format!("{:#}", of_source(CONNECTING)));
+        Some(JobOptions {
+            sinks,
+            login: login.unwrap_or_default(),
+            connection,
+            literal_secrets: super::passwords::literals("", written),
+        })
+    }
+}
+
+fn kafka_keys() -> Vec<&'static str> {
+    [DECODING, CONNECTING, READING]
+        .into_iter()
+        .flat_map(|keys| keys.split(' '))
+        .collect()
+}
+
+fn pipeline_path(pipeline: &PipelineId) -> Vec<Segment> {
+    under(&under(&[], "pipelines"), pipeline.as_str())
+}
+
+/// The name of the environment variable that makes up the whole text.
+fn sole_variable(text: &super::node::Text) -> Option<&str> {
+    let [only] = text.replaced.as_slice() else {
+        return None;
+    };
+    only.written
+        .strip_prefix("${")?
+        .strip_suffix('}')
+        .filter(|name| !name.contains(':') && only.value.len() == text.text.len())
+}
+
+/// Kafka's client reads a password's variable itself, through a config provider. The JobManager
+/// then needs no `weir`.
+fn login(sasl: &Node) -> Option<Vec<(&'static str, String)>> {
+    let quoted = |text: &str| {
+        format!(
+            "\"{}\"",
+            text.replace('\\', "\\\\")
+                .replace('"', "\\\"")
+                .replace('\n', "\\n")
+        )
+    };
+    let (mechanism, user, password) = (
+        sasl.get("mechanism")?.text()?,
+        sasl.get("user")?.text()?,
+        sasl.get("password")?.text()?,
+    );
+    let password = match password.variables().next() {
+        None => password.text.clone(),
+        // The client pastes the value into a quoted string.
+        Some(_) => format!(
+            "${{env:{}}}",
+            sole_variable(password).filter(|_| !password.text.contains(['"', '\\', '\n']))?
+        ),
+    };
+    let module = if mechanism.text == "PLAIN" {
+        "plain.PlainLoginModule"
+    } else {
+        "scram.ScramLoginModule"
+    };
+    let jaas = format!(
+        "{KAFKA_PACKAGE}.security.{module} required username={} password={};",
+        quoted(&user.text),
+        quoted(&password)
+    );
+    Some(vec![
+        ("sasl.mechanism", mechanism.text.clone()),
+        ("sasl.jaas.config", jaas),
+        ("config.providers", "env".to_owned()),
+        (
+            "config.providers.env.class",
+            format!("{KAFKA_PACKAGE}.config.provider.EnvVarConfigProvider"),
+        ),
+    ])
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests")]
+
+    use super::*;
+
+    /// A schema, with all that it refers to or holds many of.
+    fn forms<'a>(root: &'a Json, schema: &'a Json) -> Vec<&'a Json> {
+        let choices = ["anyOf", "oneOf", "allOf"]
+            .into_iter()
+            .filter_map(|key| schema[key].as_array())
+            .flatten();
+        let inner = ["items", "additionalProperties"]
+            .into_iter()
+            .filter_map(|key| schema.get(key));
+        let named = schema["$ref"]
+            .as_str()
+            .and_then(|path| root.pointer(path.trim_start_matches('#')));
+        choices
+            .chain(inner)
+            .chain(named)
+            .flat_map(|next| forms(root, next))
+            .chain([schema])
+            .collect()
+    }
+
+    #[test]
+    fn the_manual_lists_all_that_cannot_move() {
+        let root = crate::editor_schema();
+        let mut table = String::from("| under | cannot move |\n| --- | --- |\n");
+        for (path, known) in [
+            ("", [PIPELINE, &["each"]].concat()),
+            ("source", SOURCE.into()),
+            ("source.kafka", kafka_keys()),
+            ("steps", STEP.into()),
+            ("checkpoint", CHECKPOINT.into()),
+            ("delivery", DELIVERIES.into()),
+            ("sinks", SINK.into()),
+            ("dead_letter", [SINK, LETTER_LIMITS].concat()),
+        ] {
+            let found =
+                format!("pipelines.{path}")
+                    .split_terminator('.')
+                    .fold(vec![&root], |all, key| {
+                        all.into_iter()
+                            .flat_map(|form| forms(&root, &form["properties"][key]))
+                            .collect()
+                    });
+            let keys = found
+                .iter()
+                .filter_map(|form| form["properties"].as_object())
+                .flat_map(Map::keys)
+                .map(String::as_str);
+            let values = found.iter().flat_map(|form| {
+                form["enum"]
+                    .as_array()
+                    .into_iter()
+                    .flatten()
+                    .chain([&form["const"]])
+            });
+            let mut names: BTreeSet<_> = keys.chain(values.filter_map(Json::as_str)).collect();
+            assert!(
+                known.iter().all(|name| names.contains(name)),
+                "{path}: {names:?}"
+            );
+            names.retain(|name| !known.contains(name));
+            table.extend(
+                (!names.is_empty())
+                    .then(|| format!("| `{path}` | `{}` |\n", Vec::from_iter(names).join("`, `"))),
+            );
+        }
+        let manual = std::fs::read_to_string("../../docs/flink.md").unwrap();
+        assert!(manual.contains(&format!("{table}\n")), "{table}");
+    }
+}

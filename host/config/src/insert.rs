@@ -1,0 +1,90 @@
+//! Adds a pipeline to the text of a configuration, and leaves all other lines as they are.
+
+use serde_json::Value;
+
+use super::yaml;
+
+/// Why a pipeline was not added.
+#[derive(Debug, PartialEq, Eq)]
+pub enum NotAdded {
+    NameIsTaken,
+    /// The text is invalid, or does not list its pipelines on lines below `pipelines:`.
+    NoPlace,
+}
+
+/// `block` begins with the pipeline's name, without an indent.
+pub fn add_pipeline(text: &str, name: &str, block: &str) -> Result<String, NotAdded> {
+    let root = yaml::parse(text, &mut Vec::new()).ok_or(NotAdded::NoPlace)?;
+    let pipelines = root.get("pipelines").ok_or(NotAdded::NoPlace)?;
+    if pipelines.get(name).is_some() {
+        return Err(NotAdded::NameIsTaken);
+    }
+    let last = pipelines
+        .entries()
+        .last()
+        .ok_or(NotAdded::NoPlace)?
+        .key_place;
+    let lines = Vec::from_iter(text.split_inclusive('\n'));
+    let is_inside = |line: &&&str| line.starts_with([' ', '#']) || line.trim().is_empty();
+    let mut end = last.line + lines.iter().skip(last.line).take_while(is_inside).count();
+    // Comments at the margin belong to the next key.
+    while end > last.line
+        && lines
+            .get(end - 1)
+            .is_some_and(|line| !line.starts_with(' '))
+    {
+        end -= 1;
+    }
+    let (before, after) = lines.split_at(end.min(lines.len()));
+    let line_end = if text.contains("\r\n") { "\r\n" } else { "\n" };
+    let indent = " ".repeat(last.column.saturating_sub(1));
+    let mut new = before.concat();
+    if !new.ends_with('\n') {
+        new += line_end;
+    }
+    new.extend(
+        block
+            .lines()
+            .map(|line| format!("{indent}{line}{line_end}")),
+    );
+    new += &after.concat();
+
+    let mut now = yaml::parse(&new, &mut Vec::new())
+        .ok_or(NotAdded::NoPlace)?
+        .to_json();
+    let added = now
+        .get_mut("pipelines")
+        .and_then(Value::as_object_mut)
+        .and_then(|all| all.remove(name));
+    if added.is_some() && now == root.to_json() {
+        Ok(new)
+    } else {
+        Err(NotAdded::NoPlace)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_pipeline_follows_the_last_one() {
+        let add = |text| add_pipeline(text, "b", "b:\n  x: 2\n");
+        assert_eq!(
+            add("pipelines:\n  a: { x: 1 }").as_deref(),
+            Ok("pipelines:\n  a: { x: 1 }\n  b:\n    x: 2\n")
+        );
+        assert_eq!(
+            add("pipelines:\r\n    a:\r\n# old\r\n        x: 1\r\n\r\n# The page.\r\nadmin: x\r\n")
+                .as_deref(),
+            Ok(
+                "pipelines:\r\n    a:\r\n# old\r\n        x: 1\r\n    b:\r\n      x: 2\r\n\r\n# \
+                 The page.\r\nadmin: x\r\n"
+            )
+        );
+        assert_eq!(add("pipelines:\n  b: {}\n"), Err(NotAdded::NameIsTaken));
+        for text in ["pipelines: { a: 1 }\n", "admin: x\n", "pipelines: [\n"] {
+            assert_eq!(add(text), Err(NotAdded::NoPlace), "{text}");
+        }
+    }
+}

@@ -1,0 +1,308 @@
+//! A YAML document as a tree, with the location of every key and value.
+
+use std::fmt::Write as _;
+use std::ops::Range;
+
+use serde::Serialize;
+use serde_json::{Map, Number, Value as Json};
+
+use super::passwords;
+
+/// A span of the file.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+pub struct Place {
+    /// The line, from 1.
+    pub line: usize,
+    /// The column in characters, from 1.
+    pub column: usize,
+    /// The byte in the file, from 0.
+    pub offset: usize,
+    /// The length in bytes.
+    pub length: usize,
+}
+
+/// A value and its place.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Node {
+    pub place: Place,
+    pub value: Value,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Value {
+    Null,
+    Bool(bool),
+    Number(Number),
+    Text(Text),
+    List(Vec<Node>),
+    Map(Vec<Entry>),
+}
+
+/// A string, and whether it may be shown.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Text {
+    pub text: String,
+    pub origin: Origin,
+    /// The parts that differ from the file, in order.
+    pub replaced: Vec<Replaced>,
+}
+
+/// A variable, or the escape for a literal `${`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Replaced {
+    /// As the file has it.
+    pub written: String,
+    /// The bytes that it became.
+    pub value: Range<usize>,
+}
+
+impl Text {
+    /// The number or boolean that a text from variables spells.
+    pub(crate) fn as_scalar(&self) -> Option<Value> {
+        match self.text.trim().to_ascii_lowercase().as_str() {
+            _ if self.origin != Origin::Variables => None,
+            "true" => Some(Value::Bool(true)),
+            "false" => Some(Value::Bool(false)),
+            number => number.replace('_', "").parse().ok().map(Value::Number),
+        }
+    }
+
+    /// The bytes that came from variables.
+    pub(crate) fn variables(&self) -> impl Iterator<Item = Range<usize>> {
+        self.replaced
+            .iter()
+            .filter(|replaced| replaced.written.starts_with("${"))
+            .map(|replaced| replaced.value.clone())
+    }
+}
+
+/// Where a string comes from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Origin {
+    /// The file.
+    File,
+    /// Variables, at least in part: it may be a secret, so it is never shown.
+    Variables,
+    /// A variable is missing, so the value cannot be checked.
+    Unresolved,
+}
+
+/// A key and its value in a mapping.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Entry {
+    pub key: String,
+    pub(crate) key_place: Place,
+    pub(crate) node: Node,
+}
+
+/// One part of a path.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Segment {
+    Key(String),
+    Item(usize),
+}
+
+impl Node {
+    /// Changes the string at a path of keys, if there is one.
+    pub(crate) fn set_text(&mut self, at: &[Segment], new: &str) {
+        match (&mut self.value, at) {
+            (Value::Text(text), []) => new.clone_into(&mut text.text),
+            (Value::Map(entries), [Segment::Key(key), rest @ ..]) => {
+                entries
+                    .iter_mut()
+                    .filter(|entry| entry.key == *key)
+                    .for_each(|entry| entry.node.set_text(rest, new));
+            }
+            _ => {}
+        }
+    }
+
+    /// The entries, if it is a mapping.
+    pub(crate) fn entries(&self) -> &[Entry] {
+        match &self.value {
+            Value::Map(entries) => entries,
+            _ => &[],
+        }
+    }
+
+    pub(crate) fn is_map(&self) -> bool {
+        matches!(self.value, Value::Map(_))
+    }
+
+    /// The items, if it is a list.
+    pub(crate) fn list(&self) -> &[Node] {
+        match &self.value {
+            Value::List(items) => items,
+            _ => &[],
+        }
+    }
+
+    /// How many items, if it is a list.
+    pub(crate) fn items(&self) -> usize {
+        self.list().len()
+    }
+
+    /// Follows a JSON Pointer.
+    pub(crate) fn pointer(&self, pointer: &str) -> Option<&Node> {
+        pointer.split('/').skip(1).try_fold(self, |node, part| {
+            node.get(&part.replace("~1", "/").replace("~0", "~"))
+                .or_else(|| node.list().get(part.parse::<usize>().ok()?))
+        })
+    }
+
+    /// The entry of a key.
+    pub(crate) fn entry(&self, key: &str) -> Option<&Entry> {
+        self.entries().iter().find(|entry| entry.key == key)
+    }
+
+    /// The value of a key.
+    pub(crate) fn get(&self, key: &str) -> Option<&Node> {
+        self.entry(key).map(|entry| &entry.node)
+    }
+
+    /// The string, if it is one.
+    pub(crate) fn text(&self) -> Option<&Text> {
+        match &self.value {
+            Value::Text(text) => Some(text),
+            _ => None,
+        }
+    }
+
+    /// Whether a variable in it is missing.
+    pub(crate) fn unresolved(&self) -> bool {
+        match &self.value {
+            Value::Text(text) => text.origin == Origin::Unresolved,
+            Value::List(items) => items.iter().any(Node::unresolved),
+            Value::Map(entries) => entries.iter().any(|entry| entry.node.unresolved()),
+            Value::Null | Value::Bool(_) | Value::Number(_) => false,
+        }
+    }
+
+    /// Whether any part comes from a variable. Such a value must not be shown.
+    pub(crate) fn holds_variables(&self) -> bool {
+        match &self.value {
+            Value::Text(text) => text.origin != Origin::File,
+            Value::List(items) => items.iter().any(Node::holds_variables),
+            Value::Map(entries) => entries.iter().any(|entry| entry.node.holds_variables()),
+            Value::Null | Value::Bool(_) | Value::Number(_) => false,
+        }
+    }
+
+    /// Whether a message contains the value of one of its variables.
+    pub(crate) fn is_revealed_by(&self, message: &str) -> bool {
+        match self.text() {
+            Some(text) => text
+                .variables()
+                .filter_map(|range| text.text.get(range))
+                .any(|value| !value.is_empty() && message.contains(value)),
+            None => self
+                .list()
+                .iter()
+                .chain(self.entries().iter().map(|entry| &entry.node))
+                .any(|node| node.is_revealed_by(message)),
+        }
+    }
+
+    /// As JSON, for schemas and plugins.
+    pub(crate) fn to_json(&self) -> Json {
+        match &self.value {
+            Value::Null => Json::Null,
+            Value::Bool(value) => Json::Bool(*value),
+            Value::Number(number) => Json::Number(number.clone()),
+            Value::Text(text) => Json::String(text.text.clone()),
+            Value::List(items) => items.iter().map(Node::to_json).collect(),
+            Value::Map(entries) => Json::Object(
+                entries
+                    .iter()
+                    .map(|e| (e.key.clone(), e.node.to_json()))
+                    .collect::<Map<_, _>>(),
+            ),
+        }
+    }
+
+    /// The name of the value's type, for messages.
+    pub(crate) fn kind(&self) -> &'static str {
+        match &self.value {
+            Value::Null => "nothing",
+            Value::Bool(_) => "true or false",
+            Value::Number(_) => "a number",
+            Value::Text(_) => "a string",
+            Value::List(_) => "a list",
+            Value::Map(_) => "a mapping",
+        }
+    }
+
+    /// The value for an error message, shortened, without passwords and with its variables
+    /// unexpanded.
+    pub(crate) fn shown(&self, file: &str) -> String {
+        const MAX_SHOWN_CHARS: usize = 60;
+        if matches!(self.value, Value::Map(_) | Value::List(_) | Value::Null) {
+            return self.kind().to_owned();
+        }
+        // The key before the value says whether it is a password.
+        let Place { offset, length, .. } = self.place;
+        let start = file
+            .get(..offset)
+            .and_then(|before| before.rfind('\n'))
+            .unwrap_or_default();
+        let line = passwords::masked(
+            file.get(start..offset.saturating_add(length))
+                .unwrap_or_default(),
+        );
+        let written = line.get(offset - start..).unwrap_or_default();
+        let first_line = written.lines().next().unwrap_or_default();
+        let mut shown: String = first_line.chars().take(MAX_SHOWN_CHARS).collect();
+        if shown.len() < written.trim_end().len() {
+            shown.push('…');
+        }
+        format!("`{shown}`")
+    }
+}
+
+/// Follows a path. Also returns the entry if the last segment is a key.
+pub(crate) fn descend<'a>(
+    root: &'a Node,
+    segments: &[Segment],
+) -> Option<(&'a Node, Option<&'a Entry>)> {
+    let mut at = (root, None);
+    for segment in segments {
+        at = match segment {
+            Segment::Key(key) => {
+                let entry = at.0.entry(key)?;
+                (&entry.node, Some(entry))
+            }
+            Segment::Item(index) => match &at.0.value {
+                Value::List(items) => (items.get(*index)?, None),
+                _ => return None,
+            },
+        };
+    }
+    Some(at)
+}
+
+/// Follows a path, to change its value.
+pub(crate) fn descend_mut<'a>(root: &'a mut Node, segments: &[Segment]) -> Option<&'a mut Node> {
+    segments
+        .iter()
+        .try_fold(root, |node, segment| match (&mut node.value, segment) {
+            (Value::Map(entries), Segment::Key(key)) => entries
+                .iter_mut()
+                .find(|entry| entry.key == *key)
+                .map(|entry| &mut entry.node),
+            (Value::List(items), Segment::Item(index)) => items.get_mut(*index),
+            _ => None,
+        })
+}
+
+/// A path for people: `pipelines.orders.sinks.doris.config.fe[0]`.
+pub(crate) fn path_text(segments: &[Segment]) -> String {
+    let mut out = String::new();
+    for segment in segments {
+        let _ = match segment {
+            Segment::Key(key) if out.is_empty() => write!(out, "{key}"),
+            Segment::Key(key) => write!(out, ".{key}"),
+            Segment::Item(index) => write!(out, "[{index}]"),
+        };
+    }
+    out
+}

@@ -1,0 +1,420 @@
+//! Finds the passwords of a configuration, so that no message shows them. A password is the value
+//! of a key, a variable or a file whose name says so, or the password inside a connection string.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use percent_encoding::percent_decode_str;
+use weir_records::secrets::{self, is_secret_name};
+
+use super::node::{Node, Origin, Value};
+
+/// The keys of these mappings are names of fields, and their values are no passwords.
+const FIELD_MAPS: [&str; 5] = ["columns", "metadata", "rows", "tests", "types"];
+/// A shorter text is hidden only inside a connection string. Elsewhere it would match ordinary
+/// words, ports and counts.
+const MIN_BYTES: usize = 6;
+
+/// Hides all passwords of a file from now on.
+pub(super) fn register(root: &Node) {
+    let mut found = Found::default();
+    found.visit("", root);
+    // With `user: postgres` and `password: postgres`, a mask for the user would reveal the
+    // password.
+    let is_public = |secret: &str| {
+        secret.bytes().all(|byte| byte.is_ascii_alphabetic()) && found.public.contains(secret)
+    };
+    found
+        .secrets
+        .iter()
+        .filter(|secret| !is_public(secret))
+        .for_each(|secret| add(secret));
+}
+
+/// Hides one password from now on. A plugin's log shows a text of several lines line by line.
+pub(super) fn add(secret: &str) {
+    secret
+        .lines()
+        .map(str::trim)
+        .filter(|line| line.len() >= MIN_BYTES)
+        .for_each(|line| secrets::add("", line, ""));
+}
+
+/// The keys below a node that hold a password itself. The node's variables are not replaced yet.
+pub(super) fn literals(key: &str, node: &Node) -> BTreeSet<String> {
+    match &node.value {
+        _ if FIELD_MAPS.contains(&key) || ["filter", "map"].contains(&key) => BTreeSet::new(),
+        Value::Map(entries) => entries
+            .iter()
+            .flat_map(|entry| literals(&entry.key, &entry.node))
+            .collect(),
+        Value::List(items) => items.iter().flat_map(|item| literals(key, item)).collect(),
+        Value::Text(text) if is_literal(key, &text.text) => [key.to_owned()].into(),
+        _ => BTreeSet::new(),
+    }
+}
+
+/// Whether a key's text holds a password, and not a variable in its place.
+pub fn is_literal(key: &str, text: &str) -> bool {
+    let mut places = in_urls(text)
+        .into_iter()
+        .chain(after_names(text, "=", &[]))
+        .chain(is_secret_name(key).then_some(0..text.len()));
+    places.any(|place| {
+        text.get(place)
+            .is_some_and(|secret| !secret.is_empty() && !secret.replace("$${", "").contains("${"))
+    })
+}
+
+#[derive(Default)]
+struct Found {
+    secrets: BTreeSet<String>,
+    /// The names that the file shows openly.
+    public: BTreeSet<String>,
+}
+
+impl Found {
+    fn visit(&mut self, key: &str, node: &Node) {
+        match &node.value {
+            Value::Map(entries) => {
+                for entry in entries {
+                    self.public.insert(entry.key.clone());
+                    self.visit(
+                        if FIELD_MAPS.contains(&key) {
+                            key
+                        } else {
+                            &entry.key
+                        },
+                        &entry.node,
+                    );
+                }
+            }
+            Value::List(items) => items.iter().for_each(|item| self.visit(key, item)),
+            Value::Text(text) => {
+                let is_secret = is_secret_name(key);
+                self.text(&text.text, is_secret);
+                for variable in text
+                    .replaced
+                    .iter()
+                    .filter(|replaced| replaced.written.starts_with("${"))
+                {
+                    let name = variable
+                        .written
+                        .rsplit(['/', ':'])
+                        .next()
+                        .unwrap_or_default();
+                    self.text(
+                        text.text.get(variable.value.clone()).unwrap_or_default(),
+                        is_secret || is_secret_name(name),
+                    );
+                }
+                if !is_secret && text.origin == Origin::File {
+                    self.public.insert(text.text.clone());
+                }
+            }
+            Value::Null | Value::Bool(_) | Value::Number(_) => {}
+        }
+    }
+
+    fn text(&mut self, text: &str, is_secret: bool) {
+        if is_secret {
+            self.secrets.insert(text.to_owned());
+        }
+        for place in in_urls(text).into_iter().chain(after_names(text, "=", &[])) {
+            let (Some(before), Some(password)) = (text.get(..place.start), text.get(place.clone()))
+            else {
+                continue;
+            };
+            let is_url = before.ends_with(':');
+            secrets::add(
+                if is_url { ":" } else { "=" },
+                password,
+                if is_url { "@" } else { "" },
+            );
+            // The scheme, the user, or the name of the parameter.
+            self.public.extend(
+                before
+                    .rsplit([':', '/', '=', ' ', '&', '?', ';'])
+                    .take(5)
+                    .map(str::to_owned),
+            );
+            // A parser of URLs ends the password at these marks, and may quote a piece as a host or
+            // a path.
+            let pieces = password.split(['/', '?', '#', '@', ':']).chain([password]);
+            self.secrets.extend(pieces.flat_map(|piece| {
+                [
+                    piece.to_owned(),
+                    percent_decode_str(piece).decode_utf8_lossy().into_owned(),
+                ]
+            }));
+        }
+    }
+}
+
+/// Masks the passwords and the values of `headers` in the text of a file byte for byte, so that
+/// offsets stay valid. It needs no valid YAML. Variables stay as they are written.
+pub(super) fn masked(file: &str) -> String {
+    let mut masked = file.to_owned();
+    for place in in_urls(file)
+        .into_iter()
+        .chain(url_paths(file))
+        .chain(after_names(file, ":=", &header_maps(file)))
+    {
+        let is_variable = |text: &str| text.starts_with("${") && !text.contains(":-");
+        if file
+            .get(place.clone())
+            .is_some_and(|text| !is_variable(text))
+        {
+            masked.replace_range(place.clone(), &"*".repeat(place.len()));
+        }
+    }
+    masked
+}
+
+/// The password of each `scheme://user:password@host`, and of a `user:password@host` without a
+/// scheme. People forget to encode a password, so it reaches up to the last `@`.
+fn in_urls(text: &str) -> Vec<Range<usize>> {
+    let mut places = Vec::new();
+    let mut from = 0;
+    while let Some(at) = text
+        .get(from..)
+        .and_then(|rest| rest.find('@'))
+        .map(|at| from + at)
+    {
+        let (before, after) = text.split_at(at);
+        let word = before.rfind(['"', '\n', ' ']).map_or(0, |mark| mark + 1);
+        let scheme = before.rfind("://").filter(|start| {
+            before
+                .get(*start..)
+                .is_some_and(|url| url_length(url) == url.len())
+        });
+        let start = scheme.map_or(word, |start| start + "://".len());
+        let rest = after
+            .get(..url_length(after))
+            .unwrap_or_default()
+            .split("://")
+            .next()
+            .unwrap_or_default();
+        let end = at
+            + rest
+                .split(['?', ' '])
+                .next()
+                .and_then(|host| host.rfind('@'))
+                .unwrap_or_default();
+        // An `@` in the query belongs to a URL whose password is found already.
+        places.extend(
+            text.get(start..end)
+                .filter(|_| start >= from)
+                .and_then(|login| login.find(':'))
+                .map(|colon| start + colon + 1..end),
+        );
+        from = end + 1;
+    }
+    places
+}
+
+/// The path and the query of each key `url` with HTTP. The address of a webhook is often its
+/// secret.
+fn url_paths(file: &str) -> impl Iterator<Item = Range<usize>> {
+    file.match_indices("url").filter_map(|(at, key)| {
+        let value = file
+            .get(at + key.len()..)?
+            .trim_start_matches(['"', '\''])
+            .strip_prefix(':')?
+            .trim_start_matches([' ', '\r', '\n', '"', '\'', '>', '|', '-']);
+        let rest = value
+            .strip_prefix("https://")
+            .or_else(|| value.strip_prefix("http://"))?;
+        let (start, url) = (
+            file.len() - rest.len(),
+            rest.get(..url_length(rest))?
+                .trim_end_matches([' ', '}', '\'']),
+        );
+        Some(start + url.find(['/', '?'])? + 1..start + url.len())
+    })
+}
+
+fn url_length(text: &str) -> usize {
+    ["\"", "\n", ", ", " #"]
+        .iter()
+        .filter_map(|end| text.find(end))
+        .min()
+        .unwrap_or(text.len())
+}
+
+/// The mapping after each key `headers`: up to its closing brace, or else the lines that are
+/// indented further.
+fn header_maps(file: &str) -> Vec<Range<usize>> {
+    let map = |(at, key): (usize, &str)| {
+        let (before, start) = (file.get(..at)?, at + key.len());
+        let rest = file.get(start..).filter(|_| !before.ends_with('_'))?;
+        let length = if rest.trim_start().starts_with('{') {
+            let mut depth = 0;
+            let closes = |letter: char| {
+                depth += i32::from(letter == '{') - i32::from(letter == '}');
+                letter == '}' && depth == 0
+            };
+            rest.find(closes).unwrap_or(rest.len())
+        } else {
+            let column = before.rsplit('\n').next()?.len();
+            let is_inside = |line: &str| {
+                line.trim().is_empty() || line.len() - line.trim_start().len() > column
+            };
+            let lines = rest
+                .split_inclusive('\n')
+                .enumerate()
+                .take_while(|(index, line)| *index == 0 || is_inside(line));
+            lines.map(|(_, line)| line.len()).sum()
+        };
+        Some(start..start + length)
+    };
+    file.match_indices("headers:").filter_map(map).collect()
+}
+
+/// The value after each secret name and one of the `marks`, as in `password=x` or `token: "x"`. In
+/// `secret_maps`, every key is a secret name.
+fn after_names(text: &str, marks: &str, secret_maps: &[Range<usize>]) -> Vec<Range<usize>> {
+    let value = |(at, mark): (usize, &str)| {
+        let name = text.get(..at)?.trim_end_matches([' ', '"', '\'']);
+        let name = name
+            .rsplit(|letter: char| !letter.is_ascii_alphanumeric() && !"_-.".contains(letter))
+            .next()?;
+        let is_in_map =
+            text.get(at..)?.starts_with(": ") && secret_maps.iter().any(|map| map.contains(&at));
+        if !is_in_map && !is_secret_name(name) && !["pwd", "user"].contains(&name) {
+            return None;
+        }
+        let rest = text.get(at + 1..)?.lines().next()?;
+        let value = rest.trim_start();
+        let start = at + 1 + rest.len() - value.len();
+        let (start, length) = match value.chars().next()? {
+            quote @ ('"' | '\'') => (
+                start + 1,
+                value.get(1..)?.find(quote).unwrap_or(value.len() - 1),
+            ),
+            '{' | '[' | '=' => return None,
+            _ if mark == "=" => (
+                start,
+                value
+                    .find(['&', ';', ' ', '"', '\''])
+                    .unwrap_or(value.len()),
+            ),
+            _ => (
+                start,
+                [", ", " }", " #"]
+                    .iter()
+                    .filter_map(|end| value.find(end))
+                    .min()
+                    .unwrap_or(value.len()),
+            ),
+        };
+        // curl takes a login as `user:password`.
+        let user = if name == "user" {
+            text.get(start..start + length)
+                .filter(|login| !login.contains("${"))?
+                .find(':')?
+                + 1
+        } else {
+            0
+        };
+        Some(start + user..start + length)
+    };
+    text.match_indices(|letter| marks.contains(letter))
+        .filter_map(value)
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use std::collections::BTreeMap;
+    use std::path::Path;
+
+    use super::*;
+    use crate::Draft;
+
+    #[test]
+    fn an_excerpt_of_the_file_shows_no_password() {
+        for (line, shown) in [
+            (
+                "{ user: a, password: hünter 2, port: x }",
+                "{ user: a, password: *********, port: x }",
+            ),
+            (
+                "password: \"a, b\" # old\ntoken: 'open\nuser: a",
+                "password: \"****\" # old\ntoken: '****\nuser: a",
+            ),
+            ("user: root:abc", "user: root:***"),
+            (
+                "{ headers: { A: '${file:a}', B: 'a b', C: abc }, d: e }",
+                "{ headers: { A: '${file:a}', B: '***', C: *** }, d: e }",
+            ),
+            (
+                " headers:\n  A: abc\n\n  B: d\n body: lines",
+                " headers:\n  A: ***\n\n  B: *\n body: lines",
+            ),
+            (
+                "host: db://me:a/b@c@db/x?to=a@b",
+                "host: db://me:*****@db/x?to=a@b",
+            ),
+            (
+                "[me:abc@k1:9092, 'x://me:a b@k2']",
+                "[me:***@k1:9092, 'x://me:***@k2']",
+            ),
+            (
+                "url: \"host=db password=abc port=1\"",
+                "url: \"host=db password=*** port=1\"",
+            ),
+        ] {
+            assert_eq!(masked(line), shown);
+        }
+        for line in [
+            "password: \"${PW}\"",
+            "ledger: db://me:${PW}@db",
+            "{ fe: [\"http://fe:8030\"], user: me@corp }",
+            "token: { file: a }",
+        ] {
+            assert_eq!(masked(line), line);
+        }
+    }
+
+    #[test]
+    fn a_password_is_hidden_in_whichever_key_it_stands() {
+        let variables = [
+            ("DB_PASSWORD", "in-user-1"),
+            ("A", "db://me:in%2Furl-2@db/x"),
+            ("B", "in-key-3"),
+            ("TABLE", "orders-4"),
+        ];
+        let variables: BTreeMap<_, _> = variables
+            .map(|(name, value)| (name.to_owned(), value.to_owned()))
+            .into();
+        let file = "a: { user: '${DB_PASSWORD}', host: '${A}', password: '${B}', table: \
+                    '${TABLE}' }\nb: { brokers: ['me:first-5/second-5@k:1', 'me:z6@k:2'], jaas: \
+                    'login user=\"me\" password=\"in-jaas-7\";' }\nc: { user: badger, password: \
+                    badger, columns: { token: session_id } }";
+        Draft::from_text(
+            Path::new("weir.yaml"),
+            "/".into(),
+            file.to_owned(),
+            &variables,
+        )
+        .unwrap();
+        for secret in [
+            "in-user-1",
+            "in%2furl-2",
+            "in/url-2",
+            "in-key-3",
+            "first-5",
+            "second-5",
+            "in-jaas-7",
+        ] {
+            assert_eq!(secrets::hide(&format!("no `{secret}`")), "no `***`");
+        }
+        assert_eq!(
+            secrets::hide("me:z6@k:2, table orders-4, user badger, session_id"),
+            "me:***@k:2, table orders-4, user badger, session_id"
+        );
+    }
+}

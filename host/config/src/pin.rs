@@ -1,0 +1,41 @@
+//! `sha256` pins a plugin to one file.
+
+use weir_protocol::Hash;
+
+use super::check::{Draft, under};
+use super::node::Segment;
+use crate::codes;
+
+/// Reads a digest as registries and checksum tools print it.
+pub fn parse(text: &str) -> Result<Hash, &'static str> {
+    text.trim()
+        .trim_start_matches("sha256:")
+        .to_ascii_lowercase()
+        .try_into()
+        .map_err(|_| "a SHA-256 has 64 hexadecimal digits")
+}
+
+/// `None` if the entry at `at` pins another file.
+pub(super) fn check(draft: &mut Draft, at: &[Segment], plugin: &str, found: Hash) -> Option<()> {
+    let Some(text) = draft.field::<Option<String>>(at, "sha256", None)? else {
+        return Some(());
+    };
+    let at = under(at, "sha256");
+    match parse(&text) {
+        Ok(pinned) if pinned == found => Some(()),
+        Ok(pinned) => {
+            let message = format!("plugin {plugin} is not the pinned file: its SHA-256 is {found}");
+            let help = format!(
+                "run `weir plugins add SOURCE --replace --sha256 {pinned}`; or, if you trust this \
+                 file, write its SHA-256 here"
+            );
+            draft.refuse(&at, codes::PLUGIN_DIGEST, message, &help)
+        }
+        Err(message) => draft.refuse(
+            &at,
+            codes::CONFIG_BAD_VALUE,
+            message.to_owned(),
+            &format!("copy it from `weir plugins inspect {plugin}`"),
+        ),
+    }
+}

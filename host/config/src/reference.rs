@@ -1,0 +1,251 @@
+//! Generates `docs/configuration.md` from `reference.md` and the schema. A test keeps the page up
+//! to date.
+
+use std::fmt::Write as _;
+
+use schemars::schema_for;
+use serde_json::Value as Json;
+use weir_sources::values::{Count, Size, Time};
+
+use super::example::{flow, is_empty, resolve};
+use super::explain::written;
+use super::schema::file_schema;
+
+const BEGINNING: &str = include_str!("reference.md");
+const WIDTH: usize = 100;
+
+/// The whole page.
+pub fn markdown() -> String {
+    let schema = file_schema();
+    let mut page = Page {
+        schema: &schema,
+        out: BEGINNING.trim_end().to_owned(),
+        sections: Vec::new(),
+    };
+    page.out.push_str(
+        "\n\n## Every key\n\n<!-- Made from the types in host/config/src/raw.rs and those of the \
+         sources. -->\n",
+    );
+    page.object("", &schema);
+    page.out.push('\n');
+    page.out
+}
+
+struct Page<'s> {
+    schema: &'s Json,
+    out: String,
+    /// The mappings that have a section, with its title.
+    sections: Vec<(&'s Json, String)>,
+}
+
+impl<'s> Page<'s> {
+    /// Writes the section of a mapping, then the sections of its nested mappings.
+    fn object(&mut self, path: &str, object: &'s Json) {
+        let title = if path.is_empty() {
+            "The file".to_owned()
+        } else {
+            format!("`{path}`")
+        };
+        if let Some((_, first)) = self.sections.iter().find(|(earlier, _)| *earlier == object) {
+            let _ = write!(
+                self.out,
+                "\n### {title}\n\nThe keys are those of {first}.\n"
+            );
+            return;
+        }
+        self.sections.push((object, title.clone()));
+        let _ = write!(
+            self.out,
+            "\n### {title}\n\n{}\n\n| key | value | default |\n| --- | --- | --- |\n",
+            wrap(&text(object, "description"), "")
+        );
+        let required: Vec<&str> = object
+            .get("required")
+            .and_then(Json::as_array)
+            .into_iter()
+            .flatten()
+            .filter_map(Json::as_str)
+            .collect();
+        let mut inner = Vec::new();
+        let mut explanations = String::new();
+        for (key, property) in object
+            .get("properties")
+            .and_then(Json::as_object)
+            .into_iter()
+            .flatten()
+        {
+            let resolved = self.resolve(property);
+            let default = match property.get("default").or_else(|| resolved.get("default")) {
+                // A nested mapping lists its defaults in its own table.
+                Some(_) if resolved.get("properties").is_some() => String::new(),
+                Some(value) => default(value),
+                None if required.contains(&key.as_str()) => "required".to_owned(),
+                None => String::new(),
+            };
+            let about = [text(property, "description"), text(resolved, "description")]
+                .into_iter()
+                .find(|text| !text.is_empty())
+                .unwrap_or_default();
+            let _ = writeln!(
+                self.out,
+                "| `{key}` | {} | {} |",
+                cell(&self.value(property)),
+                cell(&default)
+            );
+            let item = format!("* `{key}`: {about} {}", self.examples(property));
+            let _ = writeln!(explanations, "{}", wrap(&item, "  "));
+            let below = if path.is_empty() {
+                key.clone()
+            } else {
+                format!("{path}.{key}")
+            };
+            let entries = [("additionalProperties", ".<name>"), ("items", "[]")];
+            let entries = entries.iter().filter_map(|(key, each)| {
+                Some((format!("{below}{each}"), self.resolve(resolved.get(key)?)))
+            });
+            inner.extend(
+                [(below.clone(), resolved)]
+                    .into_iter()
+                    .chain(entries)
+                    .filter(|(_, object)| object.get("properties").is_some()),
+            );
+        }
+        let _ = write!(self.out, "\n{explanations}");
+        for (path, object) in inner {
+            self.object(&path, object);
+        }
+    }
+
+    /// The type of a value, short enough for a table cell.
+    fn value(&self, property: &'s Json) -> String {
+        let resolved = self.resolve(property);
+        if let Some(options) = self.options(resolved) {
+            return options.join(", ");
+        }
+        match resolved
+            .get("title")
+            .and_then(Json::as_str)
+            .filter(|_| resolved.get("properties").is_none())
+        {
+            Some(title) => title.to_owned(),
+            None => self.kind(resolved),
+        }
+    }
+
+    /// A sentence with a key's examples, or an empty string.
+    fn examples(&self, property: &'s Json) -> String {
+        // The page's beginning shows how to write these types. Their examples do not fit the range
+        // of every key.
+        let common = [schema_for!(Time), schema_for!(Size), schema_for!(Count)];
+        let all = property
+            .get("examples")
+            .or_else(|| self.resolve(property).get("examples"));
+        let all = all.filter(|_| common.iter().all(|schema| schema.get("examples") != all));
+        let all: Vec<String> = all
+            .and_then(Json::as_array)
+            .into_iter()
+            .flatten()
+            .map(code)
+            .collect();
+        if all.is_empty() {
+            String::new()
+        } else {
+            format!("For example, {}.", all.join(" or "))
+        }
+    }
+
+    /// The allowed words of an enum.
+    fn options(&self, schema: &Json) -> Option<Vec<String>> {
+        if let Some(all) = schema.get("enum").and_then(Json::as_array) {
+            return Some(
+                all.iter()
+                    .map(|word| format!("`{}`", written(word)))
+                    .collect(),
+            );
+        }
+        let all = schema.get("oneOf").and_then(Json::as_array)?;
+        all.iter()
+            .map(|one| one.get("const").map(|word| format!("`{}`", written(word))))
+            .collect()
+    }
+
+    fn kind(&self, schema: &'s Json) -> String {
+        match schema
+            .get("type")
+            .and_then(Json::as_str)
+            .unwrap_or_default()
+        {
+            "string" => "a string".to_owned(),
+            "integer" => "a whole number".to_owned(),
+            "boolean" => "`true` or `false`".to_owned(),
+            "array" => match schema.get("items").map(|items| self.value(items)) {
+                Some(item) => format!("a list; each is {item}"),
+                None => "a list".to_owned(),
+            },
+            "object" => match schema
+                .get("additionalProperties")
+                .filter(|more| more.is_object())
+            {
+                Some(entry) if self.resolve(entry).get("properties").is_none() => {
+                    format!("a mapping; each value is {}", self.value(entry))
+                }
+                Some(_) => "a mapping by name".to_owned(),
+                None if schema.get("properties").is_some() => "a mapping, below".to_owned(),
+                None => "a mapping".to_owned(),
+            },
+            _ => "anything".to_owned(),
+        }
+    }
+
+    fn resolve(&self, schema: &'s Json) -> &'s Json {
+        resolve(self.schema, schema)
+    }
+}
+
+fn text(schema: &Json, key: &str) -> String {
+    schema
+        .get(key)
+        .and_then(Json::as_str)
+        .unwrap_or_default()
+        .split('\n')
+        .map(str::trim)
+        .collect::<Vec<_>>()
+        .join(" ")
+}
+
+fn default(value: &Json) -> String {
+    if is_empty(value) {
+        "none".to_owned()
+    } else {
+        code(value)
+    }
+}
+
+fn code(value: &Json) -> String {
+    format!("`{}`", flow(value))
+}
+
+/// Wraps at [`WIDTH`] columns, but never inside a code span. Later lines begin with `indent`.
+pub fn wrap(text: &str, indent: &str) -> String {
+    let mut in_code = false;
+    let words = text.split(|letter: char| {
+        in_code ^= letter == '`';
+        letter == ' ' && !in_code
+    });
+    let mut lines: Vec<String> = Vec::new();
+    for word in words.filter(|word| !word.is_empty()) {
+        match lines.last_mut() {
+            Some(line) if line.chars().count() + word.chars().count() < WIDTH => {
+                line.push(' ');
+                line.push_str(word);
+            }
+            Some(_) => lines.push(format!("{indent}{word}")),
+            None => lines.push(word.to_owned()),
+        }
+    }
+    lines.join("\n")
+}
+
+fn cell(text: &str) -> String {
+    text.replace('|', "\\|")
+}

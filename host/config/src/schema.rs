@@ -1,0 +1,201 @@
+//! Validates a tree against the file's JSON Schema or a plugin's.
+
+use jsonschema::error::{TypeKind, ValidationErrorKind as Kind};
+use jsonschema::paths::LocationSegment;
+use jsonschema::{JsonType, ValidationError, Validator};
+use serde_json::Value as Json;
+
+use super::explain::{Explained, explain};
+use super::node::{Node, Place, Segment, Text, Value, descend, descend_mut, path_text};
+use super::raw;
+use super::report::ConfigError;
+use crate::codes;
+
+/// The JSON Schema of the whole file, draft 2020-12.
+pub fn file_schema() -> Json {
+    schemars::schema_for!(raw::File).to_value()
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Owner<'a> {
+    /// The file's own.
+    File,
+    /// A plugin's, for a sink's config.
+    Plugin(&'a str),
+}
+
+/// A schema ready to be used.
+pub(crate) struct Schema<'a> {
+    schema: &'a Json,
+    validator: Validator,
+}
+
+impl<'a> Schema<'a> {
+    /// Compiles a schema. Never fetches remote references.
+    pub(crate) fn new(schema: &'a Json) -> Result<Self, String> {
+        let validator = jsonschema::options()
+            .with_draft(jsonschema::Draft::Draft202012)
+            .build(schema)
+            .map_err(|error| error.to_string())?;
+        Ok(Self { schema, validator })
+    }
+
+    /// The reasons why the schema refuses an empty mapping.
+    pub(crate) fn check_empty(&self) -> Vec<Explained> {
+        let empty = Node {
+            place: Place::default(),
+            value: Value::Map(Vec::new()),
+        };
+        self.validator
+            .iter_errors(&empty.to_json())
+            .flat_map(|error| explain(self.schema, &error, &empty, ""))
+            .collect()
+    }
+
+    /// Weighs the errors of the value at a JSON Pointer. A wrong type outweighs the others.
+    pub(crate) fn objections(&self, root: &Json, pointer: &str) -> usize {
+        self.validator
+            .iter_errors(root)
+            .map(|error| weigh(&error, pointer))
+            .sum()
+    }
+
+    /// Validates the node at the path `at` below `root`, the root of the file. A variable's text
+    /// first becomes a number or a boolean, where the schema takes that and no string.
+    pub(crate) fn check(
+        &self,
+        owner: Owner<'_>,
+        file: &str,
+        root: &mut Node,
+        at: &[Segment],
+    ) -> Vec<ConfigError> {
+        if let Some(node) = descend_mut(root, at).filter(|node| node.holds_variables()) {
+            self.validator
+                .iter_errors(&node.to_json())
+                .for_each(|error| convert_variables(node, &error));
+        }
+        let Some((node, _)) = descend(root, at) else {
+            return Vec::new();
+        };
+        let json = node.to_json();
+        let mut found = Vec::new();
+        for error in self.validator.iter_errors(&json) {
+            for explained in explain(self.schema, &error, node, file) {
+                found.extend(place(explained, owner, root, at));
+            }
+        }
+        found
+    }
+}
+
+fn weigh(error: &ValidationError<'_>, pointer: &str) -> usize {
+    match (
+        error.kind(),
+        error.instance_path().as_str().strip_prefix(pointer),
+    ) {
+        (Kind::AnyOf { context } | Kind::OneOfNotValid { context }, _) => context
+            .iter()
+            .flatten()
+            .map(|error| weigh(error, pointer))
+            .sum(),
+        (Kind::Type { .. }, Some("")) => 1000,
+        (_, rest) => rest
+            .is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+            .into(),
+    }
+}
+
+/// Converts the variables that an error refuses for being text.
+fn convert_variables(root: &mut Node, error: &ValidationError<'_>) {
+    if let Kind::AnyOf { context } | Kind::OneOfNotValid { context } = error.kind() {
+        return context
+            .iter()
+            .flatten()
+            .for_each(|error| convert_variables(root, error));
+    }
+    let Some(node) = descend_mut(root, &segments(error.instance_path())) else {
+        return;
+    };
+    let Some(value) = node.text().and_then(Text::as_scalar) else {
+        return;
+    };
+    let converted = Node {
+        place: node.place,
+        value,
+    };
+    let json = converted.to_json();
+    let fits = |kind| {
+        if json.is_boolean() {
+            kind == JsonType::Boolean
+        } else {
+            matches!(kind, JsonType::Integer | JsonType::Number)
+        }
+    };
+    let is_wanted = match error.kind() {
+        Kind::Type {
+            kind: TypeKind::Single(kind),
+        } => fits(*kind),
+        Kind::Type {
+            kind: TypeKind::Multiple(kinds),
+        } => kinds.iter().any(fits),
+        Kind::Enum { options } => options
+            .as_array()
+            .is_some_and(|options| options.contains(&json)),
+        Kind::Constant { expected_value } => *expected_value.as_ref() == json,
+        _ => false,
+    };
+    if is_wanted {
+        *node = converted;
+    }
+}
+
+/// The segments of a location in a JSON document.
+pub(crate) fn segments(location: &jsonschema::paths::Location) -> Vec<Segment> {
+    location
+        .segments()
+        .map(|segment| match segment {
+            LocationSegment::Property(name) => Segment::Key(name.into_owned()),
+            LocationSegment::Index(index) => Segment::Item(index),
+        })
+        .collect()
+}
+
+/// Locates an error in the file. `None` if the value has a missing variable, which is already
+/// reported.
+fn place(
+    explained: Explained,
+    owner: Owner<'_>,
+    root: &Node,
+    at: &[Segment],
+) -> Option<ConfigError> {
+    let mut path = at.to_vec();
+    path.extend(explained.segments);
+    let (node, entry) = descend(root, &path)?;
+    if explained.about_value && node.unresolved() {
+        return None;
+    }
+    // A mapping can be long, so an error about all of it points at its key.
+    let place = if explained.at_key {
+        entry.map_or(node.place, |entry| entry.key_place)
+    } else {
+        node.place
+    };
+    let (code, message, help) = match owner {
+        Owner::File => (explained.code, explained.message, explained.help),
+        Owner::Plugin(plugin) => (
+            codes::CONFIG_PLUGIN_REFUSES,
+            format!("plugin {plugin} refuses its config: {}", explained.message),
+            format!(
+                "{}; `weir plugins inspect` prints the schema",
+                explained.help
+            ),
+        ),
+    };
+    Some(ConfigError {
+        code,
+        message,
+        help,
+        place: Some(place),
+        path: path_text(&path),
+    })
+}

@@ -1,0 +1,93 @@
+//! `source: kafka://BROKER,BROKER/TOPIC?KEY=VALUE`, the short form of a Kafka source.
+
+use serde_json::{Value as Json, json};
+
+use super::node::{Entry, Node, Origin, Text, Value};
+
+/// Runs before variables are resolved, so their values cannot add a key. The schema refuses any
+/// other text.
+pub(super) fn expand(root: &mut Node) {
+    for pipeline in entries(root)
+        .filter(|entry| entry.key == "pipelines")
+        .flat_map(|all| entries(&mut all.node))
+    {
+        for source in entries(&mut pipeline.node).filter(|entry| entry.key == "source") {
+            if let Some(long) = long_form(&source.node) {
+                source.node = long;
+            }
+        }
+    }
+}
+
+/// The long form of a source, as JSON.
+pub fn parse(short: &str) -> Option<Json> {
+    Some(
+        long_form(&super::yaml::parse(
+            &Json::from(short).to_string(),
+            &mut Vec::new(),
+        )?)?
+        .to_json(),
+    )
+}
+
+fn entries(node: &mut Node) -> std::slice::IterMut<'_, Entry> {
+    if let Value::Map(entries) = &mut node.value {
+        entries.iter_mut()
+    } else {
+        Default::default()
+    }
+}
+
+fn long_form(short: &Node) -> Option<Node> {
+    let (url, place) = (short.text()?.text.strip_prefix("kafka://")?, short.place);
+    let (path, query) = url.split_once('?').unwrap_or((url, ""));
+    let (brokers, topics) = path.rsplit_once('/')?;
+    let text = |text: &str| {
+        Value::Text(Text {
+            text: text.to_owned(),
+            origin: Origin::File,
+            replaced: Vec::new(),
+        })
+    };
+    let list = |all: &str| {
+        Value::List(
+            all.split(',')
+                .map(|one| Node {
+                    place,
+                    value: text(one),
+                })
+                .collect(),
+        )
+    };
+    let entry = |key: &str, value| Entry {
+        key: key.to_owned(),
+        key_place: place,
+        node: Node { place, value },
+    };
+    let mut keys = vec![
+        entry("brokers", list(brokers)),
+        entry("topics", list(topics)),
+    ];
+    for pair in query.split_terminator('&') {
+        let (key, value) = pair
+            .split_once('=')
+            .filter(|(key, _)| keys.iter().all(|known| known.key != *key))?;
+        keys.push(entry(
+            key,
+            value.parse().map_or_else(|_| text(value), Value::Bool),
+        ));
+    }
+    Some(Node {
+        place,
+        value: Value::Map(vec![entry("kafka", Value::Map(keys))]),
+    })
+}
+
+/// The file's schema for an editor, which sees the short form.
+pub fn editor_schema() -> Json {
+    let mut schema = super::file_schema();
+    if let Some(source) = schema.pointer_mut("/$defs/Pipeline/properties/source") {
+        *source = json!({ "anyOf": [source, { "type": "string", "pattern": "^kafka://.+/.+" }] });
+    }
+    schema
+}

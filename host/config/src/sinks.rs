@@ -1,0 +1,537 @@
+//! Checks a sink's config, grants and guarantee against its plugin.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::str::FromStr;
+
+use weir_engine::{Folder, Grants, Limits, Remedy};
+use weir_pipeline::letter_limits as dead_letters;
+use weir_protocol::Delivery;
+use weir_records::Guarantee;
+use weir_sources::values::{Share, Size, Time};
+
+use super::catalog::{Catalog, PluginFacts, Unusable};
+use super::check::{Draft, keys, under};
+use super::hints::Hint as _;
+use super::node::{Node, Segment};
+use super::reach::{Named, Reach};
+use super::schema::{Owner, Schema};
+use super::spelling::{list, nearest};
+use super::{DEAD_LETTER_SINK, SinkConfig, passwords, pin, raw};
+use crate::codes;
+
+/// Smallest `limits.memory`, in bytes: below it not even an empty plugin starts.
+pub(crate) const MIN_MEMORY_BYTES: u64 = 1024 * 1024;
+/// The longest `limits.call` that fits the contract's `call-limit-ms`.
+const MAX_CALL_MS: u128 = u32::MAX as u128;
+
+/// Reads one sink. `delivery` is `None` if it was invalid.
+pub(super) fn read(
+    draft: &mut Draft,
+    at: &[Segment],
+    delivery: Option<Delivery>,
+    catalog: &dyn Catalog,
+) -> Option<SinkConfig> {
+    let at_plugin = under(at, "plugin");
+    let plugin: Option<String> = draft.section(&at_plugin);
+    let facts = plugin.as_ref().and_then(|plugin| {
+        usable(
+            draft,
+            &at_plugin,
+            plugin,
+            catalog.facts(plugin),
+            &catalog.names(),
+        )
+    });
+    if let (Some(plugin), Some(facts)) = (&plugin, facts) {
+        pin::check(draft, at, plugin, facts.digest());
+        refuse_guarantee(draft, &at_plugin, plugin, facts, delivery);
+    }
+    read_entry(draft, at, plugin.as_deref().zip(facts))
+}
+
+/// Reads a sink's keys other than `plugin`. Checks the grants and limits even if the plugin was
+/// invalid (`None`).
+pub(super) fn read_entry(
+    draft: &mut Draft,
+    at: &[Segment],
+    plugin: Option<(&str, &dyn PluginFacts)>,
+) -> Option<SinkConfig> {
+    let limits = read_limits(draft, &under(at, "limits"));
+    let grants = read_grants(draft, &under(at, "grant"));
+    let (plugin, facts) = plugin?;
+    let (at_config, reach) = (under(at, "config"), Reach::of(facts).unwrap_or_default());
+    let named = reach.named(
+        &draft
+            .node(&at_config)
+            .map(Node::to_json)
+            .unwrap_or_default(),
+    );
+    let is_implied = facts.is_built_in() && draft.node(&under(at, "grant")).is_none();
+    let mut grants = if is_implied {
+        Some(named.implied(&draft.folder))
+    } else {
+        grants
+    };
+    if let Some(grants) = grants.as_ref().filter(|_| !is_implied) {
+        refuse_missing_grants(draft, at, (plugin, facts), grants, &named);
+    }
+    let config_json = match reach
+        .folder
+        .zip(named.folder.clone())
+        .filter(|_| is_implied)
+    {
+        None => read_config(draft, &at_config, plugin, facts.config_schema()),
+        Some((key, (guest, written))) => {
+            // The plugin gets its own path, while reloads compare the written one.
+            let at_folder = under(&at_config, &key);
+            draft.root.set_text(&at_folder, &guest);
+            let config_json = read_config(draft, &at_config, plugin, facts.config_schema());
+            draft.root.set_text(&at_folder, &written);
+            let folder = draft
+                .clean(&at_folder)
+                .then(|| read_folder(draft, &at_folder, guest, raw::FolderGrant::Path(written)));
+            grants.as_mut()?.folders.extend(folder.flatten());
+            config_json
+        }
+    };
+    let (set_aside, implied_grant) = (
+        draft.read_set_aside(at, plugin, facts),
+        named.shown().filter(|_| is_implied),
+    );
+    Some(SinkConfig {
+        plugin: plugin.to_owned(),
+        config_json: config_json?,
+        grants: grants?,
+        implied_grant,
+        limits: limits?,
+        set_aside,
+    })
+}
+
+/// Reads the optional dead-letter sink and its limits. The outer `None` means an error.
+pub(super) fn read_dead_letter(
+    draft: &mut Draft,
+    at_pipeline: &[Segment],
+    delivery: Option<Delivery>,
+    catalog: &dyn Catalog,
+) -> Option<Option<(SinkConfig, dead_letters::Limits)>> {
+    let at_taken = under(&under(at_pipeline, "sinks"), DEAD_LETTER_SINK);
+    if draft.node(&at_taken).is_some() {
+        let message =
+            format!("`{DEAD_LETTER_SINK}` is reserved for the sink of the pipeline's dead letters");
+        let help = "rename this sink, or, if it is for dead letters, move `dead_letter:` up \
+                    beside `sinks:`";
+        draft.refuse::<()>(&at_taken, codes::CONFIG_BAD_NAME, message, help);
+    }
+    let at = under(at_pipeline, "dead_letter");
+    if draft.node(&at).is_none() {
+        return Some(None);
+    }
+    let stop_after = draft.field(&at, "stop_after", raw::default_stop_after());
+    let share: Option<Option<Share>> = draft.field(&at, "stop_at_share", None);
+    let window = draft.field(&at, "window", raw::default_window());
+    let narrow_at_most = draft.field(&at, "narrow_at_most", raw::default_narrow_at_most());
+    if window.is_some_and(|window| window.0.is_zero()) {
+        let help = "write how far to look back, such as `1h`";
+        draft.refuse::<()>(
+            &under(&at, "window"),
+            codes::CONFIG_BAD_VALUE,
+            "`window` must be more than zero".to_owned(),
+            help,
+        );
+    }
+    let sink = read(draft, &at, delivery, catalog);
+    let limits = dead_letters::Limits {
+        stop_after: stop_after?.0,
+        stop_at_share: share?.map(|share| share.0),
+        window: window?.0,
+        narrow_at_most: narrow_at_most?.0,
+        recent: dead_letters::Recent::default(),
+    };
+    Some(Some((sink?, limits)))
+}
+
+/// Reports a plugin that the catalog lacks or could not load. `names` are the alternatives.
+pub(super) fn usable<P>(
+    draft: &mut Draft,
+    at: &[Segment],
+    plugin: &str,
+    found: Option<Result<P, Unusable>>,
+    names: &[String],
+) -> Option<P> {
+    match found {
+        Some(Ok(facts)) => Some(facts),
+        Some(Err(unusable)) => draft.refuse(
+            at,
+            unusable.code,
+            format!("plugin {plugin} cannot be used: {}", unusable.message),
+            &unusable.remedy,
+        ),
+        None => {
+            let shown = draft
+                .node(at)
+                .map(|node| node.shown(&draft.text))
+                .unwrap_or_default();
+            let help = match nearest(plugin, names.iter().map(String::as_str)) {
+                Some(near) => format!("write `{near}`"),
+                None if names.is_empty() => {
+                    "put its `.wasm` file into the plugin folder".to_owned()
+                }
+                None => format!(
+                    "put its `.wasm` file into the plugin folder, or use {}",
+                    list(names.iter().map(String::as_str))
+                ),
+            };
+            draft.refuse(
+                at,
+                codes::CONFIG_PLUGIN_MISSING,
+                format!("there is no plugin {shown}, built in or in the plugin folder"),
+                &help,
+            )
+        }
+    }
+}
+
+/// The plugin's config as JSON, if its schema accepts it.
+pub(super) fn read_config(
+    draft: &mut Draft,
+    at: &[Segment],
+    plugin: &str,
+    schema: &serde_json::Value,
+) -> Option<String> {
+    if !draft.node(at).is_none_or(Node::is_map) {
+        return None; // reported by the file's own schema
+    }
+    for entry in draft.node(at).map(Node::entries).unwrap_or_default() {
+        let is_secret = schema
+            .pointer(&format!("/properties/{}/writeOnly", entry.key))
+            .is_some_and(|mark| *mark == true);
+        if is_secret
+            && !weir_records::secrets::is_secret_name(&entry.key)
+            && let Some(text) = entry.node.text()
+        {
+            passwords::add(&text.text);
+        }
+    }
+    let schema = match Schema::new(schema) {
+        Ok(schema) => schema,
+        Err(error) => {
+            let message =
+                format!("the config schema of plugin {plugin} is not a JSON Schema: {error}");
+            let at_plugin = under(
+                at.get(..at.len().saturating_sub(1)).unwrap_or_default(),
+                "plugin",
+            );
+            return draft.refuse(
+                &at_plugin,
+                codes::CONFIG_PLUGIN_BROKEN,
+                message,
+                "report it to the plugin's author",
+            );
+        }
+    };
+    if draft.node(at).is_none() {
+        let reasons: Vec<_> = schema
+            .check_empty()
+            .into_iter()
+            .map(|explained| explained.message)
+            .collect();
+        if reasons.is_empty() {
+            return Some("{}".to_owned());
+        }
+        let message = format!("plugin {plugin} needs a `config`: {}", reasons.join(", "));
+        return draft.refuse(
+            at,
+            codes::CONFIG_PLUGIN_REFUSES,
+            message,
+            "add `config`; `weir plugins inspect` prints the schema",
+        );
+    }
+    let found = schema.check(Owner::Plugin(plugin), &draft.text, &mut draft.root, at);
+    draft.errors.extend(found);
+    draft
+        .node(at)
+        .filter(|_| draft.clean(at))
+        .map(|node| node.to_json().to_string())
+}
+
+pub(super) fn read_limits(draft: &mut Draft, at: &[Segment]) -> Option<Limits> {
+    let mut limits = Limits::default();
+    let memory: Option<Option<Size>> = draft.field(at, "memory", None);
+    let call: Option<Option<Time>> = draft.field(at, "call", None);
+    if let Some(Some(Size(bytes))) = memory {
+        match usize::try_from(bytes)
+            .ok()
+            .filter(|_| bytes >= MIN_MEMORY_BYTES)
+        {
+            Some(bytes) => limits.memory_bytes = bytes,
+            None => {
+                let message = "`memory` is too small for a plugin".to_owned();
+                draft.refuse::<()>(
+                    &under(at, "memory"),
+                    codes::CONFIG_BAD_VALUE,
+                    message,
+                    "write at least `1MiB`",
+                );
+            }
+        }
+    }
+    if let Some(Some(Time(time))) = call {
+        if time.is_zero() || time.as_millis() > MAX_CALL_MS {
+            let message = "`call` is out of range".to_owned();
+            draft.refuse::<()>(
+                &under(at, "call"),
+                codes::CONFIG_BAD_VALUE,
+                message,
+                "write a time from `1ms` to `49d`",
+            );
+        } else {
+            limits.call = time;
+        }
+    }
+    draft.clean(at).then_some(limits)
+}
+
+fn read_grants(draft: &mut Draft, at: &[Segment]) -> Option<Grants> {
+    let grants = Grants {
+        http: read_hosts(draft, &under(at, "http"), "`127.0.0.1:8030`"),
+        tcp: read_hosts(
+            draft,
+            &under(at, "tcp"),
+            "`kafka1:9092`, `*.kafka.example:9092` or `10.0.3.0/24:9092`",
+        ),
+        folders: read_folders(draft, &under(at, "folders")),
+        env: read_env(draft, &under(at, "env")),
+        ca_file: read_pem_file(draft, at, "ca_file", "certificates"),
+        cert_file: read_pem_file(draft, at, "cert_file", "certificates"),
+        key_file: read_pem_file(draft, at, "key_file", "a key"),
+        ..Grants::default()
+    };
+    draft.clean(at).then_some(grants)
+}
+
+fn read_hosts<T: FromStr>(draft: &mut Draft, at: &[Segment], examples: &str) -> Vec<T> {
+    let mut hosts = Vec::new();
+    for at in draft.items(at) {
+        let Some(text) = draft.section::<String>(&at) else {
+            continue;
+        };
+        match text.parse() {
+            Ok(host) => hosts.push(host),
+            Err(_) => {
+                let shown = draft
+                    .node(&at)
+                    .map(|node| node.shown(&draft.text))
+                    .unwrap_or_default();
+                let message = format!("{shown} is not a host and a port");
+                let help = format!("write `host:port` without scheme and path, such as {examples}");
+                draft.refuse::<()>(&at, codes::CONFIG_BAD_GRANT, message, &help);
+            }
+        }
+    }
+    hosts
+}
+
+fn read_folders(draft: &mut Draft, at: &[Segment]) -> Vec<Folder> {
+    let mut folders = Vec::new();
+    for guest in keys(draft.node(at)) {
+        let at = under(at, &guest);
+        if let Some(folder) = draft.section(&at) {
+            folders.extend(read_folder(draft, &at, guest, folder));
+        }
+    }
+    folders
+}
+
+fn read_env(draft: &mut Draft, at: &[Segment]) -> BTreeMap<String, String> {
+    let mut env = BTreeMap::new();
+    for name in keys(draft.node(at)) {
+        let at = under(at, &name);
+        if name.is_empty() || name.contains(['=', '\0']) {
+            draft.refuse::<()>(
+                &at,
+                codes::CONFIG_BAD_GRANT,
+                format!("`{name}` is not a valid variable name"),
+                "write `NAME: value`",
+            );
+        } else if let Some(value) = draft.section(&at) {
+            env.insert(name, value);
+        }
+    }
+    env
+}
+
+fn read_pem_file(draft: &mut Draft, at: &[Segment], key: &str, holds: &str) -> Option<PathBuf> {
+    let path = draft.field::<Option<String>>(at, key, None)??;
+    let path = draft.absolute(&path);
+    if !path.is_file() {
+        let at = under(at, key);
+        let message = format!("the file {} does not exist", draft.shown_path(&at, &path));
+        return draft.refuse(
+            &at,
+            codes::CONFIG_PATH_MISSING,
+            message,
+            &format!("name a file of {holds} in PEM form"),
+        );
+    }
+    Some(path)
+}
+
+/// Checks that the folder exists and that the guest path is valid.
+fn read_folder(
+    draft: &mut Draft,
+    at: &[Segment],
+    guest: String,
+    folder: raw::FolderGrant,
+) -> Option<Folder> {
+    let (path, write, at_path) = match folder {
+        raw::FolderGrant::Path(path) => (path, true, at.to_vec()),
+        raw::FolderGrant::Full(access) => (access.path, access.write, under(at, "path")),
+    };
+    if !guest.starts_with('/') || guest.split('/').any(|part| part == ".." || part == ".") {
+        let message = format!("`{guest}` must be an absolute path without `.` or `..`");
+        return draft.refuse(
+            at,
+            codes::CONFIG_BAD_GRANT,
+            message,
+            "write the path inside the plugin, then the local folder, for example `/out: ./out`",
+        );
+    }
+    let host = draft.absolute(&path);
+    if !host.is_dir() {
+        return draft.refuse_missing_folder(&at_path, &host);
+    }
+    Some(Folder { guest, host, write })
+}
+
+/// Reports one error per missing line, even if that line grants several interfaces.
+fn refuse_missing_grants(
+    draft: &mut Draft,
+    at: &[Segment],
+    (plugin, facts): (&str, &dyn PluginFacts),
+    grants: &Grants,
+    named: &Named,
+) {
+    let mut by_remedy: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for missing in facts
+        .missing_grants(grants)
+        .into_iter()
+        .filter(|missing| missing.declared)
+    {
+        let why = missing
+            .why
+            .filter(|why| !why.is_empty())
+            .map(|why| format!(" ({why})"))
+            .unwrap_or_default();
+        let help = match missing.remedy {
+            Remedy::Add(line) => format!("add `{}`", named.line().unwrap_or(line)),
+            Remedy::NotSupported => {
+                "this version cannot grant it; use another version of the plugin".to_owned()
+            }
+        };
+        by_remedy
+            .entry(help)
+            .or_default()
+            .push(format!("{}{why}", missing.interface));
+    }
+    let at = if draft.node(&under(at, "grant")).is_some() {
+        under(at, "grant")
+    } else {
+        at.to_vec()
+    };
+    for (help, interfaces) in by_remedy {
+        let message = format!(
+            "plugin {plugin} needs {}, which this sink does not grant",
+            interfaces.join(" and ")
+        );
+        draft.refuse::<()>(&at, codes::CONFIG_GRANT_MISSING, message, &help);
+    }
+}
+
+/// Refuses a delivery that the plugin does not support. A target that shows records before the
+/// commit can duplicate them, so it supports only at-least-once.
+fn refuse_guarantee(
+    draft: &mut Draft,
+    at: &[Segment],
+    plugin: &str,
+    facts: &dyn PluginFacts,
+    delivery: Option<Delivery>,
+) {
+    let (delivery, promise) = match (delivery, facts.guarantee()) {
+        (None | Some(Delivery::AtLeastOnce), _) => return,
+        (Some(_), Guarantee::ExactlyOnce | Guarantee::Idempotent)
+        | (Some(Delivery::ExactlyOnce), Guarantee::Deferred) => return,
+        (Some(Delivery::AtMostOnce), Guarantee::Deferred) => {
+            let message = format!(
+                "plugin {plugin} is deferred, and at-most-once needs an abort, which cannot take \
+                 back a sent part"
+            );
+            draft.refuse::<()>(
+                at,
+                codes::CONFIG_GUARANTEE,
+                message,
+                "remove `delivery`, or write `delivery: at-least-once`",
+            );
+            return;
+        }
+        (Some(delivery @ Delivery::ExactlyOnce), Guarantee::AtLeastOnce) => {
+            (delivery, "so each record must appear once")
+        }
+        (Some(delivery @ Delivery::AtMostOnce), Guarantee::AtLeastOnce) => {
+            (delivery, "so duplicates are not allowed")
+        }
+    };
+    let message = format!(
+        "plugin {plugin} shows records before they are committed, which gives at-least-once; the \
+         pipeline promises {delivery}, {promise}"
+    );
+    let help = format!("write `delivery: at-least-once`, or use a plugin that can give {delivery}");
+    draft.refuse::<()>(at, codes::CONFIG_GUARANTEE, message, &help);
+}
+
+/// Refuses two identical sinks in one pipeline. Their target would get every record twice, or dead
+/// letters mixed with records.
+pub(super) fn refuse_twins(draft: &mut Draft, at_pipeline: &[Segment]) {
+    let nothing = || serde_json::json!({});
+    let identity = |sink: &Node| {
+        ["plugin", "config", "grant"].map(|key| sink.get(key).map_or_else(nothing, Node::to_json))
+    };
+    let at_sinks = under(at_pipeline, "sinks");
+    let sinks = keys(draft.node(&at_sinks))
+        .into_iter()
+        .map(|name| (under(&at_sinks, &name), name));
+    let letters = (
+        under(at_pipeline, DEAD_LETTER_SINK),
+        DEAD_LETTER_SINK.to_owned(),
+    );
+    let all: Vec<_> = sinks.chain([letters]).collect();
+    let mut seen: Vec<([serde_json::Value; 3], String)> = Vec::new();
+    for (at_sink, name) in all {
+        let Some(identity) = draft
+            .node(&at_sink)
+            .filter(|sink| sink.get("plugin").is_some())
+            .map(identity)
+        else {
+            continue;
+        };
+        if let Some((_, twin)) = seen.iter().find(|(other, _)| *other == identity) {
+            let harm = if name == DEAD_LETTER_SINK {
+                "dead letters would be mixed with its records"
+            } else {
+                "each record would be written twice"
+            };
+            let message = format!(
+                "sink {name} has the same plugin, config and grants as sink {twin}, so {harm}"
+            );
+            draft.refuse::<()>(
+                &at_sink,
+                codes::CONFIG_SAME_SINK,
+                message,
+                "remove one of the two, or let them write to different places",
+            );
+        } else {
+            seen.push((identity, name));
+        }
+    }
+}

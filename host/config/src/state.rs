@@ -1,0 +1,94 @@
+//! Finds the place for the files of a pipeline's window.
+
+use std::path::{Path, PathBuf};
+
+use weir_http::S3Transport;
+use weir_protocol::PipelineId;
+
+use super::bucket::StateS3;
+use super::check::{Draft, under};
+use super::node::Segment;
+use super::{LedgerConfig, Report, StateBucket, StatePlace};
+use crate::codes;
+
+/// The default state folder of a SQLite ledger.
+pub fn state_folder_beside(ledger: &Path) -> PathBuf {
+    let mut name = ledger.as_os_str().to_owned();
+    name.push(".state");
+    name.into()
+}
+
+impl Draft {
+    /// The place of a pipeline's state alone, for commands that load no plugins.
+    pub fn state_place(
+        mut self,
+        pipeline: &PipelineId,
+        ledger: &LedgerConfig,
+    ) -> Result<StatePlace, Report> {
+        let at = [
+            Segment::Key("pipelines".to_owned()),
+            Segment::Key(pipeline.to_string()),
+        ];
+        self.read_state_place(&at, ledger)
+            .ok_or_else(|| self.report())
+    }
+
+    /// `None` means an error.
+    pub(super) fn read_state_place(
+        &mut self,
+        at_pipeline: &[Segment],
+        ledger: &LedgerConfig,
+    ) -> Option<StatePlace> {
+        let at_state = under(at_pipeline, "state");
+        let at = under(&at_state, "folder");
+        let at_s3 = under(&at_state, "s3");
+        if self.node(&at_s3).is_some() {
+            if self.node(&at).is_some() {
+                let help = "keep one of them; `weir copy-state` moves the state from a folder \
+                            into a bucket";
+                return self.refuse(
+                    &at_s3,
+                    codes::CONFIG_BAD_VALUE,
+                    "`state` has both `folder` and `s3`".to_owned(),
+                    help,
+                );
+            }
+            return self.read_state_bucket(&at_s3).map(StatePlace::Bucket);
+        }
+        let named = self
+            .field::<Option<String>>(&at_state, "folder", None)?
+            .map(|path| self.absolute(&path));
+        match (named, ledger) {
+            (Some(folder), _) if folder.is_dir() => Some(StatePlace::Folder(folder)),
+            (Some(folder), _) => self.refuse_missing_folder(&at, &folder),
+            (None, LedgerConfig::Sqlite { path }) => {
+                Some(StatePlace::Folder(state_folder_beside(path)))
+            }
+            (None, LedgerConfig::Postgres { url }) => Some(StatePlace::Ledger(url.clone())),
+        }
+    }
+
+    fn read_state_bucket(&mut self, at: &[Segment]) -> Option<StateBucket> {
+        let StateS3 { shared, ca_file } = self.section(at)?;
+        let bucket = match shared.check() {
+            Ok(bucket) => bucket.in_folder(&self.folder),
+            Err(bad) => {
+                return self.refuse(
+                    &under(at, bad.key),
+                    codes::CONFIG_BAD_VALUE,
+                    bad.problem,
+                    bad.remedy,
+                );
+            }
+        };
+        match S3Transport::new(ca_file.map(|file| self.absolute(&file)).as_deref()) {
+            Ok(transport) => Some(StateBucket::new(bucket, transport)),
+            Err(error) => self.refuse_quoting(
+                &under(at, "ca_file"),
+                codes::CONFIG_BAD_VALUE,
+                error.to_string(),
+                "name a file of certificates in PEM",
+            ),
+        }
+    }
+}

@@ -1,0 +1,209 @@
+//! Reads a pipeline's `steps`, and opens each with the format that the step before it gives.
+
+mod plugin;
+pub(super) mod raw;
+mod span;
+mod warnings;
+mod window;
+
+use std::sync::Arc;
+
+use weir_protocol::{Code, Hash};
+use weir_records::schema::{Column, Schema};
+use weir_records::step::Step;
+use weir_records::{Format, Input};
+use weir_steps::Steps;
+use weir_steps::format::Convert;
+
+use super::catalog::Catalog;
+use super::check::{Draft, keys, under};
+use super::node::{Node, Segment};
+use super::spelling::list;
+use crate::codes;
+
+pub(super) use plugin::{PROGRAMS, name as plugin_name};
+
+/// The keys of which a step has exactly one.
+const KINDS: [&str; 5] = ["filter", "map", "window", "format", "plugin"];
+
+/// Reads the steps of one pipeline. Its errors go to the draft.
+pub(super) struct StepsReader<'a> {
+    pub(super) draft: &'a mut Draft,
+    pub(super) catalog: &'a dyn Catalog,
+    pub(super) pipeline: &'a str,
+    /// The path of the pipeline.
+    pub(super) at: &'a [Segment],
+    /// The input of the next step; `None` if an earlier error hides it.
+    pub(super) input: Option<Input>,
+}
+
+impl StepsReader<'_> {
+    /// Returns the valid steps, and the digests of their plugins.
+    pub(super) async fn read(mut self) -> (Steps, Vec<Hash>) {
+        let (mut steps, mut digests, mut has_window) = (Steps::default(), Vec::new(), false);
+        for (number, at) in (1..).zip(self.draft.items(&under(self.at, "steps"))) {
+            let input = self.input.take();
+            let step = match self.kind(&at) {
+                None => None,
+                Some("window") if has_window => {
+                    let help = "remove this one, or give it a pipeline of its own";
+                    self.draft.refuse(
+                        &under(&at, "window"),
+                        codes::CONFIG_BAD_VALUE,
+                        "a pipeline can have only one window".to_owned(),
+                        help,
+                    )
+                }
+                Some("window") => {
+                    has_window = true;
+                    steps.window = self.window(&under(&at, "window"), input);
+                    None
+                }
+                Some("format") => self.format(&under(&at, "format"), number, input).await,
+                Some(kind) => self
+                    .plugin(&at, kind, number, input)
+                    .await
+                    .map(|(step, digest)| {
+                        digests.push(digest);
+                        step
+                    }),
+            };
+            steps
+                .window
+                .as_mut()
+                .map_or(&mut steps.before, |window| &mut window.after)
+                .extend(step);
+        }
+        // A step with an error may be a misspelled window.
+        if !has_window && self.draft.clean(&under(self.at, "steps")) {
+            for key in ["time", "state"] {
+                self.refuse_unused(self.at, key, "without a window");
+            }
+        }
+        if let Some(window) = &mut steps.window {
+            window.warnings = self.warnings(window);
+        }
+        steps.types = self.draft.types(self.at);
+        (steps, digests)
+    }
+
+    fn kind(&mut self, at: &[Segment]) -> Option<&'static str> {
+        let written = keys(self.draft.node(at));
+        let kinds: Vec<_> = KINDS
+            .into_iter()
+            .filter(|kind| written.iter().any(|key| key == kind))
+            .collect();
+        match *kinds.as_slice() {
+            [kind] => {
+                if kind != "plugin" {
+                    self.refuse_unused(at, "config", &format!("beside `{kind}`"));
+                }
+                if matches!(kind, "window" | "format") {
+                    self.refuse_unused(at, "limits", &format!("beside `{kind}`"));
+                    self.refuse_unused(at, "sha256", &format!("beside `{kind}`"));
+                }
+                Some(kind)
+            }
+            [] if !self.draft.clean(at) => None,
+            [] => self.draft.refuse(
+                at,
+                codes::CONFIG_MISSING_KEY,
+                "this step does nothing".to_owned(),
+                &format!("add one of {}", list(KINDS)),
+            ),
+            _ => {
+                let message = format!("{} are in one step", list(kinds));
+                self.draft.refuse(
+                    at,
+                    codes::CONFIG_BAD_VALUE,
+                    message,
+                    "begin each step with its own `- `",
+                )
+            }
+        }
+    }
+
+    fn refuse_unused(&mut self, at: &[Segment], key: &str, place: &str) {
+        let at = under(at, key);
+        if self.draft.node(&at).is_some() {
+            self.draft.refuse::<()>(
+                &at,
+                codes::CONFIG_UNKNOWN_KEY,
+                format!("`{key}` has no effect {place}"),
+                "remove it",
+            );
+        }
+    }
+
+    /// Reports an error of `weir-steps`. Advice after its first sentence takes the place of `help`.
+    fn refuse_with_advice<T>(
+        &mut self,
+        at: &[Segment],
+        code: Code,
+        text: &str,
+        help: &str,
+    ) -> Option<T> {
+        let is_secret = self.draft.node(at).is_some_and(Node::holds_variables);
+        let (message, help) = text
+            .split_once(". ")
+            .filter(|_| !is_secret)
+            .unwrap_or((text, help));
+        self.draft
+            .refuse_quoting(at, code, message.to_owned(), help)
+    }
+
+    async fn format(
+        &mut self,
+        at: &[Segment],
+        number: usize,
+        input: Option<Input>,
+    ) -> Option<Arc<dyn Step>> {
+        let (to, columns) = match self.draft.section(at)? {
+            raw::Format::Name(to) => (to, Vec::new()),
+            raw::Format::Full { to, columns } => (to, columns),
+        };
+        let step = Convert::new(format!("step {number} (format)"), to.into(), columns);
+        match step.open(&input?).await {
+            Ok(instance) => self.input = Some(instance.output().clone()),
+            Err(error) => {
+                let help = "write `format: json`, `format: lines` or `format: { to: csv, columns: \
+                            [id, price] }`";
+                return self.refuse_with_advice(at, error.code, &error.message, help);
+            }
+        }
+        Some(Arc::new(step))
+    }
+}
+
+fn json_records() -> Input {
+    Input {
+        format: Format::Json,
+        columns: Vec::new(),
+    }
+}
+
+impl Draft {
+    /// The key `types` of a mapping.
+    pub(super) fn types(&mut self, at: &[Segment]) -> Schema {
+        let at = under(at, "types");
+        keys(self.node(&at))
+            .iter()
+            .filter_map(|name| self.declared(&under(&at, name), name))
+            .collect()
+    }
+
+    fn declared(&mut self, at: &[Segment], name: &str) -> Option<Column> {
+        let declared = Column::declare(name, &self.section::<String>(at)?);
+        declared.map_or_else(
+            |help| {
+                self.refuse(
+                    at,
+                    codes::CONFIG_BAD_VALUE,
+                    "this is not a type".to_owned(),
+                    &help,
+                )
+            },
+            Some,
+        )
+    }
+}

@@ -1,0 +1,156 @@
+//! Reads a step that a plugin runs, and lets the plugin check its config.
+
+use std::sync::Arc;
+
+use serde_json::json;
+use weir_engine::{StepError, StepSetup};
+use weir_protocol::Hash;
+use weir_records::Input;
+use weir_records::step::Step;
+
+use super::{StepsReader, json_records, span};
+use crate::check::under;
+use crate::codes;
+use crate::node::{Node, Segment, path_text};
+use crate::{ConfigError, pin, sinks};
+
+/// The keys whose value is a program.
+pub(crate) const PROGRAMS: [&str; 2] = ["filter", "map"];
+/// The plugin that runs those programs.
+const VRL: &str = "vrl";
+
+/// The plugin that a step needs, if any.
+pub(crate) fn name(step: &Node) -> Option<&str> {
+    if PROGRAMS.iter().any(|key| step.get(key).is_some()) {
+        Some(VRL)
+    } else {
+        Some(&step.get("plugin")?.text()?.text)
+    }
+}
+
+impl StepsReader<'_> {
+    /// `kind` is `plugin`, or one of [`PROGRAMS`]. Also returns the plugin's digest.
+    pub(super) async fn plugin(
+        &mut self,
+        at: &[Segment],
+        kind: &str,
+        number: usize,
+        input: Option<Input>,
+    ) -> Option<(Arc<dyn Step>, Hash)> {
+        let limits = sinks::read_limits(self.draft, &under(at, "limits"));
+        let (at_kind, is_program) = (under(at, kind), PROGRAMS.contains(&kind));
+        let value: String = self.draft.section(&at_kind)?;
+        let (name, label, at_config) = if is_program {
+            (VRL, kind, at.to_vec())
+        } else {
+            (&*value, &*value, under(at, "config"))
+        };
+        let plugin = match self.catalog.step(name) {
+            None if name == VRL => return self.refuse_missing_vrl(&at_kind),
+            found => sinks::usable(
+                self.draft,
+                &at_kind,
+                name,
+                found,
+                &self.catalog.step_names(),
+            )?,
+        };
+        pin::check(self.draft, at, name, plugin.digest())?;
+        let config_json = match is_program {
+            true => json!({ kind: value }).to_string(),
+            false => sinks::read_config(
+                self.draft,
+                &at_config,
+                name,
+                &plugin.description().config_schema,
+            )?,
+        };
+        let is_filter = name == VRL && self.draft.node(&under(&at_config, "filter")).is_some();
+        let setup = StepSetup {
+            pipeline: self.pipeline.to_owned(),
+            name: format!("step {number} ({label})"),
+            is_filter,
+            config_json,
+            limits: limits?,
+        };
+        // A program has the same mistakes with any input, so an earlier error need not hide them.
+        match plugin
+            .check(
+                &setup,
+                &input.clone().or_else(|| (name == VRL).then(json_records))?,
+            )
+            .await
+        {
+            Ok(output) => self.input = input.and(Some(output)),
+            Err(error) => self.refuse_config(&at_kind, &at_config, &setup.name, &error),
+        }
+        Some((plugin.step(setup), plugin.digest()))
+    }
+
+    /// Reports it once for the whole file.
+    fn refuse_missing_vrl<T>(&mut self, at: &[Segment]) -> Option<T> {
+        let message = "`filter` and `map` need the plugin vrl.wasm, which is not installed";
+        if self
+            .draft
+            .errors
+            .iter()
+            .any(|error| error.message == message)
+        {
+            return None;
+        }
+        let help = "install Weir's package, which contains it; or run `make steps` in Weir's \
+                    source, and copy build/steps/vrl.wasm into the plugin folder";
+        self.draft
+            .refuse(at, codes::CONFIG_PLUGIN_MISSING, message.to_owned(), help)
+    }
+
+    /// Reports a plugin's error at the place in its config that the plugin names.
+    fn refuse_config(
+        &mut self,
+        at_kind: &[Segment],
+        at_config: &[Segment],
+        step: &str,
+        StepError { error, span }: &StepError,
+    ) {
+        let config = self.draft.node(at_config);
+        let marked = span
+            .as_ref()
+            .and_then(|span| Some((config?.pointer(&span.pointer)?, &span.range)));
+        let place = marked
+            .map(|(node, range)| span::locate(&self.draft.text, node, range))
+            .or_else(|| self.draft.place(at_kind));
+        let words = error.message();
+        let marks_variable = marked.is_some_and(|(node, range)| {
+            node.text().is_some_and(|text| {
+                text.variables()
+                    .any(|value| value.start < range.end && range.start < value.end)
+            })
+        });
+        let (message, help) =
+            if marks_variable || config.is_some_and(|config| config.is_revealed_by(words)) {
+                (
+                    "the plugin finds a mistake here, and its message may show a variable's value",
+                    "to see the message, write a value in place of the variable",
+                )
+            } else {
+                let help = if error.code() == weir_records::codes::PLUGIN_REFUSED {
+                    "correct the step; docs/steps.md has examples"
+                } else {
+                    error.code().remedy
+                };
+                words.split_once('\n').unwrap_or((words, help))
+            };
+        let code = if error.code() == weir_records::codes::PLUGIN_REFUSED {
+            codes::CONFIG_STEP
+        } else {
+            error.code()
+        };
+        self.draft.errors.push(ConfigError {
+            code,
+            message: format!("{step}: {message}"),
+            help: help.to_owned(),
+            place,
+            path: path_text(at_kind),
+        });
+    }
+}

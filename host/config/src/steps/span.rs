@@ -1,0 +1,159 @@
+//! Finds a part of a string in the YAML that the string came from.
+//!
+//! Indentation and folding change only white space. So the string's n-th letter, which here means
+//! any other character, is the n-th letter in the file, once escapes and variables are allowed for.
+
+use std::ops::Range;
+
+use crate::node::{Node, Place, Text};
+
+/// The place of some bytes of a string. For an alias, it is the place of the whole node.
+pub(super) fn locate(file: &str, node: &Node, range: &Range<usize>) -> Place {
+    find(file, node, range).unwrap_or(node.place)
+}
+
+fn find(file: &str, node: &Node, range: &Range<usize>) -> Option<Place> {
+    let text = node.text()?;
+    let written = file.get(node.place.offset..)?.get(..node.place.length)?;
+    let all = letters_before(text, text.text.len())?;
+    // A block may begin with a quote too, so the number of letters tells the style.
+    let letters = [Some(plain_letters(written)), quoted_letters(written)]
+        .into_iter()
+        .flatten()
+        .find(|letters| letters.len() == all)?;
+    let first = letters
+        .get(letters_before(text, range.start)?)
+        .or(letters.last())?;
+    let end = letters
+        .get(letters_before(text, range.end)?.saturating_sub(1))?
+        .end
+        .max(first.end);
+    let before = written.get(..first.start)?;
+    let column = before
+        .rsplit_once('\n')
+        .map_or(node.place.column + before.chars().count(), |(_, line)| {
+            1 + line.chars().count()
+        });
+    Some(Place {
+        line: node.place.line + before.matches('\n').count(),
+        column,
+        offset: node.place.offset + first.start,
+        length: end - first.start,
+    })
+}
+
+/// How many letters the file has before a byte of the string. A byte in a variable's value counts
+/// as the start of the variable.
+fn letters_before(text: &Text, offset: usize) -> Option<usize> {
+    let count = |range: Range<usize>| Some(plain_letters(text.text.get(range)?).len());
+    let (mut letters, mut from) = (0, 0);
+    for replaced in text
+        .replaced
+        .iter()
+        .take_while(|replaced| replaced.value.start <= offset)
+    {
+        letters += count(from..replaced.value.start)?;
+        if offset < replaced.value.end {
+            return Some(letters);
+        }
+        letters += plain_letters(&replaced.written).len();
+        from = replaced.value.end;
+    }
+    Some(letters + count(from..offset)?)
+}
+
+fn plain_letters(written: &str) -> Vec<Range<usize>> {
+    written
+        .char_indices()
+        .filter(|(_, letter)| !letter.is_whitespace())
+        .map(|(at, letter)| at..at + letter.len_utf8())
+        .collect()
+}
+
+/// An escape counts as the character that it stands for (YAML 1.2.2, 5.7).
+fn quoted_letters(written: &str) -> Option<Vec<Range<usize>>> {
+    let mut rest = written.char_indices();
+    let (_, quote) = rest
+        .next()
+        .filter(|(_, first)| matches!(first, '"' | '\''))?;
+    let mut letters = Vec::new();
+    loop {
+        let (start, letter) = rest.next()?;
+        let letter = match (quote, letter) {
+            ('\'', '\'') if rest.as_str().starts_with('\'') => rest.next()?.1,
+            ('"', '\\') => match rest.next()?.1 {
+                't' | 'n' | 'v' | 'f' | 'r' | 'N' | '_' | 'L' | 'P' => ' ',
+                'x' => from_hex(rest.by_ref().take(2))?,
+                'u' => from_hex(rest.by_ref().take(4))?,
+                'U' => from_hex(rest.by_ref().take(8))?,
+                other => other,
+            },
+            _ if letter == quote => return Some(letters),
+            _ => letter,
+        };
+        if !letter.is_whitespace() {
+            letters.push(start..rest.offset());
+        }
+    }
+}
+
+fn from_hex(mut digits: impl Iterator<Item = (usize, char)>) -> Option<char> {
+    char::from_u32(digits.try_fold(0, |number, (_, digit)| {
+        Some(number * 16 + digit.to_digit(16)?)
+    })?)
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+    use std::collections::BTreeMap;
+
+    use super::*;
+    use crate::{variables, yaml};
+
+    #[test]
+    fn a_word_is_found_in_every_style_of_string() {
+        let variables = BTreeMap::from(
+            [("A", "a long\nvalue"), ("EMPTY", ""), ("B", "x now y")]
+                .map(|(k, v)| (k.to_owned(), v.to_owned())),
+        );
+        for (file, expected) in [
+            ("map: .é = now()", (1, 11, "now")),
+            ("map: .a =\n  now()", (2, 3, "now")),
+            (
+                "map: | # comment\n\n    \"a\"\n    # é\n      now()\nnext: 1",
+                (5, 7, "now"),
+            ),
+            ("map: |\r\n  .a = 1\r\n  now()\r\n", (3, 3, "now")),
+            ("map: |2\n    now()\n", (2, 5, "now")),
+            ("map: >-\n  .a =\n  1 +\n\n  now()\n", (5, 3, "now")),
+            ("map: 'r''a'' now' # comment", (1, 14, "now")),
+            (r#"map: "\"\u00e9\x20\\\nnow""#, (1, 23, "now")),
+            ("map: a ${A} $${b} $1 ${EMPTY}now ${A}", (1, 30, "now")),
+            ("map: a ${B}", (1, 8, "$")),
+            ("a: &a x now\nmap: *a", (2, 6, "*a")),
+        ] {
+            let mut errors = Vec::new();
+            let mut root = yaml::parse(file, &mut errors).unwrap();
+            variables::resolve(
+                &mut root,
+                &variables,
+                std::path::Path::new("."),
+                &mut Vec::new(),
+                &mut errors,
+            );
+            let node = root.get("map").unwrap();
+            let start = node.text().unwrap().text.find("now").unwrap();
+            let place = locate(file, node, &(start..start + 3));
+            assert_eq!(
+                (
+                    place.line,
+                    place.column,
+                    file.get(place.offset..place.offset + place.length).unwrap()
+                ),
+                expected,
+                "{file}"
+            );
+        }
+    }
+}

@@ -1,0 +1,108 @@
+//! Finds windows that are valid, and whose rows will probably surprise.
+
+use std::time::Duration;
+
+use serde::Deserialize;
+use weir_steps::window::{Every, Field, TimeZone, Window};
+use weir_steps::{WindowStep, mentions};
+
+use super::{PROGRAMS, StepsReader};
+use crate::check::{keys, under};
+use crate::hints::{self, Hint};
+use crate::node::Node;
+
+const WEEK: Duration = Duration::from_hours(7 * 24);
+
+/// The keys of a sink that puts dates into its names.
+#[derive(Deserialize)]
+struct DatedNames {
+    template: String,
+    time: String,
+    zone: Option<String>,
+}
+
+impl Hint for DatedNames {
+    const KEYWORD: &str = "x-weir-dated-names";
+}
+
+impl StepsReader<'_> {
+    /// One sentence for each warning. `weir check` and `weir run` show them.
+    pub(super) fn warnings(&self, step: &WindowStep) -> Vec<String> {
+        let window = &step.window;
+        let thursday = (window.every == Every::Fixed(WEEK)).then(|| {
+            "windows of `every: 7d` start on a Thursday. For weeks that start on a Monday, write \
+             `1w`"
+                .to_owned()
+        });
+        let nested = window
+            .by
+            .iter()
+            .filter_map(|field| self.nested_key(window, field));
+        let sinks = keys(self.draft.node(&under(self.at, "sinks")));
+        let of_rows = sinks
+            .iter()
+            .filter(|sink| step.late.as_ref().is_none_or(|late| late.as_str() != *sink));
+        thursday
+            .into_iter()
+            .chain(nested)
+            .chain(of_rows.filter_map(|sink| self.dated_files(window, sink)))
+            .collect()
+    }
+
+    /// A row has `a.b` as one key, in which a program finds no object `a`.
+    fn nested_key(&self, window: &Window, field: &Field) -> Option<String> {
+        let name = field.name();
+        let (outer, _) = name
+            .split_once('.')
+            .filter(|(outer, _)| window.rows.iter().all(|(row, _)| row != outer))?;
+        let (quoted, steps) = (
+            format!("\"{name}\""),
+            self.draft.items(&under(self.at, "steps")),
+        );
+        let after = (1..)
+            .zip(steps.iter().filter_map(|at| self.draft.node(at)))
+            .skip_while(|(_, step)| step.get("window").is_none());
+        let programs = after.filter_map(|(number, step)| {
+            Some((number, PROGRAMS.iter().find_map(|key| text(step, key))?))
+        });
+        // A program that reads the flat key may build the object for the next ones.
+        let (number, _) = programs
+            .take_while(|(_, program)| !program.contains(&quoted))
+            .find(|(_, program)| mentions(program, &['.'], outer))?;
+        Some(format!(
+            "step {number} reads `.{outer}`, which is null in every row, because rows have flat \
+             keys. Write `.{quoted}`"
+        ))
+    }
+
+    /// A sink knows neither the pipeline's time nor the window's zone.
+    fn dated_files(&self, window: &Window, sink: &str) -> Option<String> {
+        let node = self.draft.node(&under(&under(self.at, "sinks"), sink))?;
+        let DatedNames {
+            template,
+            time,
+            zone,
+        } = hints::of_sink(node, self.catalog)?;
+        let config = node
+            .get("config")
+            .filter(|config| text(config, &template).is_some_and(|names| names.contains('%')))?;
+        if config.get(&time).is_none() {
+            let (template, time) = (template.escape_debug(), time.escape_debug());
+            return Some(format!(
+                "sink {sink} takes the date in its `{template}` from the clock, and not from the \
+                 rows. Give it `{time}: window_start`"
+            ));
+        }
+        let zone =
+            zone.filter(|zone| window.zone != TimeZone::default() && config.get(zone).is_none())?;
+        Some(format!(
+            "sink {sink} names its files by UTC, so a local day can get the date before it. Give \
+             it the window's `{}`",
+            zone.escape_debug()
+        ))
+    }
+}
+
+fn text<'a>(node: &'a Node, key: &str) -> Option<&'a str> {
+    Some(&node.get(key)?.text()?.text)
+}

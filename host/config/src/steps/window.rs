@@ -1,0 +1,294 @@
+//! Reads a window with the pipeline's `time` and `state`, and checks that the pipeline can run it.
+
+use std::str::FromStr;
+use std::sync::Arc;
+
+use weir_pipeline::window::{FileKind, FileName};
+use weir_protocol::{Delivery, SinkId};
+use weir_records::{Guarantee, Input};
+use weir_sources::values::Time;
+use weir_steps::window::{Adder, Aggregate, EventTime, Every, TimeZone, Window};
+use weir_steps::{AtEnd, BeforeEnd, WindowStep};
+
+use super::{StepsReader, json_records, raw};
+use crate::DEAD_LETTER_SINK;
+use crate::check::{keys, under};
+use crate::codes;
+use crate::node::Segment;
+use crate::raw::DeliveryName;
+use crate::spelling::{list, nearest};
+
+/// The value of `late` that names no sink.
+const DROP: &str = "drop";
+const FIELD_HELP: &str = "write a field such as `created` or `order.product`";
+const ZONE_HELP: &str = "write a name such as `Asia/Shanghai`, or an offset such as `\"+01:00\"`";
+
+impl StepsReader<'_> {
+    pub(super) fn window(&mut self, at: &[Segment], input: Option<Input>) -> Option<WindowStep> {
+        self.input = Some(json_records());
+        let window = self.definition(at, input);
+        let wait = self.draft.field(at, "wait", raw::default_wait());
+        let silence = self.draft.field(at, "silence", raw::default_silence());
+        let before_end = self
+            .draft
+            .field(at, "before_end", raw::default_before_end());
+        let at_end: Option<raw::Closing> = self.draft.section(&under(at, "at_end"));
+        let late = self.late(&under(at, "late"));
+        let at_state = under(self.at, "state");
+        let memory = self
+            .draft
+            .field(&at_state, "memory", raw::State::default().memory);
+        let abandon = self.abandon(&under(&at_state, "abandon"));
+        self.require_exactly_once();
+        Some(WindowStep {
+            window: window?,
+            wait: wait?.0,
+            silence: silence?.0,
+            before_end: if before_end? == raw::Closing::Keep {
+                BeforeEnd::Keep
+            } else {
+                BeforeEnd::Close
+            },
+            at_end: at_end.map(|at_end| {
+                if at_end == raw::Closing::Keep {
+                    AtEnd::Keep
+                } else {
+                    AtEnd::Close
+                }
+            }),
+            late: late?,
+            after: Vec::new(),
+            memory: memory?.0,
+            abandon,
+            close_only: false,
+            missing: Arc::default(),
+            warnings: Vec::new(),
+        })
+    }
+
+    fn definition(&mut self, at: &[Segment], input: Option<Input>) -> Option<Arc<Window>> {
+        let zone: TimeZone = self
+            .parse(&under(at, "zone"), ZONE_HELP)
+            .unwrap_or_default();
+        let time = self.time(&zone);
+        let every = self.every(&under(at, "every"));
+        let by = self
+            .draft
+            .items(&under(at, "by"))
+            .iter()
+            .filter_map(|at| self.parse(at, FIELD_HELP))
+            .collect();
+        let at_rows = under(at, "rows");
+        let names = keys(self.draft.node(&at_rows)).into_iter();
+        let rows = names
+            .filter_map(|name| {
+                self.aggregate(&under(&at_rows, &name))
+                    .map(|aggregate| (name, aggregate))
+            })
+            .collect();
+        let window = self.draft.clean(at).then_some(Arc::new(Window {
+            time: time?,
+            every: every?,
+            zone,
+            by,
+            rows,
+        }))?;
+        if let Err(message) = window.check() {
+            return self.refuse_with_advice(
+                at,
+                codes::CONFIG_BAD_VALUE,
+                &message,
+                "correct the window; docs/windows.md has its rules",
+            );
+        }
+        // The time may be read before a filter, from a column that is gone by now.
+        if let Some(Err(error)) = input.map(|input| Adder::new(window.clone(), &input, true)) {
+            return self.refuse_with_advice(at, error.code, &error.message, error.code.remedy);
+        }
+        Some(window)
+    }
+
+    fn every(&mut self, at: &[Segment]) -> Option<Every> {
+        let text: String = self.draft.section(at)?;
+        let count = |unit| text.strip_suffix(unit)?.trim_end().parse().ok();
+        match count("w")
+            .map(Every::Weeks)
+            .or_else(|| count("mo").map(Every::Months))
+        {
+            Some(every) => Some(every),
+            None => match self.draft.section(at)? {
+                Time(length) if length.is_zero() => {
+                    let help = "write the length of a window, such as `1m`";
+                    self.draft.refuse(
+                        at,
+                        codes::CONFIG_BAD_VALUE,
+                        "`every` must be more than zero".to_owned(),
+                        help,
+                    )
+                }
+                Time(length) => Some(Every::Fixed(length)),
+            },
+        }
+    }
+
+    /// `zone` is the window's.
+    fn time(&mut self, zone: &TimeZone) -> Option<EventTime> {
+        let at = under(self.at, "time");
+        let Some(node) = self.draft.node(&at) else {
+            let help = "beside `steps`, name the field that holds a record's time, such as `time: \
+                        created`";
+            return self.draft.refuse(
+                &at,
+                codes::CONFIG_MISSING_KEY,
+                "a pipeline with a window needs `time`".to_owned(),
+                help,
+            );
+        };
+        let at_field = if node.is_map() {
+            under(&at, "field")
+        } else {
+            at.clone()
+        };
+        let field = self.parse(&at_field, FIELD_HELP);
+        let zone = self
+            .parse(&under(&at, "zone"), ZONE_HELP)
+            .unwrap_or_else(|| zone.clone());
+        let unit = self.parse(
+            &under(&at, "unit"),
+            "write the unit of the field's numbers, such as `s` or `ms`",
+        );
+        Some(EventTime {
+            field: field?,
+            zone,
+            unit,
+        })
+    }
+
+    fn aggregate(&mut self, at: &[Segment]) -> Option<Aggregate> {
+        let text: String = self.draft.section(at)?;
+        let word = text.split([' ', '(']).next().unwrap_or_default();
+        match nearest(word, Aggregate::functions()).filter(|near| *near != word) {
+            Some(near) => self.draft.refuse_quoting(
+                at,
+                codes::CONFIG_BAD_VALUE,
+                format!("a window has no function `{word}`"),
+                &format!("write `{near}`"),
+            ),
+            None => self.parse(
+                at,
+                "write `count`, or a function and a field, such as `sum quantity`",
+            ),
+        }
+    }
+
+    /// `None` if the value is absent or has an error.
+    fn parse<T: FromStr<Err = String>>(&mut self, at: &[Segment], help: &str) -> Option<T> {
+        let text: String = self.draft.section(at)?;
+        text.parse().map_or_else(
+            |message: String| self.refuse_with_advice(at, codes::CONFIG_BAD_VALUE, &message, help),
+            Some,
+        )
+    }
+
+    /// The outer `None` means an error.
+    fn late(&mut self, at: &[Segment]) -> Option<Option<SinkId>> {
+        let late: String = self.draft.section(at)?;
+        let shown = self.draft.node(at)?.shown(&self.draft.text);
+        let sinks = keys(self.draft.node(&under(self.at, "sinks")));
+        let (message, help) = match (late == DROP, sinks.contains(&late)) {
+            (true, false) => return Some(None),
+            (false, true) if sinks.len() > 1 => return SinkId::try_from(late).ok().map(Some),
+            (false, true) => (
+                format!("{shown} is the only sink, so no sink would get the rows"),
+                "add another sink for the late records and name it here, or write `drop`"
+                    .to_owned(),
+            ),
+            (true, true) => (
+                "`drop` drops late records, but a sink has that name too".to_owned(),
+                "rename the sink".to_owned(),
+            ),
+            (false, false) => {
+                let names = || sinks.iter().map(String::as_str);
+                let help = match nearest(&late, names().chain([DROP])) {
+                    Some(near) => format!("write `{near}`"),
+                    None => format!(
+                        "add that sink, or write `drop`; `sinks` has {}",
+                        list(names())
+                    ),
+                };
+                (
+                    format!("{shown} is not one of this pipeline's `sinks`"),
+                    help,
+                )
+            }
+        };
+        self.draft
+            .refuse(at, codes::CONFIG_BAD_VALUE, message, &help)
+    }
+
+    fn abandon(&mut self, at: &[Segment]) -> Option<String> {
+        let name: String = self.draft.section(at)?;
+        if FileName::parse(&name).is_some_and(|file| file.kind == FileKind::State) {
+            return Some(name);
+        }
+        let help =
+            "copy the name from the error `state-gone` or `window-changed`, without its folder";
+        self.draft.refuse_quoting(
+            at,
+            codes::CONFIG_BAD_VALUE,
+            format!("`{name}` is not the name of a state file"),
+            help,
+        )
+    }
+
+    /// After a crash, epochs are cut at other records. Output that a target showed before its
+    /// decision could then come again with other values.
+    fn require_exactly_once(&mut self) {
+        let at = under(self.at, "delivery");
+        if let Some(delivery) = self
+            .draft
+            .section::<DeliveryName>(&at)
+            .map(Delivery::from)
+            .filter(|it| *it != Delivery::ExactlyOnce)
+        {
+            let message = format!(
+                "a window needs exactly-once delivery; with {delivery}, a crash could give wrong \
+                 or missing rows"
+            );
+            self.draft
+                .refuse::<()>(&at, codes::CONFIG_GUARANTEE, message, "remove `delivery`");
+        }
+        let at_sinks = under(self.at, "sinks");
+        let sinks = keys(self.draft.node(&at_sinks))
+            .into_iter()
+            .map(|name| under(&at_sinks, &name));
+        for at in sinks
+            .chain([under(self.at, DEAD_LETTER_SINK)])
+            .map(|at| under(&at, "plugin"))
+        {
+            let Some(plugin) = self.draft.section::<String>(&at) else {
+                continue;
+            };
+            let guarantee = self
+                .catalog
+                .facts(&plugin)
+                .and_then(Result::ok)
+                .map(|facts| facts.guarantee());
+            if matches!(
+                guarantee,
+                Some(Guarantee::Idempotent | Guarantee::AtLeastOnce)
+            ) {
+                let message = format!(
+                    "plugin {plugin} is not transactional, so a crash could leave wrong output of \
+                     the window in its target"
+                );
+                self.draft.refuse::<()>(
+                    &at,
+                    codes::CONFIG_GUARANTEE,
+                    message,
+                    "use a plugin that `weir plugins` lists as transactional",
+                );
+            }
+        }
+    }
+}

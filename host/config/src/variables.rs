@@ -1,0 +1,310 @@
+//! `${NAME}` and `${file:PATH}` in strings. The result is a string, unless the schema takes only a
+//! number or a boolean there. A variable's value is never shown.
+
+mod secret;
+
+use std::path::{Path, PathBuf};
+
+use super::node::{Node, Origin, Replaced, Segment, Value, path_text};
+use super::report::ConfigError;
+use super::spelling::nearest;
+use crate::codes;
+use weir_records::secrets::is_secret_name;
+
+const FILE_PREFIX: &str = "file:";
+
+/// Where variables come from.
+pub trait Variables {
+    /// The value of one; `None` if there is none, or if it is not UTF-8.
+    fn get(&self, name: &str) -> Option<String>;
+    /// The names of all, for the nearest spelling.
+    fn names(&self) -> Vec<String>;
+}
+
+/// The variables of this process.
+#[derive(Clone, Copy, Debug)]
+pub struct ProcessVariables;
+
+impl Variables for ProcessVariables {
+    fn get(&self, name: &str) -> Option<String> {
+        std::env::var(name).ok()
+    }
+
+    fn names(&self) -> Vec<String> {
+        std::env::vars_os()
+            .filter_map(|(name, _)| name.into_string().ok())
+            .collect()
+    }
+}
+
+/// Replaces the variables in every string value. Keys are left alone. Relative paths of files start
+/// at `folder`.
+pub(crate) fn resolve(
+    node: &mut Node,
+    variables: &dyn Variables,
+    folder: &Path,
+    path: &mut Vec<Segment>,
+    errors: &mut Vec<ConfigError>,
+) {
+    match &mut node.value {
+        Value::Text(text) if text.text.contains("${") => {
+            let found = expand(&text.text, variables, folder);
+            for problem in &found.problems {
+                errors.push(problem.at(node, path));
+            }
+            if let Value::Text(text) = &mut node.value {
+                (text.text, text.replaced) = (found.text, found.replaced);
+                let has_variables = text.variables().next().is_some();
+                text.origin = match (found.problems.is_empty(), has_variables) {
+                    (false, _) => Origin::Unresolved,
+                    (true, true) => Origin::Variables,
+                    (true, false) => Origin::File,
+                };
+            }
+        }
+        Value::List(items) => {
+            for (index, item) in items.iter_mut().enumerate() {
+                path.push(Segment::Item(index));
+                resolve(item, variables, folder, path, errors);
+                path.pop();
+            }
+        }
+        Value::Map(entries) => {
+            for entry in entries {
+                path.push(Segment::Key(entry.key.clone()));
+                resolve(&mut entry.node, variables, folder, path, errors);
+                path.pop();
+            }
+        }
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::Text(_) => {}
+    }
+}
+
+/// The path of each `${file:PATH}` in a tree whose variables are not replaced yet.
+pub(crate) fn secret_files(node: &Node) -> Vec<&str> {
+    match &node.value {
+        Value::Text(text) => {
+            let starts = text
+                .text
+                .match_indices("${")
+                .filter_map(|(at, _)| text.text.split_at_checked(at));
+            let unescaped = starts.filter(|(before, _)| !before.ends_with('$'));
+            unescaped
+                .filter_map(|(_, rest)| file_path(rest.get(2..)?.split_once('}')?.0))
+                .collect()
+        }
+        Value::List(items) => items.iter().flat_map(secret_files).collect(),
+        Value::Map(entries) => entries
+            .iter()
+            .flat_map(|entry| secret_files(&entry.node))
+            .collect(),
+        Value::Null | Value::Bool(_) | Value::Number(_) => Vec::new(),
+    }
+}
+
+struct Expanded {
+    text: String,
+    replaced: Vec<Replaced>,
+    problems: Vec<Problem>,
+}
+
+impl Expanded {
+    fn replace(&mut self, written: String, value: &str) {
+        self.replaced.push(Replaced {
+            written,
+            value: self.text.len()..self.text.len() + value.len(),
+        });
+        self.text.push_str(value);
+    }
+}
+
+enum Problem {
+    Missing {
+        name: String,
+        near: Option<String>,
+    },
+    Malformed {
+        written: String,
+    },
+    Secret {
+        file: PathBuf,
+        why: secret::Unusable,
+    },
+}
+
+impl Problem {
+    fn at(&self, node: &Node, path: &[Segment]) -> ConfigError {
+        let (code, message, help) = match self {
+            Self::Missing { name, near } => (
+                codes::CONFIG_MISSING_VARIABLE,
+                format!("the environment variable `{name}` is not set"),
+                match near {
+                    Some(near) => format!(
+                        "`{near}` is set; did you mean it? Otherwise start with `{name}=… weir …`"
+                    ),
+                    None => format!(
+                        "start with `{name}=… weir …`, or write the value here; write `$${{` for \
+                         a literal `${{`"
+                    ),
+                },
+            ),
+            Self::Secret { file, why } => (
+                codes::CONFIG_SECRET_FILE,
+                format!("{} {why}", file.display()),
+                why.help().to_owned(),
+            ),
+            Self::Malformed { .. } if matches!(path.last(), Some(Segment::Key(key)) if is_secret_name(key)) => {
+                (
+                    codes::CONFIG_BAD_VARIABLE,
+                    "a `${` in this password begins no variable".to_owned(),
+                    "write `${NAME}` or `${file:PATH}`; there are no defaults. Write `$${` for a \
+                     literal `${`"
+                        .to_owned(),
+                )
+            }
+            Self::Malformed { written } if written.contains(FILE_PREFIX) => (
+                codes::CONFIG_BAD_VARIABLE,
+                format!("`{written}` does not name a file"),
+                "write `${file:PATH}`, without variables in the path".to_owned(),
+            ),
+            Self::Malformed { written } => (
+                codes::CONFIG_BAD_VARIABLE,
+                format!("`{written}` is not a variable"),
+                "write `${NAME}` with letters, digits and underscores; there are no defaults. \
+                 Write `$${` for a literal `${`"
+                    .to_owned(),
+            ),
+        };
+        ConfigError {
+            code,
+            message,
+            help,
+            place: Some(node.place),
+            path: path_text(path),
+        }
+    }
+}
+
+fn expand(text: &str, variables: &dyn Variables, folder: &Path) -> Expanded {
+    let mut out = Expanded {
+        text: String::with_capacity(text.len()),
+        replaced: Vec::new(),
+        problems: Vec::new(),
+    };
+    let mut rest = text;
+    while let Some(at) = rest.find("${") {
+        let (before, tail) = rest.split_at(at);
+        if let Some(before) = before.strip_suffix('$') {
+            out.text.push_str(before);
+            out.replace("$${".to_owned(), "${");
+            rest = tail.get(2..).unwrap_or_default();
+            continue;
+        }
+        out.text.push_str(before);
+        let inside = tail.get(2..).unwrap_or_default();
+        let Some((name, after)) = inside
+            .split_once('}')
+            .filter(|(name, _)| is_name(name) || file_path(name).is_some())
+        else {
+            let end = inside.find('}').map_or(tail.len(), |end| end + 3);
+            let written = tail.get(..end).unwrap_or(tail);
+            out.problems.push(Problem::Malformed {
+                written: written.to_owned(),
+            });
+            rest = tail.get(end..).unwrap_or_default();
+            continue;
+        };
+        match look_up(name, variables, folder) {
+            Ok(value) => out.replace(format!("${{{name}}}"), &value),
+            Err(problem) => out.problems.push(problem),
+        }
+        rest = after;
+    }
+    out.text.push_str(rest);
+    out
+}
+
+fn look_up(name: &str, variables: &dyn Variables, folder: &Path) -> Result<String, Problem> {
+    if let Some(path) = file_path(name) {
+        let file = folder.join(path);
+        return secret::read(&file).map_err(|why| Problem::Secret { file, why });
+    }
+    variables.get(name).ok_or_else(|| {
+        let names = variables.names();
+        let near = nearest(name, names.iter().map(String::as_str)).map(str::to_owned);
+        Problem::Missing {
+            name: name.to_owned(),
+            near,
+        }
+    })
+}
+
+fn file_path(name: &str) -> Option<&str> {
+    name.strip_prefix(FILE_PREFIX)
+        .filter(|path| !path.is_empty() && !path.contains("${"))
+}
+
+fn is_name(name: &str) -> bool {
+    name.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')
+        && name.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'_')
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use std::collections::BTreeMap;
+
+    use super::*;
+
+    impl Variables for BTreeMap<String, String> {
+        fn get(&self, name: &str) -> Option<String> {
+            BTreeMap::get(self, name).cloned()
+        }
+        fn names(&self) -> Vec<String> {
+            self.keys().cloned().collect()
+        }
+    }
+
+    fn check(text: &str, expected: &str, problems: usize) {
+        let variables: BTreeMap<String, String> = [
+            ("A", "1"),
+            ("NESTED", "${A}"),
+            ("EMPTY", ""),
+            ("file", "${file:a}"),
+        ]
+        .map(|(k, v)| (k.to_owned(), v.to_owned()))
+        .into();
+        let folder = tempfile::tempdir().unwrap();
+        std::fs::write(folder.path().join("a"), "<${A}>").unwrap();
+        let found = expand(text, &variables, folder.path());
+        assert_eq!(
+            (found.text.as_str(), found.problems.len()),
+            (expected, problems),
+            "{text}"
+        );
+    }
+
+    #[test]
+    fn variables_are_replaced_once_and_escapes_stay() {
+        check("x${A}y${A}", "x1y1", 0);
+        check("$${A}", "${A}", 0);
+        check("$$${A}", "$${A}", 0);
+        check("${NESTED}", "${A}", 0);
+        check("${EMPTY}", "", 0);
+        check("cost $5, $A, {A}", "cost $5, $A, {A}", 0);
+        check("${B} ${A}", " 1", 1);
+        check("${A:-x} ${A}", " 1", 1);
+        check("${A", "", 1);
+        check("${}", "", 1);
+    }
+
+    #[test]
+    fn a_file_is_read_only_where_the_configuration_itself_names_it() {
+        check("x${file:a}${A}", "x<${A}>1", 0);
+        check("${file}", "${file:a}", 0);
+        check("$${file:a}", "${file:a}", 0);
+        check("file:a {file:a} $file:a", "file:a {file:a} $file:a", 0);
+        check("${file:b}${file:}${file:a", "", 3);
+    }
+}

@@ -1,0 +1,99 @@
+//! Reads the file of a `${file:PATH}`. No error holds any of its contents.
+
+use std::io;
+use std::path::Path;
+
+use crate::check::read_at_most;
+
+/// Enough for a chain of certificates.
+const MAX_SECRET_BYTES: u64 = 64 * 1024;
+
+/// Why a file gives no secret. The message follows the file's name.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Unusable {
+    #[error("cannot be read: {0}")]
+    Unreadable(#[from] io::Error),
+    #[error("is not a regular file")]
+    NotRegular,
+    #[error("has more than {MAX_SECRET_BYTES} bytes")]
+    TooLarge,
+    #[error("is not UTF-8 text")]
+    NotText,
+}
+
+impl Unusable {
+    pub(super) fn help(&self) -> &'static str {
+        match self {
+            Self::Unreadable(_) => {
+                "name a file that Weir's user may read; a relative path starts at the folder of \
+                 the configuration"
+            }
+            Self::NotRegular | Self::TooLarge => "name a file that holds only the secret",
+            Self::NotText => "save it as UTF-8, without NUL characters",
+        }
+    }
+}
+
+/// The file's text, without the byte order mark and the last line end that editors add.
+pub(super) fn read(file: &Path) -> Result<String, Unusable> {
+    // Opening a pipe could block a running host, and a reload could not read it again.
+    if !file.metadata()?.is_file() {
+        return Err(Unusable::NotRegular);
+    }
+    let bytes = read_at_most(file, MAX_SECRET_BYTES)?;
+    if bytes.len() as u64 > MAX_SECRET_BYTES {
+        return Err(Unusable::TooLarge);
+    }
+    // UTF-16 without a byte order mark can be valid UTF-8, but it has NUL bytes.
+    let text = str::from_utf8(&bytes)
+        .ok()
+        .filter(|text| !text.contains('\0'))
+        .ok_or(Unusable::NotText)?;
+    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
+    Ok(text
+        .strip_suffix("\r\n")
+        .or_else(|| text.strip_suffix('\n'))
+        .unwrap_or(text)
+        .to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use super::*;
+
+    fn read_back(contents: impl AsRef<[u8]>) -> Result<String, Unusable> {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, contents).unwrap();
+        read(file.path())
+    }
+
+    #[test]
+    fn only_a_byte_order_mark_and_one_line_end_are_removed() {
+        let cases = [
+            ("a", "a"),
+            ("a\n", "a"),
+            ("\u{feff}a\r\n", "a"),
+            (" ä\t\n", " ä\t"),
+            ("a\nb\n\n", "a\nb\n"),
+            ("a\r", "a\r"),
+            ("", ""),
+        ];
+        for (contents, secret) in cases {
+            assert_eq!(read_back(contents).unwrap(), secret);
+        }
+    }
+
+    #[test]
+    fn a_secret_is_text_of_at_most_64_kib() {
+        assert_eq!(read_back("x".repeat(65_536)).unwrap().len(), 65_536);
+        assert!(matches!(
+            read_back("x".repeat(65_537)),
+            Err(Unusable::TooLarge)
+        ));
+        for contents in [&b"\xff\xfea\0"[..], b"a\0b\0", b"caf\xe9"] {
+            assert!(matches!(read_back(contents), Err(Unusable::NotText)));
+        }
+    }
+}

@@ -1,0 +1,432 @@
+//! The file of `weir verify`: a plugin's settings, the records to write, and the commands that
+//! show the target's records. It is checked like `weir.yaml`.
+
+mod table;
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use bytes::Bytes;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
+use weir_engine::{Limits, StepPlugin};
+use weir_records::schema::Schema;
+use weir_records::{Format, Input};
+
+use super::catalog::PluginFacts;
+use super::check::{Draft, read_at_most, read_text, under};
+use super::node::Segment;
+use super::report::Report;
+use super::variables::Variables;
+use super::{SinkConfig, raw, sinks};
+use crate::codes;
+
+/// Largest file of sample records, in bytes.
+pub const MAX_SAMPLES_BYTES: u64 = 16 * 1024 * 1024;
+
+/// The checked configuration of `weir verify`.
+#[derive(Debug)]
+pub struct VerifyConfig {
+    /// The sink, as a pipeline would have it.
+    pub sink: SinkConfig,
+    /// The format of the records.
+    pub format: Format,
+    /// The names in a CSV header. Empty for generated records, which have fixed columns.
+    pub columns: Vec<String>,
+    /// The records to write, repeated as needed. If empty, the suite generates records.
+    pub samples: Vec<Bytes>,
+    /// `None` without `types`.
+    pub table: Option<TableConfig>,
+    /// A record that the target refuses.
+    pub refused: Option<Refused>,
+    /// A command, with arguments, that prints the number of visible records. If empty, the suite
+    /// does not count.
+    pub count: Vec<String>,
+    /// A command, with arguments, that prints the visible records, one on each line. If empty, the
+    /// suite does not compare contents.
+    pub read: Vec<String>,
+    /// The file's folder, absolute. Relative paths start here, and the commands run here.
+    pub folder: PathBuf,
+}
+
+/// The records of a verification with `types`.
+#[derive(Clone, Debug)]
+pub struct TableConfig {
+    /// With a key, the records are changes.
+    pub types: Schema,
+    /// Whether the changes have the mark of deletes.
+    pub has_deletes: bool,
+    /// The field that gets the version of each change.
+    pub version: Option<String>,
+}
+
+/// The key `refused`.
+#[derive(Clone, Debug)]
+pub enum Refused {
+    /// A whole record.
+    Record(Bytes),
+    /// A JSON object, whose fields replace those of an ordinary record.
+    Fields(Bytes),
+}
+
+/// The checked configuration of `weir verify` for a step.
+#[derive(Debug)]
+pub struct VerifyStepConfig {
+    /// The plugin's own config.
+    pub config_json: String,
+    /// The limits of each instance.
+    pub limits: Limits,
+    /// The format of the samples.
+    pub input: Input,
+    /// The records to apply the step to. If empty, the suite generates records.
+    pub samples: Vec<Bytes>,
+}
+
+/// The step and the records for `weir verify`.
+#[derive(JsonSchema)]
+#[schemars(deny_unknown_fields, title = "a file for `weir verify` of a step")]
+#[expect(dead_code, reason = "read key by key; the type is its schema")]
+struct StepFile {
+    /// The plugin's own config, as in a step's entry.
+    #[serde(default)]
+    config: BTreeMap<String, Json>,
+    /// The plugin's memory and time limits, as in a step's entry.
+    #[serde(default)]
+    limits: raw::SinkLimits,
+    /// The records to apply the step to.
+    #[serde(default)]
+    input: InputKeys,
+}
+
+/// The sink and the records for `weir verify`.
+#[derive(JsonSchema)]
+#[schemars(deny_unknown_fields, title = "a file for `weir verify`")]
+#[expect(dead_code, reason = "read key by key; the type is its schema")]
+struct File {
+    /// The plugin's own config, as in a sink's entry. `weir plugins inspect FILE` prints its
+    /// schema.
+    #[serde(default)]
+    config: BTreeMap<String, Json>,
+    /// The resources that the plugin may access, as in a sink's entry.
+    #[serde(default)]
+    grant: raw::Grant,
+    /// The plugin's memory and time limits, as in a sink's entry.
+    #[serde(default)]
+    limits: raw::SinkLimits,
+    /// The records to write.
+    #[serde(default)]
+    input: InputKeys,
+    /// The types of the records, as in a pipeline. With a `key`, the sink must keep a copy of a table.
+    #[serde(default)]
+    #[schemars(extend("examples" = [{ "id": "long key", "name": "string" }]))]
+    types: BTreeMap<String, String>,
+    /// Whether the sink applies deletes. Only with a key in `types`; true by default.
+    deletes: Option<bool>,
+    /// The field that gets the version of each change. Only with a key in `types`.
+    version: Option<String>,
+    /// A record that the target refuses: the fields that make a JSON record so, or a whole record as a string.
+    #[schemars(extend("type" = ["object", "string"], "examples" = [{ "quantity": -1 }]))]
+    refused: Option<Json>,
+    /// A command that prints how many records the target shows now, and its arguments. It runs in
+    /// the folder of this file.
+    #[serde(default)]
+    #[schemars(length(min = 1), extend("examples" = [["sh", "-c", "cat out/*.jsonl | wc -l"]]))]
+    count: Vec<String>,
+    /// A command that prints the records that the target shows now, one on each line, and its
+    /// arguments. It runs in the folder of this file.
+    #[serde(default)]
+    #[schemars(length(min = 1), extend("examples" = [["sh", "-c", "find out -name '*.jsonl' -exec cat {} +"]]))]
+    read: Vec<String>,
+}
+
+/// The records to write.
+#[derive(Default, Deserialize, Serialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+struct InputKeys {
+    /// The format of the records.
+    format: FormatName,
+    /// The names in the CSV header. Required if you supply CSV records.
+    columns: Vec<String>,
+    /// The records, repeated as needed. Strings are written unchanged, and other values as JSON.
+    /// Without `records` and `file`, the suite generates shop orders for `json` and `csv`, and
+    /// numbered lines for `lines` and `opaque`.
+    #[schemars(length(min = 1))]
+    records: Option<Vec<Json>>,
+    /// A file with one record per line, instead of `records`. A relative path starts at the folder
+    /// of this file.
+    file: Option<String>,
+}
+
+/// The format of the records.
+#[derive(Clone, Copy, Default, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[schemars(inline)]
+pub(super) enum FormatName {
+    /// Bytes.
+    Opaque,
+    /// Text without structure.
+    Lines,
+    /// One JSON value per record.
+    #[default]
+    Json,
+    /// One row per record.
+    Csv,
+}
+
+impl From<FormatName> for Format {
+    fn from(name: FormatName) -> Self {
+        match name {
+            FormatName::Opaque => Format::Opaque,
+            FormatName::Lines => Format::Lines,
+            FormatName::Json => Format::Json,
+            FormatName::Csv => Format::Csv,
+        }
+    }
+}
+
+/// Reads the file for one plugin. Opens nothing but the file of sample records.
+pub fn read(
+    file: &Path,
+    variables: &dyn Variables,
+    plugin: &str,
+    facts: &dyn PluginFacts,
+) -> Result<VerifyConfig, Report> {
+    let (folder, mut draft) = draft::<File>(file, variables)?;
+    let sink = sinks::read_entry(&mut draft, &[], Some((plugin, facts)));
+    let input = read_input(&mut draft);
+    let table = input
+        .as_ref()
+        .and_then(|(input, samples)| table::read(&mut draft, input.format, samples));
+    let refused = input
+        .as_ref()
+        .and_then(|(input, _)| read_refused(&mut draft, input.format));
+    let count: Option<Vec<String>> = draft.field(&[], "count", Vec::new());
+    let read: Option<Vec<String>> = draft.field(&[], "read", Vec::new());
+    match (sink, input, count, read) {
+        (Some(sink), Some((Input { format, columns }, samples)), Some(count), Some(read))
+            if draft.errors.is_empty() =>
+        {
+            Ok(VerifyConfig {
+                sink,
+                format,
+                columns,
+                samples,
+                table,
+                refused,
+                count,
+                read,
+                folder,
+            })
+        }
+        _ => Err(draft.report()),
+    }
+}
+
+/// Like [`read`], for a step.
+pub fn read_step(
+    file: &Path,
+    variables: &dyn Variables,
+    plugin: &StepPlugin,
+) -> Result<VerifyStepConfig, Report> {
+    let (_, mut draft) = draft::<StepFile>(file, variables)?;
+    let config_json = sinks::read_config(
+        &mut draft,
+        &under(&[], "config"),
+        plugin.name(),
+        &plugin.description().config_schema,
+    );
+    let limits = sinks::read_limits(&mut draft, &under(&[], "limits"));
+    match (config_json, limits, read_input(&mut draft)) {
+        (Some(config_json), Some(limits), Some((input, samples))) if draft.errors.is_empty() => {
+            Ok(VerifyStepConfig {
+                config_json,
+                limits,
+                input,
+                samples,
+            })
+        }
+        _ => Err(draft.report()),
+    }
+}
+
+/// The file's folder, and its contents checked against the schema of `F`.
+fn draft<F: JsonSchema>(
+    file: &Path,
+    variables: &dyn Variables,
+) -> Result<(PathBuf, Draft), Report> {
+    let (folder, text) = read_text(file, "docs/verify.md has")?;
+    let schema = schemars::schema_for!(F).to_value();
+    Ok((
+        folder.clone(),
+        Draft::by_schema(file, folder, text, variables, &schema)?,
+    ))
+}
+
+fn read_input(draft: &mut Draft) -> Option<(Input, Vec<Bytes>)> {
+    let input: InputKeys = draft.field(&[], "input", InputKeys::default())?;
+    let samples = read_samples(draft, &input)?;
+    Some((
+        Input {
+            format: input.format.into(),
+            columns: input.columns,
+        },
+        samples,
+    ))
+}
+
+fn read_refused(draft: &mut Draft, format: Format) -> Option<Refused> {
+    let at = under(&[], "refused");
+    match draft.section::<Json>(&at)? {
+        record @ Json::String(_) => Some(Refused::Record(as_bytes(&record))),
+        fields if format == Format::Json => Some(Refused::Fields(as_bytes(&fields))),
+        _ => draft.refuse(
+            &at,
+            codes::CONFIG_BAD_VALUE,
+            "only JSON records have fields".to_owned(),
+            "write the whole record as a string",
+        ),
+    }
+}
+
+/// The sample records. Empty if the suite should generate them.
+fn read_samples(draft: &mut Draft, input: &InputKeys) -> Option<Vec<Bytes>> {
+    let at = [Segment::Key("input".to_owned())];
+    let (samples, at_samples) = match (&input.records, &input.file) {
+        (Some(_), Some(_)) => {
+            let message = "both `records` and `file` are set".to_owned();
+            return draft.refuse(
+                &under(&at, "file"),
+                codes::CONFIG_BAD_VALUE,
+                message,
+                "write either `records` or `file`",
+            );
+        }
+        (Some(records), None) => (
+            records.iter().map(as_bytes).collect(),
+            under(&at, "records"),
+        ),
+        (None, Some(path)) => (
+            read_file(draft, &under(&at, "file"), path)?,
+            under(&at, "file"),
+        ),
+        (None, None) if input.columns.is_empty() => return Some(Vec::new()),
+        (None, None) => {
+            let message = "`columns` needs `records`".to_owned();
+            return draft.refuse(
+                &under(&at, "columns"),
+                codes::CONFIG_BAD_VALUE,
+                message,
+                "add `records` or `file`, or remove the columns",
+            );
+        }
+    };
+    check_columns(draft, &at, input.format, &input.columns)?;
+    check_records(draft, &at_samples, input.format, &samples)?;
+    Some(samples)
+}
+
+fn as_bytes(record: &Json) -> Bytes {
+    match record {
+        Json::String(text) => Bytes::from(text.clone()),
+        other => Bytes::from(other.to_string()),
+    }
+}
+
+fn read_file(draft: &mut Draft, at: &[Segment], path: &str) -> Option<Vec<Bytes>> {
+    let path = draft.absolute(path);
+    let shown = draft.shown_path(at, &path);
+    let bytes = match read_at_most(&path, MAX_SAMPLES_BYTES) {
+        Ok(bytes) => bytes,
+        Err(error) => {
+            let message = format!("the file of records {shown} cannot be read: {error}");
+            return draft.refuse(
+                at,
+                codes::CONFIG_PATH_MISSING,
+                message,
+                "write the path of a file of records, one per line",
+            );
+        }
+    };
+    if bytes.len() as u64 > MAX_SAMPLES_BYTES {
+        let message =
+            format!("the file of records {shown} has more than {MAX_SAMPLES_BYTES} bytes");
+        return draft.refuse(
+            at,
+            codes::CONFIG_BAD_VALUE,
+            message,
+            "use fewer records; the suite repeats them as needed",
+        );
+    }
+    let text = Bytes::from(bytes);
+    let lines = text
+        .strip_suffix(b"\n")
+        .unwrap_or(&text)
+        .split(|byte| *byte == b'\n');
+    Some(lines.map(|line| text.slice_ref(line)).collect())
+}
+
+pub(super) fn check_columns(
+    draft: &mut Draft,
+    at: &[Segment],
+    format: FormatName,
+    columns: &[String],
+) -> Option<()> {
+    match (format, columns.is_empty()) {
+        (FormatName::Csv, false)
+        | (FormatName::Opaque | FormatName::Lines | FormatName::Json, true) => Some(()),
+        (FormatName::Csv, true) => {
+            let message = "CSV records without column names are not allowed".to_owned();
+            draft.refuse(
+                at,
+                codes::CONFIG_MISSING_KEY,
+                message,
+                "add `columns: [name, …]`, as in the header of a file",
+            )
+        }
+        (FormatName::Opaque | FormatName::Lines | FormatName::Json, false) => {
+            let message = "only CSV records have columns".to_owned();
+            draft.refuse(
+                &under(at, "columns"),
+                codes::CONFIG_BAD_VALUE,
+                message,
+                "write `format: csv`, or remove the columns",
+            )
+        }
+    }
+}
+
+/// Whether each sample is a record of its format.
+fn check_records(
+    draft: &mut Draft,
+    at: &[Segment],
+    format: FormatName,
+    samples: &[Bytes],
+) -> Option<()> {
+    for (index, sample) in samples.iter().enumerate() {
+        let problem = match format {
+            FormatName::Json => serde_json::from_slice::<serde::de::IgnoredAny>(sample)
+                .err()
+                .map(|_| "is not JSON"),
+            FormatName::Lines => sample.contains(&b'\n').then_some("has a line feed in it"),
+            FormatName::Csv => sample
+                .is_empty()
+                .then_some("is empty, so it is not a CSV row"),
+            FormatName::Opaque => None,
+        };
+        if let Some(problem) = problem {
+            let mut at = at.to_vec();
+            if draft.node(&at).is_some_and(|node| node.items() > index) {
+                at.push(Segment::Item(index));
+            }
+            let message = format!("record {} {problem}", index + 1);
+            return draft.refuse(
+                &at,
+                codes::CONFIG_BAD_VALUE,
+                message,
+                "write one record of the format, without its line feed",
+            );
+        }
+    }
+    Some(())
+}

@@ -1,0 +1,86 @@
+//! The keys `types`, `deletes` and `version` of `weir verify`.
+
+use bytes::Bytes;
+use weir_formats::json;
+use weir_records::Format;
+use weir_records::schema::Type;
+
+use super::TableConfig;
+use crate::check::{Draft, under};
+use crate::codes;
+
+/// `None` without `types`, and after an error.
+pub(super) fn read(draft: &mut Draft, format: Format, samples: &[Bytes]) -> Option<TableConfig> {
+    let types = draft.types(&[]);
+    let key: Vec<_> = types
+        .columns()
+        .iter()
+        .filter(|column| column.key)
+        .filter_map(|column| column.kind.as_ref())
+        .collect();
+    let mut refuse = |key: &str, message: &str, help: &str| {
+        draft.node(&under(&[], key))?;
+        draft.refuse::<()>(
+            &under(&[], key),
+            codes::CONFIG_BAD_VALUE,
+            message.to_owned(),
+            help,
+        )
+    };
+    if key.is_empty() {
+        for name in ["deletes", "version"] {
+            refuse(
+                name,
+                "only changes have this, and `types` has no key",
+                "write a key, as in `types: { id: long key }`",
+            );
+        }
+    }
+    if types.columns().is_empty() {
+        return None;
+    }
+    if matches!(format, Format::Lines | Format::Opaque)
+        || (format == Format::Csv && !key.is_empty())
+    {
+        refuse(
+            "types",
+            "records of this format cannot have these types",
+            "write `format: json` under `input`; CSV takes types without a key",
+        );
+    } else if format == Format::Json && samples.iter().any(|sample| json::members(sample).is_err())
+    {
+        refuse(
+            "input",
+            "with `types`, each record must be a JSON object",
+            "write objects, or remove the records",
+        );
+    } else if !key.is_empty() && !key.iter().any(|kind| tells_rows_apart(kind)) {
+        refuse(
+            "types",
+            "this key has too few values for the suite",
+            "let it have an `int`, a `long`, a `string` or a `uuid`",
+        );
+    }
+    let has_deletes = draft.field(&[], "deletes", !key.is_empty())?;
+    Some(TableConfig {
+        has_deletes,
+        version: draft.field(&[], "version", None)?,
+        types,
+    })
+}
+
+/// Whether a key column of this type has room for 2^31 distinct values. `weir verify` derives each
+/// row's key from the row's number, and needs the keys to differ.
+fn tells_rows_apart(kind: &Type) -> bool {
+    match kind {
+        Type::Int
+        | Type::Long
+        | Type::AnyDecimal
+        | Type::String
+        | Type::Bytes
+        | Type::HexBytes
+        | Type::Uuid => true,
+        Type::Decimal(digits, scale) => digits - scale >= 10,
+        _ => false,
+    }
+}

@@ -1,0 +1,312 @@
+//! Turns a worker's options, which are all strings, into a tree with the types that the schemas
+//! want.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use serde_json::{Map, Value as Json};
+
+use crate::catalog::Catalog;
+use crate::codes;
+use crate::node::Node;
+use crate::report::{ConfigError, Report};
+use crate::schema::Schema;
+use crate::{steps, yaml};
+
+/// The option that holds a mapping of further options.
+const YAML: &str = "yaml";
+/// The keys in these mappings may have dots.
+const NAMED: [[&str; 2]; 2] = [["grant", "folders"], ["grant", "env"]];
+/// The mappings that describe a sink, as JSON Pointers.
+const SINKS: [&str; 2] = ["", "/dead_letter"];
+
+/// A worker's options. They may hold passwords.
+pub struct Options {
+    tree: Json,
+    /// Each option's JSON Pointer and text.
+    texts: Vec<(String, String)>,
+}
+
+impl Options {
+    /// Fails only if the options do not form a tree.
+    pub fn new(options: &[(String, String)]) -> Result<Self, Report> {
+        let mut tree = Json::Object(Map::new());
+        if let Some((_, text)) = options.iter().find(|(key, _)| key == YAML) {
+            tree = parse(text)
+                .filter(Json::is_object)
+                .ok_or_else(|| refuse(YAML, "this is not a YAML mapping", "check its syntax"))?;
+        }
+        let mut others: Vec<_> = options
+            .iter()
+            .filter(|(key, _)| key != YAML)
+            .map(|(key, text)| (path(key), key, text))
+            .collect();
+        // A mapping's own option comes before the options in it, which then find no mapping.
+        others.sort();
+        let mut texts = Vec::new();
+        for (path, key, text) in others {
+            let place = path.iter().try_fold(&mut tree, |node, part| {
+                Some(
+                    node.as_object_mut()?
+                        .entry(part)
+                        .or_insert(Map::new().into()),
+                )
+            });
+            *place.ok_or_else(|| {
+                refuse(
+                    key,
+                    "another option sets a beginning of this key",
+                    "remove one of them",
+                )
+            })? = text.as_str().into();
+            texts.push((
+                path.iter()
+                    .map(|part| format!("/{}", part.replace('~', "~0").replace('/', "~1")))
+                    .collect(),
+                text.clone(),
+            ));
+        }
+        let mut options = Self { tree, texts };
+        options.convert("", &super::schema());
+        Ok(options)
+    }
+
+    /// Where relative paths start.
+    pub(super) fn folder(&self) -> PathBuf {
+        let folder = Path::new(self.string("/folder").unwrap_or("."));
+        std::path::absolute(folder).unwrap_or_else(|_| folder.to_owned())
+    }
+
+    pub fn plugins_folder(&self) -> Option<PathBuf> {
+        Some(self.folder().join(self.string("/plugins")?))
+    }
+
+    /// The plugins of the sinks, and those of the steps.
+    pub fn plugins_used(&self) -> (BTreeSet<String>, BTreeSet<String>) {
+        let sinks = SINKS
+            .iter()
+            .filter_map(|sink| self.string(&format!("{sink}/plugin")))
+            .map(str::to_owned)
+            .collect();
+        let steps = self
+            .tree
+            .get("steps")
+            .and_then(|steps| yaml::parse(&steps.to_string(), &mut Vec::new()));
+        (
+            sinks,
+            steps
+                .iter()
+                .flat_map(Node::list)
+                .filter_map(steps::plugin_name)
+                .map(str::to_owned)
+                .collect(),
+        )
+    }
+
+    /// The tree as YAML. A key has a line of its own, which is how messages find its password.
+    pub(super) fn text(&self) -> String {
+        format!("{:#}", self.tree)
+    }
+
+    /// Gives the sinks' `config` the types of their plugins' schemas.
+    pub(super) fn convert_configs(&mut self, catalog: &dyn Catalog) {
+        for sink in SINKS {
+            if let Some(Ok(facts)) = self
+                .string(&format!("{sink}/plugin"))
+                .and_then(|plugin| catalog.facts(plugin))
+            {
+                self.convert(&format!("{sink}/config"), facts.config_schema());
+            }
+        }
+    }
+
+    /// Gives each option below `root` the reading to which the schema of `root` objects least.
+    fn convert(&mut self, root: &str, schema: &Json) {
+        let (Ok(schema), Some(tree)) = (Schema::new(schema), self.tree.pointer_mut(root)) else {
+            return;
+        };
+        for (pointer, text) in &self.texts {
+            let Some(pointer) = pointer
+                .strip_prefix(root)
+                .filter(|rest| rest.is_empty() || rest.starts_with('/'))
+            else {
+                continue;
+            };
+            let mut objections = |reading: &Json| {
+                tree.pointer_mut(pointer)
+                    .into_iter()
+                    .for_each(|place| *place = reading.clone());
+                schema.objections(tree, pointer)
+            };
+            if let Some(best) = readings(text).min_by_key(&mut objections) {
+                objections(&best);
+            }
+        }
+    }
+
+    fn string(&self, pointer: &str) -> Option<&str> {
+        self.tree.pointer(pointer)?.as_str()
+    }
+}
+
+/// What a text may stand for, the likeliest first.
+fn readings(text: &str) -> impl Iterator<Item = Json> {
+    let scalar = |word: &str| {
+        yaml::plain(word)
+            .map(|value| {
+                Node {
+                    place: Default::default(),
+                    value,
+                }
+                .to_json()
+            })
+            .filter(|json| !json.is_null())
+    };
+    let items = || {
+        text.split(',')
+            .map(str::trim)
+            .filter(|item| !item.is_empty())
+    };
+    let in_brackets = text
+        .trim_start()
+        .starts_with(['[', '{'])
+        .then(|| parse(text))
+        .flatten();
+    [
+        in_brackets,
+        Some(text.into()),
+        scalar(text.trim()),
+        Some(items().collect()),
+        items().map(scalar).collect(),
+    ]
+    .into_iter()
+    .flatten()
+}
+
+fn parse(text: &str) -> Option<Json> {
+    let mut errors = Vec::new();
+    yaml::parse(text, &mut errors)
+        .filter(|_| errors.is_empty())
+        .map(|node| node.to_json())
+}
+
+/// The keys that lead to an option. Flink spells with `-` what Weir's own keys spell with `_`.
+fn path(option: &str) -> Vec<String> {
+    let (mut path, mut rest) = (Vec::<String>::new(), Some(option));
+    while let Some(text) = rest {
+        let in_sink = path
+            .get(usize::from(path.first().is_some_and(|first| first == "dead_letter"))..)
+            .unwrap_or_default();
+        let split = text
+            .split_once('.')
+            .filter(|_| !NAMED.iter().any(|named| in_sink == named));
+        let (key, is_own) = (
+            split.map_or(text, |(key, _)| key),
+            in_sink.is_empty() || in_sink == ["grant"],
+        );
+        path.push(if is_own {
+            key.replace('-', "_")
+        } else {
+            key.to_owned()
+        });
+        rest = split.map(|(_, rest)| rest);
+    }
+    path
+}
+
+fn refuse(option: &str, message: &str, help: &str) -> Report {
+    let (message, help, path) = (message.to_owned(), help.to_owned(), option.to_owned());
+    Report::new(
+        Path::new("options"),
+        "",
+        vec![ConfigError {
+            code: codes::CONFIG_SYNTAX,
+            message,
+            help,
+            place: None,
+            path,
+        }],
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use serde_json::json;
+
+    use super::*;
+
+    fn options(pairs: &[(&str, &str)]) -> Result<Options, Report> {
+        Options::new(
+            &pairs
+                .iter()
+                .map(|(key, text)| ((*key).to_owned(), (*text).to_owned()))
+                .collect::<Vec<_>>(),
+        )
+    }
+
+    #[test]
+    fn dots_open_mappings_except_in_the_names_of_folders_and_variables() {
+        let given = options(&[
+            (
+                "yaml",
+                "{ plugin: file, limits: { call: 5s, memory: 1GiB } }",
+            ),
+            ("limits.call", "9s"),
+            ("grant.folders./a.b-c", "/mnt"),
+            ("grant.ca-file", "ca.pem"),
+            ("grant.tcp", "a:1, b:2"),
+            (
+                "dead-letter.grant.folders./in",
+                "{ path: /in, write: false }",
+            ),
+            ("drop-unreadable", "true"),
+        ]);
+        let expected = json!({
+            "plugin": "file", "limits": { "call": "9s", "memory": "1GiB" }, "drop_unreadable": true,
+            "grant": { "folders": { "/a.b-c": "/mnt" }, "ca_file": "ca.pem", "tcp": ["a:1", "b:2"] },
+            "dead_letter": { "grant": { "folders": { "/in": { "path": "/in", "write": false } } } },
+        });
+        assert_eq!(given.unwrap().tree, expected);
+        assert!(options(&[("config.a.b", "1"), ("config.a", "1")]).is_err());
+    }
+
+    #[test]
+    fn a_text_changes_its_type_only_where_the_schema_wants_that() {
+        let cases = [
+            (json!({ "type": "string" }), "007", json!("007")),
+            (
+                json!({ "type": "string" }),
+                r#"{"a": 1}"#,
+                json!(r#"{"a": 1}"#),
+            ),
+            (json!({ "type": "string" }), "a,b", json!("a,b")),
+            (json!({ "type": "integer", "maximum": 5 }), "7", json!(7)),
+            (json!({ "type": "integer" }), "${PORT}", json!("${PORT}")),
+            (json!({ "enum": ["auto", false] }), "false", json!(false)),
+            (
+                json!({ "type": "array", "items": { "type": "integer" } }),
+                "1,2",
+                json!([1, 2]),
+            ),
+            (
+                json!({ "type": "array", "items": { "type": "string" } }),
+                "1",
+                json!(["1"]),
+            ),
+            (
+                json!({ "type": "array" }),
+                r#"["a,b", c]"#,
+                json!(["a,b", "c"]),
+            ),
+        ];
+        for (wanted, text, expected) in cases {
+            let mut given = options(&[("config.outer.key", text)]).unwrap();
+            let outer =
+                json!({ "anyOf": [{ "type": "string" }, { "properties": { "key": wanted } }] });
+            given.convert("/config", &json!({ "properties": { "outer": outer } }));
+            assert_eq!(given.tree["config"]["outer"]["key"], expected, "{text}");
+        }
+    }
+}

@@ -1,0 +1,316 @@
+//! The admin server: a status page, health, metrics and a small HTTP API. It has no authentication.
+//!
+//! Modules in reading order: [`health`], `metrics`, `page` (the status page), `chart` and `rates`
+//! (its throughput figures).
+
+mod chart;
+pub mod health;
+mod metrics;
+mod page;
+mod rates;
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Router;
+use axum::extract::rejection::QueryRejection;
+use axum::extract::{Path, Query, RawQuery, State};
+use axum::http::{HeaderMap, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use axum::routing::{get, post};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use tokio::net::TcpListener;
+use tokio::sync::watch;
+use tokio::time::Instant;
+use weir_pipeline::checkpoint::{CheckpointError, Checkpoints};
+use weir_pipeline::progress::{PipelineProgress, Progress};
+use weir_protocol::{Code, PipelineId};
+
+use crate::clock;
+use crate::codes;
+use crate::exit::Exit;
+use crate::supervisor::RunError;
+
+/// The timeout of a checkpoint request that sets none.
+pub const DEFAULT_CHECKPOINT_TIMEOUT: Duration = Duration::from_secs(60);
+/// The longest timeout that a request may set.
+pub const MAX_CHECKPOINT_TIMEOUT: Duration = Duration::from_secs(3600);
+
+/// The error codes of the API.
+pub const CODES: &[Code] = &[
+    codes::USAGE_UNKNOWN_PIPELINE,
+    codes::CHECKPOINT_NOT_MADE,
+    codes::CHECKPOINT_TIMEOUT,
+    codes::ADMIN_BAD_REQUEST,
+];
+
+/// The exit code of a command that receives this error.
+pub fn exit(code: Code) -> Exit {
+    if code == codes::USAGE_UNKNOWN_PIPELINE || code == codes::ADMIN_BAD_REQUEST {
+        Exit::Usage
+    } else {
+        Exit::NotPossible
+    }
+}
+
+pub fn checkpoint_path(pipeline: &PipelineId) -> String {
+    format!("/api/v1/pipelines/{pipeline}/checkpoint")
+}
+
+/// Looks up the advice for an error code, which the status page shows beside the error. The caller
+/// passes it in, so that an edit of an error page does not recompile this crate.
+pub type Remedies = fn(Code) -> Option<&'static str>;
+
+/// The state that the handlers share.
+#[derive(Debug)]
+struct Host {
+    progress: watch::Receiver<Progress>,
+    rates: watch::Receiver<rates::Rates>,
+    checkpoints: Checkpoints,
+    started: Instant,
+    remedies: Remedies,
+}
+
+/// Listens. Called once the configuration is checked, and before anything else is opened.
+pub async fn listen(address: SocketAddr) -> Result<TcpListener, RunError> {
+    let failed = |error: std::io::Error| RunError {
+        code: codes::ADMIN_CANNOT_LISTEN,
+        message: format!(
+            "the admin server cannot listen on {address}: {error}. Name another address under \
+             `admin`, or leave the key out"
+        ),
+        exit: Exit::NotPossible,
+    };
+    let listener = TcpListener::bind(address).await.map_err(failed)?;
+    let bound = listener.local_addr().map_err(failed)?;
+    tracing::info!(address = %bound, "the admin server listens");
+    Ok(listener)
+}
+
+/// Serves until it is aborted.
+pub async fn serve(
+    listener: TcpListener,
+    progress: watch::Receiver<Progress>,
+    checkpoints: Checkpoints,
+    remedies: Remedies,
+) {
+    let rates = rates::measure(progress.clone());
+    let host = Arc::new(Host {
+        progress,
+        rates,
+        checkpoints,
+        started: clock::now(),
+        remedies,
+    });
+    let routes = Router::new()
+        .route("/", get(status_page))
+        .route("/health", get(health))
+        .route("/metrics", get(metrics))
+        .route("/api/v1/status", get(status))
+        .route("/api/v1/pipelines/{pipeline}/checkpoint", post(checkpoint))
+        .layer(axum::middleware::map_response(without_passwords))
+        .with_state(host);
+    if let Err(error) = axum::serve(listener, routes).await {
+        tracing::error!(%error, "the admin server stopped; the pipelines keep running");
+    }
+}
+
+/// Any message or name in an answer may quote the configuration.
+async fn without_passwords(response: Response) -> Response {
+    let (mut head, body) = response.into_parts();
+    let body = axum::body::to_bytes(body, usize::MAX)
+        .await
+        .unwrap_or_default();
+    head.headers.remove(header::CONTENT_LENGTH);
+    Response::from_parts(
+        head,
+        weir_records::secrets::hide(&String::from_utf8_lossy(&body))
+            .into_owned()
+            .into(),
+    )
+}
+
+async fn status_page(State(host): State<Arc<Host>>, RawQuery(query): RawQuery) -> Response {
+    // Copies, so that no pipeline waits while the page is rendered.
+    let (progress, rates) = (host.progress.borrow().clone(), host.rates.borrow().clone());
+    let page = page::Page {
+        progress,
+        rates,
+        started: host.started,
+        now: clock::now(),
+        paused: query.as_deref() == Some("paused"),
+        remedies: host.remedies,
+    };
+    (page::HEADERS, page.render().into_string()).into_response()
+}
+
+async fn health(State(host): State<Arc<Host>>) -> Response {
+    let reasons = health::reasons(&host.progress.borrow(), clock::now());
+    let healthy = health::is_healthy(&reasons);
+    let status = if healthy {
+        StatusCode::OK
+    } else {
+        StatusCode::SERVICE_UNAVAILABLE
+    };
+    json_response(status, &json!({ "healthy": healthy, "reasons": reasons }))
+}
+
+async fn metrics(State(host): State<Arc<Host>>) -> Response {
+    match metrics::text(&host.progress.borrow(), clock::now()) {
+        Ok(text) => ([(header::CONTENT_TYPE, metrics::CONTENT_TYPE)], text).into_response(),
+        Err(error) => failure(
+            StatusCode::INTERNAL_SERVER_ERROR,
+            codes::INTERNAL,
+            &error.to_string(),
+        ),
+    }
+}
+
+/// One pipeline's progress, with ages computed at the time of the request.
+#[derive(Serialize)]
+struct Shown<'a> {
+    #[serde(flatten)]
+    progress: &'a PipelineProgress,
+    /// The age of the oldest prepared transaction, in milliseconds.
+    oldest_ms: Option<u64>,
+    /// The least time until a target may forget one, in milliseconds.
+    left_ms: Option<u64>,
+}
+
+impl<'a> Shown<'a> {
+    fn of(progress: &'a PipelineProgress, now: Instant) -> Self {
+        let oldest = progress.prepared.map(|prepared| prepared.age(now));
+        let left = progress.prepared.and_then(|prepared| prepared.left(now));
+        Self {
+            progress,
+            oldest_ms: oldest.map(milliseconds),
+            left_ms: left.map(milliseconds),
+        }
+    }
+}
+
+fn milliseconds(time: Duration) -> u64 {
+    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
+}
+
+async fn status(State(host): State<Arc<Host>>) -> Response {
+    let now = clock::now();
+    let progress = host.progress.borrow().clone();
+    let shown =
+        |(id, one): (&PipelineId, &PipelineProgress)| (id.to_string(), json!(Shown::of(one, now)));
+    let pipelines: serde_json::Map<String, Value> = progress.pipelines.iter().map(shown).collect();
+    let body = json!({
+        "version": env!("CARGO_PKG_VERSION"), "pid": std::process::id(),
+        "uptime_ms": milliseconds(now.saturating_duration_since(host.started)), "standing_by": progress.standing_by, "pipelines": pipelines,
+    });
+    json_response(StatusCode::OK, &body)
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct CheckpointQuery {
+    timeout: Option<String>,
+}
+
+async fn checkpoint(
+    State(host): State<Arc<Host>>,
+    Path(pipeline): Path<String>,
+    query: Result<Query<CheckpointQuery>, QueryRejection>,
+    headers: HeaderMap,
+) -> Response {
+    // A web page in a local browser can reach this server, too. Its requests carry `Origin`.
+    if headers.contains_key(header::ORIGIN) {
+        return failure(
+            StatusCode::FORBIDDEN,
+            codes::ADMIN_BAD_REQUEST,
+            "requests from web pages are not allowed",
+        );
+    }
+    let timeout = match timeout(query) {
+        Ok(timeout) => timeout,
+        Err(message) => {
+            return failure(StatusCode::BAD_REQUEST, codes::ADMIN_BAD_REQUEST, &message);
+        }
+    };
+    let pipelines = host.checkpoints.pipelines();
+    let known = || pipelines.iter().map(PipelineId::as_str);
+    let Some(pipeline) = PipelineId::try_from(pipeline)
+        .ok()
+        .filter(|id| known().any(|known| known == id.as_str()))
+    else {
+        let message = format!(
+            "this host does not run that pipeline; it has {}",
+            weir_config::list(known())
+        );
+        return failure(
+            StatusCode::NOT_FOUND,
+            codes::USAGE_UNKNOWN_PIPELINE,
+            &message,
+        );
+    };
+    let holder = host.progress.borrow().standing_by.clone();
+    if let Some(holder) = holder {
+        let message = format!(
+            "this host stands by: {holder} holds the ledger's lease; send the request to that host"
+        );
+        return failure(StatusCode::CONFLICT, codes::CHECKPOINT_NOT_MADE, &message);
+    }
+    match tokio::time::timeout(timeout, host.checkpoints.checkpoint(&pipeline)).await {
+        Ok(Ok(epoch)) => json_response(
+            StatusCode::OK,
+            &json!({ "pipeline": pipeline, "epoch": epoch }),
+        ),
+        Ok(Err(
+            why @ (CheckpointError::NoPipeline(_)
+            | CheckpointError::Ended
+            | CheckpointError::Failed(_)),
+        )) => failure(
+            StatusCode::CONFLICT,
+            codes::CHECKPOINT_NOT_MADE,
+            &format!("pipeline {pipeline}: {why}"),
+        ),
+        Err(_) => {
+            let message = format!(
+                "pipeline {pipeline} did not commit the checkpoint within {} and keeps trying; \
+                 `weir transactions {pipeline}` lists the waiting transactions",
+                humantime::format_duration(timeout)
+            );
+            failure(
+                StatusCode::GATEWAY_TIMEOUT,
+                codes::CHECKPOINT_TIMEOUT,
+                &message,
+            )
+        }
+    }
+}
+
+fn timeout(query: Result<Query<CheckpointQuery>, QueryRejection>) -> Result<Duration, String> {
+    let Query(query) = query.map_err(|error| error.body_text())?;
+    let Some(text) = query.timeout else {
+        return Ok(DEFAULT_CHECKPOINT_TIMEOUT);
+    };
+    let timeout = humantime::parse_duration(&text)
+        .map_err(|_| format!("`{text}` is not a time; write one such as `30s`"))?;
+    if timeout > MAX_CHECKPOINT_TIMEOUT {
+        return Err(format!(
+            "the timeout {text} is too long; the maximum is {}",
+            humantime::format_duration(MAX_CHECKPOINT_TIMEOUT)
+        ));
+    }
+    Ok(timeout)
+}
+
+fn failure(status: StatusCode, code: Code, message: &str) -> Response {
+    json_response(status, &json!({ "code": code, "message": message }))
+}
+
+fn json_response(status: StatusCode, body: &Value) -> Response {
+    (
+        status,
+        [(header::CONTENT_TYPE, "application/json")],
+        format!("{body}\n"),
+    )
+        .into_response()
+}

@@ -1,0 +1,514 @@
+//! The host's metrics in OpenMetrics text format. Their names are stable, and `docs/operating.md`
+//! lists them.
+
+use std::fmt;
+use std::sync::atomic::AtomicU64;
+use std::time::Duration;
+
+use prometheus_client::encoding::text::encode;
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::registry::Registry;
+use tokio::time::Instant;
+use weir_pipeline::progress::{Blocked, PartCounts, PipelineProgress, PipelineState, Progress};
+
+pub(super) const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+
+type Labels = Vec<(&'static str, String)>;
+type Count = Gauge<u64, AtomicU64>;
+type Seconds = Gauge<f64, AtomicU64>;
+
+pub(super) fn text(progress: &Progress, now: Instant) -> Result<String, fmt::Error> {
+    let mut registry = Registry::with_prefix("weir");
+    let build: Family<Labels, Gauge> = Family::default();
+    build
+        .get_or_create(&vec![("version", env!("CARGO_PKG_VERSION").to_owned())])
+        .set(1);
+    registry.register("build", "The host's version; always 1", build);
+    let standing_by = Gauge::<i64>::default();
+    standing_by.set(i64::from(progress.standing_by.is_some()));
+    registry.register(
+        "standing_by",
+        "1 while another host holds the ledger's lease and this one runs nothing",
+        standing_by,
+    );
+    counters(&mut registry, progress);
+    gauges(&mut registry, progress);
+    ages(&mut registry, progress, now);
+    sinks(registry.sub_registry_with_prefix("sink"), progress, now);
+    parts(registry.sub_registry_with_prefix("sink"), progress);
+    windows(registry.sub_registry_with_prefix("window"), progress);
+    let mut text = String::new();
+    encode(&mut text, &registry)?;
+    Ok(text)
+}
+
+fn labels(progress: &Progress) -> impl Iterator<Item = (Labels, &PipelineProgress)> {
+    progress
+        .pipelines
+        .iter()
+        .map(|(id, pipeline)| (vec![("pipeline", id.to_string())], pipeline))
+}
+
+fn counters(registry: &mut Registry, progress: &Progress) {
+    let mut add = |name: &str, help: &str, value: fn(&PipelineProgress) -> u64| {
+        let family: Family<Labels, Counter> = Family::default();
+        for (labels, pipeline) in labels(progress) {
+            family.get_or_create(&labels).inc_by(value(pipeline));
+        }
+        registry.register(name, help, family);
+    };
+    add(
+        "records_read",
+        "Records read since this process started, including undecided ones",
+        |pipeline| pipeline.records,
+    );
+    add(
+        "bytes_read",
+        "Bytes of the records read since this process started",
+        |pipeline| pipeline.bytes,
+    );
+    add(
+        "dead_letters",
+        "Dead letters since this process started",
+        |pipeline| pipeline.dead_letters,
+    );
+    add(
+        "restarts",
+        "Restarts after failures since this process started",
+        |pipeline| u64::from(pipeline.restarts),
+    );
+}
+
+fn gauges(registry: &mut Registry, progress: &Progress) {
+    let mut add = |name: &str, help: &str, value: fn(&PipelineProgress) -> u64| {
+        let family: Family<Labels, Gauge> = Family::default();
+        for (labels, pipeline) in labels(progress) {
+            family
+                .get_or_create(&labels)
+                .set(i64::try_from(value(pipeline)).unwrap_or(i64::MAX));
+        }
+        registry.register(name, help, family);
+    };
+    add("epoch", "The epoch being filled", |pipeline| pipeline.epoch);
+    add("decided_epoch", "The newest decided epoch", |pipeline| {
+        pipeline.decided
+    });
+    add(
+        "unconfirmed_transactions",
+        "Decided transactions that their targets have not confirmed yet",
+        |pipeline| u64::from(pipeline.unconfirmed),
+    );
+    add(
+        "owed_sweeps",
+        "Ended generations that still need a sweep",
+        |pipeline| u64::from(pipeline.sweeps),
+    );
+    let mut add_if_known = |name: &str, help: &str, value: fn(&PipelineProgress) -> Option<u64>| {
+        let family: Family<Labels, Count> = Family::default();
+        for (labels, value) in
+            labels(progress).filter_map(|(labels, pipeline)| Some((labels, value(pipeline)?)))
+        {
+            family.get_or_create(&labels).set(value);
+        }
+        registry.register(name, help, family);
+    };
+    add_if_known(
+        "source_lag_records",
+        "Records in the source after the decided positions, if the source reports them",
+        |pipeline| pipeline.lag,
+    );
+    add_if_known(
+        "source_lag_bytes",
+        "Bytes of files that the source has not read yet",
+        |pipeline| pipeline.unread_bytes,
+    );
+    let blocked: Family<Labels, Gauge> = Family::default();
+    for (labels, pipeline) in labels(progress) {
+        for Blocked { split, cause, .. } in &pipeline.blocked {
+            blocked
+                .get_or_create(
+                    &[
+                        labels.clone(),
+                        vec![("split", split.clone()), ("cause", cause.name().to_owned())],
+                    ]
+                    .concat(),
+                )
+                .set(1);
+        }
+    }
+    registry.register(
+        "source_blocked",
+        "1 for each split that cannot be read to its end now",
+        blocked,
+    );
+    let states: Family<Labels, Gauge> = Family::default();
+    for (labels, pipeline) in labels(progress) {
+        for state in PipelineState::ALL {
+            let mut labels = labels.clone();
+            labels.push(("state", state.name().to_owned()));
+            states
+                .get_or_create(&labels)
+                .set(i64::from(pipeline.state == *state));
+        }
+    }
+    registry.register(
+        "pipeline_state",
+        "1 for the pipeline's current state, 0 for the other states",
+        states,
+    );
+}
+
+fn ages(registry: &mut Registry, progress: &Progress, now: Instant) {
+    let [open, oldest, left]: [Family<Labels, Seconds>; 3] = Default::default();
+    for (labels, pipeline) in labels(progress) {
+        open.get_or_create(&labels)
+            .set(pipeline.oldest_open(now).unwrap_or_default().as_secs_f64());
+        let prepared = pipeline.prepared;
+        oldest.get_or_create(&labels).set(
+            prepared
+                .map_or(Duration::ZERO, |prepared| prepared.age(now))
+                .as_secs_f64(),
+        );
+        if let Some(time) = prepared.and_then(|prepared| prepared.left(now)) {
+            left.get_or_create(&labels).set(time.as_secs_f64());
+        }
+    }
+    registry.register(
+        "oldest_open_age_seconds",
+        "Age of the oldest open transaction, decided or not, or 0 if there is none",
+        open,
+    );
+    registry.register(
+        "oldest_prepared_age_seconds",
+        "Age of the oldest decided but unconfirmed transaction, or 0 if there is none",
+        oldest,
+    );
+    registry.register(
+        "prepared_budget_seconds",
+        "Shortest time until a target may forget a decided transaction; absent if none can expire",
+        left,
+    );
+}
+
+fn sinks(registry: &mut Registry, progress: &Progress, now: Instant) {
+    let [committed, letters]: [Family<Labels, Counter>; 2] = Default::default();
+    let [lag, unconfirmed]: [Family<Labels, Count>; 2] = Default::default();
+    let [oldest, left, refused]: [Family<Labels, Seconds>; 3] = Default::default();
+    for (labels, pipeline) in labels(progress) {
+        for (id, sink) in &pipeline.sinks {
+            let labels = [labels.as_slice(), &[("sink", id.to_string())]].concat();
+            committed.get_or_create(&labels).inc_by(sink.committed);
+            letters.get_or_create(&labels).inc_by(sink.dead_letters);
+            lag.get_or_create(&labels).set(pipeline.lag_of(id));
+            unconfirmed
+                .get_or_create(&labels)
+                .set(pipeline.waiting_at(id).count() as u64);
+            refused.get_or_create(&labels).set(
+                pipeline
+                    .refusals
+                    .get(id)
+                    .map_or(0.0, |(since, _)| (now - *since).as_secs_f64()),
+            );
+            let prepared = || {
+                pipeline
+                    .waiting_at(id)
+                    .filter_map(|waiting| waiting.prepared)
+            };
+            oldest.get_or_create(&labels).set(
+                prepared()
+                    .map(|prepared| prepared.age(now))
+                    .max()
+                    .unwrap_or_default()
+                    .as_secs_f64(),
+            );
+            if let Some(time) = prepared().filter_map(|prepared| prepared.left(now)).min() {
+                left.get_or_create(&labels).set(time.as_secs_f64());
+            }
+        }
+    }
+    registry.register(
+        "records_committed",
+        "Records whose commit the target has confirmed",
+        committed,
+    );
+    registry.register("dead_letters", "Records that the sink has refused", letters);
+    registry.register(
+        "lag_records",
+        "Decided records that the sink has not committed yet",
+        lag,
+    );
+    registry.register(
+        "unconfirmed_transactions",
+        "Decided transactions that the sink has not committed yet",
+        unconfirmed,
+    );
+    registry.register(
+        "refused_seconds",
+        "How long the target has refused decided records, or 0",
+        refused,
+    );
+    registry.register(
+        "lag_seconds",
+        "Age of the sink's oldest unconfirmed transaction, or 0 if there is none",
+        oldest,
+    );
+    registry.register(
+        "prepared_budget_seconds",
+        "Time until the target may forget an unconfirmed transaction; absent if none can expire",
+        left,
+    );
+}
+
+fn parts(registry: &mut Registry, progress: &Progress) {
+    let mut add = |name: &str, help: &str, value: fn(PartCounts) -> u64| {
+        let family: Family<Labels, Counter> = Family::default();
+        for (labels, pipeline) in labels(progress) {
+            for (id, counts) in pipeline
+                .sinks
+                .iter()
+                .filter_map(|(id, sink)| Some((id, sink.parts?)))
+            {
+                family
+                    .get_or_create(&[labels.as_slice(), &[("sink", id.to_string())]].concat())
+                    .inc_by(value(counts));
+            }
+        }
+        registry.register(name, help, family);
+    };
+    add(
+        "parts_sent",
+        "Parts that the target of a deferred sink has accepted, including repeats",
+        |counts| counts.sent,
+    );
+    add(
+        "parts_set_aside",
+        "Refused parts that were written to files",
+        |counts| counts.set_aside,
+    );
+    add(
+        "records_set_aside",
+        "Records in the parts that were set aside",
+        |counts| counts.records_set_aside,
+    );
+}
+
+fn windows(registry: &mut Registry, progress: &Progress) {
+    let [time, next_close]: [Family<Labels, Seconds>; 2] = Default::default();
+    let [open, keys, memory, held_back]: [Family<Labels, Count>; 4] = Default::default();
+    let late: Family<Labels, Counter> = Family::default();
+    for (labels, window) in
+        labels(progress).filter_map(|(labels, pipeline)| Some((labels, pipeline.window.as_ref()?)))
+    {
+        for (family, time_ms) in [(&time, window.time_ms), (&next_close, window.next_close_ms)] {
+            if let Some(time_ms) = time_ms {
+                family.get_or_create(&labels).set(time_ms as f64 / 1000.0);
+            }
+        }
+        open.get_or_create(&labels).set(window.open_windows);
+        keys.get_or_create(&labels).set(window.keys);
+        memory
+            .get_or_create(&labels)
+            .set(window.memory_bytes.unwrap_or_default());
+        late.get_or_create(&labels).inc_by(window.late_records);
+        if let Some(split) = &window.held_back_by {
+            held_back
+                .get_or_create(&[labels, vec![("split", split.clone())]].concat())
+                .set(1);
+        }
+    }
+    registry.register(
+        "time_seconds",
+        "The event time reached, since 1970; absent until there is one",
+        time,
+    );
+    registry.register(
+        "next_close_seconds",
+        "The end of the oldest open window, since 1970; absent if none is open",
+        next_close,
+    );
+    registry.register(
+        "held_back",
+        "1 for the split that holds back the time",
+        held_back,
+    );
+    registry.register("open", "Open windows", open);
+    registry.register("keys", "Keys, summed over the open windows", keys);
+    registry.register(
+        "memory_bytes",
+        "Estimated memory of the open windows",
+        memory,
+    );
+    registry.register(
+        "late_records",
+        "Late records since the pipeline got its window",
+        late,
+    );
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+    use weir_pipeline::progress::SinkProgress;
+    use weir_pipeline::window::WindowProgress;
+
+    use weir_records::source::BlockCause;
+
+    use super::super::health::{self, Kind};
+    use super::*;
+
+    #[test]
+    fn a_blocked_split_is_named_at_once_and_makes_the_host_unhealthy_after_five_minutes() {
+        let (since, message) = (crate::clock::now(), "orders/1 has no leader".to_owned());
+        let blocked = vec![Blocked {
+            split: "orders/1".to_owned(),
+            cause: BlockCause::Unavailable,
+            message,
+            since,
+        }];
+        let pipelines = [(
+            "p".parse().unwrap(),
+            PipelineProgress {
+                blocked,
+                ..PipelineProgress::default()
+            },
+        )]
+        .into();
+        let progress = Progress {
+            standing_by: None,
+            pipelines,
+        };
+        let text = text(&progress, since).unwrap();
+        assert!(
+            text.lines().any(|line| line
+                == r#"weir_source_blocked{pipeline="p",split="orders/1",cause="unavailable"} 1"#),
+            "{text}"
+        );
+        for (seconds, kind, is_healthy) in [
+            (299, Kind::SplitBlocked, true),
+            (300, Kind::SplitStuck, false),
+        ] {
+            let reasons = health::reasons(&progress, since + Duration::from_secs(seconds));
+            assert_eq!(
+                (reasons[0].reason, health::is_healthy(&reasons)),
+                (kind, is_healthy)
+            );
+            assert_eq!(reasons[0].message, "orders/1 has no leader");
+        }
+    }
+
+    #[test]
+    fn so_does_a_refusal() {
+        let since = crate::clock::now();
+        let refusals = [("out".parse().unwrap(), (since, "401".to_owned()))].into();
+        let pipelines = [(
+            "p".parse().unwrap(),
+            PipelineProgress {
+                refusals,
+                ..PipelineProgress::default()
+            },
+        )]
+        .into();
+        let progress = Progress {
+            standing_by: None,
+            pipelines,
+        };
+        for (seconds, kind, is_healthy) in
+            [(299, Kind::Refused, true), (300, Kind::StillRefused, false)]
+        {
+            let reasons = health::reasons(&progress, since + Duration::from_secs(seconds));
+            assert_eq!(
+                (reasons[0].reason, health::is_healthy(&reasons)),
+                (kind, is_healthy)
+            );
+        }
+    }
+
+    #[test]
+    fn the_alert_rules_use_the_metrics_of_the_manual() {
+        let words = include_str!("../../../../docs/alerts.yml")
+            .split(|letter: char| !letter.is_ascii_lowercase() && letter != '_');
+        for name in words.filter(|word| word.starts_with("weir_")) {
+            assert!(
+                include_str!("../../../../docs/operating.md").contains(&format!("`{name}`")),
+                "{name}"
+            );
+        }
+    }
+
+    #[test]
+    fn only_a_deferred_sink_counts_parts() {
+        let deferred = SinkProgress {
+            parts: Some(PartCounts {
+                sent: 3,
+                set_aside: 1,
+                records_set_aside: 20,
+            }),
+            ..SinkProgress::default()
+        };
+        let sinks = [
+            ("hook".parse().unwrap(), deferred),
+            ("table".parse().unwrap(), SinkProgress::default()),
+        ]
+        .into();
+        let pipelines = [(
+            "p".parse().unwrap(),
+            PipelineProgress {
+                sinks,
+                ..PipelineProgress::default()
+            },
+        )]
+        .into();
+        let text = text(
+            &Progress {
+                standing_by: None,
+                pipelines,
+            },
+            crate::clock::now(),
+        )
+        .unwrap();
+        let lines: Vec<&str> = text
+            .lines()
+            .filter(|line| {
+                line.starts_with("weir_sink_parts") || line.starts_with("weir_sink_records_set")
+            })
+            .collect();
+        let expected = [
+            r#"weir_sink_parts_sent_total{pipeline="p",sink="hook"} 3"#,
+            r#"weir_sink_parts_set_aside_total{pipeline="p",sink="hook"} 1"#,
+            r#"weir_sink_records_set_aside_total{pipeline="p",sink="hook"} 20"#,
+        ];
+        assert_eq!(lines, expected);
+    }
+
+    #[test]
+    fn the_name_of_a_split_stays_inside_its_label() {
+        let window = Some(WindowProgress {
+            held_back_by: Some("a\"b\\c\nd".to_owned()),
+            ..WindowProgress::default()
+        });
+        let pipelines = [(
+            "orders".parse().unwrap(),
+            PipelineProgress {
+                window,
+                ..PipelineProgress::default()
+            },
+        )]
+        .into();
+        let text = text(
+            &Progress {
+                standing_by: None,
+                pipelines,
+            },
+            crate::clock::now(),
+        )
+        .unwrap();
+        assert!(
+            text.lines()
+                .any(|line| line
+                    == r#"weir_window_held_back{pipeline="orders",split="a\"b\\c\nd"} 1"#),
+            "{text}"
+        );
+    }
+}

@@ -1,0 +1,47 @@
+//! The clocks of this machine.
+
+use std::time::{Duration, UNIX_EPOCH};
+
+use rustix::time::{ClockId, clock_gettime};
+use weir_pipeline::clock::{BootClock, WallClock};
+
+pub use weir_pipeline::clock::{now, sleep};
+
+/// A clock that keeps counting while the machine is suspended.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct MachineClock;
+
+impl BootClock for MachineClock {
+    fn now(&self) -> Duration {
+        #[cfg(target_os = "linux")]
+        let clock = ClockId::Boottime;
+        // On other systems, the monotonic clock is the closest match.
+        #[cfg(not(target_os = "linux"))]
+        let clock = ClockId::Monotonic;
+        let now = clock_gettime(clock);
+        Duration::new(
+            now.tv_sec.try_into().unwrap_or(0),
+            now.tv_nsec.try_into().unwrap_or(0),
+        )
+    }
+}
+
+/// The system's time of day.
+pub(crate) struct SystemClock;
+
+impl WallClock for SystemClock {
+    fn now_ms(&self) -> i64 {
+        UNIX_EPOCH
+            .elapsed()
+            .unwrap_or_default()
+            .as_millis()
+            .try_into()
+            .unwrap_or(i64::MAX)
+    }
+}
+
+/// Random bytes, for unique names.
+pub fn random<const N: usize>() -> Result<[u8; N], getrandom::Error> {
+    let mut bytes = [0; N];
+    getrandom::fill(&mut bytes).map(|()| bytes)
+}

@@ -1,0 +1,65 @@
+//! Warnings about a pipeline whose source gives changes. `config/changes.rs` has the errors.
+
+use serde_json::Value;
+use weir_config::{PipelineConfig, has_key};
+use weir_sources::DELETED;
+
+use crate::endpoints::Plugins;
+
+pub(super) fn warnings(pipeline: &PipelineConfig, plugins: &Plugins) -> Vec<String> {
+    let source = pipeline.source.kind();
+    if !source.gives_changes() {
+        return Vec::new();
+    }
+    let filters = pipeline
+        .settings
+        .steps
+        .before
+        .iter()
+        .filter(|step| step.is_filter());
+    let mut warnings = Vec::from_iter(filters.map(|step| {
+        format!(
+            "{} can drop a delete, and leaves a row in the targets when an update makes it fail \
+             the condition. Unless the condition reads only the key, let a `map` set `.{DELETED} \
+             = true` instead",
+            step.name()
+        )
+    }));
+    for (id, sink) in &pipeline.sinks {
+        let Some(plugin) = plugins.get(&sink.plugin) else {
+            continue;
+        };
+        let config: Value = serde_json::from_str(&sink.config_json).unwrap_or_default();
+        let ignores_version = has_key(plugin, "version")
+            && config.get("deleted").is_some_and(Value::is_string)
+            && config.get("version").is_none();
+        if !has_key(plugin, "deleted") {
+            warnings.push(format!(
+                "sink {id} deletes nothing: it gets every change as a record with the field \
+                 `{DELETED}`"
+            ));
+        } else if let Some(field) = source.version_field().filter(|_| ignores_version) {
+            warnings.push(format!(
+                "sink {id} does not compare versions; add `version: {field}` to its config"
+            ));
+        } else if let Some(column) = config
+            .get("version")
+            .and_then(Value::as_str)
+            .filter(|_| config.get("deleted").is_some_and(Value::is_string))
+            && let field = config
+                .get("columns")
+                .and_then(|columns| columns.get(column)?.as_str())
+                .unwrap_or(column)
+            && source.version_field().is_none_or(|own| {
+                !own.eq_ignore_ascii_case(field) && pipeline.settings.steps.before.is_empty()
+            })
+        {
+            warnings.push(format!(
+                "sink {id} takes its version from the row's field `{field}`. A tombstone lacks \
+                 it, and Debezium can invent it in a delete, which then loses. Add `metadata: {{ \
+                 version: __version }}` to the source, and use that field"
+            ));
+        }
+    }
+    warnings
+}

@@ -1,0 +1,60 @@
+//! Lets each sink check its own config, without the network.
+
+use serde::Deserialize;
+use weir_config::hints::Hint;
+use weir_config::reach::Reach;
+use weir_pipeline::Endpoints as _;
+use weir_pipeline::stop::Stop;
+use weir_records::codes::PLUGIN_REFUSED;
+
+use super::Problem;
+use crate::codes;
+use crate::endpoints::Configured;
+
+/// The promise that a committer without a network is refused only for its config.
+#[derive(Deserialize)]
+struct ChecksConfig(bool);
+
+impl Hint for ChecksConfig {
+    const KEYWORD: &str = "x-weir-checks-config";
+}
+
+/// What would stop the pipeline at its start, whatever its targets do.
+pub async fn mistakes(ends: &Configured) -> Vec<Problem> {
+    let (mut found, pipeline) = (Vec::new(), Some(&ends.id));
+    let Ok(inputs) = ends.config.settings.steps.inputs(&ends.input()).await else {
+        return found;
+    };
+    for (id, config) in ends.config.all_sinks() {
+        let plugin = ends
+            .plugins
+            .get(&config.plugin)
+            .filter(|plugin| ChecksConfig::of(*plugin).is_some_and(|checks| checks.0));
+        let Some((plugin, sink)) = plugin.zip(ends.sink(id.clone(), config, &inputs)) else {
+            continue;
+        };
+        let named = Reach::of(plugin)
+            .unwrap_or_default()
+            .named(&config.config_json.parse().unwrap_or_default());
+        match (
+            sink.open_without_network().await,
+            named.line().filter(|_| named.is_outside(&config.grants)),
+        ) {
+            (Err(error), _) if error.code() == PLUGIN_REFUSED => {
+                found.push(Problem::of(pipeline, Stop::from_plugin(&id, error)))
+            }
+            (_, Some(line)) => {
+                let message = format!(
+                    "sink {id} may not reach the server that its config names; write `{line}`"
+                );
+                found.push(Problem {
+                    pipeline: pipeline.cloned(),
+                    code: codes::CONFIG_GRANT_MISSING,
+                    message,
+                });
+            }
+            _ => {}
+        }
+    }
+    found
+}

@@ -1,0 +1,38 @@
+//! Compares the connections that the sinks could hold with those that their servers can spare.
+
+use weir_config::Config;
+
+use super::Findings;
+use crate::endpoints::Plugins;
+use crate::servers;
+
+pub(super) fn warnings(config: &Config, plugins: &Plugins, found: &Findings) -> Vec<String> {
+    let mut wanted = servers::wanted(config, plugins);
+    let mut warnings = Vec::new();
+    for (id, pipeline) in &config.pipelines {
+        for (sink, sink_config) in pipeline.all_sinks() {
+            let spare = found
+                .profiles
+                .get(&(id.clone(), sink))
+                .and_then(|profile| profile.table.connections);
+            let Some((address, spare)) = servers::address(sink_config, plugins).zip(spare) else {
+                continue;
+            };
+            if let Some(wanted) = wanted.remove(&address).filter(|wanted| *wanted > spare) {
+                warnings.push(format!(
+                    "the sinks at {address} could use {wanted} connections, and the server can \
+                     spare {spare}. So the pipelines take turns, and records may wait some \
+                     seconds; to avoid that, raise the server's limit"
+                ));
+            }
+            let lanes = pipeline.settings.all_lanes();
+            if lanes > spare {
+                warnings.push(format!(
+                    "pipeline {id} needs {lanes} connections at once, and {address} can spare \
+                     {spare}; lower `lanes`"
+                ));
+            }
+        }
+    }
+    warnings
+}

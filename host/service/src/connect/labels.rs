@@ -1,0 +1,100 @@
+//! Adds up the transactions of all sinks that share one store of labels. If a target remembers only
+//! its newest labels, busy pipelines push out those that a stopped one still has to ask about.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use regex_lite::Regex;
+use serde::Deserialize;
+use weir_config::hints::Hint;
+use weir_engine::Plugin;
+use weir_pipeline::Settings;
+use weir_records::Profile;
+use weir_records::text::clean_line;
+
+use crate::units::{grouped, time};
+
+/// The limit for each of the plugin's texts in a warning.
+const MAX_TEXT: usize = 300;
+
+#[derive(Deserialize, PartialEq, Eq, PartialOrd, Ord)]
+struct SharedLabels {
+    /// A regular expression for a target's name. Targets with the same groups share their labels.
+    scope: String,
+    count: u32,
+    kept_s: u32,
+    keeper: String,
+    advice: String,
+}
+
+impl Hint for SharedLabels {
+    const KEYWORD: &str = "x-weir-shared-labels";
+}
+
+/// By the groups of `scope`.
+#[derive(Default)]
+pub(super) struct Labels(BTreeMap<(Vec<String>, SharedLabels), Loads>);
+
+#[derive(Default)]
+struct Loads {
+    sinks: usize,
+    per_second: f64,
+    /// The longest time for which a transaction may wait for its commit.
+    lifetime: Duration,
+}
+
+impl Labels {
+    /// Counts a sink, if its plugin has the hint. Each lane takes a label in each epoch.
+    pub(super) fn add(&mut self, plugin: Option<&Plugin>, profile: &Profile, settings: &Settings) {
+        let Some(hint) = plugin.and_then(|plugin| SharedLabels::of(plugin)) else {
+            return;
+        };
+        let Some(groups) = Regex::new(&hint.scope)
+            .ok()
+            .and_then(|scope| scope.captures(&profile.target))
+        else {
+            return;
+        };
+        let scope = groups
+            .iter()
+            .skip(1)
+            .flatten()
+            .map(|group| group.as_str().to_owned())
+            .collect();
+        let loads = self.0.entry((scope, hint)).or_default();
+        loads.sinks += 1;
+        loads.per_second += f64::from(settings.lanes) / settings.checkpoint.interval.as_secs_f64();
+        loads.lifetime = loads
+            .lifetime
+            .max(profile.prepared_lifetime.unwrap_or_default());
+    }
+
+    pub(super) fn warnings(&self) -> impl Iterator<Item = String> {
+        self.0.iter().filter_map(
+            |(
+                (scope, hint),
+                Loads {
+                    sinks,
+                    per_second,
+                    lifetime,
+                },
+            )| {
+                let used_up =
+                    Duration::from_secs((f64::from(hint.count) / per_second).round() as u64);
+                (*sinks > 1 && used_up < *lifetime).then(|| {
+                    let needed = (per_second * f64::from(hint.kept_s)).round();
+                    format!(
+                        "{sinks} sinks can use the {} labels that {} in {}. A pipeline that is \
+                         stopped for longer may not learn whether its last commit worked. {}, or \
+                         raise `checkpoint.interval`",
+                        grouped(hint.count.into()),
+                        clean_line(&hint.keeper, MAX_TEXT)
+                            .replace("{scope}", scope.first().map_or("", String::as_str)),
+                        time(used_up),
+                        clean_line(&hint.advice, MAX_TEXT).replace("{count}", &needed.to_string()),
+                    )
+                })
+            },
+        )
+    }
+}

@@ -1,0 +1,197 @@
+//! Tries the records that a run would read first, against the source's keys, the steps and the
+//! tables.
+
+use std::collections::BTreeMap;
+
+use weir_pipeline::Endpoints as _;
+use weir_pipeline::codes::RECORD_REJECTED;
+use weir_protocol::{Code, Positions, SinkId};
+use weir_records::schema::Wanted;
+use weir_records::source::{BatchLimits, Read, SourceError};
+use weir_records::{Batch, Column};
+use weir_steps::Inputs;
+use weir_steps::codes::STEP_REJECTED;
+
+use super::{Findings, Problem};
+use crate::endpoints::Configured;
+use crate::evaluate::evaluate;
+use crate::sample::{self, Unread};
+use crate::units::counted;
+
+/// The most records that are tried.
+const RECORDS: usize = 1000;
+
+/// The first unread records of one split, with one schema and one header.
+#[derive(Default)]
+pub(super) struct Trial {
+    /// The split, for messages.
+    place: String,
+    /// Each record's number in the split, and its value.
+    read: Vec<(u64, Option<Vec<u8>>)>,
+    /// The same for what the sinks get.
+    passed: Vec<(u64, Vec<u8>)>,
+    /// Of the records that reach no sink.
+    refusals: Vec<(Code, String)>,
+}
+
+impl Trial {
+    /// The other checks report a source or a step that fails as a whole.
+    pub(super) async fn of(
+        ends: &Configured,
+        inputs: &Inputs,
+        decided: &Positions,
+        wanted: Wanted,
+    ) -> Self {
+        let mut trial = Self::default();
+        let _ = tokio::time::timeout(sample::TIME_LIMIT, trial.read(ends, decided, wanted)).await;
+        let values: Column = trial
+            .read
+            .iter()
+            .map(|(_, value)| value.as_deref())
+            .collect();
+        let Ok(evaluation) = evaluate(&ends.config.settings.steps, &inputs.source, &values).await
+        else {
+            return trial;
+        };
+        for ((number, _), trace) in trial.read.iter().zip(evaluation.records) {
+            trial.refusals.extend(trace.rejected.iter().map(|why| {
+                (
+                    STEP_REJECTED,
+                    format!("record {number} of {}: {why}", trial.place),
+                )
+            }));
+            // The rows of a window are not complete yet.
+            if evaluation.rows.is_none() {
+                trial.passed.extend(
+                    trace
+                        .output
+                        .into_iter()
+                        .flatten()
+                        .map(|value| (*number, value)),
+                );
+            }
+        }
+        trial
+    }
+
+    /// The values for the sinks.
+    pub(super) fn records(&self) -> Vec<Vec<u8>> {
+        self.passed.iter().map(|(_, value)| value.clone()).collect()
+    }
+
+    /// Reports the records that reach no sink.
+    pub(super) fn report_source(&self, ends: &Configured, found: &mut Findings) {
+        if let Some((code, first)) = self.refusals.first() {
+            let records = counted(self.refusals.len() as u64, "record");
+            let message = format!(
+                "{records} at the beginning of the input would reach no sink. The first: {first}"
+            );
+            report(
+                ends,
+                ends.config.dead_letter.is_some(),
+                *code,
+                message,
+                found,
+            );
+        }
+    }
+
+    /// Reports the records that a probe has rejected.
+    pub(super) fn report_sink(
+        &self,
+        ends: &Configured,
+        sink: &SinkId,
+        rejected: &BTreeMap<u32, String>,
+        found: &mut Findings,
+    ) {
+        let Some(((number, _), why)) = rejected
+            .first_key_value()
+            .and_then(|(index, why)| Some((self.passed.get(*index as usize)?, why)))
+        else {
+            return;
+        };
+        let (count, tried) = (rejected.len(), counted(self.passed.len() as u64, "record"));
+        let message = format!(
+            "sink {sink} would reject {count} of the next {tried}. The first is record {number} \
+             of {}: {why}",
+            self.place
+        );
+        let is_deferred = |config: &weir_config::SinkConfig| {
+            ends.plugins
+                .get(&config.plugin)
+                .is_some_and(|plugin| plugin.is_deferred())
+        };
+        let goes_on = match ends.config.sinks.get(sink) {
+            Some(config) if is_deferred(config) => config.set_aside.is_some(),
+            _ => ends.config.dead_letter.is_some(),
+        };
+        report(ends, goes_on, RECORD_REJECTED, message, found);
+    }
+
+    async fn read(
+        &mut self,
+        ends: &Configured,
+        decided: &Positions,
+        wanted: Wanted,
+    ) -> Result<(), SourceError> {
+        let mut source = ends.source()?;
+        source.prepare().await?;
+        source.describe_records(wanted);
+        let unread = Unread::of(&mut *source, decided).await?;
+        for split in &unread.splits {
+            let (mut reader, mut schema) =
+                (source.open(split, unread.positions.get(split)).await?, None);
+            self.place = source.describe(split, None);
+            while let Some(left) = RECORDS
+                .checked_sub(self.read.len() + self.refusals.len())
+                .filter(|left| *left > 0)
+            {
+                match reader
+                    .read(&BatchLimits {
+                        records: left as u32,
+                        ..sample::LIMITS
+                    })
+                    .await?
+                {
+                    Read::Batch(batch)
+                        if *schema.get_or_insert(batch.schema_id()) == batch.schema_id()
+                            && self.take(&batch) => {}
+                    Read::Undecodable(bad) => {
+                        self.refusals.push((bad.error.code, bad.error.message))
+                    }
+                    Read::Skipped => {}
+                    Read::Batch(_) | Read::Idle | Read::End => break,
+                }
+            }
+            if !self.read.is_empty() || !self.refusals.is_empty() {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether there is room for more.
+    fn take(&mut self, batch: &Batch) -> bool {
+        self.read.extend(
+            (0..batch.count).map(|index| (batch.number(index), batch.value(index).map(Vec::from))),
+        );
+        self.read
+            .iter()
+            .filter_map(|(_, value)| value.as_ref())
+            .map(Vec::len)
+            .sum::<usize>()
+            < sample::LIMITS.bytes
+    }
+}
+
+/// A pipeline that sets such records aside goes on, so it only gets a note.
+fn report(ends: &Configured, goes_on: bool, code: Code, message: String, found: &mut Findings) {
+    match goes_on {
+        true => found.notes.push(format!("pipeline {}: {message}", ends.id)),
+        false => found.problems.push(Problem {
+            pipeline: Some(ends.id.clone()),
+            code,
+            message,
+        }),
+    }
+}

@@ -1,0 +1,43 @@
+//! Finds the sinks that share a database server, and counts the connections that they could hold.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use weir_config::{Config, SinkConfig};
+use weir_pipeline::server::Server;
+
+use crate::endpoints::Plugins;
+
+/// A lane has two writers and a committer.
+const CONNECTIONS_PER_LANE: u32 = 3;
+
+/// The addresses that a sink for a table may reach.
+pub(crate) fn address(sink: &SinkConfig, plugins: &Plugins) -> Option<String> {
+    let addresses: Vec<_> = sink.grants.tcp.iter().map(ToString::to_string).collect();
+    (!addresses.is_empty() && plugins.get(&sink.plugin)?.knows_tables())
+        .then(|| addresses.join(", "))
+}
+
+/// The connections for each address.
+pub(crate) fn wanted(config: &Config, plugins: &Plugins) -> BTreeMap<String, u32> {
+    let mut wanted = BTreeMap::new();
+    for pipeline in config.pipelines.values() {
+        for address in pipeline
+            .all_sinks()
+            .filter_map(|(_, sink)| address(sink, plugins))
+        {
+            *wanted.entry(address).or_default() +=
+                CONNECTIONS_PER_LANE * pipeline.settings.all_lanes();
+        }
+    }
+    wanted
+}
+
+/// The process has one for each address, so that a pipeline shares it with those of a reload.
+pub(crate) fn at(address: &str) -> Arc<Server> {
+    static ALL: Mutex<BTreeMap<String, Arc<Server>>> = Mutex::new(BTreeMap::new());
+    let mut all = ALL.lock().unwrap_or_else(PoisonError::into_inner);
+    all.entry(address.to_owned())
+        .or_insert_with(|| Server::new(address.to_owned()).into())
+        .clone()
+}

@@ -1,0 +1,172 @@
+//! Runs the pipelines of a checked configuration until they end or the caller stops them.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use tokio::sync::watch;
+use weir_config::LedgerConfig;
+use weir_ledger::{Holder, Ledger, LedgerError};
+use weir_pipeline::checkpoint::Checkpoints;
+use weir_pipeline::codes;
+use weir_pipeline::host::{Host, Pipelines};
+use weir_pipeline::lease::{self, Claim, LEASE_PERIOD, Lease, Taken, Wait};
+use weir_pipeline::progress::Progress;
+use weir_pipeline::shutdown::{self, Shutdown};
+use weir_pipeline::stop::Stop;
+use weir_protocol::{Code, PipelineId};
+
+use crate::clock::{self, MachineClock};
+use crate::exit::Exit;
+
+pub use weir_pipeline::host::Outcome;
+
+/// The pipelines to run, and the channels that observe and control them.
+#[derive(Debug)]
+pub struct RunOptions {
+    /// The configured pipelines. A reload sends them again.
+    pub pipelines: watch::Receiver<Pipelines>,
+    /// Those to run; empty means all.
+    pub only: Vec<PipelineId>,
+    /// Receives the pipelines' progress.
+    pub progress: watch::Sender<Progress>,
+    /// Whether to wait while another host holds the ledger's lease.
+    pub wait: Wait,
+    /// Carries checkpoint requests to the pipelines.
+    pub checkpoints: Checkpoints,
+}
+
+/// Why the host did not run, or may not run any more.
+#[derive(Debug, thiserror::Error)]
+#[error("{message}")]
+pub struct RunError {
+    /// `weir explain <code>` describes it.
+    pub code: Code,
+    /// The problem and its fix.
+    pub message: String,
+    /// How the process ends.
+    pub exit: Exit,
+}
+
+impl From<Stop> for RunError {
+    fn from(stop: Stop) -> Self {
+        let exit = if stop.code == codes::INTERNAL {
+            Exit::Internal
+        } else {
+            Exit::LedgerRefused
+        };
+        Self {
+            code: stop.code,
+            message: stop.message,
+            exit,
+        }
+    }
+}
+
+/// The retry interval for a ledger that is unreachable at the start.
+const OPEN_LEDGER_EVERY: Duration = Duration::from_secs(1);
+
+/// Runs the pipelines under a ledger, until they end or the caller stops them.
+pub async fn run(
+    config: &LedgerConfig,
+    lease_period: Duration,
+    options: RunOptions,
+    shutdown: Shutdown,
+) -> Result<Outcome, RunError> {
+    let Some(ledger) = open_ledger(config, options.wait, &shutdown)
+        .await
+        .map_err(Stop::from_ledger)?
+    else {
+        return Ok(Outcome::StoodBy);
+    };
+    raise_file_limit();
+    let host = Host {
+        ledger,
+        ledger_name: config.to_string(),
+        holder: this_host(lease_period)?,
+        boot_clock: Arc::new(MachineClock),
+        pipelines: options.pipelines,
+        only: options.only,
+        progress: options.progress,
+        wait: options.wait,
+        checkpoints: options.checkpoints,
+    };
+    Ok(host.run(shutdown).await?)
+}
+
+/// Raises the open-file limit to its maximum. The usual 1,024 is too low for thousands of followed
+/// files, or for many plugins.
+fn raise_file_limit() {
+    let limit = getrlimit(Resource::Nofile);
+    if let Err(error) = setrlimit(
+        Resource::Nofile,
+        Rlimit {
+            current: limit.maximum,
+            ..limit
+        },
+    ) {
+        tracing::debug!(%error, ?limit, "cannot raise the limit of open files");
+    }
+}
+
+/// Opens the ledger. With `Wait::StandBy`, retries until PostgreSQL answers. `None` if a stop
+/// request arrives first.
+async fn open_ledger(
+    config: &LedgerConfig,
+    wait: Wait,
+    shutdown: &Shutdown,
+) -> Result<Option<Arc<dyn Ledger>>, LedgerError> {
+    let may_wait = wait == Wait::StandBy && matches!(config, LedgerConfig::Postgres { .. });
+    let mut told = false;
+    loop {
+        match crate::ledger::open(config).await {
+            Err(error @ LedgerError::Unavailable { .. }) if may_wait => {
+                if !std::mem::replace(&mut told, true) {
+                    tracing::warn!(%error, "standing by until the ledger can be reached");
+                }
+            }
+            opened => return opened.map(Some),
+        }
+        tokio::select! {
+            () = clock::sleep(OPEN_LEDGER_EVERY) => {}
+            () = shutdown.wait() => return Ok(None),
+        }
+    }
+}
+
+/// Takes the lease for a command that runs no pipeline. The caller releases it. Fails with the
+/// holder's name if another host has it.
+pub async fn take_lease_alone(
+    ledger: &Arc<dyn Ledger>,
+    config: &LedgerConfig,
+) -> Result<(Lease, Holder), RunError> {
+    let holder = this_host(LEASE_PERIOD)?;
+    let (_stopper, shutdown) = shutdown::channel();
+    let claim = Claim {
+        ledger: ledger.clone(),
+        holder: holder.clone(),
+        clock: Arc::new(MachineClock),
+        wait: Wait::No,
+    };
+    match lease::take(claim, &shutdown, drop)
+        .await
+        .map_err(Stop::from_ledger)?
+    {
+        Taken::Lease { lease, .. } => Ok((lease, holder)),
+        Taken::Held(other) => Err(Stop::lease_held(&config.to_string(), &other).into()),
+        Taken::Stopped => {
+            Err(Stop::internal("taking the lease stopped without a stop request".to_owned()).into())
+        }
+    }
+}
+
+fn this_host(lease_period: Duration) -> Result<Holder, RunError> {
+    let lease_ms = u64::try_from(lease_period.as_millis()).unwrap_or(u64::MAX);
+    Holder::this_process()
+        .map(|holder| Holder { lease_ms, ..holder })
+        .map_err(|error| RunError {
+            code: codes::INTERNAL,
+            message: format!("cannot identify this process: {error}"),
+            exit: Exit::Internal,
+        })
+}

@@ -1,0 +1,139 @@
+//! The sink contract over a pipe, for a caller that keeps the decisions itself.
+//! docs/design/0021-worker-protocol.md specifies the frames.
+//!
+//! In reading order: `requests` reads frames, with `fields` and `batch`. This file holds the open
+//! sink. `writing` fills transactions with the records that `prepare` lets through, each in an
+//! `output`. `sink` commits and aborts, and `sending` stands in for a deferred sink. `answers`
+//! writes frames, and `error` words failures.
+
+pub mod answers;
+mod batch;
+mod error;
+mod fields;
+mod output;
+mod prepare;
+pub mod requests;
+mod sending;
+mod sink;
+mod writing;
+
+use weir_config::SinkConfig;
+use weir_config::worker::WorkerConfig;
+use weir_pipeline::dead_letters;
+use weir_records::{Arrival, OpenRequest};
+
+use crate::endpoints::Plugins;
+use answers::Answer;
+pub use error::WorkerError;
+use requests::{Open, Request};
+use sink::WorkerSink;
+use writing::Writing;
+
+/// An open sink, with its dead-letter sink.
+pub struct Worker {
+    parts: Vec<WorkerSink>,
+    /// `None` in a committer.
+    writing: Option<Writing>,
+}
+
+impl Worker {
+    /// Opens the instances of the role, and answers `OPEN`.
+    pub async fn open(
+        open: &Open,
+        config: WorkerConfig,
+        plugins: &Plugins,
+    ) -> Result<(Self, Answer), WorkerError> {
+        let part = |sink: &weir_protocol::SinkId, config: &SinkConfig, input| {
+            let (pipeline, config_json) = (open.pipeline.clone(), config.config_json.clone());
+            WorkerSink::new(
+                OpenRequest {
+                    pipeline,
+                    sink: sink.clone(),
+                    lane: open.lane,
+                    lanes: open.lanes,
+                    input,
+                    config_json,
+                    arrival: Arrival::default(),
+                },
+                config,
+                plugins,
+            )
+        };
+        let [sink, of_letters] = &open.sinks;
+        let mut first = part(sink, &config.sink, config.inputs.sinks.clone())?;
+        first.request.arrival.updates = config.updates;
+        if config.steps.types.id() != 0
+            || config
+                .source
+                .as_ref()
+                .is_some_and(|(source, _)| source.converts())
+        {
+            let facts = weir_engine::TableFacts {
+                declared: config.steps.types.clone(),
+                ..Default::default()
+            };
+            first.plugin = first.plugin.with_schemas(Vec::new()).with_table(facts);
+        }
+        let mut parts = vec![first];
+        if let Some((letters, _)) = &config.dead_letter {
+            parts.push(part(of_letters, letters, dead_letters::input())?);
+        }
+        let writing = if open.writes {
+            Some(Writing::open(&parts, config).await?)
+        } else {
+            None
+        };
+        let mut profiles = Vec::new();
+        for (index, part) in parts.iter_mut().enumerate() {
+            let profile = match writing.as_ref().and_then(|writing| writing.profile(index)) {
+                Some(profile) => profile,
+                None => part.committer().await?.profile().clone(),
+            };
+            profiles.push(part.describe(profile));
+        }
+        Ok((Self { parts, writing }, Answer::Opened(profiles)))
+    }
+
+    /// Carries out a request that follows `OPEN`.
+    pub async fn answer(&mut self, request: Request) -> Result<Answer, WorkerError> {
+        match request {
+            Request::Hello | Request::Open(_) | Request::Login(..) => {
+                Err(WorkerError::protocol("the worker is open already"))
+            }
+            Request::Begin(transactions, awaited) => self.writing()?.begin(transactions, awaited),
+            Request::Batch(incoming) => self.writing()?.write(*incoming).await,
+            Request::Precommit => self.writing()?.precommit().await,
+            Request::Commit(part, permit) => {
+                self.part(part)?.commit(permit).await.map(Answer::Committed)
+            }
+            Request::Abort(part, permit) => {
+                if let Some(writing) = &mut self.writing {
+                    writing.give_up(&permit.transaction().label).await;
+                }
+                self.part(part)?
+                    .abort(&permit)
+                    .await
+                    .map(|()| Answer::Aborted)
+            }
+            Request::Tick(part, last) => self.part(part)?.tick(last).await.map(Answer::Ticked),
+        }
+    }
+
+    fn writing(&mut self) -> Result<&mut Writing, WorkerError> {
+        self.writing
+            .as_mut()
+            .ok_or_else(|| WorkerError::protocol("a committer does not write"))
+    }
+
+    /// A restored checkpoint can hold dead letters for a sink that the job no longer has.
+    fn part(&mut self, index: usize) -> Result<&mut WorkerSink, WorkerError> {
+        self.parts.get_mut(index).ok_or_else(|| {
+            let message = "a transaction of dead letters is not settled, and the options have no \
+                           dead-letter sink. Put it back";
+            WorkerError::new(
+                weir_pipeline::codes::UNSETTLED_OBLIGATIONS,
+                message.to_owned(),
+            )
+        })
+    }
+}

@@ -1,0 +1,109 @@
+//! The contents of an `ERROR` frame.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use weir_config::Report;
+use weir_pipeline::stop::Stop;
+use weir_protocol::{Code, SinkId};
+use weir_records::schema::Schema;
+use weir_records::source::SourceError;
+use weir_records::{Call, PluginError};
+
+use crate::codes;
+
+/// A worker cannot re-read records, so it cannot search for the bad one.
+const BAD_DATA_REMEDY: &str = "Flink replays the same records after each restart. Filter them \
+                               before the sink, or let the target drop them, as Doris does with \
+                               `max_filter_ratio`";
+const REFUSED_PART_REMEDY: &str = "Flink replays the same records after each restart. Filter them \
+                                   before the sink, or lower its limits";
+
+/// Why a request failed.
+#[derive(Clone, Debug)]
+pub struct WorkerError {
+    pub code: Code,
+    /// The plugin function that failed.
+    pub call: Option<Call>,
+    pub(crate) retry_after: Option<Duration>,
+    pub message: String,
+    /// The schema that the sink must see in its next `begin`.
+    pub(crate) awaited: Option<Arc<Schema>>,
+}
+
+impl WorkerError {
+    pub fn new(code: Code, message: String) -> Self {
+        Self {
+            code,
+            call: None,
+            retry_after: None,
+            message,
+            awaited: None,
+        }
+    }
+
+    /// The caller has broken the protocol. The worker ends after it has said so.
+    pub fn protocol(what: impl std::fmt::Display) -> Self {
+        Self::new(
+            codes::WORKER_PROTOCOL,
+            format!("{what}. {}", codes::WORKER_PROTOCOL.remedy),
+        )
+    }
+
+    pub(super) fn of_plugin(sink: &SinkId, error: PluginError) -> Self {
+        let (code, call, retry_after) = (error.code(), Some(error.call()), error.retry_after());
+        let message = match code {
+            // A host explains a conflict by its ledger.
+            weir_records::codes::PLUGIN_CONFLICT => format!("sink {sink}: {error}"),
+            weir_records::codes::PLUGIN_BAD_DATA if call == Some(Call::Send) => {
+                format!("sink {sink}: {error}. {REFUSED_PART_REMEDY}")
+            }
+            weir_records::codes::PLUGIN_BAD_DATA => {
+                format!("sink {sink}: {error}. {BAD_DATA_REMEDY}")
+            }
+            _ => Stop::from_plugin(sink, error).message,
+        };
+        Self {
+            code,
+            call,
+            retry_after,
+            message,
+            awaited: None,
+        }
+    }
+}
+
+impl From<Stop> for WorkerError {
+    fn from(stop: Stop) -> Self {
+        Self::new(stop.code, stop.message)
+    }
+}
+
+impl From<SourceError> for WorkerError {
+    fn from(error: SourceError) -> Self {
+        Self::new(error.code, error.message)
+    }
+}
+
+/// The caller wrote options, so an error names its option instead of a line.
+impl From<&Report> for WorkerError {
+    fn from(report: &Report) -> Self {
+        let lines = report.errors().iter().map(|error| {
+            match error
+                .path
+                .replacen("dead_letter", "dead-letter", 1)
+                .as_str()
+            {
+                "" => format!("{}; {}", error.message, error.help),
+                option => format!("option `{option}`: {}; {}", error.message, error.help),
+            }
+        });
+        Self::new(
+            report
+                .errors()
+                .first()
+                .map_or(codes::INTERNAL, |error| error.code),
+            lines.collect::<Vec<_>>().join("\n"),
+        )
+    }
+}

@@ -1,0 +1,163 @@
+//! One of a worker's sinks, and its committer.
+
+#![expect(
+    clippy::disallowed_methods,
+    reason = "a worker has no ledger, so its calls need no lease or fault points"
+)]
+
+use std::time::Duration;
+
+use weir_config::SinkConfig;
+use weir_engine::Plugin;
+use weir_pipeline::stop::Stop;
+use weir_protocol::requested::RequestedPermit;
+use weir_protocol::{AbortPermit, Verdict};
+use weir_records::{
+    AbortAnswer, Call, CommitProblem, Committer, OpenRequest, PluginError, Profile, Writer, codes,
+};
+
+use super::WorkerError;
+use super::answers::PartProfile;
+use super::sending::Sending;
+use crate::endpoints::Plugins;
+
+pub(super) struct WorkerSink {
+    pub(super) request: OpenRequest,
+    pub(super) plugin: Plugin,
+    config: SinkConfig,
+    committer: Option<Committer>,
+}
+
+impl WorkerSink {
+    pub(super) fn new(
+        request: OpenRequest,
+        config: &SinkConfig,
+        plugins: &Plugins,
+    ) -> Result<Self, WorkerError> {
+        let plugin = plugins
+            .get(&config.plugin)
+            .ok_or_else(|| Stop::internal(format!("plugin {} is not loaded", config.plugin)))?;
+        Ok(Self {
+            request,
+            plugin: plugin.clone(),
+            config: config.clone(),
+            committer: None,
+        })
+    }
+
+    pub(super) fn describe(&self, mut profile: Profile) -> PartProfile {
+        // Flink stores only `target`. The state of Weir 0.3.0 has the names with their passwords.
+        let given: Vec<String> = [profile.target.clone()]
+            .into_iter()
+            .chain(profile.also_known_as.drain(..))
+            .collect();
+        profile.target = self.plugin.stored_name(&profile.target);
+        profile.also_known_as = given
+            .into_iter()
+            .flat_map(|name| [self.plugin.stored_name(&name), name])
+            .filter(|name| *name != profile.target)
+            .collect();
+        profile.also_known_as.dedup();
+        let (guarantee, has_timer) = (
+            self.plugin.description().guarantee,
+            self.plugin.exports_timer(),
+        );
+        PartProfile {
+            profile,
+            guarantee,
+            call_limit: self.config.limits.call,
+            has_timer,
+        }
+    }
+
+    pub(super) async fn open_writer(&self) -> Result<Writer, WorkerError> {
+        // No test can tell a shared folder from a local one. One lane's warning is enough.
+        for folder in self
+            .config
+            .grants
+            .folders
+            .iter()
+            .filter(|folder| folder.write && self.request.lane.0 == 0)
+        {
+            let (sink, folder) = (&self.request.sink, &folder.guest);
+            tracing::warn!(
+                "sink {sink} writes to the folder {folder}. All TaskManagers must share it, \
+                 because any of them may commit"
+            );
+        }
+        let opened = match self.plugin.is_deferred() {
+            true => Sending::open(&self.plugin, &self.request, &self.config)
+                .await
+                .map(Sending::into_writer),
+            false => {
+                self.plugin
+                    .open_writer(&self.request, &self.config.grants, &self.config.limits)
+                    .await
+            }
+        };
+        opened.map_err(|error| self.failed(error))
+    }
+
+    /// Opens one if there is none, or if the last one has crashed.
+    pub(super) async fn committer(&mut self) -> Result<&mut Committer, WorkerError> {
+        if let Some(dead) = self.committer.take_if(|committer| !committer.usable()) {
+            dead.close().await.map_err(|error| self.failed(error))?;
+        }
+        let committer = match self.committer.take() {
+            Some(committer) => committer,
+            None => {
+                let opened = match self.plugin.is_deferred() {
+                    true => Sending::open(&self.plugin, &self.request, &self.config)
+                        .await
+                        .map(Sending::into_committer),
+                    false => {
+                        self.plugin
+                            .open_committer(&self.request, &self.config.grants, &self.config.limits)
+                            .await
+                    }
+                };
+                opened.map_err(|error| self.failed(error))?
+            }
+        };
+        Ok(self.committer.insert(committer))
+    }
+
+    pub(super) async fn commit(&mut self, permit: RequestedPermit) -> Result<Verdict, WorkerError> {
+        match self
+            .committer()
+            .await?
+            .commit(permit)
+            .await
+            .map_err(|failure| failure.problem)
+        {
+            Ok(verdict) => Ok(verdict),
+            Err(CommitProblem::Unknown) => Ok(Verdict::Unknown),
+            Err(CommitProblem::Failed(error)) => Err(self.failed(error)),
+        }
+    }
+
+    pub(super) async fn abort(&mut self, permit: &AbortPermit) -> Result<(), WorkerError> {
+        match self.committer().await?.abort(permit).await {
+            Ok(AbortAnswer::Done) => Ok(()),
+            Ok(AbortAnswer::Committed { message }) => Err(self.failed(PluginError::new(
+                self.plugin.name(),
+                Call::Abort,
+                codes::PLUGIN_CONFLICT,
+                message,
+            ))),
+            Err(error) => Err(self.failed(error)),
+        }
+    }
+
+    pub(super) async fn tick(&mut self, last: bool) -> Result<Option<Duration>, WorkerError> {
+        if !self.plugin.exports_timer() {
+            return Ok(None);
+        }
+        let delay = self.committer().await?.tick(last).await;
+        delay.map_err(|error| self.failed(error))
+    }
+
+    fn failed(&self, error: PluginError) -> WorkerError {
+        WorkerError::of_plugin(&self.request.sink, error)
+    }
+}

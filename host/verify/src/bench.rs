@@ -1,0 +1,227 @@
+//! The plugin under test, and the call timings of all cases.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, OnceLock, PoisonError};
+use std::time::Duration;
+
+use weir_config::SinkConfig;
+use weir_config::verify::{Refused, VerifyConfig};
+use weir_engine::{Plugin, TableFacts, Unordered};
+use weir_pipeline::clock;
+use weir_protocol::{Delivery, Lane, Manifest, PipelineId, SinkId};
+use weir_records::schema::Schema;
+use weir_records::{Call, OpenRequest, PluginError, Profile, Role};
+
+use super::answer::Trouble;
+use super::canonical::Spelling;
+use super::samples::{Room, Samples};
+use super::target::Target;
+use super::unchecked::Unchecked;
+use crate::codes;
+
+/// Two lanes are enough to test concurrent writes.
+pub(super) const LANES: u32 = 2;
+
+/// A plugin under one config, and the records to write.
+#[derive(Debug)]
+pub(crate) struct Bench {
+    pub plugin: Plugin,
+    pub sink: SinkConfig,
+    pub id: SinkId,
+    pub profile: Profile,
+    pub(crate) samples: Samples,
+    pub target: Target,
+    pub refused: Option<Refused>,
+    /// The reason for the first rejection of an ordinary record.
+    pub rejection: OnceLock<String>,
+    calls: Mutex<Calls>,
+    skipped: Mutex<Vec<Unchecked>>,
+}
+
+/// How long calls took, by function.
+#[derive(Debug, Default)]
+struct Calls {
+    slowest: BTreeMap<&'static str, Duration>,
+    timed_out: Vec<String>,
+}
+
+impl Bench {
+    /// Fails unless a probe confirms that the target accepts the sink.
+    pub(crate) async fn new(plugin: Plugin, config: VerifyConfig) -> Result<Self, Trouble> {
+        let samples = Samples::new(&config).await?;
+        let target = Target::new(&config, Spelling::new(&samples, config.refused.as_ref()));
+        let internal = |error: weir_protocol::ProtocolError| Trouble {
+            code: codes::INTERNAL,
+            message: error.to_string(),
+        };
+        let id: SinkId = "sink".parse().map_err(internal)?;
+        let pipeline: PipelineId = "verify".parse().map_err(internal)?;
+        let asked = request(&pipeline, &id, Lane(0), &samples, &config.sink);
+        let (prober, plugin) = match samples.schema() {
+            Some(schema) => {
+                let declared = samples
+                    .table()
+                    .map_or_else(|| Schema::clone(schema), |table| table.declared());
+                let plugin = plugin.with_table(TableFacts {
+                    declared,
+                    ..TableFacts::default()
+                });
+                (
+                    plugin.with_schemas(vec![schema.clone()]),
+                    plugin.with_schemas(Vec::new()),
+                )
+            }
+            None => (plugin.clone(), plugin),
+        };
+        let probed = prober
+            .probe(&asked, &config.sink.grants, &config.sink.limits)
+            .await;
+        let profile = probed.map_err(|error| not_accepted(&error))?;
+        if samples.largest() > Room::of(&profile).bytes {
+            return Err(Trouble {
+                code: codes::VERIFY_SAMPLE,
+                message: format!(
+                    "the largest record has {} bytes, and the plugin takes batches of at most {}; \
+                     give smaller records under `input`",
+                    samples.largest(),
+                    Room::of(&profile).bytes
+                ),
+            });
+        }
+        let (VerifyConfig { sink, refused, .. }, rejection) = (config, OnceLock::new());
+        Ok(Self {
+            plugin,
+            sink,
+            id,
+            profile,
+            samples,
+            target,
+            refused,
+            rejection,
+            calls: Mutex::default(),
+            skipped: Mutex::default(),
+        })
+    }
+
+    /// Opens an instance as a host would.
+    pub(crate) async fn open(
+        &self,
+        pipeline: &PipelineId,
+        role: Role,
+        lane: Lane,
+    ) -> Result<Unordered, PluginError> {
+        let asked = request(pipeline, &self.id, lane, &self.samples, &self.sink);
+        let opening =
+            self.plugin
+                .open_unordered(&asked, role, &self.sink.grants, &self.sink.limits);
+        self.timed(Call::Open, &format!("open of a {}", role.as_str()), opening)
+            .await
+    }
+
+    pub(crate) fn manifest(&self) -> Manifest {
+        Manifest {
+            lanes: LANES,
+            source: "verify".to_owned(),
+            delivery: Delivery::ExactlyOnce,
+            sinks: vec![weir_config::sink_manifest(
+                &self.id,
+                &self.plugin,
+                &self.sink,
+                &self.profile,
+            )],
+            after_silence: false,
+            window: None,
+            past: Default::default(),
+        }
+    }
+
+    /// Awaits a call and records its duration.
+    pub(crate) async fn timed<T>(
+        &self,
+        call: Call,
+        called: &str,
+        answer: impl Future<Output = Result<T, PluginError>>,
+    ) -> Result<T, PluginError> {
+        let began = clock::now();
+        let answer = answer.await;
+        let took = clock::now().duration_since(began);
+        let mut calls = self.calls.lock().unwrap_or_else(PoisonError::into_inner);
+        let slowest = calls.slowest.entry(call.as_str()).or_default();
+        *slowest = took.max(*slowest);
+        if matches!(&answer, Err(error) if error.code() == weir_records::codes::PLUGIN_TIMEOUT) {
+            calls.timed_out.push(called.to_owned());
+        }
+        answer
+    }
+
+    /// Notes what a case left out, for the last lines of the report.
+    pub(crate) fn skip(&self, what: impl Into<String>, why: impl Into<String>) {
+        self.skipped
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .push(Unchecked::new(what, why));
+    }
+
+    pub(crate) fn note_rejection(&self, reason: &str) {
+        self.rejection.get_or_init(|| reason.to_owned());
+    }
+
+    pub(crate) fn skipped(&self) -> Vec<Unchecked> {
+        self.skipped
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone()
+    }
+
+    /// The first call that did not return in its time, if any.
+    pub(crate) fn timed_out(&self) -> Option<String> {
+        self.calls
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .timed_out
+            .first()
+            .cloned()
+    }
+
+    /// The slowest call of each function so far.
+    pub(crate) fn slowest(&self) -> BTreeMap<&'static str, Duration> {
+        self.calls
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .slowest
+            .clone()
+    }
+}
+
+fn request(
+    pipeline: &PipelineId,
+    sink: &SinkId,
+    lane: Lane,
+    samples: &Samples,
+    config: &SinkConfig,
+) -> OpenRequest {
+    OpenRequest {
+        pipeline: pipeline.clone(),
+        sink: sink.clone(),
+        lane,
+        lanes: LANES,
+        input: samples.input().clone(),
+        config_json: config.config_json.clone(),
+        arrival: Default::default(),
+    }
+}
+
+fn not_accepted(error: &PluginError) -> Trouble {
+    let log: String = error
+        .log()
+        .iter()
+        .map(|line| format!("\n    {line}"))
+        .collect();
+    Trouble {
+        code: codes::VERIFY_TARGET,
+        message: format!(
+            "the probe failed, so the suite cannot run: {error} [{}]{log}",
+            error.code()
+        ),
+    }
+}

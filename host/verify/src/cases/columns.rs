@@ -1,0 +1,111 @@
+//! Sinks that get rows with types. A value arrives unchanged, or the plugin says that it has not
+//! taken it.
+
+use weir_records::Batch;
+use weir_records::schema::{Column, Type};
+
+use super::copies::{apply, batches_of};
+use super::values::AWKWARD;
+use crate::answer::Checked;
+use crate::table::values::{self, Edge};
+use crate::table::{Row, Table};
+use crate::trial::{Fate, Trial};
+
+pub(super) async fn a_table_takes_a_new_column_or_says_why_not(trial: &mut Trial) -> Checked {
+    let (table, column) = (trial.table()?, values::new_column());
+    let [untouched, updated, new] = [(); 3].map(|()| table.new_number());
+    apply(
+        trial,
+        [untouched, updated].map(|number| table.upsert(number, 0)),
+        "before the new column",
+    )
+    .await?;
+    let rows = [updated, new].map(|number| {
+        table
+            .upsert(number, 1)
+            .with(&column.name, values::ordinary(&column, number))
+    });
+    if let Some(reason) = offer(trial, &table, &column, rows).await?.objection() {
+        trial.bench.skip(
+            "rows with a new column",
+            format!("the plugin did not take them: {reason}"),
+        );
+    }
+    trial
+        .shows_exactly(&format!(
+            "after rows with the new column `{}`, which `read` must print, too",
+            column.name
+        ))
+        .await
+}
+
+/// Each value goes alone: into a column of the config that has its type, or else into a new one.
+pub(super) async fn a_table_keeps_each_value_or_rejects_it(trial: &mut Trial) -> Checked {
+    let table = trial.table()?;
+    let texts = AWKWARD
+        .iter()
+        .map(|(_, _, text)| (Type::String, serde_json::Value::from(*text).to_string()));
+    let numbers = AWKWARD
+        .iter()
+        .map(|(_, number, _)| (Type::Long, number.to_string()));
+    let awkward = texts.chain(numbers).map(|(kind, value)| Edge {
+        kind,
+        value,
+        is_valid: true,
+    });
+    let (mut left_out, mut first_reason) = (Vec::new(), None);
+    for Edge {
+        kind,
+        value,
+        is_valid,
+    } in values::edges().chain(awkward).collect::<Vec<_>>()
+    {
+        let own = table
+            .others()
+            .find(|column| column.kind.as_ref() == Some(&kind))
+            .cloned();
+        let column = own.unwrap_or_else(|| values::column_for(&kind));
+        let what = format!(
+            "the value {value} in the column `{}` of the type {kind}",
+            column.name
+        );
+        let row = table
+            .upsert(table.new_number(), 0)
+            .with(&column.name, value);
+        let fate = offer(trial, &table, &column, [row])
+            .await
+            .map_err(|halt| halt.after(&format!("the suite wrote {what}")))?;
+        if let Some(reason) = fate.objection().filter(|_| is_valid) {
+            first_reason.get_or_insert_with(|| reason.to_owned());
+            left_out.push(format!("`{kind}`"));
+        }
+        trial.shows_exactly(&format!("after {what}")).await?;
+    }
+    if let Some(reason) = first_reason {
+        let count = left_out.len();
+        left_out.sort();
+        left_out.dedup();
+        trial.bench.skip(
+            format!("{count} values of {}", left_out.join(", ")),
+            format!("the plugin did not take them: {reason}"),
+        );
+    }
+    Ok(())
+}
+
+async fn offer(
+    trial: &mut Trial,
+    table: &Table,
+    column: &Column,
+    rows: impl IntoIterator<Item = Row>,
+) -> Checked<Fate> {
+    let with_column = |batch| Batch {
+        schema: Some(table.schema_with(column)),
+        ..batch
+    };
+    let batches: Vec<Batch> = batches_of(trial, rows)
+        .into_iter()
+        .map(with_column)
+        .collect();
+    Ok(trial.offer(&batches).await?.fate)
+}

@@ -1,0 +1,148 @@
+//! Instances die between calls and during them, and answers do not arrive. Other instances must
+//! settle the transactions from the label and handle alone, and then continue.
+
+use weir_ledger::Claim;
+
+use crate::answer::Checked;
+use crate::interrupt::{Interrupter, Scene};
+use crate::points::Mishap;
+use crate::trial::{self, RECORDS, Trial};
+
+/// Records in each batch of a large transaction. Together they exceed the usual sizes of a part.
+const LARGE_RECORDS: u32 = 4_000;
+/// Batches of an epoch that is broken off.
+const BATCHES: usize = 3;
+
+pub(super) async fn an_instance_that_dies_before_the_decision_leaves_nothing_that_an_abort_does_not_take_away(
+    trial: &mut Trial,
+) -> Checked {
+    trial.needs_transactions()?;
+    let mut left = vec![after_open(trial).await?];
+    for invokes in 0..=BATCHES {
+        left.push(after_invokes(trial, invokes).await?);
+    }
+    let mut writer = trial.writer().await?;
+    let ready = trial.prepare(&mut writer).await?;
+    writer.end().await?;
+    left.push(ready.claim);
+    sweep(trial, &left).await
+}
+
+/// The writer dies right after `open`. Its successor must assume that the label was used.
+async fn after_open(trial: &mut Trial) -> Checked<Claim> {
+    trial.writer().await?.end().await?;
+    trial.claim()
+}
+
+/// The writer dies after `begin` and `invokes` calls of `invoke`.
+async fn after_invokes(trial: &mut Trial, invokes: usize) -> Checked<Claim> {
+    let mut writer = trial.writer().await?;
+    let claim = trial.claim()?;
+    let batches = trial.batches(u32::try_from(invokes).unwrap_or(1), RECORDS);
+    writer.write(&claim, &batches).await?;
+    writer.end().await?;
+    Ok(claim)
+}
+
+/// Aborts the transactions, and again once no late request can arrive, as a host does. Then new
+/// instances write an epoch.
+pub(super) async fn sweep(trial: &mut Trial, left: &[Claim]) -> Checked {
+    let mut committer = trial.committer().await?;
+    for claim in left {
+        trial
+            .abort(
+                &mut committer,
+                claim,
+                "its writer died, and no decision names it",
+            )
+            .await?;
+    }
+    trial.wait_for_requests().await;
+    for claim in left {
+        trial
+            .abort(
+                &mut committer,
+                claim,
+                "it was aborted before, and its writer is long gone",
+            )
+            .await?;
+    }
+    committer.end().await?;
+    trial
+        .shows_exactly("after the transactions of dead writers were aborted")
+        .await?;
+    trial.prepare_and_commit_in_new_instances().await
+}
+
+pub(super) async fn a_call_that_is_cut_off_before_the_decision_leaves_nothing_either(
+    trial: &mut Trial,
+) -> Checked {
+    before_the_decision(trial, Mishap::Death).await
+}
+
+pub(super) async fn a_dropped_answer_before_the_decision_loses_and_doubles_nothing(
+    trial: &mut Trial,
+) -> Checked {
+    before_the_decision(trial, Mishap::DroppedAnswer).await
+}
+
+async fn before_the_decision(trial: &mut Trial, mishap: Mishap) -> Checked {
+    trial.needs_transactions()?;
+    let mut interrupter = Interrupter::new(trial, mishap).await?;
+    interrupter.at_each_point(Scene::Writing).await?;
+    interrupter.at_each_point(Scene::Abort).await?;
+    let left = interrupter.end().await?;
+    sweep(trial, &left).await
+}
+
+pub(super) async fn a_prepared_transaction_outlives_every_instance(trial: &mut Trial) -> Checked {
+    let mut writer = trial.writer().await?;
+    let mut prepared = Vec::new();
+    for _ in 0..2 {
+        prepared.push(trial.prepare(&mut writer).await?);
+    }
+    writer.end().await?;
+    // A committer dies before its first call.
+    trial.committer().await?.end().await?;
+    trial.wait_for_requests().await;
+    for ready in &mut prepared {
+        let mut committer = trial.committer().await?;
+        trial.commit(&mut committer, ready).await?;
+        committer.end().await?;
+    }
+    trial.prepare_and_commit_in_new_instances().await
+}
+
+pub(super) async fn a_commit_whose_answer_was_lost_is_settled_by_another_instance(
+    trial: &mut Trial,
+) -> Checked {
+    let large = trial.affordable(trial::BATCHES).await?.min(LARGE_RECORDS);
+    let mut interrupter = Interrupter::new(trial, Mishap::Death).await?;
+    let writes = interrupter.at_each_point(Scene::Commit).await?;
+    // A commit that writes nothing has no parts, and one that writes for each record has shown
+    // them.
+    if (1..trial::BATCHES * RECORDS).contains(&writes) {
+        interrupter
+            .at_new_points(Scene::LargeCommit(large), writes)
+            .await?;
+    }
+    interrupter.end().await.map(drop)
+}
+
+pub(super) async fn a_commit_whose_answer_was_dropped_succeeds_when_it_is_retried(
+    trial: &mut Trial,
+) -> Checked {
+    let mut interrupter = Interrupter::new(trial, Mishap::DroppedAnswer).await?;
+    interrupter.at_each_point(Scene::Commit).await?;
+    interrupter.end().await.map(drop)
+}
+
+pub(super) async fn an_abort_after_an_interrupted_commit_is_a_conflict_or_leaves_nothing(
+    trial: &mut Trial,
+) -> Checked {
+    trial.needs_transactions()?;
+    trial.needs_a_view()?;
+    let mut interrupter = Interrupter::new(trial, Mishap::Death).await?;
+    interrupter.at_each_point(Scene::WithdrawnCommit).await?;
+    interrupter.end().await.map(drop)
+}

@@ -1,0 +1,220 @@
+//! A plugin's description, and its behaviour before the first transaction.
+
+use std::collections::BTreeSet;
+
+use serde::Serialize;
+use weir_protocol::Lane;
+use weir_records::{Call, PluginError, Profile, Role};
+
+use crate::answer::{Checked, Halt};
+use crate::target::{Snapshot, writable};
+use crate::trial::Trial;
+
+pub(super) async fn the_description_is_sound(trial: &mut Trial) -> Checked {
+    let description = trial.bench.plugin.description();
+    sound_schema(&description.config_schema)?;
+    let formats: BTreeSet<_> = description.handle_formats.iter().collect();
+    if formats.len() != description.handle_formats.len() {
+        return broken(
+            "handle-formats, each once",
+            description.handle_formats.join(", "),
+        );
+    }
+    let unnamed = |name: &str| {
+        !name
+            .split_once(':')
+            .is_some_and(|(_, rest)| rest.contains('/'))
+    };
+    if let Some(need) = description.needs.iter().find(|need| unnamed(&need.name)) {
+        return broken(
+            "needs that are interfaces without a version, as in `wasi:http/outgoing-handler`",
+            format!("`{}`", need.name),
+        );
+    }
+    let silent = description
+        .needs
+        .iter()
+        .find(|need| need.why.trim().is_empty());
+    match silent {
+        Some(need) => broken(
+            "a reason for each need",
+            format!("none for `{}`", need.name),
+        ),
+        None => Ok(()),
+    }
+}
+
+pub(crate) fn sound_schema(schema: &serde_json::Value) -> Checked {
+    if let Err(error) = jsonschema::meta::validate(schema) {
+        return broken(
+            "a config-schema that is a JSON Schema",
+            format!("at `{}`: {error}", error.instance_path()),
+        );
+    }
+    let kind = schema.get("type").and_then(serde_json::Value::as_str);
+    if kind.is_some_and(|kind| kind != "object") {
+        return broken(
+            "a config-schema of an object",
+            format!("one of type {}", kind.unwrap_or_default()),
+        );
+    }
+    Ok(())
+}
+
+fn broken(expected: &str, found: String) -> Checked {
+    Err(Halt::found("the answer to describe", expected, found))
+}
+
+pub(super) async fn a_repeated_describe_gives_the_same_answer(trial: &mut Trial) -> Checked {
+    let bench = trial.bench.clone();
+    let again = bench
+        .timed(Call::Describe, "describe", bench.plugin.describe_again())
+        .await;
+    same_descriptions(bench.plugin.description(), again)
+}
+
+pub(crate) fn same_descriptions<D: PartialEq + Serialize>(
+    first: &D,
+    again: Result<[D; 2], PluginError>,
+) -> Checked {
+    let again = again.map_err(|error| {
+        Halt::found(
+            "describe, twice in another instance",
+            "the same answer each time",
+            error.to_string(),
+        )
+    })?;
+    for (which, description) in [
+        "describe in another instance",
+        "describe again in the same instance",
+    ]
+    .into_iter()
+    .zip(&again)
+    {
+        if description != first {
+            let found = serde_json::to_string(description).unwrap_or_default();
+            return Err(Halt::found(which, "the answer that it gave before", found));
+        }
+    }
+    Ok(())
+}
+
+pub(super) async fn every_instance_names_the_same_target(trial: &mut Trial) -> Checked {
+    let wanted = about_target(&trial.bench.profile);
+    // A host opens no writer of a deferred sink.
+    let writers = if trial.bench.plugin.is_deferred() {
+        Vec::new()
+    } else {
+        vec![(Role::Writer, Lane(0)), (Role::Writer, Lane(1))]
+    };
+    for (role, lane) in [
+        writers,
+        vec![(Role::Committer, Lane(0)), (Role::Probe, Lane(0))],
+    ]
+    .concat()
+    {
+        let subject = trial.open(role, lane).await?;
+        let found = about_target(subject.profile());
+        subject.end().await?;
+        for ((field, wanted), (_, found)) in wanted.iter().zip(found) {
+            if found != *wanted {
+                let looked_at = format!(
+                    "`{field}` in the profile of a {} of lane {lane}",
+                    role.as_str()
+                );
+                return Err(Halt::found(
+                    looked_at,
+                    format!("{wanted}, as a probe says under the same config"),
+                    found,
+                ));
+            }
+        }
+    }
+    for (field, said) in wanted {
+        trial.note(format!("{field}: {said}"));
+    }
+    Ok(())
+}
+
+/// The profile's fields about the target, under their names in the contract.
+fn about_target(profile: &Profile) -> [(&'static str, String); 3] {
+    let names: Vec<String> = profile
+        .also_known_as
+        .iter()
+        .map(|name| format!("`{name}`"))
+        .collect();
+    [
+        ("target", format!("`{}`", profile.target)),
+        (
+            "also-known-as",
+            if names.is_empty() {
+                "no other name".to_owned()
+            } else {
+                names.join(", ")
+            },
+        ),
+        (
+            "labels-kept-s",
+            profile.labels_kept.map_or_else(
+                || "for ever, or not said".to_owned(),
+                |kept| format!("{} s", kept.as_secs()),
+            ),
+        ),
+    ]
+}
+
+pub(super) async fn open_changes_nothing_at_the_target(trial: &mut Trial) -> Checked {
+    let mut writer = trial.writer().await?;
+    let mut ready = trial.prepare(&mut writer).await?;
+    let under_way = trial.claim()?;
+    let batches = trial.batches(2, 5);
+    let (early, late) = batches.split_at(1);
+    let mut taken = writer.write(&under_way, early).await?;
+    unchanged_by(trial, Role::Writer).await?;
+    unchanged_by(trial, Role::Committer).await?;
+    unchanged_by(trial, Role::Probe).await?;
+    for batch in late {
+        taken += writer.take(&under_way, batch).await?;
+    }
+    let mut second = writer.prepared(&under_way, taken).await?;
+    writer.end().await?;
+    let mut committer = trial.committer().await?;
+    trial.commit(&mut committer, &mut ready).await?;
+    trial.commit(&mut committer, &mut second).await?;
+    committer.end().await
+}
+
+pub(super) async fn a_sender_changes_nothing_in_open(trial: &mut Trial) -> Checked {
+    trial.deliver_a_few().await?;
+    unchanged_by(trial, Role::Committer).await?;
+    unchanged_by(trial, Role::Probe).await
+}
+
+/// Opening and ending an instance leaves the granted folders and the number of records as they
+/// were.
+async fn unchanged_by(trial: &mut Trial, role: Role) -> Checked {
+    let grants = trial.bench.sink.grants.clone();
+    let before = Snapshot::take(&grants);
+    trial.open(role, Lane(1)).await?.end().await?;
+    if let Some(difference) = before.difference(&Snapshot::take(&grants)) {
+        let looked_at = format!("the granted folders after open of a {}", role.as_str());
+        return Err(Halt::found(
+            looked_at,
+            "the files that were there before, unchanged",
+            difference,
+        ));
+    }
+    trial
+        .shows_exactly(&format!("after open of a {}", role.as_str()))
+        .await
+}
+
+pub(super) async fn a_probe_writes_nothing(trial: &mut Trial) -> Checked {
+    if !trial.counts() && writable(&trial.bench.sink.grants).next().is_none() {
+        return Halt::not_applicable(
+            "the suite cannot inspect the target; add a command under `read`",
+        );
+    }
+    unchanged_by(trial, Role::Probe).await?;
+    unchanged_by(trial, Role::Probe).await
+}

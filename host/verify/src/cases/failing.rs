@@ -1,0 +1,28 @@
+//! Writes do not reach the target. A plugin may retry them or fail, but must not report success
+//! without the records. Only the target can show that.
+
+use super::crashing::sweep;
+use super::keys::interrupted;
+use crate::answer::Checked;
+use crate::interrupt::{Interrupter, Scene};
+use crate::points::Mishap;
+use crate::trial::Trial;
+
+pub(super) async fn a_failed_write_before_the_decision_loses_nothing(trial: &mut Trial) -> Checked {
+    trial.needs_a_view()?;
+    let mut interrupter = Interrupter::new(trial, Mishap::FailedWrite).await?;
+    interrupter.at_each_point(Scene::Writing).await?;
+    let left = interrupter.end().await?;
+    sweep(trial, &left).await
+}
+
+pub(super) async fn a_failed_write_in_a_commit_loses_nothing(trial: &mut Trial) -> Checked {
+    trial.needs_a_view()?;
+    let mut interrupter = Interrupter::new(trial, Mishap::FailedWrite).await?;
+    interrupter.at_each_point(Scene::Commit).await?;
+    interrupter.end().await.map(drop)
+}
+
+pub(super) async fn a_sender_whose_write_fails_loses_nothing(trial: &mut Trial) -> Checked {
+    interrupted(trial, Mishap::FailedWrite).await
+}

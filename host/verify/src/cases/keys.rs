@@ -1,0 +1,136 @@
+//! A deferred sink's key counts once, however it is repeated. Only the target can show that.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::Barrier;
+
+use super::settling::{RACES, died};
+use crate::answer::{Checked, Kind};
+use crate::interrupt::{Interrupter, Scene};
+use crate::points::Mishap;
+use crate::subject::Subject;
+use crate::trial::{Part, RECORDS, Trial};
+
+/// Records of the large part that is interrupted. They exceed the usual sizes of a request.
+const LARGE_RECORDS: u32 = 12_000;
+/// That part is sent about this many times.
+const LARGE_SENDS: u32 = 12;
+
+/// The repeat comes at once, and again after another part.
+pub(super) async fn a_sender_repeats_a_key_without_effect(trial: &mut Trial) -> Checked {
+    trial.needs_a_view()?;
+    let (first, second) = (trial.part(RECORDS)?, trial.part(RECORDS)?);
+    let mut sender = trial.committer().await?;
+    for part in [&first, &first, &second, &first] {
+        sender.deliver(part).await?;
+    }
+    sender.end().await?;
+    trial
+        .shows_exactly("after one instance sent a key three times")
+        .await
+}
+
+pub(super) async fn a_sender_repeats_the_key_of_another_instance_without_effect(
+    trial: &mut Trial,
+) -> Checked {
+    trial.needs_a_view()?;
+    let part = trial.part(RECORDS)?;
+    trial.deliver(&part).await?;
+    trial.deliver_a_few().await?;
+    trial.deliver(&part).await?;
+    trial
+        .shows_exactly("after a new instance repeated a key")
+        .await
+}
+
+pub(super) async fn a_sender_counts_a_key_once_that_two_instances_send_at_once(
+    trial: &mut Trial,
+) -> Checked {
+    trial.needs_a_view()?;
+    let mut senders = [trial.committer().await?, trial.committer().await?];
+    for _ in 0..RACES {
+        let (part, barrier) = (trial.part(RECORDS)?, Arc::new(Barrier::new(senders.len())));
+        let [one, other] =
+            senders.map(|sender| tokio::spawn(deliver_at(barrier.clone(), sender, part.clone())));
+        let (one, other) = (one.await.map_err(died)?, other.await.map_err(died)?);
+        senders = [one?, other?];
+        trial
+            .shows_exactly("after two instances sent a key at once")
+            .await?;
+    }
+    for sender in senders {
+        sender.end().await?;
+    }
+    Ok(())
+}
+
+async fn deliver_at(barrier: Arc<Barrier>, mut sender: Subject, part: Part) -> Checked<Subject> {
+    barrier.wait().await;
+    sender.deliver(&part).await?;
+    Ok(sender)
+}
+
+/// After a rewind, a host sends records with the same ids and values.
+pub(super) async fn a_sender_delivers_equal_records_under_a_new_key_again(
+    trial: &mut Trial,
+) -> Checked {
+    trial.needs_a_view()?;
+    let part = trial.part(RECORDS)?;
+    let mut sender = trial.committer().await?;
+    sender.deliver(&part).await?;
+    for equal in part.under_similar_keys() {
+        sender.deliver(&equal).await?;
+    }
+    sender.end().await?;
+    trial
+        .shows_exactly("after the same records came under three keys that differ in one digit")
+        .await
+}
+
+pub(super) async fn a_sender_that_dies_during_a_part_loses_and_doubles_nothing(
+    trial: &mut Trial,
+) -> Checked {
+    interrupted(trial, Mishap::Death).await
+}
+
+pub(super) async fn a_sender_whose_answer_is_dropped_loses_and_doubles_nothing(
+    trial: &mut Trial,
+) -> Checked {
+    interrupted(trial, Mishap::DroppedAnswer).await
+}
+
+pub(super) async fn interrupted(trial: &mut Trial, mishap: Mishap) -> Checked {
+    trial.needs_a_view()?;
+    let large = trial.affordable(LARGE_SENDS).await?.min(LARGE_RECORDS);
+    let mut interrupter = Interrupter::new(trial, mishap).await?;
+    let points = interrupter.at_each_point(Scene::Send).await?;
+    interrupter
+        .at_new_points(Scene::LargeSend(large), points)
+        .await?;
+    interrupter.end().await.map(drop)
+}
+
+/// The host cannot know whether a part was sent before its crash. This one was not.
+pub(super) async fn a_sender_delivers_a_part_that_may_have_been_sent_or_answers_unknown(
+    trial: &mut Trial,
+) -> Checked {
+    trial.needs_a_view()?;
+    let mut sender = trial.committer().await?;
+    for age in [Duration::from_secs(1), Duration::MAX] {
+        let part = Part {
+            sent_before: Some(age),
+            ..trial.part(RECORDS)?
+        };
+        sender
+            .send_at_last(&part)
+            .await
+            .must("success, or the cause unknown", |answer| {
+                matches!(answer, Ok(()) | Err(Kind::Unknown))
+            })?;
+        trial
+            .shows_exactly("after a part that may have been sent before")
+            .await?;
+    }
+    sender.end().await
+}

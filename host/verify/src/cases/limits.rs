@@ -1,0 +1,246 @@
+//! Memory and time.
+
+use std::time::Duration;
+
+use crate::answer::{Checked, Halt};
+use crate::samples::Room;
+use crate::subject::Subject;
+use crate::trial::Trial;
+
+/// Epochs before the first measurement, so that the plugin can allocate its buffers.
+const WARM_UP_EPOCHS: u32 = 4;
+/// Epochs between the two measurements.
+const EPOCHS: u32 = 12;
+/// Full batches in each.
+const BATCHES: u32 = 2;
+/// Full batches of a long epoch before the first measurement.
+const WARM_UP_BATCHES: u32 = 8;
+/// Batches between the two measurements.
+const LONG_BATCHES: u32 = 24;
+/// Full parts before the first measurement.
+const WARM_UP_PARTS: u32 = 4;
+/// Parts between two measurements.
+const PARTS: u32 = 32;
+/// The lengths of the rounds that a plugin gets to show flat memory. A collector may start only
+/// after many small batches, but a leak grows in every round. They double, so that a buffer that
+/// doubles grows in each, too.
+const ROUNDS: [u32; 4] = [1, 2, 4, 8];
+/// Growth beyond this size ends a case after its second round.
+const GARBAGE_BYTES: usize = 32 * 1024 * 1024;
+/// Growth up to this size may be uncollected garbage.
+const NOISE_BYTES: usize = 2 * 1024 * 1024;
+
+pub(super) async fn memory_does_not_grow_with_the_number_of_epochs(trial: &mut Trial) -> Checked {
+    let records = batch_records(
+        trial,
+        (WARM_UP_EPOCHS + EPOCHS) * BATCHES,
+        "memory over many large epochs",
+    )
+    .await?;
+    let mut writer = trial.writer().await?;
+    let mut committer = trial.committer().await?;
+    for _ in 0..WARM_UP_EPOCHS {
+        epoch(trial, &mut writer, &mut committer, records).await?;
+    }
+    let mut watch = Watch::new(&writer);
+    loop {
+        let mut written = 0;
+        for _ in 0..EPOCHS * watch.next_round("the epochs of one writer")? {
+            written += epoch(trial, &mut writer, &mut committer, records).await?;
+        }
+        if watch.is_flat(&writer, written) {
+            break;
+        }
+    }
+    writer.end().await?;
+    committer.end().await
+}
+
+/// Commits one epoch, and returns its size in bytes.
+async fn epoch(
+    trial: &mut Trial,
+    writer: &mut Subject,
+    committer: &mut Subject,
+    records: u32,
+) -> Checked<usize> {
+    let batches = trial.batches(BATCHES, records);
+    let mut ready = trial.prepare_these(writer, &batches).await?;
+    trial.commit(committer, &mut ready).await?;
+    Ok(batches.iter().map(|batch| batch.bytes.len()).sum())
+}
+
+pub(super) async fn memory_does_not_grow_with_the_length_of_an_epoch(trial: &mut Trial) -> Checked {
+    let records = batch_records(
+        trial,
+        WARM_UP_BATCHES + LONG_BATCHES,
+        "memory in one long epoch",
+    )
+    .await?;
+    let mut writer = trial.writer().await?;
+    let claim = trial.claim()?;
+    let warm_up = trial.batches(WARM_UP_BATCHES, records);
+    let mut taken = writer.write(&claim, &warm_up).await?;
+    let mut watch = Watch::new(&writer);
+    loop {
+        let mut written = 0;
+        for _ in 0..LONG_BATCHES * watch.next_round("one epoch")? {
+            for batch in trial.batches(1, records) {
+                taken += writer.take(&claim, &batch).await?;
+                written += batch.bytes.len();
+            }
+        }
+        if watch.is_flat(&writer, written) {
+            break;
+        }
+    }
+    let mut ready = writer.prepared(&claim, taken).await?;
+    watch.ends_flat(&writer)?;
+    writer.end().await?;
+    let mut committer = trial.committer().await?;
+    trial.commit(&mut committer, &mut ready).await?;
+    committer.end().await
+}
+
+pub(super) async fn a_sender_does_not_grow_with_the_number_of_parts(trial: &mut Trial) -> Checked {
+    let records =
+        batch_records(trial, WARM_UP_PARTS + PARTS, "memory over many large parts").await?;
+    let mut sender = trial.committer().await?;
+    parts(trial, &mut sender, WARM_UP_PARTS, records).await?;
+    let mut watch = Watch::new(&sender);
+    loop {
+        let sent = parts(
+            trial,
+            &mut sender,
+            PARTS * watch.next_round("the parts of one sender")?,
+            records,
+        )
+        .await?;
+        if watch.is_flat(&sender, sent) {
+            return sender.end().await;
+        }
+    }
+}
+
+/// Sends so many parts, and returns their size in bytes.
+async fn parts(
+    trial: &mut Trial,
+    sender: &mut Subject,
+    count: u32,
+    records: u32,
+) -> Checked<usize> {
+    let mut sent = 0;
+    for _ in 0..count {
+        let part = trial.part(records)?;
+        sender.deliver(&part).await?;
+        sent += part.bytes();
+    }
+    Ok(sent)
+}
+
+/// The records in each of so many batches: as many as the profile allows, if that is quick.
+async fn batch_records(trial: &mut Trial, batches: u32, what: &str) -> Checked<u32> {
+    let records = trial.affordable(batches).await?;
+    if records < Room::of(&trial.bench.profile).records {
+        trial.bench.skip(
+            what,
+            format!(
+                "the plugin waits for its target after each record, so each batch had only \
+                 {records}"
+            ),
+        );
+    }
+    Ok(records)
+}
+
+/// Watches an instance's memory, round by round.
+struct Watch {
+    first: usize,
+    last: usize,
+    /// The bytes of all rounds so far.
+    written: usize,
+    rounds: std::slice::Iter<'static, u32>,
+}
+
+impl Watch {
+    fn new(subject: &Subject) -> Self {
+        Self {
+            first: subject.memory_bytes(),
+            last: subject.memory_bytes(),
+            written: 0,
+            rounds: ROUNDS.iter(),
+        }
+    }
+
+    /// The length of the next round. Fails if the memory has grown in too many.
+    fn next_round(&mut self, over: &str) -> Checked<u32> {
+        let grown = self.last - self.first;
+        match self.rounds.next() {
+            Some(length) if *length <= 2 || grown <= GARBAGE_BYTES => Ok(*length),
+            _ => {
+                let looked_at = format!(
+                    "the instance's memory over {} bytes in {over}",
+                    self.written
+                );
+                let expected = format!(
+                    "the {} bytes that it had before, or a growth that ends",
+                    self.first
+                );
+                Err(Halt::found(
+                    looked_at,
+                    expected,
+                    format!("{grown} bytes more, and still growing"),
+                ))
+            }
+        }
+    }
+
+    /// Whether the round's growth was at most half of the bytes written, or `NOISE_BYTES`.
+    fn is_flat(&mut self, subject: &Subject, written: usize) -> bool {
+        let grown = subject.memory_bytes().saturating_sub(self.last);
+        (self.last, self.written) = (self.last + grown, self.written + written);
+        grown <= NOISE_BYTES.max(written / 2)
+    }
+
+    /// Fails if `precommit` has loaded the whole epoch.
+    fn ends_flat(mut self, subject: &Subject) -> Checked {
+        let before = self.last;
+        if self.is_flat(subject, self.written) {
+            return Ok(());
+        }
+        let expected = format!("the {before} bytes that it had before, or little more");
+        Err(Halt::found(
+            "the instance's memory in the precommit of a long epoch",
+            expected,
+            format!("{} bytes more", self.last - before),
+        ))
+    }
+}
+
+pub(super) async fn every_call_ends_within_its_limit(trial: &mut Trial) -> Checked {
+    if trial.bench.plugin.is_deferred() {
+        trial.deliver_a_few().await?;
+    } else {
+        trial.prepare_and_commit_in_new_instances().await?;
+    }
+    let limit = trial.bench.sink.limits.call;
+    if let Some(call) = trial.bench.timed_out() {
+        let expected = format!(
+            "an answer within {}, and the plugin's own time-outs below that",
+            humantime::format_duration(limit)
+        );
+        return Err(Halt::found(call, expected, "none"));
+    }
+    let slowest = trial
+        .bench
+        .slowest()
+        .into_iter()
+        .max_by_key(|(_, took)| *took);
+    if let Some((call, took)) = slowest {
+        let took = Duration::from_millis(u64::try_from(took.as_millis()).unwrap_or(u64::MAX));
+        trial.note(format!(
+            "the slowest call was {call}, which took {}",
+            humantime::format_duration(took)
+        ));
+    }
+    Ok(())
+}

@@ -1,0 +1,375 @@
+//! The answers of `commit` and `abort`, from any instance, repeated, and in any order.
+
+use std::sync::Arc;
+
+use tokio::sync::Barrier;
+use weir_protocol::Verdict;
+
+use crate::answer::{Checked, Halt, Kind, Said, Trouble};
+use crate::subject::Subject;
+use crate::trial::{BATCHES, RECORDS, Ready, Trial, is_conflict};
+
+/// Rounds of concurrent commits. It takes several to hit an occasional race.
+pub(super) const RACES: usize = 8;
+
+pub(super) async fn a_prepared_transaction_is_invisible_until_its_commit(
+    trial: &mut Trial,
+) -> Checked {
+    trial.needs_transactions()?;
+    if !trial.counts() {
+        trial.note(
+            "the suite did not inspect the target; add `read` to the configuration to compare its \
+             records before and after the commit",
+        );
+    }
+    let mut writer = trial.writer().await?;
+    let mut ready = trial.prepare(&mut writer).await?;
+    trial
+        .shows_exactly("while a transaction is prepared")
+        .await?;
+    writer.end().await?;
+    trial
+        .shows_exactly("after the writer of a prepared transaction has ended")
+        .await?;
+    let mut committer = trial.committer().await?;
+    let expected = "committed: it is prepared and decided, and this call makes it visible";
+    trial
+        .verdict(&mut committer, &mut ready, expected, |verdict| {
+            verdict == Verdict::Committed
+        })
+        .await?;
+    trial.shows_exactly("after a commit").await?;
+    committer.end().await
+}
+
+pub(super) async fn a_commit_again_from_the_same_instance_is_already_committed(
+    trial: &mut Trial,
+) -> Checked {
+    let (mut committer, mut ready) = committed(trial).await?;
+    for _ in 0..2 {
+        again(trial, &mut committer, &mut ready).await?;
+    }
+    committer.end().await
+}
+
+pub(super) async fn a_commit_again_from_a_fresh_instance_is_already_committed(
+    trial: &mut Trial,
+) -> Checked {
+    let (first, mut ready) = committed(trial).await?;
+    // The first one lives on, as in another process that has only lost its answer.
+    for _ in 0..2 {
+        let mut fresh = trial.committer().await?;
+        again(trial, &mut fresh, &mut ready).await?;
+        fresh.end().await?;
+    }
+    first.end().await
+}
+
+pub(super) async fn commits_from_two_instances_at_once_both_succeed(trial: &mut Trial) -> Checked {
+    let mut writer = trial.writer().await?;
+    let mut committers = [trial.committer().await?, trial.committer().await?];
+    for _ in 0..RACES {
+        let mut ready = trial.prepare(&mut writer).await?;
+        let barrier = Arc::new(Barrier::new(committers.len()));
+        let [first, second] = committers;
+        let one = tokio::spawn(commit_at(barrier.clone(), first, ready.clone()));
+        let other = tokio::spawn(commit_at(barrier, second, ready.clone()));
+        let (one, other) = (one.await.map_err(died)?, other.await.map_err(died)?);
+        let mut verdicts = Vec::new();
+        for said in [one.1?, other.1?] {
+            let expected =
+                "committed or already-committed, while another instance commits the same";
+            let success = |answer: &Result<Verdict, Kind>| {
+                matches!(answer, Ok(Verdict::Committed | Verdict::AlreadyCommitted))
+            };
+            verdicts.extend(said.is(expected, success)?);
+        }
+        trial.tally(&mut ready);
+        committers = [one.0, other.0];
+        let [first, _] = &mut committers;
+        again(trial, first, &mut ready).await?;
+    }
+    let [first, second] = committers;
+    first.end().await?;
+    second.end().await?;
+    writer.end().await
+}
+
+async fn commit_at(
+    barrier: Arc<Barrier>,
+    mut committer: Subject,
+    ready: Ready,
+) -> (Subject, Checked<Said<Verdict>>) {
+    barrier.wait().await;
+    let said = committer.commit_at_last(&ready.claim, &ready.handle).await;
+    (committer, said)
+}
+
+pub(super) fn died(error: tokio::task::JoinError) -> Halt {
+    Halt::Trouble(Trouble {
+        code: crate::codes::INTERNAL,
+        message: format!("a task of the suite died: {error}"),
+    })
+}
+
+pub(super) async fn an_abort_of_an_unknown_label_succeeds(trial: &mut Trial) -> Checked {
+    trial.needs_transactions()?;
+    let claim = trial.claim()?;
+    let mut committer = trial.committer().await?;
+    let mut writer = trial.writer().await?;
+    let what = "a label that the target does not know";
+    trial.abort(&mut committer, &claim, what).await?;
+    trial.abort(&mut committer, &claim, what).await?;
+    trial.abort(&mut writer, &claim, what).await?;
+    trial
+        .prepare_and_commit(&mut writer, &mut committer)
+        .await?;
+    committer.end().await?;
+    writer.end().await
+}
+
+pub(super) async fn an_abort_of_a_transaction_under_way_succeeds(trial: &mut Trial) -> Checked {
+    trial.needs_transactions()?;
+    let mut writer = trial.writer().await?;
+    let mut committer = trial.committer().await?;
+    // By the instance that writes it, which goes on with another one.
+    let claim = trial.claim()?;
+    let batches = trial.batches(2, RECORDS);
+    writer.write(&claim, &batches).await?;
+    trial
+        .abort(&mut writer, &claim, "it is under way in this instance")
+        .await?;
+    trial
+        .prepare_and_commit(&mut writer, &mut committer)
+        .await?;
+    // By another one, when its writer is gone.
+    let claim = trial.claim()?;
+    let batches = trial.batches(2, RECORDS);
+    writer.write(&claim, &batches).await?;
+    writer.end().await?;
+    trial
+        .abort(
+            &mut committer,
+            &claim,
+            "its writer is gone in the middle of it",
+        )
+        .await?;
+    trial.wait_for_requests().await;
+    trial
+        .abort(&mut committer, &claim, "it was aborted before")
+        .await?;
+    committer.end().await
+}
+
+pub(super) async fn an_abort_of_a_prepared_transaction_succeeds_and_may_be_repeated(
+    trial: &mut Trial,
+) -> Checked {
+    trial.needs_transactions()?;
+    let (mut committer, ready) = aborted(trial).await?;
+    trial
+        .abort(&mut committer, &ready.claim, "it was aborted before")
+        .await?;
+    let mut fresh = trial.committer().await?;
+    trial
+        .abort(
+            &mut fresh,
+            &ready.claim,
+            "it was aborted before, by another instance",
+        )
+        .await?;
+    fresh.end().await?;
+    committer.end().await
+}
+
+pub(super) async fn an_abort_of_a_committed_transaction_is_a_conflict(
+    trial: &mut Trial,
+) -> Checked {
+    trial.needs_transactions()?;
+    let (mut committer, mut ready) = committed(trial).await?;
+    let mut fresh = trial.committer().await?;
+    let mut writer = trial.writer().await?;
+    for subject in [&mut committer, &mut fresh, &mut writer] {
+        let said = subject.undo(&ready.claim).await?;
+        said.must("the error conflict: it is committed", is_conflict)?;
+    }
+    again(trial, &mut fresh, &mut ready).await?;
+    committer.end().await?;
+    fresh.end().await?;
+    writer.end().await
+}
+
+pub(super) async fn a_commit_after_an_abort_is_lost_for_ever(trial: &mut Trial) -> Checked {
+    trial.needs_transactions()?;
+    let (mut committer, ready) = aborted(trial).await?;
+    let first = after_abort(trial, &mut committer, &ready).await?;
+    trial
+        .shows_exactly("after a commit of an aborted transaction")
+        .await?;
+    let mut fresh = trial.committer().await?;
+    for subject in [&mut committer, &mut fresh] {
+        let now = after_abort(trial, subject, &ready).await?;
+        if first == Verdict::Lost && now != Verdict::Lost {
+            let looked_at = format!(
+                "commit of {} again, after the verdict lost",
+                ready.claim.transaction().label
+            );
+            return Err(Halt::found(
+                looked_at,
+                "lost: that is final",
+                format!("{now:?}"),
+            ));
+        }
+    }
+    trial.wait_for_requests().await;
+    after_abort(trial, &mut fresh, &ready).await?;
+    committer.end().await?;
+    fresh.end().await
+}
+
+/// Commits an aborted transaction. A target that keeps prepared transactions forever and forgets
+/// committed ones may answer already-committed. That is safe, because a host never commits a
+/// transaction that it aborted. A target whose prepared transactions expire must know the
+/// difference.
+async fn after_abort(trial: &mut Trial, subject: &mut Subject, ready: &Ready) -> Checked<Verdict> {
+    let for_ever = trial.bench.profile.prepared_lifetime.is_none();
+    let expected = if for_ever {
+        "lost or unknown (or already-committed, as prepared transactions never expire in this \
+         profile): it was aborted"
+    } else {
+        "lost or unknown: it was aborted"
+    };
+    let allowed = |verdict: Verdict| match verdict {
+        Verdict::Lost | Verdict::Unknown => true,
+        Verdict::AlreadyCommitted => for_ever,
+        Verdict::Committed => false,
+    };
+    let said = subject.commit_at_last(&ready.claim, &ready.handle).await?;
+    let answer = said.is(
+        expected,
+        |answer| matches!(answer, Ok(verdict) if allowed(*verdict)),
+    )?;
+    let verdict = answer.unwrap_or(Verdict::Unknown);
+    if verdict == Verdict::AlreadyCommitted && trial.notes().is_empty() {
+        trial.note(
+            "the plugin answered already-committed, which is allowed only because its prepared \
+             transactions never expire",
+        );
+    }
+    Ok(verdict)
+}
+
+pub(super) async fn a_begin_of_a_label_that_is_taken_is_a_conflict(trial: &mut Trial) -> Checked {
+    trial.needs_transactions()?;
+    let mut writer = trial.writer().await?;
+    let mut ready = trial.prepare(&mut writer).await?;
+    taken(
+        trial,
+        &ready,
+        "the error conflict: the label belongs to a prepared transaction",
+    )
+    .await?;
+    // Repeat it in the instance that prepared the transaction. The call may end that instance.
+    let said = writer.begin(&ready.claim).await;
+    said.must(
+        "the error conflict: this instance has prepared the label",
+        is_conflict,
+    )?;
+    writer.end().await?;
+    let mut committer = trial.committer().await?;
+    trial.commit(&mut committer, &mut ready).await?;
+    taken(
+        trial,
+        &ready,
+        "the error conflict: the label belongs to a committed transaction",
+    )
+    .await?;
+    again(trial, &mut committer, &mut ready).await?;
+    committer.end().await
+}
+
+async fn taken(trial: &mut Trial, ready: &Ready, expected: &str) -> Checked {
+    let mut writer = trial.writer().await?;
+    writer
+        .begin(&ready.claim)
+        .await
+        .must(expected, is_conflict)?;
+    writer.end().await
+}
+
+pub(super) async fn a_label_used_again_after_its_abort_is_refused_or_harmless(
+    trial: &mut Trial,
+) -> Checked {
+    trial.needs_transactions()?;
+    let (mut committer, ready) = aborted(trial).await?;
+    let verdict = after_abort(trial, &mut committer, &ready).await?;
+    let mut writer = trial.writer().await?;
+    // As many records as before, so that the handles may be the same.
+    let batches = trial.batches(BATCHES, RECORDS);
+    let mut accepted = writer.begin(&ready.claim).await.in_time()?.is_ok();
+    for batch in &batches {
+        accepted = accepted && writer.invoke(&ready.claim, batch).await.in_time()?.is_ok();
+    }
+    accepted = accepted && writer.precommit(&ready.claim).await.in_time()?.is_ok();
+    writer.end().await?;
+    trial
+        .shows_exactly("after an aborted label was used again")
+        .await?;
+    if accepted && verdict == Verdict::Lost {
+        let said = committer
+            .commit_at_last(&ready.claim, &ready.handle)
+            .await?;
+        let never = |answer: &Result<Verdict, Kind>| {
+            !matches!(answer, Ok(Verdict::Committed | Verdict::AlreadyCommitted))
+        };
+        said.must("no success: this handle was lost, and that is final", never)?;
+    }
+    trial
+        .abort(
+            &mut committer,
+            &ready.claim,
+            "nothing of the label was committed",
+        )
+        .await?;
+    trial.prepare_and_commit_in_new_instances().await?;
+    committer.end().await
+}
+
+/// A transaction that a committer has committed.
+async fn committed(trial: &mut Trial) -> Checked<(Subject, Ready)> {
+    let mut writer = trial.writer().await?;
+    let mut ready = trial.prepare(&mut writer).await?;
+    writer.end().await?;
+    let mut committer = trial.committer().await?;
+    trial.commit(&mut committer, &mut ready).await?;
+    Ok((committer, ready))
+}
+
+/// A prepared transaction that a committer has aborted.
+async fn aborted(trial: &mut Trial) -> Checked<(Subject, Ready)> {
+    let mut writer = trial.writer().await?;
+    let ready = trial.prepare(&mut writer).await?;
+    writer.end().await?;
+    let mut committer = trial.committer().await?;
+    trial
+        .abort(
+            &mut committer,
+            &ready.claim,
+            "it is prepared, and no decision names it",
+        )
+        .await?;
+    Ok((committer, ready))
+}
+
+/// Repeats a commit.
+async fn again(trial: &mut Trial, committer: &mut Subject, ready: &mut Ready) -> Checked {
+    // A sink without transactions writes again, under the same ids.
+    let writes_again = trial.needs_transactions().is_err();
+    let expected = "already-committed: it is visible already, and this call changes nothing";
+    let verdict = |verdict: Verdict| {
+        verdict == Verdict::AlreadyCommitted || (writes_again && verdict == Verdict::Committed)
+    };
+    trial
+        .verdict(committer, ready, expected, verdict)
+        .await
+        .map(drop)
+}

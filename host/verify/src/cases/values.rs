@@ -1,0 +1,89 @@
+//! Values that careless quoting or parsing changes. The target's types may not hold them, so each
+//! goes alone, and the plugin may reject it.
+
+use bytes::Bytes;
+use weir_records::Format;
+
+use crate::answer::{Checked, Halt};
+use crate::trial::{Fate, Trial};
+
+/// What is awkward, with an order's `id` and `product`. Each text fits a short column.
+pub(super) const AWKWARD: [(&str, u64, &str); 6] = [
+    ("quotes", 1, r#"it's 5", ok"#),
+    ("backslashes", 2, r"C:\new\t\"),
+    ("letters beyond ASCII", 3, "Größe 大号"),
+    ("letters of four bytes", 4, "box 📦"),
+    (
+        "a number that no 64-bit float holds",
+        (1 << 53) + 1,
+        "anvil",
+    ),
+    (
+        "the largest signed 64-bit number",
+        i64::MAX.unsigned_abs(),
+        "anvil",
+    ),
+];
+
+pub(super) async fn awkward_values_arrive_unchanged(trial: &mut Trial) -> Checked {
+    let bench = trial.bench.clone();
+    if bench.samples.table().is_some() {
+        return Halt::not_applicable("with `types`, the case about the values of a table has them");
+    }
+    if !bench.samples.are_generated() {
+        let why = "the config has its own records; add such values under `input`";
+        bench.skip(
+            "quotes, backslashes, letters beyond ASCII and 64-bit numbers",
+            why,
+        );
+        return Halt::not_applicable(why);
+    }
+    for (what, id, product) in AWKWARD {
+        let record = Bytes::from(record(bench.samples.input().format, id, product));
+        let (batches, written) = (
+            trial.batches_of(&[record]),
+            format!("the suite wrote a record with {what}"),
+        );
+        let fate = trial
+            .offer(&batches)
+            .await
+            .map_err(|halt| halt.after(&written))?
+            .fate;
+        if let Fate::Stopped(message) = fate {
+            let expected = "success; if the target's types cannot hold the value, a rejection or \
+                            the error bad-data";
+            return Err(Halt::found(
+                "the answer to that record",
+                expected,
+                format!("the error refused: {message}"),
+            )
+            .after(&written));
+        }
+        if fate.objection().is_some() {
+            bench.skip(format!("a record with {what}"), "the plugin rejected it");
+        }
+        trial
+            .shows_exactly(&format!("after a record with {what}"))
+            .await?;
+    }
+    Ok(())
+}
+
+/// It has the fields of the generated orders.
+fn record(format: Format, id: u64, product: &str) -> String {
+    let created = "2024-01-01 00:00:00";
+    match format {
+        Format::Json => {
+            let product = serde_json::Value::from(product);
+            format!(
+                r#"{{"id":{id},"customer":"c00001","product":{product},"quantity":1,"price":1.25,"created":"{created}"}}"#
+            )
+        }
+        Format::Csv if product.contains('"') => format!(
+            "{id},c00001,\"{}\",1,1.25,{created}",
+            product.replace('"', "\"\"")
+        ),
+        Format::Csv => format!("{id},c00001,{product},1,1.25,{created}"),
+        Format::Lines | Format::Opaque => format!("record {id} with {product}"),
+    }
+}

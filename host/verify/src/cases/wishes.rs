@@ -1,0 +1,166 @@
+//! What contract 0.3 adds: gaps, bounds, repairs and the joint commit.
+
+use weir_protocol::{Lane, Verdict};
+use weir_records::{Batch, Bounds, Guarantee, Role};
+
+use super::replaying::committed;
+use crate::answer::{Checked, Halt};
+use crate::subject::Subject;
+use crate::trial::{BATCHES, RECORDS, Ready, Trial, bug};
+
+/// The largest transaction that the suite writes.
+const LARGEST: Bounds = Bounds {
+    records: Some(200_000),
+    bytes: Some(64 << 20),
+};
+
+pub(super) async fn records_behind_gaps_keep_their_numbers(trial: &mut Trial) -> Checked {
+    if !trial.bench.profile.gaps {
+        return Halt::not_applicable("the profile does not ask for gaps");
+    }
+    let whole = trial.batch(RECORDS, trial.bench.samples.framing());
+    // The last gap does not fit into 32 bits.
+    let gaps = [(1, 2), (3, 10), (4, 1 << 40)]
+        .into_iter()
+        .filter(|(index, _)| *index < whole.count)
+        .collect();
+    let batch = Batch {
+        gaps: Some(gaps),
+        ..whole
+    };
+    committed(trial, Lane(0), std::slice::from_ref(&batch)).await?;
+    trial.shows_exactly("after a batch with gaps").await?;
+    if trial.guarantee() != Guarantee::Idempotent {
+        return Ok(());
+    }
+    let runs: Vec<Batch> = batch.cut_at_gaps().flatten().collect();
+    committed(trial, Lane(0), &runs).await?;
+    trial
+        .shows_exactly("after a replay of its records in batches without gaps")
+        .await
+}
+
+pub(super) async fn a_repair_takes_the_same_records(trial: &mut Trial) -> Checked {
+    let batches = trial.batches(BATCHES, RECORDS);
+    let mut writer = trial.writer().await?;
+    let lost = trial.claim()?;
+    let taken = writer.write(&lost, &batches).await?;
+    writer.prepared(&lost, taken).await?;
+    let mut committer = trial.committer().await?;
+    committer.undo(&lost).await?.in_time().map(drop)?;
+    writer.announce_repairs();
+    let claim = trial.claim()?;
+    let again = writer.write(&claim, &batches).await?;
+    if again < taken {
+        return Err(Halt::found(
+            "the records that a repair takes",
+            format!("{taken}, as the first time"),
+            again.to_string(),
+        ));
+    }
+    trial
+        .commit(&mut committer, &mut writer.prepared(&claim, again).await?)
+        .await?;
+    writer.end().await?;
+    committer.end().await
+}
+
+pub(super) async fn the_largest_transaction_that_the_profile_allows_is_committed(
+    trial: &mut Trial,
+) -> Checked {
+    let bounds = trial.bench.profile.bounds;
+    if bounds.is_unbounded() {
+        return Halt::not_applicable("the profile does not bound a transaction");
+    }
+    let batches = trial.batches_beyond(bounds.and(LARGEST));
+    let size = batches
+        .iter()
+        .map(Batch::size)
+        .fold(Default::default(), |sum, size| sum + size);
+    if bounds.allow(size) {
+        trial.bench.skip(
+            "a transaction at its bounds",
+            format!(
+                "that would take too long, so the suite wrote {} records",
+                size.records
+            ),
+        );
+    }
+    committed(trial, Lane(0), &batches).await
+}
+
+pub(super) async fn a_joint_commit_gives_each_transaction_its_own_verdict(
+    trial: &mut Trial,
+) -> Checked {
+    trial.needs_transactions()?;
+    let mut all = prepared_epoch(trial).await?;
+    let mut committer = trial.committer().await?;
+    let [lost, _] = &all;
+    trial
+        .abort(&mut committer, &lost.claim, "no decision names it")
+        .await?;
+    let alone = committer
+        .commit_at_last(&lost.claim, &lost.handle)
+        .await?
+        .ok("a verdict")?;
+    let expected = "the verdict of a single commit for the first, which was aborted, and a \
+                    success for the second";
+    let said = committer.commit_all(&all).await?;
+    said.must(expected, |answer| matches!(answer.as_deref(), Ok([first, second]) if *first == alone && is_success(second)))?;
+    let [_, kept] = &mut all;
+    trial.tally(kept);
+    committer.end().await
+}
+
+pub(super) async fn a_joint_commit_may_be_repeated_with_any_subset_and_after_single_commits(
+    trial: &mut Trial,
+) -> Checked {
+    let mut all = prepared_epoch(trial).await?;
+    let mut committer = trial.committer().await?;
+    jointly(trial, &mut committer, &mut all).await?;
+    committer.end().await?;
+    let mut committer = trial.committer().await?;
+    all.reverse();
+    jointly(trial, &mut committer, &mut all).await?;
+    for ready in &mut all {
+        jointly(trial, &mut committer, std::slice::from_mut(ready)).await?;
+        trial.commit(&mut committer, ready).await?;
+    }
+    let [mut first, second] = prepared_epoch(trial).await?;
+    trial.commit(&mut committer, &mut first).await?;
+    jointly(trial, &mut committer, &mut [first, second]).await?;
+    committer.end().await
+}
+
+async fn jointly(trial: &mut Trial, committer: &mut Subject, all: &mut [Ready]) -> Checked {
+    let said = committer.commit_all(all).await?;
+    said.must("committed or already-committed for each", |answer| {
+        answer
+            .as_ref()
+            .is_ok_and(|verdicts| verdicts.iter().all(is_success))
+    })?;
+    all.iter_mut().for_each(|ready| trial.tally(ready));
+    trial.shows_exactly("after a joint commit").await
+}
+
+fn is_success(verdict: &Verdict) -> bool {
+    matches!(verdict, Verdict::Committed | Verdict::AlreadyCommitted)
+}
+
+/// The transactions of both lanes.
+async fn prepared_epoch(trial: &mut Trial) -> Checked<[Ready; 2]> {
+    if !trial.bench.profile.joint_commit {
+        return Halt::not_applicable("the profile offers no joint commit");
+    }
+    let mut all = Vec::new();
+    for claim in trial.claims_of_all_lanes()? {
+        let mut writer = trial.open(Role::Writer, claim.transaction().lane).await?;
+        let taken = writer
+            .write(&claim, &trial.batches(BATCHES, RECORDS))
+            .await?;
+        all.push(writer.prepared(&claim, taken).await?);
+        writer.end().await?;
+    }
+    all.try_into()
+        .map_err(|_| bug("an epoch without two lanes"))
+}

@@ -1,0 +1,225 @@
+//! From `begin` to `precommit`: the batches that a plugin must accept, and its record counts.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use weir_protocol::Lane;
+use weir_records::{Batch, Format, Framing, Role};
+
+use crate::answer::{Checked, Halt, Kind};
+use crate::samples::Room;
+use crate::subject::Subject;
+use crate::trial::{RECORDS, Ready, Trial};
+
+/// A pipeline's longest name: it makes labels of 64 characters, which is the most.
+pub(crate) const LONGEST_NAME: &str =
+    "a-pipeline-whose-name-is-as-long-as-the-name-of-a-pipeline-is-o";
+/// Batches in the case of many.
+const MANY: u32 = 200;
+/// Epochs in the case of pipelined ones.
+const EPOCHS: usize = 5;
+
+pub(super) async fn an_epoch_of_several_batches_is_prepared_with_the_right_count(
+    trial: &mut Trial,
+) -> Checked {
+    let batches = trial.batches(4, RECORDS);
+    let (mut writer, claim) = (trial.writer().await?, trial.claim()?);
+    let taken = writer.write(&claim, &batches).await?;
+    if let Some(reason) = trial.bench.rejection.get().filter(|_| taken == 0) {
+        let expected = "some that the target takes; otherwise the suite tests nothing, so give it \
+                        other `input` or `types`";
+        return Err(Halt::found(
+            "the records of an epoch",
+            expected,
+            format!("all are rejected: {reason}"),
+        ));
+    }
+    let ready = writer.prepared(&claim, taken).await?;
+    writer.end().await?;
+    commit_all(trial, vec![ready]).await
+}
+
+pub(super) async fn an_epoch_of_one_record_is_prepared_and_committed(trial: &mut Trial) -> Checked {
+    let batches = trial.batches(1, 1);
+    written(trial, &batches).await
+}
+
+pub(super) async fn many_small_batches_make_one_epoch(trial: &mut Trial) -> Checked {
+    let batches = trial.batches(MANY, 1);
+    written(trial, &batches).await
+}
+
+pub(super) async fn the_largest_batch_that_the_profile_allows_is_taken(
+    trial: &mut Trial,
+) -> Checked {
+    let room = Room::of(&trial.bench.profile);
+    let batches = trial.batches(2, room.records);
+    written(trial, &batches).await
+}
+
+pub(super) async fn records_with_and_without_line_feeds_are_taken(trial: &mut Trial) -> Checked {
+    if trial.bench.samples.input().format == Format::Opaque {
+        return Halt::not_applicable("opaque records come without line feeds only");
+    }
+    let batches = [
+        trial.batch(RECORDS, Framing::LineFeed),
+        trial.batch(RECORDS, Framing::Bare),
+    ];
+    written(trial, &batches).await
+}
+
+/// One epoch of these batches, from the first call to the commit.
+async fn written(trial: &mut Trial, batches: &[Batch]) -> Checked {
+    let mut writer = trial.writer().await?;
+    let mut ready = trial.prepare_these(&mut writer, batches).await?;
+    writer.end().await?;
+    let mut committer = trial.committer().await?;
+    trial.commit(&mut committer, &mut ready).await?;
+    committer.end().await
+}
+
+pub(super) async fn empty_and_null_values_are_taken_or_rejected(trial: &mut Trial) -> Checked {
+    let batch = with_empty_and_null(trial)?;
+    if Room::of(&trial.bench.profile).records < batch.count {
+        let why = format!(
+            "the profile allows fewer than {} records in a batch",
+            batch.count
+        );
+        trial.bench.skip("empty and null values", &why);
+        return Halt::not_applicable(why);
+    }
+    let mut writer = trial.writer().await?;
+    let claim = trial.claim()?;
+    writer
+        .begin(&claim)
+        .await
+        .ok("success: no transaction is open, and the label is new")?;
+    let said = writer.invoke(&claim, &batch).await;
+    let taken = said.answer.as_ref().map_or(0, |rejected| {
+        u64::from(batch.count).saturating_sub(rejected.len() as u64)
+    });
+    let expected = "success, with a rejection for each invalid record, or the error bad-data";
+    let answer = said.is(expected, |answer| {
+        matches!(answer, Ok(_) | Err(Kind::BadData))
+    })?;
+    let ready = match answer {
+        Ok(_) => writer.prepared(&claim, taken).await,
+        Err(_) => {
+            trial.note("the whole transaction was answered with bad-data");
+            return refused(trial, writer, &claim).await;
+        }
+    };
+    let mut ready = ready?;
+    writer.end().await?;
+    let mut committer = trial.committer().await?;
+    trial.commit(&mut committer, &mut ready).await?;
+    committer.end().await
+}
+
+/// Four records. The last is null, and the second is empty if the format allows that.
+pub(super) fn with_empty_and_null(trial: &mut Trial) -> Checked<Batch> {
+    let samples = trial.bench.samples.record(&trial.split("")?, 0);
+    // An empty value is invalid JSON or CSV. A null value can occur in any format.
+    let has_empty = matches!(
+        trial.bench.samples.input().format,
+        Format::Opaque | Format::Lines
+    );
+    let odd = if has_empty {
+        Bytes::new()
+    } else {
+        samples.clone()
+    };
+    let records = [samples.clone(), odd, samples.clone(), Bytes::new()];
+    let absent: Arc<[u32]> = Arc::from([3]);
+    let first = trial.take_numbers(records.len() as u64);
+    Ok(trial
+        .bench
+        .samples
+        .batch_of(&trial.split("")?, first, &records, Some(absent)))
+}
+
+async fn refused(trial: &mut Trial, writer: Subject, claim: &weir_ledger::Claim) -> Checked {
+    writer.end().await?;
+    let mut committer = trial.committer().await?;
+    trial
+        .abort(
+            &mut committer,
+            claim,
+            "the transaction was refused and no decision names it",
+        )
+        .await?;
+    committer.end().await
+}
+
+pub(super) async fn two_lanes_write_at_the_same_time(trial: &mut Trial) -> Checked {
+    let mut writers = [
+        trial.open(Role::Writer, Lane(0)).await?,
+        trial.open(Role::Writer, Lane(1)).await?,
+    ];
+    let claims = trial.claims_of_all_lanes()?;
+    let mut taken = [0_u64; 2];
+    for (writer, claim) in writers.iter_mut().zip(&claims) {
+        writer
+            .begin(claim)
+            .await
+            .ok("success, also while another lane has a transaction open")?;
+    }
+    for _ in 0..3 {
+        for ((writer, claim), taken) in writers.iter_mut().zip(&claims).zip(&mut taken) {
+            let framing = trial.bench.samples.framing();
+            let batch = trial.batch(RECORDS, framing);
+            *taken += writer.take(claim, &batch).await?;
+        }
+    }
+    let mut prepared = Vec::new();
+    for ((writer, claim), taken) in writers.iter_mut().zip(&claims).zip(taken) {
+        prepared.push(writer.prepared(claim, taken).await?);
+    }
+    for writer in writers {
+        writer.end().await?;
+    }
+    commit_all(trial, prepared).await
+}
+
+pub(super) async fn an_epoch_is_written_while_the_one_before_waits_for_its_commit(
+    trial: &mut Trial,
+) -> Checked {
+    let mut writer = trial.writer().await?;
+    let mut committer = trial.committer().await?;
+    let mut before: Option<Ready> = None;
+    for _ in 0..EPOCHS {
+        let next = trial.prepare(&mut writer).await?;
+        if let Some(mut ready) = before.replace(next) {
+            trial.commit(&mut committer, &mut ready).await?;
+        }
+    }
+    writer.end().await?;
+    committer.end().await?;
+    commit_all(trial, before.into_iter().collect()).await
+}
+
+pub(super) async fn a_label_of_64_characters_is_taken(trial: &mut Trial) -> Checked {
+    trial.rename(LONGEST_NAME)?;
+    let mut writer = trial.writer().await?;
+    let mut ready = trial.prepare(&mut writer).await?;
+    let unused = trial.prepare(&mut writer).await?;
+    writer.end().await?;
+    let mut committer = trial.committer().await?;
+    trial.commit(&mut committer, &mut ready).await?;
+    trial
+        .abort(
+            &mut committer,
+            &unused.claim,
+            "it is prepared, and no decision names it",
+        )
+        .await?;
+    committer.end().await
+}
+
+async fn commit_all(trial: &mut Trial, prepared: Vec<Ready>) -> Checked {
+    let mut committer = trial.committer().await?;
+    for mut ready in prepared {
+        trial.commit(&mut committer, &mut ready).await?;
+    }
+    committer.end().await
+}

@@ -1,0 +1,299 @@
+//! Compares the lines that a target has gained with the records of a case. Their order does not
+//! matter.
+
+use std::collections::BTreeMap;
+
+use weir_records::Format;
+use weir_records::secrets::hide;
+use weir_records::text::clean_line;
+
+use super::canonical::Spelling;
+use super::journal::Expected;
+
+/// How much of a record a message shows, in bytes.
+const SHOWN_BYTES: usize = 300;
+
+/// How often each line occurs.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Lines(BTreeMap<Vec<u8>, i64>);
+
+/// How a target differs from the expected records.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Mismatch {
+    pub expected: String,
+    pub found: String,
+    /// Whether records are only missing, so that a slow target may still publish them.
+    pub(crate) may_heal: bool,
+}
+
+/// The copies of one record.
+struct Tally<'l> {
+    spelling: &'l [u8],
+    must: i64,
+    may: i64,
+    gained: i64,
+}
+
+/// Records that are wrong in the same way, and the first of them.
+#[derive(Default)]
+struct Finding<'l> {
+    records: i64,
+    first: Option<&'l [u8]>,
+}
+
+impl Lines {
+    pub(crate) fn add(&mut self, line: &[u8]) {
+        match self.0.get_mut(line) {
+            Some(times) => *times += 1,
+            None => drop(self.0.insert(line.to_vec(), 1)),
+        }
+    }
+
+    #[cfg(test)]
+    pub(crate) fn of(lines: &[&str]) -> Self {
+        let mut all = Self::default();
+        lines.iter().for_each(|line| all.add(line.as_bytes()));
+        all
+    }
+
+    /// The lines of these records. JSON is printed on one line, however it was written.
+    fn of_records(format: Format, records: &[Option<bytes::Bytes>]) -> Self {
+        let mut lines = Self::default();
+        for record in records.iter().flatten() {
+            if format == Format::Json || !record.contains(&b'\n') {
+                lines.add(record);
+            } else {
+                record
+                    .split(|byte| *byte == b'\n')
+                    .for_each(|line| lines.add(line));
+            }
+        }
+        lines
+    }
+
+    /// The lines whose number has changed, and by how much.
+    fn since<'l>(&'l self, before: &'l Self) -> impl Iterator<Item = (&'l Vec<u8>, i64)> {
+        let changed = self
+            .0
+            .iter()
+            .map(|(line, times)| (line, times - before.0.get(line).unwrap_or(&0)));
+        let gone = before
+            .0
+            .iter()
+            .filter(|(line, _)| !self.0.contains_key(*line))
+            .map(|(line, times)| (line, -times));
+        changed.chain(gone).filter(|(_, gained)| *gained != 0)
+    }
+}
+
+/// A target may print a null record in any way, so each one excuses one unknown line.
+pub(crate) fn compare(
+    spelling: &Spelling,
+    expected: &Expected,
+    before: &Lines,
+    now: &Lines,
+) -> Option<Mismatch> {
+    let input = &spelling.input;
+    let (must, may) = (
+        Lines::of_records(input.format, &expected.must),
+        Lines::of_records(input.format, &expected.may),
+    );
+    let must = must.0.iter().map(|(line, times)| (line, [*times, 0, 0]));
+    let may = may.0.iter().map(|(line, times)| (line, [0, *times, 0]));
+    let mut tallies = BTreeMap::new();
+    for (line, [must, may, gained]) in must.chain(may).chain(
+        now.since(before)
+            .map(|(line, gained)| (line, [0, 0, gained])),
+    ) {
+        let Some(form) = spelling.form(line) else {
+            continue;
+        };
+        let tally = tallies.entry(form).or_insert(Tally {
+            spelling: line,
+            must: 0,
+            may: 0,
+            gained: 0,
+        });
+        (tally.must, tally.may, tally.gained) =
+            (tally.must + must, tally.may + may, tally.gained + gained);
+    }
+    let [mut missing, mut gone, mut repeated, mut unknown] = [(); 4].map(|()| Finding::default());
+    for Tally {
+        spelling,
+        must,
+        may,
+        gained,
+    } in tallies.into_values()
+    {
+        missing.add(must - gained.max(0), spelling);
+        gone.add(-gained, spelling);
+        if must + may == 0 {
+            unknown.add(gained, spelling);
+        } else if !expected.may_repeat {
+            repeated.add(gained - must - may, spelling);
+        }
+    }
+    let nulls = expected
+        .must
+        .iter()
+        .chain(&expected.may)
+        .filter(|record| record.is_none())
+        .count();
+    if usize::try_from(unknown.records).is_ok_and(|unknown| unknown <= nulls) {
+        unknown = Finding::default();
+    }
+    let may_heal = repeated.records + unknown.records == 0;
+    let findings = [
+        (missing, "missing"),
+        (repeated, "too many"),
+        (unknown, "unexpected"),
+        (gone, "from before gone"),
+    ];
+    let found: Vec<String> = findings
+        .iter()
+        .filter_map(|(finding, what)| finding.text(what))
+        .collect();
+    (!found.is_empty()).then(|| Mismatch {
+        expected: format!("those from before, and {expected}"),
+        found: found.join("; "),
+        may_heal,
+    })
+}
+
+impl<'l> Finding<'l> {
+    fn add(&mut self, records: i64, line: &'l [u8]) {
+        if records > 0 {
+            self.records += records;
+            self.first.get_or_insert(line);
+        }
+    }
+
+    fn text(&self, what: &str) -> Option<String> {
+        let line = self.first?;
+        let plain = std::str::from_utf8(line)
+            .ok()
+            .filter(|text| !text.chars().any(char::is_control));
+        let line = plain.map_or_else(|| line.escape_ascii().to_string(), str::to_owned);
+        Some(format!(
+            "{} {what}, such as `{}`",
+            self.records,
+            clean_line(&hide(&line), SHOWN_BYTES)
+        ))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// `NULL` stands for a null record.
+    fn expected(must: &[&'static str], may: &[&'static str]) -> Expected {
+        let records = |records: &[&'static str]| {
+            records
+                .iter()
+                .map(|record| (*record != "NULL").then(|| (*record).into()))
+                .collect()
+        };
+        Expected {
+            must: records(must),
+            may: records(may),
+            ..Expected::default()
+        }
+    }
+
+    fn found(
+        format: Format,
+        expected: &Expected,
+        before: &[&str],
+        now: &[&str],
+    ) -> Option<(String, bool)> {
+        let mismatch = compare(
+            &Spelling::plain(format),
+            expected,
+            &Lines::of(before),
+            &Lines::of(now),
+        );
+        mismatch.map(|mismatch| (mismatch.found, mismatch.may_heal))
+    }
+
+    #[test]
+    fn each_difference_is_named_with_a_record() {
+        let check = |now: &[&str]| {
+            found(
+                Format::Lines,
+                &expected(&["a", "b"], &[]),
+                &["a", "old"],
+                now,
+            )
+        };
+        let said = |text: &str, may_heal| Some((text.to_owned(), may_heal));
+        assert_eq!(check(&["b", "a", "", "old", "a"]), None);
+        assert_eq!(
+            check(&["old", "a", "b"]),
+            said("1 missing, such as `a`", true)
+        );
+        assert_eq!(
+            check(&["old", "a", "a", "a"]),
+            said("1 missing, such as `b`; 1 too many, such as `a`", false)
+        );
+        assert_eq!(
+            check(&["old", "a", "a", "b\r"]),
+            said(
+                "1 missing, such as `b`; 1 unexpected, such as `b\\r`",
+                false
+            )
+        );
+        assert_eq!(
+            check(&["a", "a", "b"]),
+            said("1 from before gone, such as `old`", true)
+        );
+    }
+
+    #[test]
+    fn records_that_may_show_early_show_at_most_once_unless_they_may_repeat() {
+        let early = expected(&["a"], &["b"]);
+        assert_eq!(found(Format::Lines, &early, &[], &["a"]), None);
+        assert_eq!(found(Format::Lines, &early, &[], &["a", "b"]), None);
+        assert!(found(Format::Lines, &early, &[], &["a", "b", "b"]).is_some());
+        assert_eq!(
+            found(
+                Format::Lines,
+                &Expected {
+                    may_repeat: true,
+                    ..early
+                },
+                &[],
+                &["a", "a", "b", "b"]
+            ),
+            None
+        );
+    }
+
+    #[test]
+    fn a_null_record_is_any_one_line_or_none() {
+        let check = |now: &[&str]| {
+            found(Format::Lines, &expected(&["a", "", "NULL"], &[]), &[], now).is_none()
+        };
+        assert_eq!(
+            [
+                check(&["a"]),
+                check(&["a", "\\N"]),
+                check(&["a", "\\N", "\\N"]),
+                check(&["a", "a"])
+            ],
+            [true, true, false, false]
+        );
+    }
+
+    #[test]
+    fn a_record_with_line_feeds_is_its_lines_unless_it_is_json() {
+        assert_eq!(
+            found(Format::Opaque, &expected(&["a\nb"], &[]), &[], &["a", "b"]),
+            None
+        );
+        assert_eq!(
+            found(Format::Json, &expected(&["[\n1\n]"], &[]), &[], &["[1]"]),
+            None
+        );
+    }
+}

@@ -1,0 +1,378 @@
+//! Plays a scene once undisturbed, and then once for each point at which it can be interrupted.
+//! After each interruption, another instance does what a host would do.
+
+use std::time::Duration;
+
+use weir_engine::{Activity, Fault, WriteFailure};
+use weir_ledger::Claim;
+use weir_pipeline::clock;
+use weir_protocol::Verdict;
+use weir_records::{Batch, Cause};
+
+use super::answer::{Checked, Kind};
+use super::points::{MAX_POINTS, Mishap};
+use super::subject::Subject;
+use super::trial::{BATCHES, RECORDS, Ready, Trial, is_conflict};
+
+/// Batches of an interrupted transaction, and records in each. The first may take another way
+/// through the plugin than the later ones.
+const FEW: u32 = 2;
+/// The time for a request to show its effect, although its answer was dropped.
+const LATE_REQUEST: Duration = Duration::from_millis(250);
+/// Points in the commit of a large transaction.
+const LARGE_POINTS: usize = 4;
+
+/// The calls that are interrupted.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Scene {
+    /// From `begin` to `precommit`.
+    Writing,
+    Abort,
+    Commit,
+    /// A commit that an abort follows, as in a rewrite.
+    WithdrawnCommit,
+    /// With this many records in each batch. A plugin may move them in several parts.
+    LargeCommit(u32),
+    /// The call of a deferred sink.
+    Send,
+    /// With this many records. A plugin may send them in several requests.
+    LargeSend(u32),
+}
+
+/// Interrupts scenes in one way.
+pub(crate) struct Interrupter<'t> {
+    trial: &'t mut Trial,
+    mishap: Mishap,
+    /// Settles what the interrupted instances leave.
+    successor: Subject,
+    /// The transactions that it has aborted.
+    aborted: Vec<Claim>,
+}
+
+impl<'t> Interrupter<'t> {
+    pub(crate) async fn new(trial: &'t mut Trial, mishap: Mishap) -> Checked<Self> {
+        let successor = trial.committer().await?;
+        Ok(Self {
+            trial,
+            mishap,
+            successor,
+            aborted: Vec::new(),
+        })
+    }
+
+    /// Returns the number of points in the undisturbed scene.
+    pub(crate) async fn at_each_point(&mut self, scene: Scene) -> Checked<u32> {
+        let whole = self.undisturbed(scene).await?;
+        self.disturb(scene, &whole, MAX_POINTS).await?;
+        Ok(self.mishap.points(&whole))
+    }
+
+    /// Interrupts a scene at a few points, if it has more than `known`.
+    pub(crate) async fn at_new_points(&mut self, scene: Scene, known: u32) -> Checked {
+        let whole = self.undisturbed(scene).await?;
+        if self.mishap.points(&whole) > known {
+            self.disturb(scene, &whole, LARGE_POINTS).await
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Returns the aborted transactions, which a late request may still reach.
+    pub(crate) async fn end(self) -> Checked<Vec<Claim>> {
+        self.successor.end().await?;
+        Ok(self.aborted)
+    }
+
+    async fn undisturbed(&mut self, scene: Scene) -> Checked<Activity> {
+        let played = self.play(scene, None).await;
+        match self.mishap {
+            Mishap::Death => played.map_err(|halt| {
+                halt.after(&format!(
+                    "an instance ended after the last write of {}",
+                    scene.words()
+                ))
+            }),
+            Mishap::DroppedAnswer | Mishap::FailedWrite => played,
+        }
+    }
+
+    async fn disturb(&mut self, scene: Scene, whole: &Activity, most: usize) -> Checked {
+        let (all, calls) = (self.mishap.points(whole), scene.words());
+        let faults = self.mishap.faults(whole, most);
+        for fault in &faults {
+            let what = match fault {
+                Fault::EndAfterWrite(write) => {
+                    format!("an instance ended after write {write} of {all} in {calls}")
+                }
+                Fault::DropAnswer(answer) => {
+                    format!("the suite dropped answer {answer} of {all} in {calls}")
+                }
+                Fault::FailWrite(write, WriteFailure::Lost) => {
+                    format!("write {write} of {all} in {calls} did not reach the target")
+                }
+                Fault::FailWrite(write, WriteFailure::Cut) => {
+                    format!("the connection broke during write {write} of {all} in {calls}")
+                }
+                Fault::FailWrite(write, WriteFailure::Status(status)) => {
+                    format!(
+                        "the suite answered write {write} of {all} in {calls} with the HTTP \
+                         status {status}"
+                    )
+                }
+            };
+            self.play(scene, Some(*fault))
+                .await
+                .map_err(|halt| halt.after(&what))?;
+        }
+        let (tried, points) = match self.mishap {
+            Mishap::Death => (faults.len() + usize::from(all > 0), "writes"),
+            Mishap::DroppedAnswer => (faults.len(), "answers"),
+            Mishap::FailedWrite => (most.min(all as usize), "writes"),
+        };
+        if tried < all as usize {
+            let mishap = if self.mishap == Mishap::FailedWrite {
+                "a failure"
+            } else {
+                "an interruption"
+            };
+            let what = format!("{mishap} at each of the {all} {points} in {calls}");
+            self.trial.bench.skip(
+                what,
+                format!("that would take too long, so the suite tried {tried}"),
+            );
+        }
+        if all > 0 {
+            self.trial
+                .note(format!("interrupted {calls} at {tried} of {all} {points}"));
+        }
+        Ok(())
+    }
+
+    async fn play(&mut self, scene: Scene, fault: Option<Fault>) -> Checked<Activity> {
+        match scene {
+            Scene::Writing => self.writing(fault).await,
+            Scene::Abort => self.abort(fault).await,
+            Scene::Commit => self.commit(RECORDS, fault).await,
+            Scene::WithdrawnCommit => self.withdrawn_commit(fault).await,
+            Scene::LargeCommit(records) => self.commit(records, fault).await,
+            Scene::Send => self.send(RECORDS, fault).await,
+            Scene::LargeSend(records) => self.send(records, fault).await,
+        }
+    }
+
+    /// Any call may fail, because a host then aborts. A plugin that gets over the fault must have
+    /// each record once.
+    async fn writing(&mut self, fault: Option<Fault>) -> Checked<Activity> {
+        let (mut writer, claim) = (self.trial.writer().await?, self.trial.claim()?);
+        let batches = self.trial.batches(FEW, FEW);
+        writer.plan(fault);
+        let written = try_to_prepare(&mut writer, &claim, &batches).await?;
+        let activity = writer.activity();
+        writer.end().await?;
+        match written.ready.filter(|_| self.mishap != Mishap::Death) {
+            Some(mut ready) => {
+                let expected = "committed, already-committed or lost: it is prepared and decided";
+                let verdict = self
+                    .trial
+                    .verdict(&mut self.successor, &mut ready, expected, |verdict| {
+                        verdict != Verdict::Unknown
+                    })
+                    .await?;
+                if verdict == Verdict::Lost {
+                    self.discard(claim).await?;
+                }
+                self.trial.shows_exactly("after the commit").await?;
+            }
+            None => self.discard(claim).await?,
+        }
+        if activity.struck {
+            for (batch, rejected) in batches
+                .iter()
+                .zip(written.rejected)
+                .filter(|(_, rejected)| *rejected > 0)
+            {
+                self.rejects_again(batch, rejected).await?;
+            }
+        }
+        Ok(activity)
+    }
+
+    /// A rejection is for ever, so a passing failure must not cause one.
+    async fn rejects_again(&mut self, batch: &Batch, rejected: usize) -> Checked {
+        let (mut writer, claim) = (self.trial.writer().await?, self.trial.claim()?);
+        writer.write(&claim, &[]).await?;
+        let expected = format!(
+            "{rejected} rejected, as in the interrupted transaction: a rejection says that the \
+             target can never take them"
+        );
+        writer.invoke(&claim, batch).await.must(
+            &expected,
+            |answer| !matches!(answer, Ok(again) if again.len() < rejected),
+        )?;
+        writer.end().await?;
+        self.discard(claim).await
+    }
+
+    async fn abort(&mut self, fault: Option<Fault>) -> Checked<Activity> {
+        let ready = self.prepared(RECORDS).await?;
+        let mut committer = self.trial.committer().await?;
+        committer.plan(fault);
+        let said = committer.abort(&ready.claim).await?;
+        let activity = committer.activity();
+        committer.end().await?;
+        said.in_time_and(
+            "success or an error, but no conflict: it is not committed",
+            |answer| !is_conflict(answer),
+        )
+        .map(drop)?;
+        self.discard(ready.claim).await?;
+        Ok(activity)
+    }
+
+    async fn commit(&mut self, records: u32, fault: Option<Fault>) -> Checked<Activity> {
+        let mut ready = self.prepared(records).await?;
+        let mut committer = self.trial.committer().await?;
+        committer.plan(fault);
+        let said = committer.commit(&ready.claim, &ready.handle).await?;
+        let activity = committer.activity();
+        committer.end().await?;
+        let expected =
+            "success or an error, but not lost: it is prepared, and a retry can commit it";
+        let answer =
+            said.in_time_and(expected, |answer| *answer != Ok::<_, Kind>(Verdict::Lost))?;
+        if self.mishap != Mishap::Death
+            && matches!(answer, Ok(Verdict::Committed | Verdict::AlreadyCommitted))
+        {
+            self.trial.tally(&mut ready);
+            self.trial
+                .shows_exactly("after the commit succeeded all the same")
+                .await?;
+        } else {
+            self.trial.commit(&mut self.successor, &mut ready).await?;
+            self.trial
+                .shows_exactly("after another instance repeated the commit")
+                .await?;
+        }
+        Ok(activity)
+    }
+
+    async fn withdrawn_commit(&mut self, fault: Option<Fault>) -> Checked<Activity> {
+        let mut ready = self.prepared(FEW).await?;
+        let mut committer = self.trial.committer().await?;
+        committer.plan(fault);
+        committer
+            .commit(&ready.claim, &ready.handle)
+            .await?
+            .in_time()
+            .map(drop)?;
+        let activity = committer.activity();
+        committer.end().await?;
+        let said = self.successor.undo(&ready.claim).await?;
+        if said
+            .is("success, or the error conflict", |answer| {
+                answer.is_ok() || is_conflict(answer)
+            })?
+            .is_ok()
+        {
+            self.trial
+                .shows_exactly(
+                    "after the abort succeeded, so that a host would write the records again",
+                )
+                .await?;
+        } else {
+            self.trial.commit(&mut self.successor, &mut ready).await?;
+        }
+        Ok(activity)
+    }
+
+    /// The part is always repeated, because a host can die before it has noted a success.
+    async fn send(&mut self, records: u32, fault: Option<Fault>) -> Checked<Activity> {
+        let (mut sender, part) = (self.trial.committer().await?, self.trial.part(records)?);
+        sender.plan(fault);
+        let said = sender.send(&part).await;
+        let activity = sender.activity();
+        sender.end().await?;
+        let expected = "success or an error, but not bad-data: the host may then set these valid \
+                        records aside";
+        let stored_nothing = said
+            .answer
+            .as_ref()
+            .is_err_and(|error| error.known_cause() == Some(Cause::StoredNothing));
+        if said
+            .in_time_and(expected, |answer| *answer != Err(Kind::BadData))?
+            .is_ok()
+        {
+            self.trial.shows_exactly("after send succeeded").await?;
+        } else if stored_nothing {
+            clock::sleep(LATE_REQUEST).await;
+            self.trial
+                .shows_exactly("after send said that it has stored nothing")
+                .await?;
+        }
+        self.successor.deliver(&part).await?;
+        self.trial
+            .shows_exactly("after another instance repeated the part")
+            .await?;
+        Ok(activity)
+    }
+
+    async fn prepared(&mut self, records: u32) -> Checked<Ready> {
+        let mut writer = self.trial.writer().await?;
+        let batches = self.trial.batches(BATCHES, records);
+        let ready = self.trial.prepare_these(&mut writer, &batches).await?;
+        writer.end().await?;
+        Ok(ready)
+    }
+
+    async fn discard(&mut self, claim: Claim) -> Checked {
+        self.trial
+            .abort(&mut self.successor, &claim, "no decision names it")
+            .await?;
+        self.aborted.push(claim);
+        Ok(())
+    }
+}
+
+impl Scene {
+    fn words(self) -> &'static str {
+        match self {
+            Self::Writing => "begin, invoke and precommit",
+            Self::Abort => "abort",
+            Self::Commit | Self::WithdrawnCommit => "commit",
+            Self::LargeCommit(_) => "the commit of a large transaction",
+            Self::Send => "send",
+            Self::LargeSend(_) => "the send of a large part",
+        }
+    }
+}
+
+/// How far an interrupted transaction came.
+#[derive(Default)]
+struct Written {
+    /// For each batch that was answered.
+    rejected: Vec<usize>,
+    /// `None` if a host would abort it.
+    ready: Option<Ready>,
+}
+
+async fn try_to_prepare(
+    writer: &mut Subject,
+    claim: &Claim,
+    batches: &[Batch],
+) -> Checked<Written> {
+    let (mut written, mut taken) = (Written::default(), 0);
+    if writer.begin(claim).await.in_time()?.is_err() {
+        return Ok(written);
+    }
+    for batch in batches {
+        let Ok(rejections) = writer.invoke(claim, batch).await.in_time()? else {
+            return Ok(written);
+        };
+        taken += u64::from(batch.count) - rejections.len() as u64;
+        written.rejected.push(rejections.len());
+    }
+    let prepared = writer.precommit(claim).await.in_time()?.ok();
+    let prepared = prepared.filter(|prepared| prepared.records.is_none_or(|held| held == taken));
+    written.ready = prepared.map(|prepared| Ready::new(claim, prepared.handle));
+    Ok(written)
+}

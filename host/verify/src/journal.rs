@@ -1,0 +1,265 @@
+//! The records that a case has handed to the plugin. They say what the target must show.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use bytes::Bytes;
+use weir_protocol::Label;
+use weir_records::{Batch, Framing, Guarantee, PluginError, Rejection};
+
+use super::answer::{Kind, kind};
+use super::table::{Row, Table};
+
+/// All instances of a case write to one journal.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Journal(Arc<Mutex<Vec<Entry>>>);
+
+/// One call of `invoke`, or one run of a part.
+#[derive(Debug)]
+struct Entry {
+    /// The transaction's label, or the part's key.
+    name: String,
+    batch: Batch,
+    rejected: BTreeSet<u32>,
+    state: State,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum State {
+    Offered,
+    /// The plugin has refused its records, so a replay would fail, too.
+    Refused,
+    Committed,
+}
+
+/// The values that a target gains in a case. `None` is a null record.
+#[derive(Debug, Default)]
+pub(crate) struct Expected {
+    pub must: Vec<Option<Bytes>>,
+    /// Records that are not committed, of a sink that shows them early.
+    pub may: Vec<Option<Bytes>>,
+    /// Whether the sink promises only at-least-once.
+    pub(crate) may_repeat: bool,
+    /// Whether they are the last changes of their keys.
+    pub(crate) are_rows: bool,
+}
+
+impl Journal {
+    /// A call that failed may have written any of its records.
+    pub(crate) fn offer(
+        &self,
+        label: &Label,
+        batch: &Batch,
+        answer: &Result<Vec<Rejection>, PluginError>,
+    ) {
+        let rejected = answer
+            .iter()
+            .flatten()
+            .map(|rejection| rejection.index)
+            .collect();
+        let state = if answer
+            .as_ref()
+            .is_err_and(|error| kind(error) == Kind::BadData)
+        {
+            State::Refused
+        } else {
+            State::Offered
+        };
+        self.entries().push(Entry {
+            name: label.to_string(),
+            batch: batch.clone(),
+            rejected,
+            state,
+        });
+    }
+
+    /// A key counts once, however often it is sent. Until a call succeeds, its records may show.
+    /// Returns whether the key is new.
+    pub(crate) fn offer_part(&self, key: &str, runs: &[Batch]) -> bool {
+        let mut entries = self.entries();
+        let is_new = entries.iter().all(|entry| entry.name != key);
+        if is_new {
+            let entry = |run: &Batch| Entry {
+                name: key.to_owned(),
+                batch: run.clone(),
+                rejected: BTreeSet::new(),
+                state: State::Offered,
+            };
+            entries.extend(runs.iter().map(entry));
+        }
+        is_new
+    }
+
+    /// The plugin says that it has stored nothing under this key, so its records must not show.
+    pub(crate) fn take_back(&self, key: &str) {
+        self.entries()
+            .retain(|entry| entry.name != key || entry.state == State::Committed);
+    }
+
+    /// A host would not replay the records of this label as they are.
+    pub(crate) fn give_up(&self, label: &str) {
+        self.entries()
+            .iter_mut()
+            .filter(|entry| entry.name == label)
+            .for_each(|entry| entry.state = State::Refused);
+    }
+
+    /// From now on, the records of this label or key must show.
+    pub(crate) fn commit(&self, name: &str) {
+        self.entries()
+            .iter_mut()
+            .filter(|entry| entry.name == name)
+            .for_each(|entry| entry.state = State::Committed);
+    }
+
+    /// The batches that a host would read again, in the order of their splits.
+    pub(crate) fn uncommitted(&self) -> Vec<Batch> {
+        let mut batches = BTreeMap::new();
+        for Entry { batch, state, .. } in self.entries().iter() {
+            batches.insert(
+                (batch.split.clone(), batch.first),
+                (*state == State::Offered).then(|| batch.clone()),
+            );
+        }
+        batches.into_values().flatten().collect()
+    }
+
+    /// The rows of a copy of a table. A key shows its last committed change, or a later one that
+    /// may show early.
+    pub(crate) fn expected_rows(&self, guarantee: Guarantee, table: &Table) -> Expected {
+        let mut expected = Expected {
+            are_rows: true,
+            ..Expected::default()
+        };
+        let mut keys: BTreeMap<Option<String>, (Option<Bytes>, Vec<Bytes>)> = BTreeMap::new();
+        for entry in self
+            .entries()
+            .iter()
+            .filter(|entry| entry.state == State::Committed || guarantee != Guarantee::ExactlyOnce)
+        {
+            for index in (0..entry.batch.count).filter(|index| !entry.rejected.contains(index)) {
+                let Some(change) = value(&entry.batch, index) else {
+                    expected.may.push(None);
+                    continue;
+                };
+                let (committed, early) = keys.entry(table.key_of(&change)).or_default();
+                if entry.state != State::Committed {
+                    early.push(change);
+                } else if committed
+                    .as_ref()
+                    .is_none_or(|stored| table.version_of(stored) <= table.version_of(&change))
+                {
+                    (*committed, *early) = (Some(change), Vec::new());
+                }
+            }
+        }
+        for (committed, early) in keys.into_values() {
+            let list = if early.is_empty() {
+                &mut expected.must
+            } else {
+                &mut expected.may
+            };
+            list.extend(
+                committed
+                    .into_iter()
+                    .chain(early)
+                    .filter(|change| !Row::read(change).is_delete())
+                    .map(Some),
+            );
+        }
+        expected
+    }
+
+    pub(crate) fn expected(&self, guarantee: Guarantee) -> Expected {
+        let entries = self.entries();
+        let (committed, others): (Vec<_>, Vec<_>) = entries
+            .iter()
+            .partition(|entry| entry.state == State::Committed);
+        let (ignores_ids, mut ids) = (
+            matches!(guarantee, Guarantee::ExactlyOnce | Guarantee::Deferred),
+            BTreeSet::new(),
+        );
+        let mut values = |entries: Vec<&Entry>| {
+            let mut values = Vec::new();
+            for entry in entries {
+                let is_new = |index: &u32| {
+                    ignores_ids
+                        || ids.insert((entry.batch.number(*index), entry.batch.split.clone()))
+                };
+                let taken = (0..entry.batch.count).filter(|index| !entry.rejected.contains(index));
+                values.extend(taken.filter(is_new).map(|index| value(&entry.batch, index)));
+            }
+            values
+        };
+        let mut must = values(committed);
+        let mut may = if guarantee == Guarantee::ExactlyOnce {
+            Vec::new()
+        } else {
+            values(others)
+        };
+        if guarantee == Guarantee::Deferred {
+            // Such a sink cannot reject a null record, so it may skip one.
+            may.extend(must.extract_if(.., |value| value.is_none()));
+        }
+        Expected {
+            must,
+            may,
+            may_repeat: guarantee == Guarantee::AtLeastOnce,
+            are_rows: false,
+        }
+    }
+
+    fn entries(&self) -> MutexGuard<'_, Vec<Entry>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// A record without its line feed. The suite's batches always have `ends`.
+fn value(batch: &Batch, index: u32) -> Option<Bytes> {
+    if batch
+        .absent
+        .as_ref()
+        .is_some_and(|absent| absent.contains(&index))
+    {
+        return None;
+    }
+    let end_of = |index: u32| {
+        batch
+            .ends
+            .as_ref()?
+            .get(index as usize)
+            .map(|end| *end as usize)
+    };
+    let start = index.checked_sub(1).map_or(Some(0), end_of)?;
+    Some(
+        batch
+            .bytes
+            .slice(start..end_of(index)? - usize::from(batch.framing == Framing::LineFeed)),
+    )
+}
+
+impl fmt::Display for Expected {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (count, times) = (
+            self.must.len(),
+            if self.may_repeat {
+                "at least once"
+            } else {
+                "once"
+            },
+        );
+        if self.are_rows {
+            write!(
+                f,
+                "the {count} rows that the last change of each key leaves"
+            )?;
+        } else {
+            write!(f, "the {count} that were committed since, each {times}")?;
+        }
+        match self.may.len() {
+            0 => Ok(()),
+            early => write!(f, "; {early} more may show before their commit"),
+        }
+    }
+}

@@ -1,0 +1,183 @@
+//! Runs the user's `count` and `read` commands.
+
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::time::Duration;
+
+use tokio::io::{AsyncBufReadExt as _, BufReader};
+use tokio::process::Command;
+use weir_protocol::Code;
+use weir_records::text::clean_line;
+
+use super::answer::Trouble;
+use super::contents::Lines;
+
+/// The timeout of a command.
+const LIMIT: Duration = Duration::from_secs(60);
+/// How much of a command's output a message shows, in bytes.
+const SHOWN_BYTES: usize = 2048;
+/// The size of a pipe on Linux.
+const BUFFER_BYTES: usize = 64 * 1024;
+
+/// A command with its arguments, and the code of its failures.
+#[derive(Clone, Debug)]
+pub(crate) struct Program {
+    command: Vec<String>,
+    folder: PathBuf,
+    code: Code,
+}
+
+impl Program {
+    /// `None` if there is no command.
+    pub(crate) fn new(command: &[String], folder: &Path, code: Code) -> Option<Self> {
+        (!command.is_empty()).then(|| Self {
+            command: command.to_vec(),
+            folder: folder.to_owned(),
+            code,
+        })
+    }
+
+    /// The number that it prints.
+    pub(crate) async fn number(&self) -> Result<u64, Trouble> {
+        let mut printed = Vec::new();
+        self.run(|line| printed.extend_from_slice(line)).await?;
+        let number = String::from_utf8_lossy(&printed).trim().parse();
+        number.map_err(|_| {
+            self.trouble(&format!(
+                "printed `{}`, which is not a number of records",
+                shown(&printed)
+            ))
+        })
+    }
+
+    /// The lines that it prints.
+    pub(crate) async fn lines(&self) -> Result<Lines, Trouble> {
+        let mut lines = Lines::default();
+        self.run(|line| lines.add(line.strip_suffix(b"\n").unwrap_or(line)))
+            .await?;
+        Ok(lines)
+    }
+
+    /// Hands over each line as it arrives, because a target can hold more than fits into memory.
+    async fn run(&self, mut take: impl FnMut(&[u8])) -> Result<(), Trouble> {
+        let mut words = self.command.iter();
+        let mut command = Command::new(words.next().map(String::as_str).unwrap_or_default());
+        command
+            .args(words)
+            .current_dir(&self.folder)
+            .stdin(Stdio::null())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped());
+        let mut child = command
+            .kill_on_drop(true)
+            .spawn()
+            .map_err(|error| self.trouble(&format!("cannot be started: {error}")))?;
+        let stdout = child.stdout.take();
+        let reading = async {
+            let Some(stdout) = stdout else { return Ok(()) };
+            let (mut stdout, mut line) =
+                (BufReader::with_capacity(BUFFER_BYTES, stdout), Vec::new());
+            while stdout.read_until(b'\n', &mut line).await? > 0 {
+                take(&line);
+                line.clear();
+            }
+            Ok(())
+        };
+        match tokio::time::timeout(LIMIT, async {
+            tokio::try_join!(reading, child.wait_with_output())
+        })
+        .await
+        {
+            Ok(Ok(((), output))) if output.status.success() => Ok(()),
+            Ok(Ok(((), output))) => Err(self.trouble(&format!(
+                "ended with {}: {}\n  help: it must succeed even if the target is empty",
+                output.status,
+                shown(&output.stderr)
+            ))),
+            Ok(Err(error)) => {
+                Err(self.trouble(&format!("has output that cannot be read: {error}")))
+            }
+            Err(_) => Err(self.trouble(&format!("has not ended after {} s", LIMIT.as_secs()))),
+        }
+    }
+
+    fn trouble(&self, what: &str) -> Trouble {
+        Trouble {
+            code: self.code,
+            message: format!("the command `{}` {what}", self.command.join(" ")),
+        }
+    }
+}
+
+/// Secrets are hidden first, because a cut could leave a part of one.
+fn shown(output: &[u8]) -> String {
+    clean_line(
+        weir_records::secrets::hide(&String::from_utf8_lossy(output)).trim(),
+        SHOWN_BYTES,
+    )
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used, reason = "tests")]
+mod tests {
+    use super::*;
+    use crate::codes;
+
+    fn program(command: &[&str]) -> Option<Program> {
+        Program::new(
+            &command.iter().map(ToString::to_string).collect::<Vec<_>>(),
+            Path::new("/"),
+            codes::VERIFY_COUNT,
+        )
+    }
+
+    #[tokio::test]
+    async fn a_command_that_prints_no_number_or_fails_is_told_with_its_words() {
+        let count = async |script: &str| {
+            program(&["sh", "-c", script])
+                .unwrap()
+                .number()
+                .await
+                .map_err(|trouble| trouble.message)
+        };
+        assert_eq!(count("echo ' 12 '").await, Ok(12));
+        assert!(
+            count("echo many")
+                .await
+                .unwrap_err()
+                .contains("printed `many`")
+        );
+        assert!(
+            count("echo 1; echo 2")
+                .await
+                .unwrap_err()
+                .contains("printed `1 2`")
+        );
+        assert!(
+            count("echo down >&2; exit 3")
+                .await
+                .unwrap_err()
+                .contains("exit status: 3: down")
+        );
+        assert!(
+            program(&["/nonexistent/count"])
+                .unwrap()
+                .number()
+                .await
+                .unwrap_err()
+                .message
+                .contains("cannot be started")
+        );
+        assert!(program(&[]).is_none());
+    }
+
+    #[tokio::test]
+    async fn the_last_line_needs_no_line_feed() {
+        let printed = program(&["printf", "a\\nb\\na"])
+            .unwrap()
+            .lines()
+            .await
+            .unwrap();
+        assert_eq!(printed, Lines::of(&["a", "a", "b"]));
+    }
+}

@@ -1,0 +1,99 @@
+//! The conformance suite for steps. It does not know what a step should compute. It applies the
+//! step to the same records in many ways, and requires the same result for each record.
+//!
+//! `cases` holds the tests, and `results` applies the step and compares its results.
+
+mod cases;
+mod results;
+
+use bytes::Bytes;
+use weir_config::verify::VerifyStepConfig;
+use weir_engine::{OpenStep, StepPlugin, StepSetup};
+use weir_pipeline::clock;
+use weir_records::Input;
+
+use super::answer::{Checked, Halt};
+use super::{CaseReport, Trouble, outcome, samples};
+use crate::codes;
+
+pub use cases::{Case, all};
+
+/// Fewer samples are repeated, so that there are batches to cut and to reorder.
+const MIN_SAMPLES: usize = 32;
+/// Later samples are not used, because one case makes a call for each.
+const MAX_SAMPLES: usize = 10_000;
+
+/// A step plugin under one config, and the records to apply it to.
+#[derive(Debug)]
+pub struct Suite {
+    plugin: StepPlugin,
+    setup: StepSetup,
+    input: Input,
+    output: Input,
+    samples: Vec<Bytes>,
+}
+
+impl Suite {
+    /// Creates the suite, if the step opens with the config.
+    pub async fn new(plugin: StepPlugin, config: VerifyStepConfig) -> Result<Self, Trouble> {
+        let VerifyStepConfig {
+            config_json,
+            limits,
+            input,
+            samples,
+        } = config;
+        let (input, samples) = samples::or_generated(input, samples).await?;
+        let samples = samples
+            .iter()
+            .cycle()
+            .take(samples.len().clamp(MIN_SAMPLES, MAX_SAMPLES))
+            .cloned()
+            .collect();
+        let setup = StepSetup {
+            pipeline: "verify".to_owned(),
+            name: plugin.name().to_owned(),
+            is_filter: false,
+            config_json,
+            limits,
+        };
+        let output = plugin
+            .check(&setup, &input)
+            .await
+            .map_err(|error| Trouble {
+                code: codes::VERIFY_TARGET,
+                message: format!(
+                    "the step does not open: {error}\n  help: give it a `config` and an \
+                     `input.format` that it accepts"
+                ),
+            })?;
+        Ok(Self {
+            plugin,
+            setup,
+            input,
+            output,
+            samples,
+        })
+    }
+
+    /// Runs a case, in instances of its own.
+    pub async fn run(&self, case: &Case) -> Result<CaseReport, Trouble> {
+        let began = clock::now();
+        let outcome = outcome((case.run)(self).await, &[])?;
+        Ok(CaseReport {
+            case: case.name.clone(),
+            outcome,
+            took: clock::now().duration_since(began),
+        })
+    }
+
+    async fn open(&self) -> Checked<OpenStep> {
+        let opened = self.plugin.open(&self.setup, &self.input).await;
+        opened.map_err(|failed| {
+            Halt::failed(
+                "open in a new instance".to_owned(),
+                "success, as before",
+                &failed.error,
+            )
+        })
+    }
+}

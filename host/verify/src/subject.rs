@@ -1,0 +1,352 @@
+//! An instance under test. It words and times each call, and notes the records in the journal.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use weir_engine::{Activity, Fault, Unordered};
+use weir_ledger::Claim;
+use weir_pipeline::clock;
+use weir_protocol::{Label, Verdict};
+use weir_records::schema::Schema;
+use weir_records::{Batch, Call, Cause, PluginError, Prepared, Profile, Rejection, SendCall, Size};
+
+use super::answer::{Checked, Said};
+use super::bench::Bench;
+use super::journal::Journal;
+use super::trial::{Part, Ready};
+
+/// The maximum number of attempts for a call that answers `unavailable`.
+const TRIES: u32 = 20;
+/// The wait between two tries.
+const PAUSE: Duration = Duration::from_millis(250);
+
+/// An instance, and its name in messages.
+pub(crate) struct Subject {
+    instance: Unordered,
+    bench: Arc<Bench>,
+    journal: Journal,
+    name: String,
+    format: String,
+    /// What `take` has given to the open transaction.
+    given: Size,
+}
+
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the suite calls plugins out of order, under a ledger of its own, and without a \
+              pipeline"
+)]
+impl Subject {
+    pub(crate) fn new(
+        instance: Unordered,
+        bench: Arc<Bench>,
+        journal: Journal,
+        name: String,
+    ) -> Self {
+        let format = bench.plugin.description().written_format().to_owned();
+        Self {
+            instance,
+            bench,
+            journal,
+            name,
+            format,
+            given: Size::default(),
+        }
+    }
+
+    /// Counts writes and answers from zero again, and plans a fault for the following calls.
+    pub(crate) fn plan(&mut self, fault: Option<Fault>) {
+        self.instance.plan(fault);
+    }
+
+    /// What it has done since `plan`.
+    pub(crate) fn activity(&self) -> Activity {
+        self.instance.activity()
+    }
+
+    pub(crate) fn profile(&self) -> &Profile {
+        self.instance.profile()
+    }
+
+    /// Whether it can be called.
+    pub(crate) fn usable(&self) -> bool {
+        self.instance.usable()
+    }
+
+    pub(crate) fn memory_bytes(&self) -> usize {
+        self.instance.memory_bytes()
+    }
+
+    pub(crate) fn announce_repairs(&mut self) {
+        self.instance.announce_repairs();
+    }
+
+    /// Shows further schemas in the next call.
+    pub(crate) fn announce(&mut self, schemas: Vec<Arc<Schema>>) {
+        self.instance.announce(schemas);
+    }
+
+    pub(crate) async fn begin(&mut self, claim: &Claim) -> Said<()> {
+        self.announce(Vec::from_iter(self.bench.samples.schema().cloned()));
+        self.given = Size::default();
+        let called = self.called(Call::Begin, &claim.transaction().label);
+        let answer = self
+            .bench
+            .timed(
+                Call::Begin,
+                &called,
+                self.instance.begin(claim.transaction()),
+            )
+            .await;
+        self.said(called, answer)
+    }
+
+    pub(crate) async fn invoke(&mut self, claim: &Claim, batch: &Batch) -> Said<Vec<Rejection>> {
+        let about = format!(
+            "{} with {} records in {} bytes",
+            claim.transaction().label,
+            batch.count,
+            batch.bytes.len()
+        );
+        let called = format!("invoke of {about} in {}", self.name);
+        let answer = self
+            .bench
+            .timed(
+                Call::Invoke,
+                &called,
+                self.instance.invoke(claim.transaction(), batch),
+            )
+            .await;
+        self.journal
+            .offer(&claim.transaction().label, batch, &answer);
+        self.said(called, answer)
+    }
+
+    pub(crate) async fn precommit(&mut self, claim: &Claim) -> Said<Prepared> {
+        let called = self.called(Call::Precommit, &claim.transaction().label);
+        let answer = self
+            .bench
+            .timed(
+                Call::Precommit,
+                &called,
+                self.instance.precommit(claim.transaction()),
+            )
+            .await;
+        self.said(called, answer)
+    }
+
+    /// `commit`, once.
+    pub(crate) async fn commit(&mut self, claim: &Claim, handle: &[u8]) -> Checked<Said<Verdict>> {
+        let permit = claim.to_commit(&self.format, handle)?;
+        let called = self.called(Call::Commit, &claim.transaction().label);
+        let answer = self
+            .bench
+            .timed(Call::Commit, &called, self.instance.commit(permit))
+            .await;
+        Ok(self.said(called, answer))
+    }
+
+    /// Calls the joint commit, and retries on `unavailable`.
+    pub(crate) async fn commit_all(&mut self, all: &[Ready]) -> Checked<Said<Vec<Verdict>>> {
+        let permits = all
+            .iter()
+            .map(|ready| ready.claim.to_commit(&self.format, &ready.handle))
+            .collect::<Result<Vec<_>, _>>()?;
+        let labels: Vec<&str> = all
+            .iter()
+            .map(|ready| ready.claim.transaction().label.as_str())
+            .collect();
+        let called = format!("commit-all of {} in {}", labels.join(" and "), self.name);
+        let mut tries = 1..TRIES;
+        loop {
+            let answer = self
+                .bench
+                .timed(Call::Commit, &called, self.instance.commit_all(&permits))
+                .await;
+            let said = self.said(called.clone(), answer);
+            if !said.is_unavailable() || tries.next().is_none() {
+                return Ok(said);
+            }
+            clock::sleep(PAUSE).await;
+        }
+    }
+
+    /// `abort`, once.
+    pub(crate) async fn abort(&mut self, claim: &Claim) -> Checked<Said<()>> {
+        let permit = claim.to_abort()?;
+        let called = self.called(Call::Abort, &claim.transaction().label);
+        let answer = self
+            .bench
+            .timed(Call::Abort, &called, self.instance.abort(&permit))
+            .await;
+        Ok(self.said(called, answer))
+    }
+
+    /// Calls `commit`, and retries on `unavailable`.
+    pub(crate) async fn commit_at_last(
+        &mut self,
+        claim: &Claim,
+        handle: &[u8],
+    ) -> Checked<Said<Verdict>> {
+        let mut said = self.commit(claim, handle).await?;
+        for _ in 1..TRIES {
+            if !said.is_unavailable() {
+                break;
+            }
+            clock::sleep(PAUSE).await;
+            said = self.commit(claim, handle).await?;
+        }
+        Ok(said)
+    }
+
+    /// Calls `abort`, and retries on `unavailable`.
+    pub(crate) async fn undo(&mut self, claim: &Claim) -> Checked<Said<()>> {
+        let mut said = self.abort(claim).await?;
+        for _ in 1..TRIES {
+            if !said.is_unavailable() {
+                break;
+            }
+            clock::sleep(PAUSE).await;
+            said = self.abort(claim).await?;
+        }
+        Ok(said)
+    }
+
+    /// `send`, once. After a success, the target has to show the part.
+    pub(crate) async fn send(&mut self, part: &Part) -> Said<()> {
+        let key = part.key();
+        let called = format!(
+            "send of {key} with {} records in {} runs in {}",
+            part.records(),
+            part.runs.len(),
+            self.name
+        );
+        let is_new = self.journal.offer_part(&key, &part.runs);
+        let sent_before = part
+            .sent_before
+            .or((!is_new).then(|| clock::now() - part.made));
+        let call = SendCall {
+            key: &key,
+            input: self.bench.samples.input(),
+            part: &part.runs,
+            sent_before,
+        };
+        let answer = self
+            .bench
+            .timed(Call::Send, &called, self.instance.send(call))
+            .await;
+        match answer.as_ref().map_err(PluginError::known_cause) {
+            Ok(()) => self.journal.commit(&key),
+            Err(Some(Cause::StoredNothing | Cause::Unknown)) if is_new => {
+                self.journal.take_back(&key)
+            }
+            Err(_) => {}
+        }
+        self.said(called, answer)
+    }
+
+    /// Calls `send`, and retries on `unavailable`.
+    pub(crate) async fn send_at_last(&mut self, part: &Part) -> Said<()> {
+        let mut said = self.send(part).await;
+        for _ in 1..TRIES {
+            if !said.is_unavailable() {
+                break;
+            }
+            clock::sleep(PAUSE).await;
+            said = self.send(part).await;
+        }
+        said
+    }
+
+    /// Like `send_at_last`, and requires a success.
+    pub(crate) async fn deliver(&mut self, part: &Part) -> Checked {
+        self.send_at_last(part)
+            .await
+            .ok("success: the records are valid, and a known key is no error")
+    }
+
+    /// Calls `begin`, then `invoke` for each batch. Returns the number of accepted records.
+    pub(crate) async fn write(&mut self, claim: &Claim, batches: &[Batch]) -> Checked<u64> {
+        self.begin(claim)
+            .await
+            .ok("success: no transaction is open, and the label is new")?;
+        let mut taken = 0;
+        for batch in batches {
+            taken += self.take(claim, batch).await?;
+        }
+        Ok(taken)
+    }
+
+    /// Calls `invoke` with as many records as the profile's bounds allow. Returns the number of
+    /// accepted ones.
+    pub(crate) async fn take(&mut self, claim: &Claim, batch: &Batch) -> Checked<u64> {
+        let sizes = (1..)
+            .zip(batch.ends.as_deref().unwrap_or_default())
+            .map(|(records, end)| Size {
+                records,
+                bytes: (*end).into(),
+            });
+        let fitting = sizes
+            .take_while(|size| self.profile().bounds.allow(self.given + *size))
+            .count();
+        let Some(batch) = &batch.part(0..fitting as u32) else {
+            return Ok(0);
+        };
+        self.given = self.given + batch.size();
+        let rejected = self
+            .invoke(claim, batch)
+            .await
+            .ok("success, and the records that the target can never take")?;
+        if let Some(first) = rejected.first() {
+            self.bench.note_rejection(&first.reason);
+        }
+        Ok(u64::from(batch.count).saturating_sub(rejected.len() as u64))
+    }
+
+    /// Calls `precommit`, and checks its count against `records`.
+    pub(crate) async fn prepared(&mut self, claim: &Claim, records: u64) -> Checked<Ready> {
+        let said = self.precommit(claim).await;
+        let expected = format!(
+            "a handle, and {records} records if it reports a count: that is the number sent and \
+             not rejected"
+        );
+        let counted = |prepared: &Prepared| prepared.records.is_none_or(|said| said == records);
+        let holds = matches!(&said.answer, Ok(prepared) if counted(prepared));
+        let handle = said
+            .answer
+            .as_ref()
+            .map(|prepared| prepared.handle.clone())
+            .unwrap_or_default();
+        said.must(&expected, |_| holds)?;
+        Ok(Ready::new(claim, handle))
+    }
+
+    /// Ends the instance without another call, as a crash would.
+    pub(crate) async fn end(self) -> Checked {
+        let called = format!("the end of {}", self.name);
+        let answer = self.instance.close().await;
+        let log = answer
+            .as_ref()
+            .err()
+            .map(|error: &PluginError| error.log().to_vec())
+            .unwrap_or_default();
+        Said {
+            called,
+            answer,
+            log,
+        }
+        .ok("its pending local operations end")
+    }
+
+    fn called(&self, call: Call, label: &Label) -> String {
+        format!("{call} of {label} in {}", self.name)
+    }
+
+    fn said<T>(&self, called: String, answer: Result<T, PluginError>) -> Said<T> {
+        Said {
+            called,
+            answer,
+            log: self.instance.log(),
+        }
+    }
+}

@@ -1,0 +1,297 @@
+//! The rows of a verification with `types`.
+
+pub(crate) mod values;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use bytes::Bytes;
+use weir_config::verify::TableConfig;
+use weir_formats::changes::DELETED;
+use weir_formats::json;
+use weir_protocol::SplitId;
+use weir_records::schema::{Clock, Column, Schema, Type};
+
+use super::typed;
+
+/// Keys start below this number, so that they fit 32 bits.
+const FIRST_KEYS: u32 = 2_000_000_000;
+/// As large as the versions of a change stream.
+const FIRST_VERSION: u64 = 1_800_000_000_000_000_000;
+
+/// Makes rows. A row has a number, which gives its key, and a revision, which gives its other
+/// values.
+#[derive(Debug)]
+pub(crate) struct Table {
+    pub schema: Arc<Schema>,
+    key_columns: Schema,
+    config: TableConfig,
+    /// The config's own records.
+    templates: Vec<Row>,
+    numbers: Mutex<Numbers>,
+}
+
+/// The numbers are dense, so that they rarely meet those of an earlier run.
+#[derive(Debug)]
+struct Numbers {
+    next: u64,
+    of_records: BTreeMap<(SplitId, u64), u64>,
+}
+
+/// The fields of a record, with their values in JSON.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Row(Vec<(String, String)>);
+
+impl Table {
+    /// `seed` chooses the keys of this run.
+    pub(crate) fn new(config: TableConfig, own: &[Bytes], seed: u32) -> Self {
+        let has_only_a_key = own.is_empty() && !config.types.has_values();
+        let orders = order_columns()
+            .into_iter()
+            .filter(|column| has_only_a_key && config.types.get(&column.name).is_none());
+        let added = |name: &str, kind| Column {
+            metadata: true,
+            ..Column::new(name, kind)
+        };
+        let mark = config.has_deletes.then(|| added(DELETED, Type::Boolean));
+        let version = config
+            .version
+            .as_deref()
+            .map(|name| added(name, Type::Long));
+        let schema: Schema = config
+            .types
+            .columns()
+            .iter()
+            .cloned()
+            .chain(orders)
+            .chain(mark)
+            .chain(version)
+            .collect();
+        let numbers = Mutex::new(Numbers {
+            next: u64::from(seed % FIRST_KEYS),
+            of_records: BTreeMap::new(),
+        });
+        let (key_columns, templates) = (
+            schema
+                .columns()
+                .iter()
+                .filter(|column| column.key)
+                .cloned()
+                .collect(),
+            own.iter().map(|record| Row::read(record)).collect(),
+        );
+        Self {
+            schema: schema.into(),
+            key_columns,
+            config,
+            templates,
+            numbers,
+        }
+    }
+
+    pub(crate) fn has_deletes(&self) -> bool {
+        self.config.has_deletes
+    }
+
+    pub(crate) fn has_versions(&self) -> bool {
+        self.config.version.is_some()
+    }
+
+    /// The version of a change. Without versions, all have the same.
+    pub(crate) fn version_of(&self, change: &[u8]) -> Option<u64> {
+        let name = self.config.version.as_ref()?;
+        Row::read(change)
+            .0
+            .iter()
+            .find(|(own, _)| own == name)?
+            .1
+            .parse()
+            .ok()
+    }
+
+    pub(crate) fn key(&self) -> impl Iterator<Item = &Column> {
+        self.key_columns.columns().iter()
+    }
+
+    /// The columns beside the key and the host's own.
+    pub(crate) fn others(&self) -> impl Iterator<Item = &Column> {
+        self.schema
+            .columns()
+            .iter()
+            .filter(|column| !column.key && !column.metadata)
+    }
+
+    /// The form of a change's key.
+    pub(crate) fn key_of(&self, change: &[u8]) -> Option<String> {
+        typed::row(&self.key_columns, change)
+    }
+
+    /// Whether two revisions of a row differ.
+    pub(crate) fn shows_updates(&self) -> bool {
+        self.templates.len() != 1
+    }
+
+    /// Every column that a record of the suite may have, except for the host's own.
+    pub(crate) fn compared(&self, refused: &Row) -> Schema {
+        let fields = self
+            .templates
+            .iter()
+            .chain([refused])
+            .flat_map(|row| &row.0)
+            .map(|(name, _)| Column::new(name, None));
+        let all: Schema = fields
+            .chain(values::added_columns())
+            .chain(self.schema.columns().iter().cloned())
+            .collect();
+        all.columns()
+            .iter()
+            .filter(|column| !column.metadata)
+            .cloned()
+            .collect()
+    }
+
+    /// The columns whose values a sink must check, as it does those of a pipeline's `types`.
+    pub(crate) fn declared(&self) -> Schema {
+        self.key()
+            .chain(self.others())
+            .cloned()
+            .chain(values::added_columns())
+            .collect()
+    }
+
+    /// The schema after the source has got another column.
+    pub(crate) fn schema_with(&self, column: &Column) -> Arc<Schema> {
+        Arc::new(
+            self.schema
+                .columns()
+                .iter()
+                .chain([column])
+                .cloned()
+                .collect(),
+        )
+    }
+
+    /// A number that no row has had.
+    pub(crate) fn new_number(&self) -> u64 {
+        let mut numbers = self.numbers.lock().unwrap_or_else(PoisonError::into_inner);
+        numbers.next += 1;
+        numbers.next
+    }
+
+    /// Each record is a row of its own, and the same one in a replay.
+    pub(crate) fn record(&self, split: &SplitId, record: u64) -> Bytes {
+        let mut numbers = self.numbers.lock().unwrap_or_else(PoisonError::into_inner);
+        let Numbers { next, of_records } = &mut *numbers;
+        let number = *of_records
+            .entry((split.clone(), record))
+            .or_insert_with(|| {
+                *next += 1;
+                *next
+            });
+        self.upsert(number, 0).bytes()
+    }
+
+    pub(crate) fn upsert(&self, number: u64, revision: u64) -> Row {
+        let varied = number + revision;
+        let row = match self
+            .templates
+            .get(varied as usize % self.templates.len().max(1))
+        {
+            Some(template) => template.clone(),
+            None => Row(self
+                .others()
+                .map(|column| {
+                    (
+                        column.name.clone(),
+                        values::ordinary(column, varied % values::SMALL),
+                    )
+                })
+                .collect()),
+        };
+        self.complete(row, number, revision, false)
+    }
+
+    /// A delete has only the key, as a tombstone does.
+    pub(crate) fn delete(&self, number: u64, revision: u64) -> Row {
+        self.complete(Row::default(), number, revision, true)
+    }
+
+    /// A delete with the row's values, as Debezium sends it.
+    pub(crate) fn delete_with_values(&self, number: u64, revision: u64) -> Row {
+        self.upsert(number, revision).with(DELETED, "true")
+    }
+
+    fn complete(&self, row: Row, number: u64, revision: u64, is_delete: bool) -> Row {
+        let key = self
+            .key()
+            .map(|column| (column.name.as_str(), values::ordinary(column, number)));
+        let mark = self
+            .config
+            .has_deletes
+            .then(|| (DELETED, is_delete.to_string()));
+        let version = self
+            .config
+            .version
+            .as_deref()
+            .map(|name| (name, (FIRST_VERSION + revision).to_string()));
+        key.chain(mark)
+            .chain(version)
+            .fold(row, |row, (name, value)| row.with(name, value))
+    }
+}
+
+impl Row {
+    /// A record that is no JSON object has no fields.
+    pub(crate) fn read(record: &[u8]) -> Self {
+        Self(
+            json::members(record)
+                .into_iter()
+                .flatten()
+                .map(|(name, value)| (name.into_owned(), value.to_owned()))
+                .collect(),
+        )
+    }
+
+    pub(crate) fn with(mut self, name: &str, value: impl Into<String>) -> Self {
+        match self.0.iter_mut().find(|(own, _)| own == name) {
+            Some((_, own)) => *own = value.into(),
+            None => self.0.push((name.to_owned(), value.into())),
+        }
+        self
+    }
+
+    /// With the fields of another row in the place of its own.
+    pub(crate) fn with_all(self, other: &Self) -> Self {
+        other
+            .0
+            .iter()
+            .fold(self, |row, (name, value)| row.with(name, value))
+    }
+
+    pub(crate) fn is_delete(&self) -> bool {
+        self.0
+            .iter()
+            .any(|(name, value)| name == DELETED && value == "true")
+    }
+
+    pub(crate) fn bytes(&self) -> Bytes {
+        let mut record = vec![b'{'];
+        for (name, value) in &self.0 {
+            json::write_name(name, &mut record);
+            record.extend_from_slice(value.as_bytes());
+        }
+        record.push(b'}');
+        record.into()
+    }
+}
+
+/// Those of the generated orders, without their id.
+fn order_columns() -> [Column; 5] {
+    [
+        Column::new("customer", Type::String),
+        Column::new("product", Type::String),
+        Column::new("quantity", Type::Int),
+        Column::new("price", Type::Decimal(12, 2)),
+        Column::new("created", Type::time(Clock::Local)),
+    ]
+}

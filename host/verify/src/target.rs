@@ -1,0 +1,267 @@
+//! Inspects an unknown target through the user's commands and the granted folders.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, SystemTime};
+
+use weir_config::verify::VerifyConfig;
+use weir_engine::Grants;
+use weir_pipeline::clock;
+
+use super::answer::{Checked, Halt, Trouble};
+use super::canonical::Spelling;
+use super::contents::{self, Lines, Mismatch};
+use super::journal::Expected;
+use super::program::Program;
+use crate::codes;
+
+/// How long records may take to become visible after a commit. Some targets publish with a delay.
+const PUBLISH_LIMIT: Duration = Duration::from_secs(10);
+/// The polling interval during that wait.
+const PUBLISH_PAUSE: Duration = Duration::from_millis(100);
+/// A snapshot stops descending after this many files.
+const MAX_FILES: usize = 100_000;
+
+/// The commands that show the target's records.
+#[derive(Debug)]
+pub(crate) struct Target {
+    count: Option<Program>,
+    read: Option<Program>,
+    spelling: Spelling,
+    /// The view at the end of the last case, if that case passed.
+    kept: Mutex<Option<View>>,
+}
+
+/// What the commands printed at one time.
+#[derive(Debug, Default)]
+pub(crate) struct View {
+    count: Option<u64>,
+    lines: Option<Lines>,
+}
+
+impl Target {
+    pub(crate) fn new(config: &VerifyConfig, spelling: Spelling) -> Self {
+        let count = Program::new(&config.count, &config.folder, codes::VERIFY_COUNT);
+        Self {
+            count,
+            read: Program::new(&config.read, &config.folder, codes::VERIFY_READ),
+            spelling,
+            kept: Mutex::default(),
+        }
+    }
+
+    /// Whether there is any command.
+    pub(crate) fn is_seen(&self) -> bool {
+        self.count.is_some() || self.is_read()
+    }
+
+    pub(crate) fn is_read(&self) -> bool {
+        self.read.is_some()
+    }
+
+    /// The view that a case starts from.
+    pub(crate) async fn at_start(&self) -> Result<View, Trouble> {
+        let kept = self
+            .kept
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .take();
+        match kept {
+            Some(view) => Ok(view),
+            None => self.view().await,
+        }
+    }
+
+    pub(crate) fn keep(&self, view: View) {
+        *self.kept.lock().unwrap_or_else(PoisonError::into_inner) = Some(view);
+    }
+
+    /// Requires that the target has gained these records. Waits while some are only missing.
+    pub(crate) async fn require(
+        &self,
+        before: &View,
+        expected: &Expected,
+        when: &str,
+    ) -> Checked<View> {
+        let deadline = clock::now() + PUBLISH_LIMIT;
+        loop {
+            let (is_last, now) = (clock::now() >= deadline, self.view().await?);
+            let lines = before.lines.as_ref().zip(now.lines.as_ref());
+            let lines = lines
+                .and_then(|(before, now)| contents::compare(&self.spelling, expected, before, now));
+            let count = before
+                .count
+                .zip(now.count)
+                .and_then(|(before, now)| compare_counts(expected, before, now));
+            let Some((what, mismatch)) = lines
+                .map(|lines| ("records", lines))
+                .or(count.map(|count| ("number of records", count)))
+            else {
+                return Ok(now);
+            };
+            // A slow copy of a table still shows old rows.
+            if is_last || !(mismatch.may_heal || expected.are_rows) {
+                return Err(Halt::found(
+                    format!("the {what} that the target shows {when}"),
+                    mismatch.expected,
+                    mismatch.found,
+                ));
+            }
+            clock::sleep(PUBLISH_PAUSE).await;
+        }
+    }
+
+    async fn view(&self) -> Result<View, Trouble> {
+        let mut view = View::default();
+        if let Some(count) = &self.count {
+            view.count = Some(count.number().await?);
+        }
+        if let Some(read) = &self.read {
+            view.lines = Some(read.lines().await?);
+        }
+        Ok(view)
+    }
+}
+
+fn compare_counts(expected: &Expected, before: u64, now: u64) -> Option<Mismatch> {
+    let least = before.saturating_add(expected.must.len() as u64);
+    let most = if expected.may_repeat {
+        u64::MAX
+    } else {
+        least.saturating_add(expected.may.len() as u64)
+    };
+    let expected = format!("{least}: {before} from before, and {expected}");
+    (!(least..=most).contains(&now)).then(|| Mismatch {
+        expected,
+        found: now.to_string(),
+        may_heal: now < least,
+    })
+}
+
+/// The files in the granted folders that may be written, with size and time of change.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Snapshot(BTreeMap<PathBuf, (u64, Option<SystemTime>)>);
+
+impl Snapshot {
+    pub(crate) fn take(grants: &Grants) -> Self {
+        let mut files = BTreeMap::new();
+        let mut folders: Vec<PathBuf> = writable(grants).map(Path::to_owned).collect();
+        while let Some(folder) = folders.pop() {
+            for entry in std::fs::read_dir(&folder)
+                .into_iter()
+                .flatten()
+                .filter_map(Result::ok)
+            {
+                let Ok(about) = entry.metadata() else {
+                    continue;
+                };
+                if about.is_dir() {
+                    folders.push(entry.path());
+                }
+                files.insert(
+                    entry.path(),
+                    (
+                        about.len(),
+                        about.modified().ok().filter(|_| about.is_file()),
+                    ),
+                );
+            }
+            if files.len() > MAX_FILES {
+                break;
+            }
+        }
+        Self(files)
+    }
+
+    /// Describes the first difference, if there is one.
+    pub(crate) fn difference(&self, now: &Self) -> Option<String> {
+        let gone = self
+            .0
+            .keys()
+            .find(|path| !now.0.contains_key(*path))
+            .map(|path| (path, "is gone"));
+        let new = || {
+            now.0
+                .keys()
+                .find(|path| !self.0.contains_key(*path))
+                .map(|path| (path, "is new"))
+        };
+        let changed = || {
+            now.0
+                .iter()
+                .find(|(path, about)| self.0.get(*path) != Some(about))
+                .map(|(path, _)| (path, "has changed"))
+        };
+        gone.or_else(new)
+            .or_else(changed)
+            .map(|(path, what)| format!("{} {what}", path.display()))
+    }
+}
+
+/// The folders in which a plugin may change something.
+pub(crate) fn writable(grants: &Grants) -> impl Iterator<Item = &Path> {
+    grants
+        .folders
+        .iter()
+        .filter(|folder| folder.write)
+        .map(|folder| folder.host.as_path())
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used, reason = "tests")]
+mod tests {
+    use weir_engine::Folder;
+
+    use super::*;
+
+    #[test]
+    fn a_count_includes_the_committed_records_and_may_include_early_ones() {
+        let expected = Expected {
+            must: vec![None; 2],
+            may: vec![None],
+            ..Expected::default()
+        };
+        let may_heal = [11, 12, 13, 14]
+            .map(|now| compare_counts(&expected, 10, now).map(|mismatch| mismatch.may_heal));
+        assert_eq!(may_heal, [Some(true), None, None, Some(false)]);
+        assert_eq!(
+            compare_counts(
+                &Expected {
+                    may_repeat: true,
+                    ..expected
+                },
+                10,
+                14
+            ),
+            None
+        );
+    }
+
+    #[test]
+    fn a_new_a_changed_and_a_removed_file_are_noticed() {
+        let folder = tempfile::tempdir().unwrap();
+        let granted = Folder {
+            guest: "/out".to_owned(),
+            host: folder.path().to_owned(),
+            write: true,
+        };
+        let grants = Grants {
+            folders: vec![granted],
+            ..Grants::default()
+        };
+        let empty = Snapshot::take(&grants);
+        assert_eq!(empty.difference(&Snapshot::take(&grants)), None);
+        std::fs::create_dir(folder.path().join("in")).unwrap();
+        std::fs::write(folder.path().join("in/a"), "1").unwrap();
+        let one = Snapshot::take(&grants);
+        assert!(empty.difference(&one).unwrap().ends_with("in is new"));
+        assert!(one.difference(&empty).unwrap().ends_with("in is gone"));
+        std::fs::write(folder.path().join("in/a"), "12").unwrap();
+        assert!(
+            one.difference(&Snapshot::take(&grants))
+                .unwrap()
+                .ends_with("in/a has changed")
+        );
+    }
+}

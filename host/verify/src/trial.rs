@@ -1,0 +1,505 @@
+//! A running case: its instances, its transactions, and the records that the target must show.
+
+mod offering;
+mod sending;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use weir_ledger::{Claim, Rights};
+use weir_pipeline::clock;
+use weir_protocol::{Lane, LedgerId, PipelineId, SplitId, Verdict};
+use weir_records::{Batch, Bounds, Framing, Guarantee, Role, Size};
+
+use super::answer::{Checked, Halt, Kind, Said, Trouble};
+use super::bench::Bench;
+use super::journal::Journal;
+use super::samples::Room;
+use super::subject::Subject;
+use super::table::Table;
+use super::target::View;
+use crate::codes;
+
+pub(crate) use offering::Fate;
+pub(crate) use sending::Part;
+
+/// Batches in an epoch, where a case does not ask for more.
+pub(crate) const BATCHES: u32 = 3;
+/// Records in such a batch.
+pub(crate) const RECORDS: u32 = 5;
+/// Records of the epoch that shows how often a plugin waits for its target.
+const PROBE_RECORDS: u32 = 128;
+/// The syncs or round trips that a case with large epochs may cost such a plugin.
+const MAX_WAITS: u32 = 4096;
+/// The default pipeline name.
+const PIPELINE: &str = "verify";
+
+#[derive(Debug)]
+pub(crate) struct Trial {
+    pub(crate) bench: Arc<Bench>,
+    pipeline: PipelineId,
+    rights: Rights,
+    /// New in each case and run, so that no record has the id of an earlier one.
+    split: SplitId,
+    /// What the target showed before the case.
+    before: View,
+    journal: Journal,
+    next_record: u64,
+    opened: u32,
+    claims: Vec<Claim>,
+    notes: Vec<String>,
+}
+
+/// A prepared transaction.
+#[derive(Clone, Debug)]
+pub(crate) struct Ready {
+    pub claim: Claim,
+    pub handle: Vec<u8>,
+    /// Whether the journal has its commit.
+    tallied: bool,
+}
+
+impl Ready {
+    pub(crate) fn new(claim: &Claim, handle: Vec<u8>) -> Self {
+        Self {
+            claim: claim.clone(),
+            handle,
+            tallied: false,
+        }
+    }
+}
+
+impl Trial {
+    /// Notes what the target shows.
+    pub(crate) async fn new(bench: Arc<Bench>) -> Result<Self, Trouble> {
+        let before = bench.target.at_start().await?;
+        let (pipeline, rights) = rights(&bench, PIPELINE)?;
+        let split = split(format!("verify-{:016x}", u64::from_be_bytes(random()?)))?;
+        let journal = Journal::default();
+        Ok(Self {
+            bench,
+            pipeline,
+            rights,
+            split,
+            before,
+            journal,
+            next_record: 0,
+            opened: 0,
+            claims: Vec::new(),
+            notes: Vec::new(),
+        })
+    }
+
+    /// The case's split, or with a suffix another one that no other case has.
+    pub(crate) fn split(&self, suffix: &str) -> Checked<SplitId> {
+        Ok(split(format!("{}{suffix}", self.split.as_str()))?)
+    }
+
+    /// Continues under another pipeline name.
+    pub(crate) fn rename(&mut self, pipeline: &str) -> Checked {
+        (self.pipeline, self.rights) = rights(&self.bench, pipeline)?;
+        Ok(())
+    }
+
+    /// Adds a remark, which the report shows if the case passes.
+    pub(crate) fn note(&mut self, note: impl Into<String>) {
+        self.notes.push(note.into());
+    }
+
+    pub(crate) fn notes(&self) -> &[String] {
+        &self.notes
+    }
+
+    /// Skips the case if the sink has no transactions.
+    pub(crate) fn needs_transactions(&self) -> Checked {
+        match self.guarantee() {
+            Guarantee::ExactlyOnce => Ok(()),
+            Guarantee::Idempotent => Halt::not_applicable(
+                "the plugin promises no transactions, only that a replay overwrites",
+            ),
+            Guarantee::AtLeastOnce => {
+                Halt::not_applicable("the plugin promises no transactions, only at-least-once")
+            }
+            Guarantee::Deferred => {
+                Halt::not_applicable("the plugin is deferred, so the host keeps its transactions")
+            }
+        }
+    }
+
+    /// Skips the case unless the sink is idempotent, and the suite can see the effect of a replay.
+    pub(crate) fn needs_replays(&self) -> Checked {
+        match self.guarantee() {
+            Guarantee::Idempotent => self.needs_a_view(),
+            Guarantee::ExactlyOnce | Guarantee::AtLeastOnce | Guarantee::Deferred => {
+                Halt::not_applicable("only for idempotent plugins")
+            }
+        }
+    }
+
+    /// Skips the case unless the records are rows with types, and the suite can see them.
+    pub(crate) fn table(&self) -> Checked<Arc<Table>> {
+        self.needs_a_view()?;
+        self.bench.samples.table().cloned().map_or_else(
+            || Halt::not_applicable("the config has no `types` for JSON records"),
+            Ok,
+        )
+    }
+
+    /// The same, with a key.
+    pub(crate) fn copy(&self) -> Checked<Arc<Table>> {
+        self.needs_a_view()?;
+        self.bench.samples.copy().cloned().map_or_else(
+            || Halt::not_applicable("the config has no `types` with a key"),
+            Ok,
+        )
+    }
+
+    /// Skips the case without a `count` or a `read` command.
+    pub(crate) fn needs_a_view(&self) -> Checked {
+        if self.counts() {
+            Ok(())
+        } else {
+            Halt::not_applicable("the suite cannot inspect the target; add a command under `read`")
+        }
+    }
+
+    pub(crate) fn guarantee(&self) -> Guarantee {
+        self.bench.plugin.description().guarantee
+    }
+
+    pub(crate) async fn open(&mut self, role: Role, lane: Lane) -> Checked<Subject> {
+        self.opened += 1;
+        let name = format!("{} {}", role.as_str(), self.opened);
+        let answer = self.bench.open(&self.pipeline, role, lane).await;
+        let log = answer
+            .as_ref()
+            .err()
+            .map(|error| error.log().to_vec())
+            .unwrap_or_default();
+        let said = Said {
+            called: format!("open of {name}"),
+            answer,
+            log,
+        };
+        let instance = said.ok("success: a probe was opened under the same config")?;
+        Ok(Subject::new(
+            instance,
+            self.bench.clone(),
+            self.journal.clone(),
+            name,
+        ))
+    }
+
+    /// A writer of lane 0.
+    pub(crate) async fn writer(&mut self) -> Checked<Subject> {
+        self.open(Role::Writer, Lane(0)).await
+    }
+
+    pub(crate) async fn committer(&mut self) -> Checked<Subject> {
+        self.open(Role::Committer, Lane(0)).await
+    }
+
+    /// The transaction of the next epoch in lane 0.
+    pub(crate) fn claim(&mut self) -> Checked<Claim> {
+        self.claim_of(Lane(0))
+    }
+
+    pub(crate) fn claim_of(&mut self, lane: Lane) -> Checked<Claim> {
+        self.claims_of_all_lanes()?
+            .into_iter()
+            .nth(lane.0 as usize)
+            .ok_or_else(|| bug("an epoch without this lane"))
+    }
+
+    /// The transactions of the next epoch, one per lane.
+    pub(crate) fn claims_of_all_lanes(&mut self) -> Checked<Vec<Claim>> {
+        let claims = self.rights.claim(&self.bench.id)?;
+        self.claims.extend(claims.iter().cloned());
+        Ok(claims)
+    }
+
+    /// Batches of the next records, framed as the format's source frames them.
+    pub(crate) fn batches(&mut self, batches: u32, records: u32) -> Vec<Batch> {
+        let framing = self.bench.samples.framing();
+        (0..batches).map(|_| self.batch(records, framing)).collect()
+    }
+
+    /// Full batches of the next records, until they exceed the bounds.
+    pub(crate) fn batches_beyond(&mut self, bounds: Bounds) -> Vec<Batch> {
+        let mut batches = Vec::new();
+        let mut size = Size::default();
+        while bounds.allow(size) {
+            let batch = self.batch(u32::MAX, self.bench.samples.framing());
+            size = size + batch.size();
+            batches.push(batch);
+        }
+        batches
+    }
+
+    /// A batch of the next records, or fewer if they do not fit.
+    pub(crate) fn batch(&mut self, records: u32, framing: Framing) -> Batch {
+        let room = Room::of(&self.bench.profile);
+        let batch = self
+            .bench
+            .samples
+            .batch(&self.split, self.next_record, records, room, framing);
+        self.next_record += u64::from(batch.count);
+        batch
+    }
+
+    /// The most records in each of so many batches that keep a case quick. That is a full batch,
+    /// unless the plugin waits for its target after each record. It delivers a few to find out.
+    pub(crate) async fn affordable(&mut self, batches: u32) -> Checked<u32> {
+        let waits = if self.bench.plugin.is_deferred() {
+            self.waits_of_a_part().await?
+        } else {
+            self.waits_of_an_epoch().await?
+        };
+        let full = Room::of(&self.bench.profile).records;
+        Ok(if waits < PROBE_RECORDS {
+            full
+        } else {
+            (MAX_WAITS * PROBE_RECORDS / waits / batches)
+                .max(1)
+                .min(full)
+        })
+    }
+
+    async fn waits_of_an_epoch(&mut self) -> Checked<u32> {
+        let (mut writer, mut committer) = (self.writer().await?, self.committer().await?);
+        let probe = self.batches(1, PROBE_RECORDS);
+        writer.plan(None);
+        let mut ready = self.prepare_these(&mut writer, &probe).await?;
+        let waits = writer.activity().answers;
+        self.commit(&mut committer, &mut ready).await?;
+        writer.end().await?;
+        committer.end().await?;
+        Ok(waits)
+    }
+
+    /// Reserves `records` record numbers, and returns the first.
+    pub(crate) fn take_numbers(&mut self, records: u64) -> u64 {
+        let first = self.next_record;
+        self.next_record += records;
+        first
+    }
+
+    /// A prepared transaction of the next epoch with a few records.
+    pub(crate) async fn prepare(&mut self, writer: &mut Subject) -> Checked<Ready> {
+        let batches = self.batches(BATCHES, RECORDS);
+        self.prepare_these(writer, &batches).await
+    }
+
+    /// A prepared transaction of the next epoch with these records.
+    pub(crate) async fn prepare_these(
+        &mut self,
+        writer: &mut Subject,
+        batches: &[Batch],
+    ) -> Checked<Ready> {
+        let claim = self.claim()?;
+        let taken = writer.write(&claim, batches).await?;
+        writer.prepared(&claim, taken).await
+    }
+
+    /// Commits a prepared transaction. Retries on `unavailable`, as a host does.
+    pub(crate) async fn commit(
+        &mut self,
+        committer: &mut Subject,
+        ready: &mut Ready,
+    ) -> Checked<Verdict> {
+        let expected = "committed or already-committed: it is prepared and decided";
+        self.verdict(committer, ready, expected, |verdict| {
+            matches!(verdict, Verdict::Committed | Verdict::AlreadyCommitted)
+        })
+        .await
+    }
+
+    /// Like `commit`, but requires a verdict that satisfies `holds`.
+    pub(crate) async fn verdict(
+        &mut self,
+        committer: &mut Subject,
+        ready: &mut Ready,
+        expected: &str,
+        holds: impl Fn(Verdict) -> bool,
+    ) -> Checked<Verdict> {
+        let said = committer
+            .commit_at_last(&ready.claim, &ready.handle)
+            .await?;
+        let answer = said.is(
+            expected,
+            |answer| matches!(answer, Ok(verdict) if holds(*verdict)),
+        )?;
+        match answer {
+            Ok(verdict) => {
+                if matches!(verdict, Verdict::Committed | Verdict::AlreadyCommitted) {
+                    self.tally(ready);
+                }
+                Ok(verdict)
+            }
+            Err(_) => Err(bug("an error was taken for a verdict")),
+        }
+    }
+
+    /// From now on the target has to show these records.
+    pub(crate) fn tally(&mut self, ready: &mut Ready) {
+        if !std::mem::replace(&mut ready.tallied, true) {
+            self.journal
+                .commit(ready.claim.transaction().label.as_str());
+        }
+    }
+
+    /// Aborts an undecided transaction. Retries on `unavailable`, as a host does.
+    pub(crate) async fn abort(
+        &mut self,
+        subject: &mut Subject,
+        claim: &Claim,
+        what: &str,
+    ) -> Checked {
+        subject.undo(claim).await?.ok(&format!("success: {what}"))
+    }
+
+    /// An ordinary epoch, from its first call to its commit.
+    pub(crate) async fn prepare_and_commit(
+        &mut self,
+        writer: &mut Subject,
+        committer: &mut Subject,
+    ) -> Checked {
+        let mut ready = self.prepare(writer).await?;
+        self.commit(committer, &mut ready).await.map(drop)
+    }
+
+    /// Checks that new instances can still write and commit an epoch.
+    pub(crate) async fn prepare_and_commit_in_new_instances(&mut self) -> Checked {
+        let mut writer = self.writer().await?;
+        let mut committer = self.committer().await?;
+        self.prepare_and_commit(&mut writer, &mut committer).await?;
+        writer.end().await?;
+        committer.end().await
+    }
+
+    /// Aborts a transaction in a new instance.
+    pub(crate) async fn discard(&mut self, claim: &Claim) -> Checked {
+        let mut committer = self.committer().await?;
+        self.abort(&mut committer, claim, "no decision names it")
+            .await?;
+        committer.end().await
+    }
+
+    /// Waits until late requests of dead instances can no longer take effect.
+    pub(crate) async fn wait_for_requests(&self) {
+        clock::sleep(Duration::from_millis(u64::from(
+            self.bench.profile.settle_ms,
+        )))
+        .await;
+    }
+
+    /// Whether there is a `count` or a `read` command.
+    pub(crate) fn counts(&self) -> bool {
+        self.bench.target.is_seen()
+    }
+
+    /// Checks that the target has gained the committed records, and only such others as the
+    /// plugin's guarantee allows. Always passes without a command.
+    pub(crate) async fn shows_exactly(&self, when: &str) -> Checked {
+        self.view(when).await.map(drop)
+    }
+
+    async fn view(&self, when: &str) -> Checked<View> {
+        if !self.counts() {
+            return Ok(View::default());
+        }
+        let expected = match self.bench.samples.copy() {
+            Some(table) => self.journal.expected_rows(self.guarantee(), table),
+            None => self.journal.expected(self.guarantee()),
+        };
+        self.bench
+            .target
+            .require(&self.before, &expected, when)
+            .await
+    }
+
+    /// Writes and commits the aborted records of an idempotent sink again, as a host does.
+    /// Otherwise a slow target could show them in the middle of the next case.
+    pub(crate) async fn replay(&mut self) -> Checked {
+        let batches = self.journal.uncommitted();
+        if self.guarantee() != Guarantee::Idempotent || batches.is_empty() {
+            return Ok(());
+        }
+        let (mut writer, mut committer) = (self.writer().await?, self.committer().await?);
+        let mut ready = self.prepare_these(&mut writer, &batches).await?;
+        self.commit(&mut committer, &mut ready).await?;
+        writer.end().await?;
+        committer.end().await
+    }
+
+    /// Checks the target a last time. The next case starts from that view.
+    pub(crate) async fn finish(&mut self) -> Checked {
+        self.replay().await?;
+        let view = if self.opened == 0 {
+            std::mem::take(&mut self.before)
+        } else {
+            self.view("at the end of the case").await?
+        };
+        self.bench.target.keep(view);
+        Ok(())
+    }
+
+    /// Tries to abort the transactions of a failed case.
+    pub(crate) async fn clean_up(&mut self) {
+        if self.claims.is_empty() {
+            return;
+        }
+        let Ok(mut committer) = self.committer().await else {
+            return;
+        };
+        for claim in std::mem::take(&mut self.claims) {
+            if !committer.usable() {
+                return;
+            }
+            let answer = committer.abort(&claim).await;
+            tracing::debug!(label = %claim.transaction().label, ?answer, "aborted after a failed case");
+        }
+        let _ = committer.end().await;
+    }
+}
+
+fn rights(bench: &Bench, pipeline: &str) -> Result<(PipelineId, Rights), Trouble> {
+    let pipeline: PipelineId = pipeline.parse().map_err(|error| Trouble {
+        code: codes::INTERNAL,
+        message: format!("{error}"),
+    })?;
+    let rights = Rights::new(
+        LedgerId::from_random(random()?),
+        pipeline.clone(),
+        bench.manifest(),
+    )?;
+    Ok((pipeline, rights))
+}
+
+fn split(name: String) -> Result<SplitId, Trouble> {
+    SplitId::try_from(name).map_err(|error| Trouble {
+        code: codes::INTERNAL,
+        message: error.to_string(),
+    })
+}
+
+pub(crate) fn random<const N: usize>() -> Result<[u8; N], Trouble> {
+    let mut bytes = [0; N];
+    getrandom::fill(&mut bytes).map_err(|error| Trouble {
+        code: codes::INTERNAL,
+        message: format!("no randomness: {error}"),
+    })?;
+    Ok(bytes)
+}
+
+pub(crate) fn bug(what: &str) -> Halt {
+    Halt::Trouble(Trouble {
+        code: codes::INTERNAL,
+        message: format!("{what}; this is a bug in the suite, please report it"),
+    })
+}
+
+/// Whether an answer is the contract's error `conflict`.
+pub(crate) fn is_conflict<T>(answer: &Result<T, Kind>) -> bool {
+    matches!(answer, Err(Kind::Conflict))
+}
