@@ -38,14 +38,16 @@ def fits(line: str, name: str) -> bool:
 
 
 def claim(names: list[str]) -> dict[str, list[str]]:
-    """The tests of each command in the table. Exits if a line claims too few or too many."""
+    """The tests of each command in the table. Exits if a line names no module with tests."""
     claimed: dict[str, list[str]] = {}
     mistakes = []
     for suite in read_table():
         for line in suite.tests:
             own = [name for name in names if fits(line, name)]
-            if not own or (len(own) > 1 and not line.endswith("::")):
-                mistakes.append(f"{TABLE}: `{line}` claims {len(own)} tests: {' '.join(own)}")
+            if not line.endswith("::"):
+                mistakes.append(f"{TABLE}: `{line}` must name a module, and end with `::`")
+            elif not own:
+                mistakes.append(f"{TABLE}: `{line}` claims 0 tests")
             claimed.setdefault(suite.name, []).extend(own)
             names = [name for name in names if not fits(line, name)]
     if mistakes:

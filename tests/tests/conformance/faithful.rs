@@ -157,26 +157,6 @@ async fn the_file_sink_with_json() {
     file("{ format: json }", "", &[]).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn the_file_sink_with_csv_in_files_of_limited_size() {
-    file("{ format: csv }", ", roll_bytes: 1000", &[]).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_file_sink_with_lines() {
-    file("{ format: lines }", "", &[]).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_file_sink_with_bytes() {
-    file(
-        "{ format: opaque }",
-        "",
-        &["records-with-and-without-line-feeds-are-taken"],
-    )
-    .await;
-}
-
 /// `keys` has more keys of the sink's config.
 async fn http(format: &str, keys: &str) {
     let (project, webhook) = (Project::default(), Webhook::start());
@@ -200,33 +180,6 @@ async fn http(format: &str, keys: &str) {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_http_sink_with_json() {
     http("json", size("max_records: 100", "")).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_http_sink_with_compressed_lines_and_the_key_in_the_query() {
-    http(
-        "lines",
-        "max_records: 100, gzip: true, chunked: true, nulls: skip, key: { query: key }",
-    )
-    .await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_file_sink_with_parquet() {
-    let project = Project::default();
-    let (out, columns) = (project.folder("out"), parquet::ORDERS);
-    let config = format!(
-        "config: {{ directory: /out, prefix: orders, format: parquet, columns: {columns} \
-         }}\ngrant: {{ folders: {{ /out: ./out }} }}\nlimits: {{ memory: 64MiB, call: 30s \
-         }}\nread: {:?}\n",
-        Place::folder(&out).read_command()
-    );
-    passes(&paths::plugins().join("file.wasm"), &project, &config, &[]).await;
-    assert_eq!(
-        weir_tests::compare::temporary_files(&out),
-        [""; 0],
-        "the suite leaves transactions behind"
-    );
 }
 
 /// In every dialect of Doris that the sink writes to.
@@ -292,21 +245,6 @@ mod on_decoupled_doris {
     async fn the_sink() {
         super::doris_of("cloud", "{ format: json }", super::ORDERS_COLUMNS).await;
     }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_doris_sink_with_json() {
-    doris("{ format: json }", ORDERS_COLUMNS).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_doris_sink_with_csv_of_ones_own() {
-    let columns = [("id", ColumnType::Bigint), ("note", ColumnType::String)];
-    doris(
-        r#"{ format: csv, columns: [id, note], records: ["1,one", "2,\"two, and more\"", "3,"] }"#,
-        &columns,
-    )
-    .await;
 }
 
 /// It stores no records, so it can only be counted.
@@ -630,5 +568,71 @@ mod on_mysql {
         for mode in size(&MODES[..1], &MODES) {
             mysql(Flavor::MariaDb, mode).await;
         }
+    }
+}
+
+mod faults_long {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_doris_sink_with_json() {
+        doris("{ format: json }", ORDERS_COLUMNS).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_doris_sink_with_csv_of_ones_own() {
+        let columns = [("id", ColumnType::Bigint), ("note", ColumnType::String)];
+        doris(
+        r#"{ format: csv, columns: [id, note], records: ["1,one", "2,\"two, and more\"", "3,"] }"#,
+        &columns,
+    )
+    .await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_file_sink_with_bytes() {
+        file(
+            "{ format: opaque }",
+            "",
+            &["records-with-and-without-line-feeds-are-taken"],
+        )
+        .await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_file_sink_with_csv_in_files_of_limited_size() {
+        file("{ format: csv }", ", roll_bytes: 1000", &[]).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_file_sink_with_lines() {
+        file("{ format: lines }", "", &[]).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_file_sink_with_parquet() {
+        let project = Project::default();
+        let (out, columns) = (project.folder("out"), parquet::ORDERS);
+        let config = format!(
+            "config: {{ directory: /out, prefix: orders, format: parquet, columns: {columns} \
+             }}\ngrant: {{ folders: {{ /out: ./out }} }}\nlimits: {{ memory: 64MiB, call: 30s \
+             }}\nread: {:?}\n",
+            Place::folder(&out).read_command()
+        );
+        passes(&paths::plugins().join("file.wasm"), &project, &config, &[]).await;
+        assert_eq!(
+            weir_tests::compare::temporary_files(&out),
+            [""; 0],
+            "the suite leaves transactions behind"
+        );
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_http_sink_with_compressed_lines_and_the_key_in_the_query() {
+        http(
+            "lines",
+            "max_records: 100, gzip: true, chunked: true, nulls: skip, key: { query: key }",
+        )
+        .await;
     }
 }

@@ -327,37 +327,6 @@ async fn run_in(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_faithless_sink_is_faithful_where_nothing_is_asked_of_it() {
-    let run = run("faithless", None, &[]).await;
-    assert_eq!(
-        (run.cases("failed"), run.code),
-        (vec![], Some(0)),
-        "{run:#?}"
-    );
-    assert_eq!(
-        run.cases("not-applicable"),
-        [REPLAYS, WISHES].concat(),
-        "{run:#?}"
-    );
-    let items = "records that the target refuses one by one, as in the items of a bulk request";
-    assert_eq!(
-        run.not_checked(),
-        [items, "that records survive a crash of the target"],
-        "{run:#?}"
-    );
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn so_is_the_one_with_a_server() {
-    let run = run("faithless-remote", None, &[]).await;
-    assert_eq!(
-        (run.cases("failed"), run.code),
-        (vec![], Some(0)),
-        "{run:#?}"
-    );
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn so_are_those_with_wishes() {
     let cases: Vec<&str> = OF_WISHES.iter().map(|(_, case)| *case).collect();
     for (component, keys, cases) in [
@@ -410,32 +379,6 @@ async fn a_deferred_sink_does_not_pass_the_repeats_unseen() {
             .contains(&"missing, doubled or changed records".to_owned()),
         "{run:#?}"
     );
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_right_idempotent_sink_passes_again_in_the_same_target_and_at_a_bounded_cost() {
-    let project = Project::default();
-    for command in [READ, COUNT] {
-        let run = run_in(&project, "faithless-keyed", "", command, &[]).await;
-        assert_eq!(
-            (run.cases("failed"), run.code),
-            (vec![], Some(0)),
-            "{run:#?}"
-        );
-        assert!(
-            REPLAYS
-                .iter()
-                .all(|case| run.cases("passed").contains(&(*case).to_owned())),
-            "{run:#?}"
-        );
-        assert!(
-            run.not_checked()
-                .contains(&"memory in one long epoch".to_owned()),
-            "{run:#?}"
-        );
-    }
-    let files = std::fs::read_dir(project.join("out")).unwrap().count();
-    assert!(files < 20_000, "two runs wrote {files} files");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -507,30 +450,6 @@ async fn a_client_that_writes_byte_by_byte_is_interrupted_between_its_requests()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_commit_in_two_requests_fails_at_the_same_write_in_every_run() {
-    for _ in 0..8 {
-        let run = run(
-            "faithless-remote",
-            Some("commits-in-two-requests"),
-            &[ENDED_COMMIT],
-        )
-        .await;
-        let case = &run.report()["cases"][0];
-        assert_eq!(
-            case["after"], "an instance ended after write 2 of 3 in commit",
-            "{run:#?}"
-        );
-        assert!(
-            case["answered"]
-                .as_str()
-                .unwrap()
-                .starts_with("15 too many, such as `record "),
-            "{run:#?}"
-        );
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn the_suite_shows_what_a_plugin_says_of_its_target() {
     let run = run("profile", None, &["every-instance-names-the-same-target"]).await;
     let notes = &run.report()["cases"][0]["notes"];
@@ -542,16 +461,6 @@ async fn the_suite_shows_what_a_plugin_says_of_its_target() {
             "labels-kept-s: for ever, or not said"
         ])
     );
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn each_broken_promise_is_caught_by_the_case_that_is_meant_for_it() {
-    are_caught(rows()).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn so_is_each_broken_promise_of_a_deferred_sink() {
-    are_caught(deferred_rows()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -671,4 +580,99 @@ async fn every_case_is_shown_to_catch_something() {
     let all = [sink_cases().await, sender_cases().await].concat();
     let all: BTreeSet<&str> = all.iter().map(String::as_str).collect();
     assert_eq!(caught, all);
+}
+
+mod faults_long {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_faithless_sink_is_faithful_where_nothing_is_asked_of_it() {
+        let run = run("faithless", None, &[]).await;
+        assert_eq!(
+            (run.cases("failed"), run.code),
+            (vec![], Some(0)),
+            "{run:#?}"
+        );
+        assert_eq!(
+            run.cases("not-applicable"),
+            [REPLAYS, WISHES].concat(),
+            "{run:#?}"
+        );
+        let items = "records that the target refuses one by one, as in the items of a bulk request";
+        assert_eq!(
+            run.not_checked(),
+            [items, "that records survive a crash of the target"],
+            "{run:#?}"
+        );
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_commit_in_two_requests_fails_at_the_same_write_in_every_run() {
+        for _ in 0..8 {
+            let run = run(
+                "faithless-remote",
+                Some("commits-in-two-requests"),
+                &[ENDED_COMMIT],
+            )
+            .await;
+            let case = &run.report()["cases"][0];
+            assert_eq!(
+                case["after"], "an instance ended after write 2 of 3 in commit",
+                "{run:#?}"
+            );
+            assert!(
+                case["answered"]
+                    .as_str()
+                    .unwrap()
+                    .starts_with("15 too many, such as `record "),
+                "{run:#?}"
+            );
+        }
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_right_idempotent_sink_passes_again_in_the_same_target_and_at_a_bounded_cost() {
+        let project = Project::default();
+        for command in [READ, COUNT] {
+            let run = run_in(&project, "faithless-keyed", "", command, &[]).await;
+            assert_eq!(
+                (run.cases("failed"), run.code),
+                (vec![], Some(0)),
+                "{run:#?}"
+            );
+            assert!(
+                REPLAYS
+                    .iter()
+                    .all(|case| run.cases("passed").contains(&(*case).to_owned())),
+                "{run:#?}"
+            );
+            assert!(
+                run.not_checked()
+                    .contains(&"memory in one long epoch".to_owned()),
+                "{run:#?}"
+            );
+        }
+        let files = std::fs::read_dir(project.join("out")).unwrap().count();
+        assert!(files < 20_000, "two runs wrote {files} files");
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn each_broken_promise_is_caught_by_the_case_that_is_meant_for_it() {
+        are_caught(rows()).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn so_is_each_broken_promise_of_a_deferred_sink() {
+        are_caught(deferred_rows()).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn so_is_the_one_with_a_server() {
+        let run = run("faithless-remote", None, &[]).await;
+        assert_eq!(
+            (run.cases("failed"), run.code),
+            (vec![], Some(0)),
+            "{run:#?}"
+        );
+    }
 }

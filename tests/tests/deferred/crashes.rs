@@ -173,29 +173,33 @@ async fn a_frozen_host_that_wakes_after_a_takeover_starts_no_further_send() {
     webhook.assert_exactly_once(&pipeline.read);
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_full_disk_of_spools_stalls_the_pipeline_until_there_is_room() {
-    let pipeline = Pipeline::with_files(USUAL);
-    // Shows where the spools are.
-    pipeline.project.crash_at("ledger.decide.before").await;
-    let disk = SmallDisk::mount(pipeline.files("spool")[0].parent().unwrap(), 1 << 20);
-    disk.fill();
-    let host = Host::start(&pipeline.config, &[]);
-    host.says("No space left").await;
-    assert_eq!(
-        (
-            pipeline.project.epochs("orders").len(),
-            pipeline.webhook.requests().len()
-        ),
-        (0, 0)
-    );
+mod on_own_disks {
+    use super::*;
 
-    disk.make_room();
-    let end = host.wait().await;
-    assert!(
-        end.code == Some(0) && end.log.contains("spool"),
-        "{}",
-        end.log
-    );
-    pipeline.assert_done();
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_full_disk_of_spools_stalls_the_pipeline_until_there_is_room() {
+        let pipeline = Pipeline::with_files(USUAL);
+        // Shows where the spools are.
+        pipeline.project.crash_at("ledger.decide.before").await;
+        let disk = SmallDisk::mount(pipeline.files("spool")[0].parent().unwrap(), 1 << 20);
+        disk.fill();
+        let host = Host::start(&pipeline.config, &[]);
+        host.says("No space left").await;
+        assert_eq!(
+            (
+                pipeline.project.epochs("orders").len(),
+                pipeline.webhook.requests().len()
+            ),
+            (0, 0)
+        );
+
+        disk.make_room();
+        let end = host.wait().await;
+        assert!(
+            end.code == Some(0) && end.log.contains("spool"),
+            "{}",
+            end.log
+        );
+        pipeline.assert_done();
+    }
 }

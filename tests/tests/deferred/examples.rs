@@ -105,49 +105,6 @@ mod on_clickhouse {
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn clickhouse_gets_the_orders_once_if_its_table_has_the_window() {
-        let server = ClickHouse::start();
-        let project = into_clickhouse(&server);
-        let check = weir(&project.join("weir.yaml"), &["check", "--connect"]).await;
-        assert!(
-            check.code == Some(0) && !format!("{check:?}").contains("double"),
-            "{check:?}"
-        );
-        project.crash_at("sink.send.after").await;
-        project.run(0).await;
-        assert_eq!(
-            server.sql("SELECT id, product, price, created FROM orders ORDER BY id"),
-            [
-                "1\tdrill\t347.72\t2024-01-01 09:00:00",
-                "2\tscrews, 4 mm\t0.05\t2024-01-31 23:30:00",
-                "3\tladder\t89\t2024-02-01 10:00:00"
-            ]
-        );
-
-        let project = through_http(&server);
-        server.sql("ALTER TABLE orders MODIFY SETTING non_replicated_deduplication_window = 0");
-        project.crash_at("sink.send.after").await;
-        says(&project.run(0).await, &["`plugin: clickhouse`"]);
-        assert_eq!(
-            server.sql("SELECT count(), uniqExact(id) FROM orders"),
-            ["6\t3"]
-        );
-
-        edit(
-            &project.join("weir.yaml"),
-            "{ query: insert_deduplication_token }",
-            "{ header: Idempotency-Key }",
-        );
-        says(
-            &format!(
-                "{:?}",
-                weir(&project.join("weir.yaml"), &["check", "--connect"]).await
-            ),
-            &["ClickHouse ignores this key"],
-        );
-    }
-
-    #[tokio::test(flavor = "multi_thread")]
     async fn clickhouse_drops_the_repeats_after_lost_answers_and_a_deleted_spool() {
         let server = ClickHouse::start();
         let project = through_http(&server);
@@ -162,5 +119,52 @@ mod on_clickhouse {
             server.sql("SELECT count(), uniqExact(id), max(id) FROM orders"),
             ["200\t200\t199"]
         );
+    }
+
+    mod servers_long {
+        use super::*;
+
+        #[tokio::test(flavor = "multi_thread")]
+        async fn clickhouse_gets_the_orders_once_if_its_table_has_the_window() {
+            let server = ClickHouse::start();
+            let project = into_clickhouse(&server);
+            let check = weir(&project.join("weir.yaml"), &["check", "--connect"]).await;
+            assert!(
+                check.code == Some(0) && !format!("{check:?}").contains("double"),
+                "{check:?}"
+            );
+            project.crash_at("sink.send.after").await;
+            project.run(0).await;
+            assert_eq!(
+                server.sql("SELECT id, product, price, created FROM orders ORDER BY id"),
+                [
+                    "1\tdrill\t347.72\t2024-01-01 09:00:00",
+                    "2\tscrews, 4 mm\t0.05\t2024-01-31 23:30:00",
+                    "3\tladder\t89\t2024-02-01 10:00:00"
+                ]
+            );
+
+            let project = through_http(&server);
+            server.sql("ALTER TABLE orders MODIFY SETTING non_replicated_deduplication_window = 0");
+            project.crash_at("sink.send.after").await;
+            says(&project.run(0).await, &["`plugin: clickhouse`"]);
+            assert_eq!(
+                server.sql("SELECT count(), uniqExact(id) FROM orders"),
+                ["6\t3"]
+            );
+
+            edit(
+                &project.join("weir.yaml"),
+                "{ query: insert_deduplication_token }",
+                "{ header: Idempotency-Key }",
+            );
+            says(
+                &format!(
+                    "{:?}",
+                    weir(&project.join("weir.yaml"), &["check", "--connect"]).await
+                ),
+                &["ClickHouse ignores this key"],
+            );
+        }
     }
 }

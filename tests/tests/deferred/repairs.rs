@@ -158,37 +158,6 @@ async fn the_parts_of_interleaved_splits_do_not_depend_on_their_turns() {
     .await;
 }
 
-/// The marker of each Kafka transaction leaves a gap in the offsets.
-#[tokio::test(flavor = "multi_thread")]
-async fn partitions_with_gaps_and_undecodable_records_give_the_same_parts_again() {
-    let kafka = Kafka::shared();
-    let (topic, more) = (kafka.topic(3), dead_letters());
-    let source = kafka.source(&format!(
-        "topics: [{topic}], format: json, validate: true, follow: false"
-    ));
-    let keys = Keys {
-        source: &source,
-        more: &more,
-        ..USUAL
-    };
-    let mut pipeline = Pipeline::new(keys);
-    let in_turn = |id: u64, value: String| Record {
-        partition: (id % 3) as i32,
-        ..Record::of(value)
-    };
-    for first in [0, 20, 40] {
-        let label = kafka.write_open(
-            &topic,
-            (first..first + 20).map(|id| in_turn(id, record(id))),
-        );
-        kafka.end(&label, true);
-        kafka.write(&topic, [in_turn(first, "{".to_owned())]);
-    }
-    (0..RECORDS).for_each(|id| pipeline.read.add(record(id).as_bytes()));
-    repair(&pipeline, Harm::Delete, edited(keys)).await;
-    assert_eq!(letters::in_folder(&pipeline.project.join("dead")).len(), 3);
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn a_repair_behind_a_window_gives_the_same_parts() {
     let steps = window::yaml("drop");
@@ -255,5 +224,40 @@ mod with_vrl {
             .filter(|id| !id.is_multiple_of(3))
             .for_each(|id| pipeline.read.add(record(id).as_bytes()));
         repair(&pipeline, Harm::Delete, edited(keys)).await;
+    }
+}
+
+mod servers_long {
+    use super::*;
+
+    /// The marker of each Kafka transaction leaves a gap in the offsets.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn partitions_with_gaps_and_undecodable_records_give_the_same_parts_again() {
+        let kafka = Kafka::shared();
+        let (topic, more) = (kafka.topic(3), dead_letters());
+        let source = kafka.source(&format!(
+            "topics: [{topic}], format: json, validate: true, follow: false"
+        ));
+        let keys = Keys {
+            source: &source,
+            more: &more,
+            ..USUAL
+        };
+        let mut pipeline = Pipeline::new(keys);
+        let in_turn = |id: u64, value: String| Record {
+            partition: (id % 3) as i32,
+            ..Record::of(value)
+        };
+        for first in [0, 20, 40] {
+            let label = kafka.write_open(
+                &topic,
+                (first..first + 20).map(|id| in_turn(id, record(id))),
+            );
+            kafka.end(&label, true);
+            kafka.write(&topic, [in_turn(first, "{".to_owned())]);
+        }
+        (0..RECORDS).for_each(|id| pipeline.read.add(record(id).as_bytes()));
+        repair(&pipeline, Harm::Delete, edited(keys)).await;
+        assert_eq!(letters::in_folder(&pipeline.project.join("dead")).len(), 3);
     }
 }

@@ -75,33 +75,6 @@ async fn the_body_goes_out_while_records_arrive() {
     assert_eq!(rig.prepared.records, Some(5_000));
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn memory_does_not_grow_with_the_epoch() {
-    const BATCHES: u64 = 384;
-    let mut rig = Rig::new(Doris::with(|options| options.discard = true)).await;
-    // Far less than the epoch, so that the plugin would trap if it kept it.
-    rig.limits.memory_bytes = 16 << 20;
-    let record = format!(r#"{{"id":1,"note":"{}"}}"#, "x".repeat(1_000));
-    let batch = lines(&vec![record.clone(); (1 << 20) / (record.len() + 1)]);
-    let mut open = rig.begin().await.unwrap();
-    let mut after_warm_up = 0;
-    for sent in 0..BATCHES {
-        open.invoke(&batch).await.unwrap();
-        if sent == 64 {
-            after_warm_up = resident_bytes();
-        }
-    }
-    let grown = resident_bytes().saturating_sub(after_warm_up);
-    rig.precommit(open).await;
-    assert_eq!(rig.prepared.records, Some(BATCHES * u64::from(batch.count)));
-    assert!(
-        grown < 64 << 20,
-        "{} MiB more for {} MiB of records",
-        grown >> 20,
-        BATCHES - 64
-    );
-}
-
 /// Memory of this process, which holds engine and emulator.
 fn resident_bytes() -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap();
@@ -546,4 +519,35 @@ async fn an_epoch_without_rows_can_be_prepared_and_committed() {
     rig.send_by(writer, &[]).await.unwrap();
     assert_eq!(rig.prepared.records, Some(0));
     assert_eq!(rig.commit().await, Verdict::Committed);
+}
+
+mod on_release_build {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn memory_does_not_grow_with_the_epoch() {
+        const BATCHES: u64 = 384;
+        let mut rig = Rig::new(Doris::with(|options| options.discard = true)).await;
+        // Far less than the epoch, so that the plugin would trap if it kept it.
+        rig.limits.memory_bytes = 16 << 20;
+        let record = format!(r#"{{"id":1,"note":"{}"}}"#, "x".repeat(1_000));
+        let batch = lines(&vec![record.clone(); (1 << 20) / (record.len() + 1)]);
+        let mut open = rig.begin().await.unwrap();
+        let mut after_warm_up = 0;
+        for sent in 0..BATCHES {
+            open.invoke(&batch).await.unwrap();
+            if sent == 64 {
+                after_warm_up = resident_bytes();
+            }
+        }
+        let grown = resident_bytes().saturating_sub(after_warm_up);
+        rig.precommit(open).await;
+        assert_eq!(rig.prepared.records, Some(BATCHES * u64::from(batch.count)));
+        assert!(
+            grown < 64 << 20,
+            "{} MiB more for {} MiB of records",
+            grown >> 20,
+            BATCHES - 64
+        );
+    }
 }

@@ -98,162 +98,6 @@ async fn goes_on_to_the_end(orders: &Orders) {
     orders.assert_exactly_once().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_ledger_that_was_cut_while_no_host_ran_is_refused() {
-    let orders = orders().await;
-    let host = running(&orders).await;
-    host.terminate();
-    let end = host.wait().await;
-    assert_eq!(end.code, Some(0), "{}", end.log);
-    into_one_file(&ledger(&orders));
-    let kept = keep(&orders);
-    let size = std::fs::metadata(ledger(&orders)).unwrap().len();
-    for length in [0, 100, 4_096, size / 2, size - 4_096] {
-        File::options()
-            .write(true)
-            .open(ledger(&orders))
-            .unwrap()
-            .set_len(length)
-            .unwrap();
-        let before = orders.emulator.traffic().await;
-        let end = Host::start_as(&format!("cut-{length}"), &orders.config, &[], &[])
-            .wait()
-            .await;
-        stopped_with(
-            &end,
-            &["ledger-cannot-open", "ledger-corrupt", "ledger-unavailable"],
-        );
-        assert_eq!(
-            orders.emulator.traffic().await.loads_begun,
-            before.loads_begun,
-            "{length}"
-        );
-        bring_back(&orders, &kept);
-    }
-    nothing_is_doubled(&orders).await;
-    goes_on_to_the_end(&orders).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_ledger_that_is_cut_while_the_host_runs_stops_it() {
-    let orders = orders().await;
-    for kept_percent in [0, 40, 90] {
-        let host = running(&orders).await;
-        // Frozen, so that the copy is of the very state that is cut. In the middle of a decision it
-        // would still make that, and the copy would not have it.
-        freeze_without_locks(&host, &orders).await;
-        let kept = keep(&orders);
-        let file = File::options().write(true).open(ledger(&orders)).unwrap();
-        let size = file.metadata().unwrap().len();
-        file.set_len(size * kept_percent / 100).unwrap();
-        host.wake();
-        let end = host.wait().await;
-        stopped_with(&end, &["ledger-corrupt"]);
-        nothing_is_doubled(&orders).await;
-        bring_back(&orders, &kept);
-    }
-    goes_on_to_the_end(&orders).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_ledger_that_was_exchanged_while_the_host_runs_stops_it() {
-    let orders = orders().await;
-    let mut host = running(&orders).await;
-    assert!(host.kill().await);
-    let older = keep(&orders);
-    let host = running(&orders).await;
-    host.freeze().await;
-    let good = orders.project.folder("good");
-    for name in FILES {
-        std::fs::rename(orders.project.join(name), good.join(name)).unwrap();
-    }
-    bring_back(&orders, &older);
-    host.wake();
-    let end = host.wait().await;
-    stopped_with(&end, &["ledger-corrupt"]);
-    assert!(end.log.contains("replaced"), "{}", end.log);
-    nothing_is_doubled(&orders).await;
-    for name in FILES {
-        let _ = std::fs::remove_file(orders.project.join(name));
-        std::fs::rename(good.join(name), orders.project.join(name)).unwrap();
-    }
-    goes_on_to_the_end(&orders).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_ledger_whose_log_was_lost_is_older_than_the_target_and_says_so() {
-    let orders = orders().await;
-    let mut host = running(&orders).await;
-    assert!(host.kill().await);
-    let kept = keep(&orders);
-    assert!(
-        std::fs::metadata(kept.join("weir.db-wal")).unwrap().len() > 0,
-        "there is no log to lose"
-    );
-    for name in ["weir.db-wal", "weir.db-shm"] {
-        std::fs::remove_file(orders.project.join(name)).unwrap();
-    }
-    let end = Host::start_as("lost", &orders.config, &[], &[])
-        .wait()
-        .await;
-    stopped_with(&end, &["ledger-is-older"]);
-    nothing_is_doubled(&orders).await;
-    bring_back(&orders, &kept);
-    goes_on_to_the_end(&orders).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_flipped_byte_anywhere_in_the_ledger_is_harmless_or_stops_the_host_before_it_does_anything_wrong()
- {
-    let (mut noticed, mut harmless) = (0, 0);
-    for number in 0..PLACES {
-        let orders = Orders::new(FEW, ", rate: 15_000", "interval: 50ms").await;
-        let host = Host::start(&orders.config, &[]);
-        eventually("some epochs are visible", async || {
-            orders.visible().await > FEW / 5
-        })
-        .await;
-        host.terminate();
-        let end = host.wait().await;
-        assert_eq!(end.code, Some(0), "{}", end.log);
-        into_one_file(&ledger(&orders));
-        let kept = keep(&orders);
-        let before = orders.visible().await;
-        flip(&ledger(&orders), number);
-        let end = Host::start_as("flipped", &orders.config, &[], &[])
-            .wait()
-            .await;
-        if end.code == Some(0) {
-            harmless += 1;
-            orders.assert_exactly_once().await;
-            continue;
-        }
-        noticed += 1;
-        stopped_with(
-            &end,
-            &[
-                "ledger-cannot-open",
-                "ledger-corrupt",
-                "ledger-is-older",
-                "ledger-unavailable",
-                "unsettled-obligations",
-            ],
-        );
-        assert_eq!(
-            orders.visible().await,
-            before,
-            "place {number}: it decided something first: {}",
-            end.log
-        );
-        bring_back(&orders, &kept);
-        goes_on_to_the_end(&orders).await;
-    }
-    assert!(
-        noticed > 0 && harmless > 0,
-        "{noticed} noticed, {harmless} harmless"
-    );
-}
-
 /// Records of one try.
 const FEW: u64 = 30_000;
 /// How many places are tried.
@@ -279,4 +123,172 @@ fn flip(path: &Path, number: u64) {
     let file = File::options().write(true).open(path).unwrap();
     file.write_all_at(&[!bytes[usize::try_from(at).unwrap()]], at)
         .unwrap();
+}
+
+mod faults_long {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_flipped_byte_anywhere_in_the_ledger_is_harmless_or_stops_the_host_before_it_does_anything_wrong()
+     {
+        let (mut noticed, mut harmless) = (0, 0);
+        for number in 0..PLACES {
+            let orders = Orders::new(FEW, ", rate: 15_000", "interval: 50ms").await;
+            let host = Host::start(&orders.config, &[]);
+            eventually("some epochs are visible", async || {
+                orders.visible().await > FEW / 5
+            })
+            .await;
+            host.terminate();
+            let end = host.wait().await;
+            assert_eq!(end.code, Some(0), "{}", end.log);
+            into_one_file(&ledger(&orders));
+            let kept = keep(&orders);
+            let before = orders.visible().await;
+            flip(&ledger(&orders), number);
+            let end = Host::start_as("flipped", &orders.config, &[], &[])
+                .wait()
+                .await;
+            if end.code == Some(0) {
+                harmless += 1;
+                orders.assert_exactly_once().await;
+                continue;
+            }
+            noticed += 1;
+            stopped_with(
+                &end,
+                &[
+                    "ledger-cannot-open",
+                    "ledger-corrupt",
+                    "ledger-is-older",
+                    "ledger-unavailable",
+                    "unsettled-obligations",
+                ],
+            );
+            assert_eq!(
+                orders.visible().await,
+                before,
+                "place {number}: it decided something first: {}",
+                end.log
+            );
+            bring_back(&orders, &kept);
+            goes_on_to_the_end(&orders).await;
+        }
+        assert!(
+            noticed > 0 && harmless > 0,
+            "{noticed} noticed, {harmless} harmless"
+        );
+    }
+}
+
+mod on_release_build {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_ledger_that_is_cut_while_the_host_runs_stops_it() {
+        let orders = orders().await;
+        for kept_percent in [0, 40, 90] {
+            let host = running(&orders).await;
+            // Frozen, so that the copy is of the very state that is cut. In the middle of a
+            // decision it would still make that, and the copy would not have it.
+            freeze_without_locks(&host, &orders).await;
+            let kept = keep(&orders);
+            let file = File::options().write(true).open(ledger(&orders)).unwrap();
+            let size = file.metadata().unwrap().len();
+            file.set_len(size * kept_percent / 100).unwrap();
+            host.wake();
+            let end = host.wait().await;
+            stopped_with(&end, &["ledger-corrupt"]);
+            nothing_is_doubled(&orders).await;
+            bring_back(&orders, &kept);
+        }
+        goes_on_to_the_end(&orders).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_ledger_that_was_cut_while_no_host_ran_is_refused() {
+        let orders = orders().await;
+        let host = running(&orders).await;
+        host.terminate();
+        let end = host.wait().await;
+        assert_eq!(end.code, Some(0), "{}", end.log);
+        into_one_file(&ledger(&orders));
+        let kept = keep(&orders);
+        let size = std::fs::metadata(ledger(&orders)).unwrap().len();
+        for length in [0, 100, 4_096, size / 2, size - 4_096] {
+            File::options()
+                .write(true)
+                .open(ledger(&orders))
+                .unwrap()
+                .set_len(length)
+                .unwrap();
+            let before = orders.emulator.traffic().await;
+            let end = Host::start_as(&format!("cut-{length}"), &orders.config, &[], &[])
+                .wait()
+                .await;
+            stopped_with(
+                &end,
+                &["ledger-cannot-open", "ledger-corrupt", "ledger-unavailable"],
+            );
+            assert_eq!(
+                orders.emulator.traffic().await.loads_begun,
+                before.loads_begun,
+                "{length}"
+            );
+            bring_back(&orders, &kept);
+        }
+        nothing_is_doubled(&orders).await;
+        goes_on_to_the_end(&orders).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_ledger_that_was_exchanged_while_the_host_runs_stops_it() {
+        let orders = orders().await;
+        let mut host = running(&orders).await;
+        assert!(host.kill().await);
+        let older = keep(&orders);
+        let host = running(&orders).await;
+        host.freeze().await;
+        let good = orders.project.folder("good");
+        for name in FILES {
+            std::fs::rename(orders.project.join(name), good.join(name)).unwrap();
+        }
+        bring_back(&orders, &older);
+        host.wake();
+        let end = host.wait().await;
+        stopped_with(&end, &["ledger-corrupt"]);
+        assert!(end.log.contains("replaced"), "{}", end.log);
+        nothing_is_doubled(&orders).await;
+        for name in FILES {
+            let _ = std::fs::remove_file(orders.project.join(name));
+            std::fs::rename(good.join(name), orders.project.join(name)).unwrap();
+        }
+        goes_on_to_the_end(&orders).await;
+    }
+}
+
+mod outages_long {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_ledger_whose_log_was_lost_is_older_than_the_target_and_says_so() {
+        let orders = orders().await;
+        let mut host = running(&orders).await;
+        assert!(host.kill().await);
+        let kept = keep(&orders);
+        assert!(
+            std::fs::metadata(kept.join("weir.db-wal")).unwrap().len() > 0,
+            "there is no log to lose"
+        );
+        for name in ["weir.db-wal", "weir.db-shm"] {
+            std::fs::remove_file(orders.project.join(name)).unwrap();
+        }
+        let end = Host::start_as("lost", &orders.config, &[], &[])
+            .wait()
+            .await;
+        stopped_with(&end, &["ledger-is-older"]);
+        nothing_is_doubled(&orders).await;
+        bring_back(&orders, &kept);
+        goes_on_to_the_end(&orders).await;
+    }
 }

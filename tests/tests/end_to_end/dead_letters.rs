@@ -14,71 +14,6 @@ use weir_tests::{paths, pipeline as yaml};
 use crate::end_to_end::letters::{Pipeline, write_orders};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn three_poisoned_rows_in_a_million_are_found_while_the_host_is_killed_again_and_again() {
-    const RECORDS: u64 = 1_000_000;
-    let pipeline = Pipeline::into_doris(
-        "file: { path: in/*.jsonl, format: json }",
-        "interval: 1h",
-        "",
-    )
-    .await;
-    let others = [0, RECORDS / 2, RECORDS]
-        .map(|number| (number, poisoned(number)))
-        .into();
-    let read = write_orders(&pipeline.project.join("in/a.jsonl"), RECORDS, &others).await;
-    let emulator = pipeline.emulator.as_ref().unwrap();
-    // Before the search, in its first half, and late in it.
-    for loads in [1, 8, 30] {
-        let before = emulator.loads_begun().await;
-        let mut host = pipeline.host();
-        eventually("the search is on its way", async || {
-            emulator.loads_begun().await >= before + loads
-        })
-        .await;
-        assert!(host.kill().await, "it ended before it could be killed");
-        assert_eq!(
-            emulator.visible_rows("shop", "orders").await,
-            0,
-            "nothing is decided yet"
-        );
-    }
-    pipeline.run_to_the_end().await;
-    assert_eq!(emulator.visible_rows("shop", "orders").await, RECORDS);
-    pipeline.assert_each_record_is_in_one_place(&read).await;
-    let letters = pipeline.dead_letters();
-    assert_eq!(
-        letters
-            .iter()
-            .map(|letter| letter.record())
-            .collect::<Vec<_>>(),
-        [0, RECORDS / 2 + 1, RECORDS + 2]
-    );
-    for (letter, number) in letters.iter().zip([0, RECORDS / 2, RECORDS]) {
-        assert_eq!(
-            (
-                letter.0["pipeline"].as_str(),
-                letter.0["refusals"][0]["sink"].as_str()
-            ),
-            (Some("orders"), Some("doris"))
-        );
-        assert!(
-            letter.0["place"].as_str().unwrap().ends_with("in/a.jsonl"),
-            "{letter:?}"
-        );
-        assert_eq!(
-            letter.0["refusals"].as_array().unwrap().len(),
-            1,
-            "the archive takes it: {letter:?}"
-        );
-        let words = letter.reason();
-        assert!(
-            words.contains(&format!("src value is poison {number}")),
-            "these are not the words of Doris about this row: {words}"
-        );
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_row_in_every_epoch_is_found_and_the_pipeline_goes_on() {
     const RECORDS: u64 = 7_500;
     let pipeline = Pipeline::into_doris(
@@ -133,45 +68,6 @@ async fn more_refused_rows_than_are_looked_for_stop_the_pipeline_and_show_nothin
             ],
         )
         .await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn twenty_kills_at_random_moments_leave_each_record_in_the_target_or_in_the_dead_letters() {
-    const RECORDS: u64 = 40_000;
-    const KILLS: u32 = 20;
-    const LONGEST_LIFE: Duration = Duration::from_secs(3);
-    let source = "file: { path: in/*.jsonl, format: json, validate: true }";
-    let pipeline = Pipeline::into_doris(
-        source,
-        "interval: 50ms, records: 500",
-        ", stop_after: 10_000",
-    )
-    .await;
-    let others: BTreeMap<u64, Vec<u8>> = (0..RECORDS)
-        .step_by(700)
-        .map(|number| match number % 3 {
-            0 => (number, poisoned(number)),
-            1 => (number, cut_off(number)),
-            _ => (number, garbled(number)),
-        })
-        .collect();
-    let input = pipeline.project.join("in/a.jsonl");
-    let read = write_orders(&input, RECORDS, &others).await;
-    // Two lanes each read one half, and both search for refused rows at the same time.
-    yaml::set_lanes(&pipeline.config, 2);
-    let text = std::fs::read(&input).unwrap();
-    let middle = text
-        .iter()
-        .take(text.len() / 2)
-        .rposition(|byte| *byte == b'\n')
-        .unwrap()
-        + 1;
-    std::fs::write(&input, &text[..middle]).unwrap();
-    std::fs::write(pipeline.project.join("in/b.jsonl"), &text[middle..]).unwrap();
-    pipeline.kill_at_work(KILLS, LONGEST_LIFE).await;
-    pipeline.run_to_the_end().await;
-    assert_eq!(pipeline.dead_letters().len(), others.len());
-    pipeline.assert_each_record_is_in_one_place(&read).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -314,31 +210,6 @@ async fn too_many_dead_letters_stop_the_pipeline_before_the_decision_and_nothing
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn very_many_dead_letters_end_epochs_early_and_are_all_there() {
-    let source = "file: { path: in/*.jsonl, format: json, validate: true }";
-    let pipeline = Pipeline::into_files(source, "interval: 1h", ", stop_after: 1_000_000");
-    let others = (0..10_000)
-        .map(|number| (number, format!("nonsense {number}").into_bytes()))
-        .collect();
-    let read = write_orders(&pipeline.project.join("in/a.jsonl"), 10_000, &others).await;
-    pipeline.run_to_the_end().await;
-    assert_eq!(pipeline.dead_letters().len(), 10_000);
-    pipeline.assert_each_record_is_in_one_place(&read).await;
-    let epochs = weir(&pipeline.project, &["epochs", "orders", "--json"]);
-    let epochs: Value = serde_json::from_str(&epochs).unwrap();
-    let decisions = epochs["decisions"].as_array().unwrap();
-    let letters: Vec<u64> = decisions
-        .iter()
-        .map(|decision| decision["dead_letters"].as_u64().unwrap())
-        .collect();
-    assert!(
-        letters.iter().all(|letters| *letters <= 1_000),
-        "an epoch ends with a thousand of them: {letters:?}"
-    );
-    assert_eq!(letters.iter().sum::<u64>(), 10_000);
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn records_that_a_sink_rejects_one_by_one_are_dead_letters_of_that_sink_alone() {
     let project = Project::default();
     for folder in ["in", "out", "picky", "dead", "plugins"] {
@@ -424,4 +295,142 @@ fn weir(project: &Project, arguments: &[&str]) -> String {
         String::from_utf8_lossy(&output.stderr)
     );
     String::from_utf8(output.stdout).unwrap()
+}
+
+mod kills_long {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn twenty_kills_at_random_moments_leave_each_record_in_the_target_or_in_the_dead_letters()
+    {
+        const RECORDS: u64 = 40_000;
+        const KILLS: u32 = 20;
+        const LONGEST_LIFE: Duration = Duration::from_secs(3);
+        let source = "file: { path: in/*.jsonl, format: json, validate: true }";
+        let pipeline = Pipeline::into_doris(
+            source,
+            "interval: 50ms, records: 500",
+            ", stop_after: 10_000",
+        )
+        .await;
+        let others: BTreeMap<u64, Vec<u8>> = (0..RECORDS)
+            .step_by(700)
+            .map(|number| match number % 3 {
+                0 => (number, poisoned(number)),
+                1 => (number, cut_off(number)),
+                _ => (number, garbled(number)),
+            })
+            .collect();
+        let input = pipeline.project.join("in/a.jsonl");
+        let read = write_orders(&input, RECORDS, &others).await;
+        // Two lanes each read one half, and both search for refused rows at the same time.
+        yaml::set_lanes(&pipeline.config, 2);
+        let text = std::fs::read(&input).unwrap();
+        let middle = text
+            .iter()
+            .take(text.len() / 2)
+            .rposition(|byte| *byte == b'\n')
+            .unwrap()
+            + 1;
+        std::fs::write(&input, &text[..middle]).unwrap();
+        std::fs::write(pipeline.project.join("in/b.jsonl"), &text[middle..]).unwrap();
+        pipeline.kill_at_work(KILLS, LONGEST_LIFE).await;
+        pipeline.run_to_the_end().await;
+        assert_eq!(pipeline.dead_letters().len(), others.len());
+        pipeline.assert_each_record_is_in_one_place(&read).await;
+    }
+}
+
+mod on_release_build {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn three_poisoned_rows_in_a_million_are_found_while_the_host_is_killed_again_and_again() {
+        const RECORDS: u64 = 1_000_000;
+        let pipeline = Pipeline::into_doris(
+            "file: { path: in/*.jsonl, format: json }",
+            "interval: 1h",
+            "",
+        )
+        .await;
+        let others = [0, RECORDS / 2, RECORDS]
+            .map(|number| (number, poisoned(number)))
+            .into();
+        let read = write_orders(&pipeline.project.join("in/a.jsonl"), RECORDS, &others).await;
+        let emulator = pipeline.emulator.as_ref().unwrap();
+        // Before the search, in its first half, and late in it.
+        for loads in [1, 8, 30] {
+            let before = emulator.loads_begun().await;
+            let mut host = pipeline.host();
+            eventually("the search is on its way", async || {
+                emulator.loads_begun().await >= before + loads
+            })
+            .await;
+            assert!(host.kill().await, "it ended before it could be killed");
+            assert_eq!(
+                emulator.visible_rows("shop", "orders").await,
+                0,
+                "nothing is decided yet"
+            );
+        }
+        pipeline.run_to_the_end().await;
+        assert_eq!(emulator.visible_rows("shop", "orders").await, RECORDS);
+        pipeline.assert_each_record_is_in_one_place(&read).await;
+        let letters = pipeline.dead_letters();
+        assert_eq!(
+            letters
+                .iter()
+                .map(|letter| letter.record())
+                .collect::<Vec<_>>(),
+            [0, RECORDS / 2 + 1, RECORDS + 2]
+        );
+        for (letter, number) in letters.iter().zip([0, RECORDS / 2, RECORDS]) {
+            assert_eq!(
+                (
+                    letter.0["pipeline"].as_str(),
+                    letter.0["refusals"][0]["sink"].as_str()
+                ),
+                (Some("orders"), Some("doris"))
+            );
+            assert!(
+                letter.0["place"].as_str().unwrap().ends_with("in/a.jsonl"),
+                "{letter:?}"
+            );
+            assert_eq!(
+                letter.0["refusals"].as_array().unwrap().len(),
+                1,
+                "the archive takes it: {letter:?}"
+            );
+            let words = letter.reason();
+            assert!(
+                words.contains(&format!("src value is poison {number}")),
+                "these are not the words of Doris about this row: {words}"
+            );
+        }
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn very_many_dead_letters_end_epochs_early_and_are_all_there() {
+        let source = "file: { path: in/*.jsonl, format: json, validate: true }";
+        let pipeline = Pipeline::into_files(source, "interval: 1h", ", stop_after: 1_000_000");
+        let others = (0..10_000)
+            .map(|number| (number, format!("nonsense {number}").into_bytes()))
+            .collect();
+        let read = write_orders(&pipeline.project.join("in/a.jsonl"), 10_000, &others).await;
+        pipeline.run_to_the_end().await;
+        assert_eq!(pipeline.dead_letters().len(), 10_000);
+        pipeline.assert_each_record_is_in_one_place(&read).await;
+        let epochs = weir(&pipeline.project, &["epochs", "orders", "--json"]);
+        let epochs: Value = serde_json::from_str(&epochs).unwrap();
+        let decisions = epochs["decisions"].as_array().unwrap();
+        let letters: Vec<u64> = decisions
+            .iter()
+            .map(|decision| decision["dead_letters"].as_u64().unwrap())
+            .collect();
+        assert!(
+            letters.iter().all(|letters| *letters <= 1_000),
+            "an epoch ends with a thousand of them: {letters:?}"
+        );
+        assert_eq!(letters.iter().sum::<u64>(), 10_000);
+    }
 }

@@ -190,17 +190,6 @@ mod at_least_once {
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn twenty_kills_at_random_moments_lose_nothing_and_leave_nothing() {
-        let orders = Orders::new(250_000, ", rate: 40_000", "interval: 50ms").await;
-        orders.deliver("at-least-once");
-        killed_twenty_times(&orders).await;
-        let read = expected(250_000, &(0..0), |_, _| 1).await;
-        assert_eq!(in_doris(&orders, &read).await.missing, 0, "in doris");
-        assert_eq!(in_files(&orders, &read).missing, 0, "in files");
-        assert_nothing_is_left(&orders).await;
-    }
-
-    #[tokio::test(flavor = "multi_thread")]
     async fn what_a_target_loses_before_the_decision_is_read_again() {
         let read = expected(ONE_SINK_RECORDS, &(0..0), |_, _| 1).await;
         // A restart would repeat the epoch at other sinks, so three repairs come first.
@@ -287,6 +276,21 @@ mod at_least_once {
             );
         }
     }
+
+    mod kills_long {
+        use super::*;
+
+        #[tokio::test(flavor = "multi_thread")]
+        async fn twenty_kills_at_random_moments_lose_nothing_and_leave_nothing() {
+            let orders = Orders::new(250_000, ", rate: 40_000", "interval: 50ms").await;
+            orders.deliver("at-least-once");
+            killed_twenty_times(&orders).await;
+            let read = expected(250_000, &(0..0), |_, _| 1).await;
+            assert_eq!(in_doris(&orders, &read).await.missing, 0, "in doris");
+            assert_eq!(in_files(&orders, &read).missing, 0, "in files");
+            assert_nothing_is_left(&orders).await;
+        }
+    }
 }
 
 mod at_most_once {
@@ -358,17 +362,6 @@ mod at_most_once {
             shown.iter().any(|(whole, _)| *whole == exact(&with)),
             "one commit was answered: {shown:?}"
         );
-        assert_nothing_is_left(&orders).await;
-    }
-
-    #[tokio::test(flavor = "multi_thread")]
-    async fn twenty_kills_at_random_moments_double_nothing_and_leave_nothing() {
-        let orders = Orders::new(250_000, ", rate: 40_000", "interval: 50ms").await;
-        orders.deliver("at-most-once");
-        killed_twenty_times(&orders).await;
-        let read = expected(250_000, &(0..0), |_, _| 1).await;
-        assert_eq!(in_doris(&orders, &read).await.duplicated, 0, "in doris");
-        assert_eq!(in_files(&orders, &read).duplicated, 0, "in files");
         assert_nothing_is_left(&orders).await;
     }
 
@@ -522,6 +515,21 @@ mod at_most_once {
             "{}",
             end.log
         );
+    }
+
+    mod kills_long {
+        use super::*;
+
+        #[tokio::test(flavor = "multi_thread")]
+        async fn twenty_kills_at_random_moments_double_nothing_and_leave_nothing() {
+            let orders = Orders::new(250_000, ", rate: 40_000", "interval: 50ms").await;
+            orders.deliver("at-most-once");
+            killed_twenty_times(&orders).await;
+            let read = expected(250_000, &(0..0), |_, _| 1).await;
+            assert_eq!(in_doris(&orders, &read).await.duplicated, 0, "in doris");
+            assert_eq!(in_files(&orders, &read).duplicated, 0, "in files");
+            assert_nothing_is_left(&orders).await;
+        }
     }
 }
 

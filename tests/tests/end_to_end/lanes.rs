@@ -69,61 +69,6 @@ fn epoch(name: &str) -> u64 {
     part.unwrap_or_else(|| panic!("{name} names no epoch"))
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn one_large_file_is_read_by_two_lanes_and_by_another_number_after_a_kill_each_record_once_and_in_order()
- {
-    let project = Project::default();
-    let text = orders::lines(LARGE).await;
-    project.write("orders.jsonl", &text);
-    for lanes in [2, 3] {
-        archive(&project, lanes);
-        let end = Host::start_to_crash(&project.join("weir.yaml"), "sink.commit.before:3")
-            .wait()
-            .await;
-        assert_ne!(end.code, Some(0), "{}", end.log);
-    }
-    let splits = project.epochs("orders")[0]["positions"]
-        .as_object()
-        .unwrap()
-        .keys()
-        .cloned()
-        .collect::<Vec<_>>();
-    assert_eq!(
-        splits.len(),
-        2,
-        "the first decision lists both ranges: {splits:?}"
-    );
-    archive(&project, 1);
-    let end = Host::start(&project.join("weir.yaml"), &[]).wait().await;
-    assert_eq!(end.code, Some(0), "{}", end.log);
-
-    let mut read = Records::default();
-    read.add_lines(&text[..]);
-    let mut shown = read.same_hashes();
-    shown.add_folder(&project.join("out"), None);
-    assert_eq!(
-        read.compare(&shown),
-        Comparison {
-            found: LARGE,
-            missing: 0,
-            duplicated: 0
-        }
-    );
-
-    let cut: usize = splits
-        .iter()
-        .find_map(|split| split.split_once("@0-")?.1.parse().ok())
-        .unwrap();
-    let first = text[..cut].iter().filter(|byte| **byte == b'\n').count() as u64;
-    let numbers = numbers(&project.join("out"));
-    let (below, above): (Vec<u64>, Vec<u64>) =
-        numbers.into_iter().partition(|number| *number < first);
-    assert!(
-        below.is_sorted() && above.is_sorted(),
-        "the records of a range are not in its order"
-    );
-}
-
 /// Starts a host, and waits until it writes a second epoch while Doris holds back the first.
 async fn start_two_epochs(orders: &Orders) -> Host {
     orders
@@ -276,4 +221,63 @@ async fn what_one_of_two_lanes_lost_is_filled_anew_and_the_other_sees_nothing_of
         matches!(again[..], [label] if label.contains("-l1-")),
         "{again:?}"
     );
+}
+
+mod on_release_build {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn one_large_file_is_read_by_two_lanes_and_by_another_number_after_a_kill_each_record_once_and_in_order()
+     {
+        let project = Project::default();
+        let text = orders::lines(LARGE).await;
+        project.write("orders.jsonl", &text);
+        for lanes in [2, 3] {
+            archive(&project, lanes);
+            let end = Host::start_to_crash(&project.join("weir.yaml"), "sink.commit.before:3")
+                .wait()
+                .await;
+            assert_ne!(end.code, Some(0), "{}", end.log);
+        }
+        let splits = project.epochs("orders")[0]["positions"]
+            .as_object()
+            .unwrap()
+            .keys()
+            .cloned()
+            .collect::<Vec<_>>();
+        assert_eq!(
+            splits.len(),
+            2,
+            "the first decision lists both ranges: {splits:?}"
+        );
+        archive(&project, 1);
+        let end = Host::start(&project.join("weir.yaml"), &[]).wait().await;
+        assert_eq!(end.code, Some(0), "{}", end.log);
+
+        let mut read = Records::default();
+        read.add_lines(&text[..]);
+        let mut shown = read.same_hashes();
+        shown.add_folder(&project.join("out"), None);
+        assert_eq!(
+            read.compare(&shown),
+            Comparison {
+                found: LARGE,
+                missing: 0,
+                duplicated: 0
+            }
+        );
+
+        let cut: usize = splits
+            .iter()
+            .find_map(|split| split.split_once("@0-")?.1.parse().ok())
+            .unwrap();
+        let first = text[..cut].iter().filter(|byte| **byte == b'\n').count() as u64;
+        let numbers = numbers(&project.join("out"));
+        let (below, above): (Vec<u64>, Vec<u64>) =
+            numbers.into_iter().partition(|number| *number < first);
+        assert!(
+            below.is_sorted() && above.is_sorted(),
+            "the records of a range are not in its order"
+        );
+    }
 }

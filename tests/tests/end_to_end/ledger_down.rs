@@ -84,80 +84,84 @@ async fn a_database_that_is_gone_for_seconds_stalls_the_pipeline_and_loses_nothi
     orders.assert_exactly_once().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_host_that_is_started_while_the_database_is_gone_stands_by_and_one_that_may_not_wait_ends()
- {
-    let mut server = Server::start();
-    let orders = orders_at(&with_schema(server.url()), 100_000).await;
-    server.crash();
-    let host = Host::start(&orders.config, &[]);
-    host.says("standing by until the ledger can be reached")
-        .await;
-    let end = Host::start(&orders.config, &["--no-wait"]).wait().await;
-    assert!(
-        end.code != Some(0) && end.log.contains("error[ledger-unavailable]"),
-        "{}",
-        end.log
-    );
-    server.recover();
-    let end = host.wait().await;
-    assert_eq!(end.code, Some(0), "{}", end.log);
-    orders.assert_exactly_once().await;
-}
+mod kills_long {
+    use super::*;
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_host_whose_connections_are_cut_again_and_again_shows_each_record_once() {
-    let orders = orders_at(&url_of_new_schema(), 250_000).await;
-    let mut host = Host::start(&orders.config, &[]);
-    eventually("some epochs are visible", async || {
-        orders.visible().await > 2_000
-    })
-    .await;
-    let (_, schema) = orders.ledger.rsplit_once("schema=").unwrap();
-    let cut = format!(
-        "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'weir \
-         {schema}'"
-    );
-    let mut other = Session::new(&orders.ledger);
-    let mut ended = 0;
-    eventually("many connections were cut", async || {
-        ended += other.run(&cut).len();
-        tokio::time::sleep(Duration::from_millis(100)).await;
-        ended >= CUT || host.has_ended()
-    })
-    .await;
-    assert!(!host.has_ended(), "{}", host.read_log());
-    let end = host.wait().await;
-    assert_eq!(end.code, Some(0), "{}", end.log);
-    orders.assert_exactly_once().await;
-}
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_host_that_is_started_while_the_database_is_gone_stands_by_and_one_that_may_not_wait_ends()
+     {
+        let mut server = Server::start();
+        let orders = orders_at(&with_schema(server.url()), 100_000).await;
+        server.crash();
+        let host = Host::start(&orders.config, &[]);
+        host.says("standing by until the ledger can be reached")
+            .await;
+        let end = Host::start(&orders.config, &["--no-wait"]).wait().await;
+        assert!(
+            end.code != Some(0) && end.log.contains("error[ledger-unavailable]"),
+            "{}",
+            end.log
+        );
+        server.recover();
+        let end = host.wait().await;
+        assert_eq!(end.code, Some(0), "{}", end.log);
+        orders.assert_exactly_once().await;
+    }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn hosts_that_are_killed_on_a_shared_ledger_show_each_record_once() {
-    let orders = orders_at(&url_of_new_schema(), 100_000).await;
-    for round in 1..=3_u64 {
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_host_whose_connections_are_cut_again_and_again_shows_each_record_once() {
+        let orders = orders_at(&url_of_new_schema(), 250_000).await;
         let mut host = Host::start(&orders.config, &[]);
-        eventually("more is visible", async || {
-            orders.visible().await > round * 10_000 || host.has_ended()
+        eventually("some epochs are visible", async || {
+            orders.visible().await > 2_000
         })
         .await;
+        let (_, schema) = orders.ledger.rsplit_once("schema=").unwrap();
+        let cut = format!(
+            "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = \
+             'weir {schema}'"
+        );
+        let mut other = Session::new(&orders.ledger);
+        let mut ended = 0;
+        eventually("many connections were cut", async || {
+            ended += other.run(&cut).len();
+            tokio::time::sleep(Duration::from_millis(100)).await;
+            ended >= CUT || host.has_ended()
+        })
+        .await;
+        assert!(!host.has_ended(), "{}", host.read_log());
+        let end = host.wait().await;
+        assert_eq!(end.code, Some(0), "{}", end.log);
+        orders.assert_exactly_once().await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn hosts_that_are_killed_on_a_shared_ledger_show_each_record_once() {
+        let orders = orders_at(&url_of_new_schema(), 100_000).await;
+        for round in 1..=3_u64 {
+            let mut host = Host::start(&orders.config, &[]);
+            eventually("more is visible", async || {
+                orders.visible().await > round * 10_000 || host.has_ended()
+            })
+            .await;
+            assert!(
+                host.kill().await,
+                "it ended before it was killed:\n{}",
+                host.read_log()
+            );
+        }
+        let end = Host::start(&orders.config, &[]).wait().await;
+        assert_eq!(end.code, Some(0), "{}", end.log);
+        orders.assert_exactly_once().await;
         assert!(
-            host.kill().await,
-            "it ended before it was killed:\n{}",
-            host.read_log()
+            !orders.project.epochs("orders").is_empty(),
+            "`weir epochs` reads the ledger"
+        );
+        assert_eq!(
+            end.log.matches("created a new, empty ledger").count(),
+            1,
+            "{}",
+            end.log
         );
     }
-    let end = Host::start(&orders.config, &[]).wait().await;
-    assert_eq!(end.code, Some(0), "{}", end.log);
-    orders.assert_exactly_once().await;
-    assert!(
-        !orders.project.epochs("orders").is_empty(),
-        "`weir epochs` reads the ledger"
-    );
-    assert_eq!(
-        end.log.matches("created a new, empty ledger").count(),
-        1,
-        "{}",
-        end.log
-    );
 }

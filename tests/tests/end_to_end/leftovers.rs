@@ -55,34 +55,38 @@ async fn a_load_that_reaches_doris_after_the_host_was_killed_and_restarted_leave
     orders.assert_exactly_once().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn the_time_in_which_a_load_may_still_arrive_begins_anew_with_every_host_and_goes_on_through_a_hosts_own_restarts()
- {
-    let orders = killed_with_a_load_on_its_way(300_000).await;
-    let first_gone = Instant::now();
+mod on_release_build {
+    use super::*;
 
-    // One that is killed before that time is over, and one that fails and raises another generation
-    // within it.
-    let begun = orders.emulator.loads_begun().await;
-    let mut host = Host::start(&orders.config, &[]);
-    goes_on(&orders, begun).await;
-    tokio::time::sleep(SETTLE / 2).await;
-    assert!(host.kill().await);
-    // Twice: a load of the host that was killed may still be the first one.
-    orders
-        .emulator
-        .arm(Fault::new(FaultName::LoadFail).times(2))
-        .await;
-    let host = Host::start_as("third", &orders.config, &[], &[]);
-    host.says("reading again from the last decision").await;
-    let begun = orders.emulator.loads_begun().await;
-    goes_on(&orders, begun).await;
-    // The first host has been gone for longer than its loads may take to arrive; the third one
-    // cannot know that.
-    tokio::time::sleep((SETTLE + Duration::from_secs(1)).saturating_sub(first_gone.elapsed()))
-        .await;
-    orders.emulator.release_held_loads().await;
-    let end = host.wait().await;
-    assert_eq!(end.code, Some(0), "{}", end.log);
-    orders.assert_exactly_once().await;
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_time_in_which_a_load_may_still_arrive_begins_anew_with_every_host_and_goes_on_through_a_hosts_own_restarts()
+     {
+        let orders = killed_with_a_load_on_its_way(300_000).await;
+        let first_gone = Instant::now();
+
+        // One that is killed before that time is over, and one that fails and raises another
+        // generation within it.
+        let begun = orders.emulator.loads_begun().await;
+        let mut host = Host::start(&orders.config, &[]);
+        goes_on(&orders, begun).await;
+        tokio::time::sleep(SETTLE / 2).await;
+        assert!(host.kill().await);
+        // Twice: a load of the host that was killed may still be the first one.
+        orders
+            .emulator
+            .arm(Fault::new(FaultName::LoadFail).times(2))
+            .await;
+        let host = Host::start_as("third", &orders.config, &[], &[]);
+        host.says("reading again from the last decision").await;
+        let begun = orders.emulator.loads_begun().await;
+        goes_on(&orders, begun).await;
+        // The first host has been gone for longer than its loads may take to arrive; the third one
+        // cannot know that.
+        tokio::time::sleep((SETTLE + Duration::from_secs(1)).saturating_sub(first_gone.elapsed()))
+            .await;
+        orders.emulator.release_held_loads().await;
+        let end = host.wait().await;
+        assert_eq!(end.code, Some(0), "{}", end.log);
+        orders.assert_exactly_once().await;
+    }
 }

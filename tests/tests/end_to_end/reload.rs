@@ -82,83 +82,6 @@ async fn a_pipeline_is_added_and_removed_while_another_runs_undisturbed() {
     finish(&orders, host).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_mistake_changes_nothing_and_the_log_names_what_needs_a_restart() {
-    let (orders, host) = running().await;
-    reload(
-        &orders,
-        &host,
-        ("checkpoint:", "chekpoint:"),
-        "config-unknown-key",
-    )
-    .await;
-    edit(&orders.config, "chekpoint:", "lanes: 2\n    checkpoint:");
-    reload(
-        &orders,
-        &host,
-        ("weir.db", "other.db"),
-        "a change of `ledger` needs a restart",
-    )
-    .await;
-    assert_eq!(
-        (
-            host.read_log().matches("reload-refused").count(),
-            generations(&host)
-        ),
-        (2, 1)
-    );
-    edit(&orders.config, "other.db", "weir.db");
-    reload(
-        &orders,
-        &host,
-        ("127.0.0.1:0", "127.0.0.2:0"),
-        "a change of `admin` needs a restart",
-    )
-    .await;
-    eventually("the other change is applied", async || {
-        generations(&host) == 2
-    })
-    .await;
-    finish(&orders, host).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn kills_in_the_middle_of_reloads_lose_and_double_nothing() {
-    let (orders, mut host) = running().await;
-    let mut moments = Moments::new("kills among reloads");
-    for round in 0..8 {
-        orders.lanes(2 + round % 2);
-        signal(host.pid(), "HUP");
-        tokio::time::sleep(moments.within(Duration::from_millis(150))).await;
-        assert!(host.kill().await);
-        let before = generations(&host);
-        host = Host::start(&orders.config, &[]);
-        eventually("the next host runs", async || generations(&host) > before).await;
-    }
-    finish(&orders, host).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_pipeline_that_is_removed_while_it_owes_commits_shows_as_stopped_until_it_is_back() {
-    let (orders, host) = running().await;
-    let admin = host.admin().await;
-    orders.emulator.fail_commits(true).await;
-    eventually("two epochs wait", async || {
-        orders.emulator.unfinished().await >= 2
-    })
-    .await;
-    let whole = std::fs::read_to_string(&orders.config).unwrap();
-    let without = format!("{}{WITH_SECOND}", whole.split_once(PIPELINES).unwrap().0);
-    reload(&orders, &host, (&whole, &without), "unsettled-obligations").await;
-    eventually("the host is unhealthy", async || {
-        get(&admin, "/health").0 == 503
-    })
-    .await;
-    orders.emulator.fail_commits(false).await;
-    reload(&orders, &host, (&without, &whole), r#"added=["orders"]"#).await;
-    finish(&orders, host).await;
-}
-
 mod on_postgres {
     use serde_json::json;
     use weir_tests::database::Database;
@@ -194,5 +117,90 @@ mod on_postgres {
         })
         .await;
         assert_eq!(generations(&host), 1);
+    }
+}
+
+mod kills_long {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn kills_in_the_middle_of_reloads_lose_and_double_nothing() {
+        let (orders, mut host) = running().await;
+        let mut moments = Moments::new("kills among reloads");
+        for round in 0..8 {
+            orders.lanes(2 + round % 2);
+            signal(host.pid(), "HUP");
+            tokio::time::sleep(moments.within(Duration::from_millis(150))).await;
+            assert!(host.kill().await);
+            let before = generations(&host);
+            host = Host::start(&orders.config, &[]);
+            eventually("the next host runs", async || generations(&host) > before).await;
+        }
+        finish(&orders, host).await;
+    }
+}
+
+mod on_release_build {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_mistake_changes_nothing_and_the_log_names_what_needs_a_restart() {
+        let (orders, host) = running().await;
+        reload(
+            &orders,
+            &host,
+            ("checkpoint:", "chekpoint:"),
+            "config-unknown-key",
+        )
+        .await;
+        edit(&orders.config, "chekpoint:", "lanes: 2\n    checkpoint:");
+        reload(
+            &orders,
+            &host,
+            ("weir.db", "other.db"),
+            "a change of `ledger` needs a restart",
+        )
+        .await;
+        assert_eq!(
+            (
+                host.read_log().matches("reload-refused").count(),
+                generations(&host)
+            ),
+            (2, 1)
+        );
+        edit(&orders.config, "other.db", "weir.db");
+        reload(
+            &orders,
+            &host,
+            ("127.0.0.1:0", "127.0.0.2:0"),
+            "a change of `admin` needs a restart",
+        )
+        .await;
+        eventually("the other change is applied", async || {
+            generations(&host) == 2
+        })
+        .await;
+        finish(&orders, host).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_pipeline_that_is_removed_while_it_owes_commits_shows_as_stopped_until_it_is_back() {
+        let (orders, host) = running().await;
+        let admin = host.admin().await;
+        orders.emulator.fail_commits(true).await;
+        eventually("two epochs wait", async || {
+            orders.emulator.unfinished().await >= 2
+        })
+        .await;
+        let whole = std::fs::read_to_string(&orders.config).unwrap();
+        let without = format!("{}{WITH_SECOND}", whole.split_once(PIPELINES).unwrap().0);
+        reload(&orders, &host, (&whole, &without), "unsettled-obligations").await;
+        eventually("the host is unhealthy", async || {
+            get(&admin, "/health").0 == 503
+        })
+        .await;
+        orders.emulator.fail_commits(false).await;
+        reload(&orders, &host, (&without, &whole), r#"added=["orders"]"#).await;
+        finish(&orders, host).await;
     }
 }

@@ -182,92 +182,6 @@ mod on_postgres {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn a_thousand_letters_of_two_sinks_arrive_once_through_twenty_kills() {
-        let (project, db) = (Project::default(), Database::default());
-        db.sql(
-            "create table a (id int constraint c check (id >= 700)); create table b (id int \
-             constraint c check (id not between 400 and 999))",
-        );
-        project.write(
-            "in.csv",
-            (0..1200).fold("id\n".to_owned(), |text, id| format!("{text}{id}\n")),
-        );
-        let sinks = format!(
-            "a: {{ {} }}, b: {{ {} }}",
-            db.sink(&json!({ "table": "a" })),
-            db.sink(&json!({ "table": "b", "mode": "staged" }))
-        );
-        let (keys, address) = db.config(&json!({}));
-        let password: String = keys["password"]
-            .as_str()
-            .unwrap()
-            .bytes()
-            .map(|byte| format!("%{byte:02X}"))
-            .collect();
-        let ledger = format!(
-            "postgres://{0}:{password}@{address}/{0}",
-            keys["user"].as_str().unwrap()
-        );
-        let config = configure(
-            &project,
-            &ledger,
-            "path: in.csv, format: csv",
-            &sinks,
-            "checkpoint: { records: 1000 }",
-        );
-        project.run(0).await;
-        assert_eq!(lines(&project, "dead").len(), 1000);
-        db.sql(
-            "alter table a drop constraint c; alter table b drop constraint c; alter table b add \
-             constraint c check (id <> 999)",
-        );
-        edit(&config, "records: 1000", "records: 20");
-        let points = [
-            "ledger.note",
-            "sink.precommit",
-            "ledger.decide",
-            "sink.commit",
-            "sink.invoke",
-        ]
-        .map(|step| ["before", "after"].map(|side| format!("{step}.{side}:2")));
-        for point in points.as_flattened().iter().cycle().take(20) {
-            let mut command = Command::new(paths::binary("weir-faults"));
-            command
-                .args(["replay", "orders", "--config"])
-                .arg(&config)
-                .env("WEIR_CRASH_AT", point)
-                .stdin(Stdio::null());
-            let end = command.output().unwrap();
-            assert_eq!(end.status.code(), None, "{point}: {end:?}");
-        }
-        says(
-            &replay(&project, &[], 8).await,
-            &["sink b refused 1 record again"],
-        );
-        db.sql("alter table b drop constraint c");
-        for _ in 0..2 {
-            replay(&project, &[], 0).await;
-        }
-        project.run(0).await;
-        assert_eq!(
-            [
-                "a",
-                "b",
-                "(select distinct id from a) t",
-                "(select distinct id from b) t"
-            ]
-            .map(|rows| db.count(rows)),
-            [1200; 4]
-        );
-        let left = [
-            "pg_prepared_xacts where database = current_database()",
-            "pg_tables where tablename like 'stage%'",
-            "weir.replay_record",
-        ];
-        assert_eq!(left.map(|rows| db.count(rows)), [0; 3]);
-    }
-
-    #[tokio::test(flavor = "multi_thread")]
     async fn a_change_needs_soft_deletes_and_keeps_its_version() {
         let (project, db) = (Project::default(), Database::default());
         db.sql(
@@ -343,5 +257,95 @@ mod on_postgres {
         );
         replay(&project, &[export.to_str().unwrap()], 0).await;
         assert_eq!(lines(&project, "out"), ["1,a", "id,note"]);
+    }
+
+    mod kills_long {
+        use super::*;
+
+        #[tokio::test(flavor = "multi_thread")]
+        async fn a_thousand_letters_of_two_sinks_arrive_once_through_twenty_kills() {
+            let (project, db) = (Project::default(), Database::default());
+            db.sql(
+                "create table a (id int constraint c check (id >= 700)); create table b (id int \
+                 constraint c check (id not between 400 and 999))",
+            );
+            project.write(
+                "in.csv",
+                (0..1200).fold("id\n".to_owned(), |text, id| format!("{text}{id}\n")),
+            );
+            let sinks = format!(
+                "a: {{ {} }}, b: {{ {} }}",
+                db.sink(&json!({ "table": "a" })),
+                db.sink(&json!({ "table": "b", "mode": "staged" }))
+            );
+            let (keys, address) = db.config(&json!({}));
+            let password: String = keys["password"]
+                .as_str()
+                .unwrap()
+                .bytes()
+                .map(|byte| format!("%{byte:02X}"))
+                .collect();
+            let ledger = format!(
+                "postgres://{0}:{password}@{address}/{0}",
+                keys["user"].as_str().unwrap()
+            );
+            let config = configure(
+                &project,
+                &ledger,
+                "path: in.csv, format: csv",
+                &sinks,
+                "checkpoint: { records: 1000 }",
+            );
+            project.run(0).await;
+            assert_eq!(lines(&project, "dead").len(), 1000);
+            db.sql(
+                "alter table a drop constraint c; alter table b drop constraint c; alter table b \
+                 add constraint c check (id <> 999)",
+            );
+            edit(&config, "records: 1000", "records: 20");
+            let points = [
+                "ledger.note",
+                "sink.precommit",
+                "ledger.decide",
+                "sink.commit",
+                "sink.invoke",
+            ]
+            .map(|step| ["before", "after"].map(|side| format!("{step}.{side}:2")));
+            for point in points.as_flattened().iter().cycle().take(20) {
+                let mut command = Command::new(paths::binary("weir-faults"));
+                command
+                    .args(["replay", "orders", "--config"])
+                    .arg(&config)
+                    .env("WEIR_CRASH_AT", point)
+                    .stdin(Stdio::null());
+                let end = command.output().unwrap();
+                assert_eq!(end.status.code(), None, "{point}: {end:?}");
+            }
+            says(
+                &replay(&project, &[], 8).await,
+                &["sink b refused 1 record again"],
+            );
+            db.sql("alter table b drop constraint c");
+            for _ in 0..2 {
+                replay(&project, &[], 0).await;
+            }
+            project.run(0).await;
+            assert_eq!(
+                [
+                    "a",
+                    "b",
+                    "(select distinct id from a) t",
+                    "(select distinct id from b) t"
+                ]
+                .map(|rows| db.count(rows)),
+                [1200; 4]
+            );
+            let left = [
+                "pg_prepared_xacts where database = current_database()",
+                "pg_tables where tablename like 'stage%'",
+                "weir.replay_record",
+            ];
+            assert_eq!(left.map(|rows| db.count(rows)), [0; 3]);
+        }
     }
 }

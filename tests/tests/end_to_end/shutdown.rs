@@ -140,33 +140,6 @@ async fn a_stop_while_the_ledger_cannot_be_reached_waits_for_it_and_finishes_the
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stop_while_the_ledger_stays_out_of_reach_ends_in_a_coded_error_and_the_next_start_finds_out_what_was_decided()
- {
-    let orders = Orders::new(120_000, ", rate: 20_000", "interval: 100ms").await;
-    let host = Host::start(&orders.config, &[]);
-    eventually("some epochs are visible", async || {
-        orders.visible().await > 2_000
-    })
-    .await;
-    let lock = Lock::write(&orders.project.join("weir.db"));
-    host.says("is decided; asking again").await;
-    host.terminate();
-    let asked = std::time::Instant::now();
-    let end = host.wait().await;
-    assert_eq!(end.code, Some(4), "{}", end.log);
-    assert!(end.log.contains("error[ledger-unavailable]"), "{}", end.log);
-    assert!(
-        asked.elapsed() < std::time::Duration::from_secs(60),
-        "{:?}",
-        asked.elapsed()
-    );
-    drop(lock);
-    let end = Host::start(&orders.config, &[]).wait().await;
-    assert_eq!(end.code, Some(0), "{}", end.log);
-    orders.assert_exactly_once().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_terminal_that_closes_ends_a_host_as_sigterm_does() {
     let orders = Orders::new(1_000_000_000, ", rate: 1_000", "interval: 200ms").await;
     // Whatever started the tests may ignore SIGHUP.
@@ -214,4 +187,35 @@ async fn a_host_whose_log_cannot_be_written_and_that_has_no_folder_of_its_own_de
     let ended = tokio::time::timeout(PATIENCE, host.kill_on_drop(true).status()).await;
     assert_eq!(ended.expect("it ends").unwrap().code(), Some(0));
     orders.assert_exactly_once().await;
+}
+
+mod outages_long {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_stop_while_the_ledger_stays_out_of_reach_ends_in_a_coded_error_and_the_next_start_finds_out_what_was_decided()
+     {
+        let orders = Orders::new(120_000, ", rate: 20_000", "interval: 100ms").await;
+        let host = Host::start(&orders.config, &[]);
+        eventually("some epochs are visible", async || {
+            orders.visible().await > 2_000
+        })
+        .await;
+        let lock = Lock::write(&orders.project.join("weir.db"));
+        host.says("is decided; asking again").await;
+        host.terminate();
+        let asked = std::time::Instant::now();
+        let end = host.wait().await;
+        assert_eq!(end.code, Some(4), "{}", end.log);
+        assert!(end.log.contains("error[ledger-unavailable]"), "{}", end.log);
+        assert!(
+            asked.elapsed() < std::time::Duration::from_secs(60),
+            "{:?}",
+            asked.elapsed()
+        );
+        drop(lock);
+        let end = Host::start(&orders.config, &[]).wait().await;
+        assert_eq!(end.code, Some(0), "{}", end.log);
+        orders.assert_exactly_once().await;
+    }
 }

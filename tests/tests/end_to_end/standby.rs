@@ -5,10 +5,17 @@ use weir_tests::host::{Host, eventually};
 use crate::end_to_end::fixture::{Database, Orders, on_both_databases};
 
 on_both_databases! {
-    a_second_host_says_once_who_holds_the_ledger_and_goes_on_when_that_one_ends,
     a_host_that_was_killed_is_replaced_at_once,
-    a_host_that_is_asked_to_stop_while_it_stands_by_ends_well_and_has_done_nothing,
-    of_three_hosts_each_goes_on_where_the_one_before_was_killed,
+}
+
+mod kills_long {
+    use super::*;
+
+    on_both_databases! {
+        a_host_that_is_asked_to_stop_while_it_stands_by_ends_well_and_has_done_nothing,
+        a_second_host_says_once_who_holds_the_ledger_and_goes_on_when_that_one_ends,
+        of_three_hosts_each_goes_on_where_the_one_before_was_killed,
+    }
 }
 
 /// Orders that take some eight seconds.

@@ -55,32 +55,36 @@ async fn a_stop_while_the_target_is_down_says_that_commits_are_outstanding_and_t
     orders.assert_exactly_once().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_stop_after_a_failure_with_the_target_down_says_that_something_is_outstanding() {
-    let orders = Orders::new(100_000, ", rate: 20_000", "interval: 100ms").await;
-    let host = Host::start(&orders.config, &[]);
-    eventually("some epochs are visible", async || {
-        orders.visible().await > 2_000
-    })
-    .await;
-    // An outage alone may meet a commit first, which is repeated without a restart.
-    orders
-        .emulator
-        .arm(Fault::new(FaultName::LoadFail).times(1_000_000))
-        .await;
-    host.says("reading again from the last decision").await;
-    orders
-        .emulator
-        .arm(Fault::new(FaultName::Outage).times(1_000_000))
-        .await;
-    host.terminate();
-    let end = host.wait().await;
-    assert_eq!(end.code, Some(6), "{}", end.log);
+mod outages_long {
+    use super::*;
 
-    for fault in [FaultName::LoadFail, FaultName::Outage] {
-        orders.emulator.arm(Fault::new(fault).times(0)).await;
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_stop_after_a_failure_with_the_target_down_says_that_something_is_outstanding() {
+        let orders = Orders::new(100_000, ", rate: 20_000", "interval: 100ms").await;
+        let host = Host::start(&orders.config, &[]);
+        eventually("some epochs are visible", async || {
+            orders.visible().await > 2_000
+        })
+        .await;
+        // An outage alone may meet a commit first, which is repeated without a restart.
+        orders
+            .emulator
+            .arm(Fault::new(FaultName::LoadFail).times(1_000_000))
+            .await;
+        host.says("reading again from the last decision").await;
+        orders
+            .emulator
+            .arm(Fault::new(FaultName::Outage).times(1_000_000))
+            .await;
+        host.terminate();
+        let end = host.wait().await;
+        assert_eq!(end.code, Some(6), "{}", end.log);
+
+        for fault in [FaultName::LoadFail, FaultName::Outage] {
+            orders.emulator.arm(Fault::new(fault).times(0)).await;
+        }
+        let end = Host::start(&orders.config, &[]).wait().await;
+        assert_eq!(end.code, Some(0), "{}", end.log);
+        orders.assert_exactly_once().await;
     }
-    let end = Host::start(&orders.config, &[]).wait().await;
-    assert_eq!(end.code, Some(0), "{}", end.log);
-    orders.assert_exactly_once().await;
 }

@@ -126,27 +126,6 @@ async fn a_dropped_plugin_takes_over_and_a_broken_file_changes_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_file_that_is_still_open_for_writing_waits() {
-    let project = project();
-    let (host, config) = (
-        start(&project, &["--watch"]).await,
-        project.join("weir.yaml"),
-    );
-    let text = fs::read_to_string(&config).unwrap();
-    let mut copy = fs::File::create(&config).unwrap();
-    // It is valid as far as it goes.
-    copy.write_all(text.replace(RATE, "").as_bytes()).unwrap();
-    host.says(&format!(
-        "process {} still writes to it",
-        std::process::id()
-    ))
-    .await;
-    assert!(!host.read_log().contains("reload"), "{}", host.read_log());
-    drop(copy);
-    ends_with_each_record_once(&project, host).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn renames_swapped_links_and_secret_files_are_changes() {
     let project = project();
     let text = fs::read_to_string(project.join("weir.yaml")).unwrap();
@@ -180,26 +159,51 @@ async fn renames_swapped_links_and_secret_files_are_changes() {
     ends_with_each_record_once(&project, host).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn without_the_flag_the_log_says_once_that_a_file_waits() {
-    let project = project();
-    let host = start(&project, &[]).await;
-    answer(
-        &host,
-        || drop(project.write(PLUGIN, build(1))),
-        "mine.wasm has changed, and waits for SIGHUP",
-    )
-    .await;
-    project.write(PLUGIN, build(2));
-    let log = answer(
-        &host,
-        || edit(&project.join("weir.yaml"), RATE, ""),
-        "weir.yaml has changed, and waits for SIGHUP",
-    )
-    .await;
-    assert!(!host.read_log().contains(RELOADED), "{log}");
-    signal(host.pid(), "HUP");
-    let log = ends_with_each_record_once(&project, host).await;
-    says(&log, &[r#"changed_plugins=["mine"]"#]);
-    assert_eq!(log.matches("waits for SIGHUP").count(), 2, "{log}");
+mod kills_long {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_file_that_is_still_open_for_writing_waits() {
+        let project = project();
+        let (host, config) = (
+            start(&project, &["--watch"]).await,
+            project.join("weir.yaml"),
+        );
+        let text = fs::read_to_string(&config).unwrap();
+        let mut copy = fs::File::create(&config).unwrap();
+        // It is valid as far as it goes.
+        copy.write_all(text.replace(RATE, "").as_bytes()).unwrap();
+        host.says(&format!(
+            "process {} still writes to it",
+            std::process::id()
+        ))
+        .await;
+        assert!(!host.read_log().contains("reload"), "{}", host.read_log());
+        drop(copy);
+        ends_with_each_record_once(&project, host).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn without_the_flag_the_log_says_once_that_a_file_waits() {
+        let project = project();
+        let host = start(&project, &[]).await;
+        answer(
+            &host,
+            || drop(project.write(PLUGIN, build(1))),
+            "mine.wasm has changed, and waits for SIGHUP",
+        )
+        .await;
+        project.write(PLUGIN, build(2));
+        let log = answer(
+            &host,
+            || edit(&project.join("weir.yaml"), RATE, ""),
+            "weir.yaml has changed, and waits for SIGHUP",
+        )
+        .await;
+        assert!(!host.read_log().contains(RELOADED), "{log}");
+        signal(host.pid(), "HUP");
+        let log = ends_with_each_record_once(&project, host).await;
+        says(&log, &[r#"changed_plugins=["mine"]"#]);
+        assert_eq!(log.matches("waits for SIGHUP").count(), 2, "{log}");
+    }
 }

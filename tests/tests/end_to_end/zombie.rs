@@ -15,8 +15,15 @@ use crate::end_to_end::frozen_with_locks::freeze_without_locks;
 on_both_databases! {
     one_that_was_frozen_while_it_was_busy_decides_nothing_and_calls_nothing_more,
     one_that_was_frozen_while_it_was_idle_sends_nothing_at_all_although_there_is_something_to_read,
-    a_commit_that_it_had_sent_and_that_arrives_when_another_host_has_made_it_does_no_harm,
-    a_load_that_it_had_sent_and_that_arrives_within_its_longest_call_is_swept,
+}
+
+mod kills_long {
+    use super::*;
+
+    on_both_databases! {
+        a_commit_that_it_had_sent_and_that_arrives_when_another_host_has_made_it_does_no_harm,
+        a_load_that_it_had_sent_and_that_arrives_within_its_longest_call_is_swept,
+    }
 }
 
 const RECORDS: u64 = 200_000;

@@ -256,28 +256,32 @@ async fn all_that_cannot_run_on_flink_is_refused_by_name_before_a_ledger_exists(
     assert!(!project.join("weir.db").exists());
 }
 
-/// The job's graph is made of the description alone.
-#[tokio::test(flavor = "multi_thread")]
-async fn the_description_has_no_secret_of_the_source() {
-    let pipe = crate::kafka::access::secure_pipe();
-    let password = std::fs::read_to_string(pipe.kafka.folder.join("password")).unwrap();
-    pipe.project.write("secret", &password);
-    let keys = "tls: true, ca_file: ca.pem, cert_file: client.pem, key_file: client.key, sasl: { mechanism: PLAIN, user: weir, password: '${file:secret}' }, \
+mod servers_long {
+    use super::*;
+
+    /// The job's graph is made of the description alone.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_description_has_no_secret_of_the_source() {
+        let pipe = crate::kafka::access::secure_pipe();
+        let password = std::fs::read_to_string(pipe.kafka.folder.join("password")).unwrap();
+        pipe.project.write("secret", &password);
+        let keys = "tls: true, ca_file: ca.pem, cert_file: client.pem, key_file: client.key, sasl: { mechanism: PLAIN, user: weir, password: '${file:secret}' }, \
                 format: registry, registry: { url: 'https://127.0.0.1:1', user: weir, password: '${file:secret}' }";
-    let source = format!(
-        "kafka: {{ brokers: ['{}'], topics: [{}], {keys} }}",
-        pipe.kafka.secure[1], pipe.input
-    );
-    pipe.project.config(
-        &paths::plugins(),
-        &format!(
-            "orders: {{ source: {{ {source} }}, sinks: {{ out: {{ {} }} }} }}",
-            pipe.sink("")
-        ),
-    );
-    let given = submitted(&pipe.project, &[]).await;
-    assert!(
-        given.contains("secret}") && !given.contains(&password) && !given.contains("PRIVATE"),
-        "{given}"
-    );
+        let source = format!(
+            "kafka: {{ brokers: ['{}'], topics: [{}], {keys} }}",
+            pipe.kafka.secure[1], pipe.input
+        );
+        pipe.project.config(
+            &paths::plugins(),
+            &format!(
+                "orders: {{ source: {{ {source} }}, sinks: {{ out: {{ {} }} }} }}",
+                pipe.sink("")
+            ),
+        );
+        let given = submitted(&pipe.project, &[]).await;
+        assert!(
+            given.contains("secret}") && !given.contains(&password) && !given.contains("PRIVATE"),
+            "{given}"
+        );
+    }
 }

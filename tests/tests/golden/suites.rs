@@ -28,8 +28,8 @@ fn check(table: &str, commands: &str) -> Result<(), String> {
 }
 
 #[test]
-fn a_test_without_a_command_and_a_line_that_claims_too_few_or_too_many_are_found() {
-    let table = "[one]\ngolden::suites::a_test_without\n[other]\n*::suites::\n";
+fn a_test_without_a_command_and_a_line_that_names_no_module_are_found() {
+    let table = "[one]\ngolden::suites::\n[other]\n*::stamps::\n";
     assert_eq!(check(table, "one other"), Ok(()));
     says(
         &check(table, "other").unwrap_err(),
@@ -41,7 +41,7 @@ fn a_test_without_a_command_and_a_line_that_claims_too_few_or_too_many_are_found
     );
     says(
         &check("[one]\ngolden::renamed::\ngolden::suite\n", "one").unwrap_err(),
-        &["renamed::` claims 0", "suite` claims 2"],
+        &["renamed::` claims 0", "suite` must name a module"],
     );
 }
 

@@ -35,83 +35,6 @@ async fn assert_each_order_once(table: &Table, count: u64) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn kills_of_the_host_and_the_catalog_lose_and_double_nothing_beside_maintenance() {
-    let (count, kills) = soak::size((15_000, 5), (300_000, 100));
-    let (project, mut moments) = (Project::default(), Moments::new("iceberg"));
-    let table =
-        Catalog::start().table(&json!({ "partition_by": ["day(created)", "bucket(2, id)"] }));
-    let config = project.quick_config(
-        "file: { path: 'in/*.jsonl', format: json, follow: true }",
-        &table.sink(ORDERS),
-        "lanes: 2",
-    );
-    let (input, lines, (stop, stopped), other) = (
-        project.folder("in"),
-        orders::lines(count).await,
-        mpsc::channel::<()>(),
-        table.clone(),
-    );
-    let maintenance = std::thread::spawn(move || {
-        let orders = (1..).flat_map(|id| {
-            [
-                format!("append/-{id}"),
-                "compact".into(),
-                "rewrite-manifests".into(),
-                "expire".into(),
-            ]
-        });
-        let due = orders.take_while(|_| {
-            stopped.recv_timeout(Duration::from_millis(soak::size(200, 2000)))
-                == Err(RecvTimeoutError::Timeout)
-        });
-        due.filter(|order| other.try_java(order).is_ok())
-            .collect::<Vec<_>>()
-    });
-    let lines: Vec<_> = lines.split_inclusive(|byte| *byte == b'\n').collect();
-    for (kill, some) in lines.chunks(count as usize / kills).enumerate() {
-        some.chunks(1500).enumerate().for_each(|(half, lines)| {
-            std::fs::write(
-                input.join(format!("{kill:03}-{half}.jsonl")),
-                lines.concat(),
-            )
-            .unwrap()
-        });
-        let (before, mut host) = (table.files(), Host::start(&config, &[]));
-        host.runs_until("it writes a file", async || {
-            table
-                .files()
-                .iter()
-                .any(|key| key.contains("-00000.") && before.binary_search(key).is_err())
-        })
-        .await;
-        tokio::time::sleep(moments.within(Duration::from_millis(600))).await;
-        if kill % 5 == 2 {
-            let mut server = table.catalog.server.lock().unwrap();
-            server.crash();
-            server.recover();
-        }
-        assert!(host.kill().await);
-    }
-    edit(&config, ", follow: true", "");
-    project.run(0).await;
-    drop(stop);
-    let (done, ids) = (maintenance.join().unwrap(), table.agreed_ids(1));
-    assert_each_order_once(&table, count).await;
-    let appended: Vec<i64> = done
-        .iter()
-        .filter_map(|order| order.strip_prefix("append/")?.parse().ok())
-        .collect();
-    let counts = ["append", "compact", "expire"]
-        .map(|word| done.iter().filter(|order| order.starts_with(word)).count());
-    println!("beside {counts:?} appends, compactions and expiries");
-    assert!(
-        appended.iter().all(|id| ids.contains(id))
-            && !soak::size(done.is_empty(), counts.contains(&0)),
-        "{done:?}"
-    );
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_host_repairs_a_decided_transaction_whose_files_were_removed() {
     let (project, table) = (
         Project::default(),
@@ -273,4 +196,85 @@ async fn a_setting_that_is_not_obeyed_and_a_log_without_an_order_are_named_until
             .map(str::len)
             .eq([4, 4, 4, 8])
     }));
+}
+
+mod on_release_build {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn kills_of_the_host_and_the_catalog_lose_and_double_nothing_beside_maintenance() {
+        let (count, kills) = soak::size((15_000, 5), (300_000, 100));
+        let (project, mut moments) = (Project::default(), Moments::new("iceberg"));
+        let table =
+            Catalog::start().table(&json!({ "partition_by": ["day(created)", "bucket(2, id)"] }));
+        let config = project.quick_config(
+            "file: { path: 'in/*.jsonl', format: json, follow: true }",
+            &table.sink(ORDERS),
+            "lanes: 2",
+        );
+        let (input, lines, (stop, stopped), other) = (
+            project.folder("in"),
+            orders::lines(count).await,
+            mpsc::channel::<()>(),
+            table.clone(),
+        );
+        let maintenance = std::thread::spawn(move || {
+            let orders = (1..).flat_map(|id| {
+                [
+                    format!("append/-{id}"),
+                    "compact".into(),
+                    "rewrite-manifests".into(),
+                    "expire".into(),
+                ]
+            });
+            let due = orders.take_while(|_| {
+                stopped.recv_timeout(Duration::from_millis(soak::size(200, 2000)))
+                    == Err(RecvTimeoutError::Timeout)
+            });
+            due.filter(|order| other.try_java(order).is_ok())
+                .collect::<Vec<_>>()
+        });
+        let lines: Vec<_> = lines.split_inclusive(|byte| *byte == b'\n').collect();
+        for (kill, some) in lines.chunks(count as usize / kills).enumerate() {
+            some.chunks(1500).enumerate().for_each(|(half, lines)| {
+                std::fs::write(
+                    input.join(format!("{kill:03}-{half}.jsonl")),
+                    lines.concat(),
+                )
+                .unwrap()
+            });
+            let (before, mut host) = (table.files(), Host::start(&config, &[]));
+            host.runs_until("it writes a file", async || {
+                table
+                    .files()
+                    .iter()
+                    .any(|key| key.contains("-00000.") && before.binary_search(key).is_err())
+            })
+            .await;
+            tokio::time::sleep(moments.within(Duration::from_millis(600))).await;
+            if kill % 5 == 2 {
+                let mut server = table.catalog.server.lock().unwrap();
+                server.crash();
+                server.recover();
+            }
+            assert!(host.kill().await);
+        }
+        edit(&config, ", follow: true", "");
+        project.run(0).await;
+        drop(stop);
+        let (done, ids) = (maintenance.join().unwrap(), table.agreed_ids(1));
+        assert_each_order_once(&table, count).await;
+        let appended: Vec<i64> = done
+            .iter()
+            .filter_map(|order| order.strip_prefix("append/")?.parse().ok())
+            .collect();
+        let counts = ["append", "compact", "expire"]
+            .map(|word| done.iter().filter(|order| order.starts_with(word)).count());
+        println!("beside {counts:?} appends, compactions and expiries");
+        assert!(
+            appended.iter().all(|id| ids.contains(id))
+                && !soak::size(done.is_empty(), counts.contains(&0)),
+            "{done:?}"
+        );
+    }
 }

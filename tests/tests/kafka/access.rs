@@ -72,161 +72,165 @@ async fn each_login_and_a_client_certificate_work_over_tls_with_a_private_author
     );
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_wrong_password_authority_name_or_certificate_is_named_for_source_and_sink() {
-    let pipe = secure_pipe();
-    let [ssl, sasl] = &SECURE.secure[..] else {
-        panic!("two listeners were expected")
-    };
-    for (broker, keys, files, why) in [
-        (
-            sasl,
-            login("PLAIN", "weir", "a-wrong-one").as_str(),
-            CA,
-            "refuses the login",
-        ),
-        (
-            sasl,
-            &login("SCRAM-SHA-512", "weir", "a-wrong-one"),
-            CA,
-            "refuses the login",
-        ),
-        (ssl, "tls: true", "", "UnknownIssuer"),
-        (
-            &ssl.replace("localhost", "127.0.0.1"),
-            "tls: true",
-            CERTIFICATE,
-            "not valid for name",
-        ),
-        (ssl, "tls: true", CA, "`cert_file`"),
-        (ssl, "tls: false", "", "add `tls: true`"),
-    ] {
-        let [source, sink] = ends(&pipe, broker, keys, files);
-        for (source, sink, code) in [
-            (source, pipe.sink(""), "kafka-refused"),
-            (pipe.source(""), sink, "plugin-refused"),
-        ] {
-            let said = check(&pipe, &source, &sink, false).await;
-            says(&said, &[code, why]);
-            assert!(!said.contains("a-wrong-one"));
-        }
-    }
-}
+mod servers_long {
+    use super::*;
 
-#[tokio::test(flavor = "multi_thread")]
-async fn each_missing_right_is_named_and_the_documented_ones_are_enough() {
-    let pipe = secure_pipe();
-    let [source, sink] = ends(
-        &pipe,
-        &SECURE.secure[1],
-        &login("PLAIN", "guest", &password()),
-        CA,
-    );
-    let (input, output, ids) = (
-        &pipe.input,
-        &pipe.output,
-        "--transactional-id orders --resource-pattern-type prefixed",
-    );
-    SECURE.write(input, [Record::of(1)]);
-    pipe.config_of(&source, &pipe.sink(""), "");
-    says(&pipe.run_as_configured(5).await, &["kafka-not-authorized"]);
-    for (missing, right) in [
-        (
-            "kafka-not-authorized",
-            format!("Write --topic {input} --topic {output}"),
-        ),
-        ("may not read", format!("Read --topic {input}")),
-        ("Write, Read and Describe", format!("Read --topic {output}")),
-        ("on transactional ids", format!("Describe {ids}")),
-        ("on transactional ids", format!("Write {ids}")),
-    ] {
-        says(&check(&pipe, &source, &sink, false).await, &[missing]);
-        SECURE.tool(
-            &format!("AclCommand --add --allow-principal User:guest --operation {right}"),
-            "",
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_check_warns_of_a_schema_registry_compaction_short_retention_and_a_single_replica() {
+        let (kafka, mut pipe) = (&*SECURE, secure_pipe());
+        pipe.input = kafka.create(&unique_name(), 1, &[("cleanup.policy", "compact")]);
+        pipe.output = kafka.create(&unique_name(), 1, &[("retention.ms", "60000")]);
+        kafka.write(
+            &pipe.input,
+            [Record {
+                key: Some("k".into()),
+                ..Record::of("\0\0\0\0\x07avro")
+            }],
+        );
+        let said = check(&pipe, &pipe.source(""), &pipe.sink(""), true).await;
+        says(
+            &said,
+            &[
+                "schema registry",
+                "min.compaction.lag.ms",
+                "retention.ms",
+                "min.insync.replicas",
+            ],
         );
     }
-    check(&pipe, &source, &sink, true).await;
-    pipe.run_as_configured(0).await;
-    assert_eq!(pipe.numbers(), [1]);
-}
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_missing_topic_or_grant_and_a_time_out_that_does_not_fit_are_named() {
-    let (kafka, pipe) = (&*SECURE, secure_pipe());
-    says(
-        &check(
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_missing_topic_or_grant_and_a_time_out_that_does_not_fit_are_named() {
+        let (kafka, pipe) = (&*SECURE, secure_pipe());
+        says(
+            &check(
+                &pipe,
+                &kafka.source("topics: [missing]"),
+                &pipe.sink(""),
+                false,
+            )
+            .await,
+            &["kafka-no-topic", "topic missing"],
+        );
+        let broker = &kafka.brokers[0];
+        let granted = |grant: &str| {
+            pipe.sink("").replace(
+                &format!("tcp: [\"{broker}\"]"),
+                &format!("tcp: ['{grant}']"),
+            )
+        };
+        for (sink, said) in [
+            (
+                kafka.sink("topic: missing"),
+                ["plugin-refused", "topic missing does not exist"],
+            ),
+            (
+                pipe.sink("transaction_timeout: 10s"),
+                ["config-expiry-budget", "checkpoint.interval"],
+            ),
+            (
+                pipe.sink("transaction_timeout: 1h"),
+                ["plugin-refused", "transaction.max.timeout.ms"],
+            ),
+            (
+                granted("127.0.0.1:1"),
+                [
+                    "tcp-not-granted",
+                    &format!("grant: {{ tcp: [\"{broker}\"] }}"),
+                ],
+            ),
+            (
+                granted("*.localhost:1").replace("127.0.0.1", "localhost"),
+                ["tcp-not-granted", "localhost:"],
+            ),
+        ] {
+            says(&check(&pipe, &pipe.source(""), &sink, false).await, &said);
+        }
+        check(
             &pipe,
-            &kafka.source("topics: [missing]"),
-            &pipe.sink(""),
-            false,
+            &pipe.source(""),
+            &granted("127.0.0.0/30:1024-65535"),
+            true,
         )
-        .await,
-        &["kafka-no-topic", "topic missing"],
-    );
-    let broker = &kafka.brokers[0];
-    let granted = |grant: &str| {
-        pipe.sink("").replace(
-            &format!("tcp: [\"{broker}\"]"),
-            &format!("tcp: ['{grant}']"),
-        )
-    };
-    for (sink, said) in [
-        (
-            kafka.sink("topic: missing"),
-            ["plugin-refused", "topic missing does not exist"],
-        ),
-        (
-            pipe.sink("transaction_timeout: 10s"),
-            ["config-expiry-budget", "checkpoint.interval"],
-        ),
-        (
-            pipe.sink("transaction_timeout: 1h"),
-            ["plugin-refused", "transaction.max.timeout.ms"],
-        ),
-        (
-            granted("127.0.0.1:1"),
-            [
-                "tcp-not-granted",
-                &format!("grant: {{ tcp: [\"{broker}\"] }}"),
-            ],
-        ),
-        (
-            granted("*.localhost:1").replace("127.0.0.1", "localhost"),
-            ["tcp-not-granted", "localhost:"],
-        ),
-    ] {
-        says(&check(&pipe, &pipe.source(""), &sink, false).await, &said);
+        .await;
     }
-    check(
-        &pipe,
-        &pipe.source(""),
-        &granted("127.0.0.0/30:1024-65535"),
-        true,
-    )
-    .await;
-}
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_check_warns_of_a_schema_registry_compaction_short_retention_and_a_single_replica() {
-    let (kafka, mut pipe) = (&*SECURE, secure_pipe());
-    pipe.input = kafka.create(&unique_name(), 1, &[("cleanup.policy", "compact")]);
-    pipe.output = kafka.create(&unique_name(), 1, &[("retention.ms", "60000")]);
-    kafka.write(
-        &pipe.input,
-        [Record {
-            key: Some("k".into()),
-            ..Record::of("\0\0\0\0\x07avro")
-        }],
-    );
-    let said = check(&pipe, &pipe.source(""), &pipe.sink(""), true).await;
-    says(
-        &said,
-        &[
-            "schema registry",
-            "min.compaction.lag.ms",
-            "retention.ms",
-            "min.insync.replicas",
-        ],
-    );
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_wrong_password_authority_name_or_certificate_is_named_for_source_and_sink() {
+        let pipe = secure_pipe();
+        let [ssl, sasl] = &SECURE.secure[..] else {
+            panic!("two listeners were expected")
+        };
+        for (broker, keys, files, why) in [
+            (
+                sasl,
+                login("PLAIN", "weir", "a-wrong-one").as_str(),
+                CA,
+                "refuses the login",
+            ),
+            (
+                sasl,
+                &login("SCRAM-SHA-512", "weir", "a-wrong-one"),
+                CA,
+                "refuses the login",
+            ),
+            (ssl, "tls: true", "", "UnknownIssuer"),
+            (
+                &ssl.replace("localhost", "127.0.0.1"),
+                "tls: true",
+                CERTIFICATE,
+                "not valid for name",
+            ),
+            (ssl, "tls: true", CA, "`cert_file`"),
+            (ssl, "tls: false", "", "add `tls: true`"),
+        ] {
+            let [source, sink] = ends(&pipe, broker, keys, files);
+            for (source, sink, code) in [
+                (source, pipe.sink(""), "kafka-refused"),
+                (pipe.source(""), sink, "plugin-refused"),
+            ] {
+                let said = check(&pipe, &source, &sink, false).await;
+                says(&said, &[code, why]);
+                assert!(!said.contains("a-wrong-one"));
+            }
+        }
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn each_missing_right_is_named_and_the_documented_ones_are_enough() {
+        let pipe = secure_pipe();
+        let [source, sink] = ends(
+            &pipe,
+            &SECURE.secure[1],
+            &login("PLAIN", "guest", &password()),
+            CA,
+        );
+        let (input, output, ids) = (
+            &pipe.input,
+            &pipe.output,
+            "--transactional-id orders --resource-pattern-type prefixed",
+        );
+        SECURE.write(input, [Record::of(1)]);
+        pipe.config_of(&source, &pipe.sink(""), "");
+        says(&pipe.run_as_configured(5).await, &["kafka-not-authorized"]);
+        for (missing, right) in [
+            (
+                "kafka-not-authorized",
+                format!("Write --topic {input} --topic {output}"),
+            ),
+            ("may not read", format!("Read --topic {input}")),
+            ("Write, Read and Describe", format!("Read --topic {output}")),
+            ("on transactional ids", format!("Describe {ids}")),
+            ("on transactional ids", format!("Write {ids}")),
+        ] {
+            says(&check(&pipe, &source, &sink, false).await, &[missing]);
+            SECURE.tool(
+                &format!("AclCommand --add --allow-principal User:guest --operation {right}"),
+                "",
+            );
+        }
+        check(&pipe, &source, &sink, true).await;
+        pipe.run_as_configured(0).await;
+        assert_eq!(pipe.numbers(), [1]);
+    }
 }

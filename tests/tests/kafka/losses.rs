@@ -85,100 +85,104 @@ async fn a_topic_that_was_deleted_and_made_again_stops_the_pipeline() {
     assert_eq!(pipe.numbers(), [0, 1, 2, 3, 4, 5, 6]);
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn an_outage_is_waited_for_and_a_truncated_log_is_noticed_by_source_and_sink() {
-    let kafka = Kafka::start(&[]);
-    let (pipe, waiting) = (Pipe::new(&kafka), Pipe::new(&kafka));
-    kafka.write(&pipe.input, (0..80).map(Record::of));
-    kafka.write(&pipe.input, (80..100).map(Record::of));
-    pipe.run("", 0).await;
-    let (mut whole, mut cut) = (
-        Rig::prepared(Topic::new(&kafka)).await,
-        Rig::new(Topic::new(&kafka)).await,
-    );
-    // Two batches. The first survives, and keeps the transaction open in the partition.
-    cut.prepare(&["x".repeat(600_000).as_str(); 2]).await;
-    whole.limits.call = Duration::from_secs(10);
-    let mut committer = whole.committer().await;
-    whole.limits = weir_engine::Limits::default();
-    kafka.write(&waiting.input, [Record::of(1)]);
-    let host = Host::start(&waiting.config("timeout: 2s"), &[]);
-    waiting.shows(1).await;
+mod servers_long {
+    use super::*;
 
-    kafka.kill(1);
-    let failure = committer.commit(whole.permit()).await.unwrap_err();
-    assert!(
-        matches!(&failure.problem, CommitProblem::Failed(error) if error.code() == codes::PLUGIN_UNAVAILABLE),
-        "{failure:?}"
-    );
-    host.says("kafka-unavailable").await;
-    [&pipe.input, &cut.topic]
-        .iter()
-        .for_each(|topic| tear_last_batch(&kafka, topic));
-    kafka.restart(1);
-    for topic in [&pipe.input, &cut.topic, &waiting.input] {
-        kafka.write(topic, (100..150).map(Record::of));
+    /// A broker that is killed while it ends a transaction leaves this state now and then. Here the
+    /// marker is cut off.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_marker_that_is_missing_behind_a_complete_transaction_is_written_again() {
+        for version in [2, 1] {
+            let kafka = Kafka::start(&["--feature", &format!("transaction.version={version}")]);
+            let [committed, aborted, swept, older] = [
+                Rig::prepared(Topic::new(&kafka)).await,
+                Rig::prepared(Topic::new(&kafka)).await,
+                Rig::prepared(Topic::new(&kafka)).await,
+                Rig::prepared(Topic::new(&kafka)).await,
+            ];
+            let mut hidden = Rig::new(Topic::named(&kafka, older.topic.clone())).await;
+            hidden.prepare(&["behind an open transaction"]).await;
+            let ends = [
+                (&committed, true),
+                (&aborted, false),
+                (&swept, true),
+                (&hidden, true),
+            ];
+            ends.iter()
+                .for_each(|(rig, commit)| kafka.end(&rig.label, *commit));
+            kafka.kill(1);
+            ends.iter()
+                .for_each(|(rig, _)| tear_last_batch(&kafka, &rig.topic));
+            kafka.restart(1);
+            for (rig, _) in ends {
+                kafka.write(&rig.topic, [Record::of("later")]);
+                assert!(rig.state().starts_with("Complete") && rig.visible().is_empty());
+            }
+
+            assert_eq!(
+                [
+                    committed.commit().await,
+                    hidden.commit().await,
+                    committed.commit().await
+                ],
+                [Verdict::AlreadyCommitted; 3]
+            );
+            assert_eq!(aborted.commit().await, Verdict::Lost);
+            assert!(aborted.abort().await && older.abort().await && !swept.abort().await);
+            assert_eq!(aborted.commit().await, Verdict::Lost);
+            assert_eq!(
+                [committed.visible(), swept.visible()],
+                [[RECORDS[0], RECORDS[1], "later"]; 2]
+            );
+            assert_eq!(aborted.visible(), ["later"]);
+            assert_eq!(hidden.visible(), ["behind an open transaction", "later"]);
+        }
     }
 
-    assert_eq!(
-        [whole.commit().await, cut.commit().await],
-        [Verdict::Committed, Verdict::Lost]
-    );
-    assert_eq!(whole.visible(), RECORDS);
-    waiting.shows(51).await;
-    let log = pipe.run("", STOPPED).await;
-    says(&log, &["kafka-log-truncated", "to offset 80"]);
-    pipe.run(remedy(&log), 0).await;
-    assert_eq!(pipe.numbers(), (0..150).collect::<Vec<_>>());
-}
+    #[tokio::test(flavor = "multi_thread")]
+    async fn an_outage_is_waited_for_and_a_truncated_log_is_noticed_by_source_and_sink() {
+        let kafka = Kafka::start(&[]);
+        let (pipe, waiting) = (Pipe::new(&kafka), Pipe::new(&kafka));
+        kafka.write(&pipe.input, (0..80).map(Record::of));
+        kafka.write(&pipe.input, (80..100).map(Record::of));
+        pipe.run("", 0).await;
+        let (mut whole, mut cut) = (
+            Rig::prepared(Topic::new(&kafka)).await,
+            Rig::new(Topic::new(&kafka)).await,
+        );
+        // Two batches. The first survives, and keeps the transaction open in the partition.
+        cut.prepare(&["x".repeat(600_000).as_str(); 2]).await;
+        whole.limits.call = Duration::from_secs(10);
+        let mut committer = whole.committer().await;
+        whole.limits = weir_engine::Limits::default();
+        kafka.write(&waiting.input, [Record::of(1)]);
+        let host = Host::start(&waiting.config("timeout: 2s"), &[]);
+        waiting.shows(1).await;
 
-/// A broker that is killed while it ends a transaction leaves this state now and then. Here the
-/// marker is cut off.
-#[tokio::test(flavor = "multi_thread")]
-async fn a_marker_that_is_missing_behind_a_complete_transaction_is_written_again() {
-    for version in [2, 1] {
-        let kafka = Kafka::start(&["--feature", &format!("transaction.version={version}")]);
-        let [committed, aborted, swept, older] = [
-            Rig::prepared(Topic::new(&kafka)).await,
-            Rig::prepared(Topic::new(&kafka)).await,
-            Rig::prepared(Topic::new(&kafka)).await,
-            Rig::prepared(Topic::new(&kafka)).await,
-        ];
-        let mut hidden = Rig::new(Topic::named(&kafka, older.topic.clone())).await;
-        hidden.prepare(&["behind an open transaction"]).await;
-        let ends = [
-            (&committed, true),
-            (&aborted, false),
-            (&swept, true),
-            (&hidden, true),
-        ];
-        ends.iter()
-            .for_each(|(rig, commit)| kafka.end(&rig.label, *commit));
         kafka.kill(1);
-        ends.iter()
-            .for_each(|(rig, _)| tear_last_batch(&kafka, &rig.topic));
+        let failure = committer.commit(whole.permit()).await.unwrap_err();
+        assert!(
+            matches!(&failure.problem, CommitProblem::Failed(error) if error.code() == codes::PLUGIN_UNAVAILABLE),
+            "{failure:?}"
+        );
+        host.says("kafka-unavailable").await;
+        [&pipe.input, &cut.topic]
+            .iter()
+            .for_each(|topic| tear_last_batch(&kafka, topic));
         kafka.restart(1);
-        for (rig, _) in ends {
-            kafka.write(&rig.topic, [Record::of("later")]);
-            assert!(rig.state().starts_with("Complete") && rig.visible().is_empty());
+        for topic in [&pipe.input, &cut.topic, &waiting.input] {
+            kafka.write(topic, (100..150).map(Record::of));
         }
 
         assert_eq!(
-            [
-                committed.commit().await,
-                hidden.commit().await,
-                committed.commit().await
-            ],
-            [Verdict::AlreadyCommitted; 3]
+            [whole.commit().await, cut.commit().await],
+            [Verdict::Committed, Verdict::Lost]
         );
-        assert_eq!(aborted.commit().await, Verdict::Lost);
-        assert!(aborted.abort().await && older.abort().await && !swept.abort().await);
-        assert_eq!(aborted.commit().await, Verdict::Lost);
-        assert_eq!(
-            [committed.visible(), swept.visible()],
-            [[RECORDS[0], RECORDS[1], "later"]; 2]
-        );
-        assert_eq!(aborted.visible(), ["later"]);
-        assert_eq!(hidden.visible(), ["behind an open transaction", "later"]);
+        assert_eq!(whole.visible(), RECORDS);
+        waiting.shows(51).await;
+        let log = pipe.run("", STOPPED).await;
+        says(&log, &["kafka-log-truncated", "to offset 80"]);
+        pipe.run(remedy(&log), 0).await;
+        assert_eq!(pipe.numbers(), (0..150).collect::<Vec<_>>());
     }
 }

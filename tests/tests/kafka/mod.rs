@@ -18,17 +18,21 @@ mod writing;
 use weir_tests::host::says;
 use weir_tests::kafka::job::Job;
 
-#[tokio::test(flavor = "multi_thread")]
-async fn kills_of_the_host_and_of_both_brokers_lose_double_and_reorder_nothing() {
-    println!(
-        "{}",
-        Job {
-            orders: 140_000,
-            host_kills: 5,
-            broker_kills: 2,
-            brokers: 2
-        }
-        .run()
-        .await
-    );
+mod servers_long {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn kills_of_the_host_and_of_both_brokers_lose_double_and_reorder_nothing() {
+        println!(
+            "{}",
+            Job {
+                orders: 140_000,
+                host_kills: 5,
+                broker_kills: 2,
+                brokers: 2
+            }
+            .run()
+            .await
+        );
+    }
 }

@@ -4,11 +4,6 @@
 use weir_tests::host::{Host, eventually, says, weir};
 use weir_tests::kafka::{Kafka, Pipe, Record, restarts, unique_name};
 
-#[test]
-fn a_rolling_restart_and_a_restart_of_the_whole_cluster_stop_nothing_and_double_nothing() {
-    println!("{}", restarts::run(1));
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn an_open_transaction_is_named_in_status_metrics_and_the_log_and_its_records_count_as_lag() {
     let (kafka, pipe) = (Kafka::shared(), Pipe::new(Kafka::shared()));
@@ -185,5 +180,14 @@ async fn a_pipeline_that_would_read_its_own_output_or_dead_letters_is_refused() 
             ],
         );
         assert_ne!(checked.code, Some(0));
+    }
+}
+
+mod outages_long {
+    use super::*;
+
+    #[test]
+    fn a_rolling_restart_and_a_restart_of_the_whole_cluster_stop_nothing_and_double_nothing() {
+        println!("{}", restarts::run(1));
     }
 }

@@ -62,18 +62,6 @@ async fn a_transaction_ends_once_and_its_writer_is_fenced() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn clusters_with_transaction_version_0_and_1_work() {
-    for version in [0, 1] {
-        let kafka = Kafka::start(&["--feature", &format!("transaction.version={version}")]);
-        assert_eq!(
-            kafka.ask(|client| client.transaction_version(&kafka.brokers[0].parse()?)),
-            version
-        );
-        commits_aborts_and_fences(&kafka).await;
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_handle_with_another_producer_id_or_epoch_commits_nothing() {
     for field in ["id", "epoch"] {
         let mut rig = Rig::prepared(Topic::new(Kafka::shared())).await;
@@ -130,55 +118,6 @@ async fn the_log_tells_the_end_of_a_transaction_that_an_operator_has_terminated(
         kafka.delete_before(&rig.topic, -1);
         assert_eq!(rig.commit().await, Unknown);
     }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn brokers_forget_ids_and_producers_as_configured_and_the_log_still_tells() {
-    let kafka = Kafka::start(&[
-        "transactional.id.expiration.ms=6000",
-        "transaction.remove.expired.transaction.cleanup.interval.ms=500",
-        "producer.id.expiration.ms=1000",
-        "producer.id.expiration.check.interval.ms=500",
-    ]);
-    let [committed, aborted, open] = [
-        Rig::prepared(Topic::new(&kafka)).await,
-        Rig::prepared(Topic::new(&kafka)).await,
-        Rig::prepared(Topic::new(&kafka)).await,
-    ];
-    committed.commit().await;
-    aborted.abort().await;
-    eventually("the ids expire", async || {
-        committed.state().is_empty() && aborted.state().is_empty()
-    })
-    .await;
-    let producers = |rig: &Rig<Topic<'_>>| {
-        kafka
-            .tool(
-                &format!(
-                    "TransactionsCommand describe-producers --topic {} --partition 0",
-                    rig.topic
-                ),
-                "",
-            )
-            .lines()
-            .count()
-            - 1
-    };
-    assert_eq!(
-        [producers(&committed), producers(&open)],
-        [0, 1],
-        "only an open transaction takes a broker's memory for longer"
-    );
-    assert_eq!(
-        [
-            committed.commit().await,
-            aborted.commit().await,
-            open.commit().await
-        ],
-        [AlreadyCommitted, Lost, Committed]
-    );
-    kafka.delete_before(&committed.topic, -1);
-    assert_eq!(committed.commit().await, Unknown);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -320,5 +259,70 @@ async fn a_commit_asks_again_while_a_transaction_is_ending_or_its_coordinator_is
             },
             "{error} {state}"
         );
+    }
+}
+
+mod servers_long {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn brokers_forget_ids_and_producers_as_configured_and_the_log_still_tells() {
+        let kafka = Kafka::start(&[
+            "transactional.id.expiration.ms=6000",
+            "transaction.remove.expired.transaction.cleanup.interval.ms=500",
+            "producer.id.expiration.ms=1000",
+            "producer.id.expiration.check.interval.ms=500",
+        ]);
+        let [committed, aborted, open] = [
+            Rig::prepared(Topic::new(&kafka)).await,
+            Rig::prepared(Topic::new(&kafka)).await,
+            Rig::prepared(Topic::new(&kafka)).await,
+        ];
+        committed.commit().await;
+        aborted.abort().await;
+        eventually("the ids expire", async || {
+            committed.state().is_empty() && aborted.state().is_empty()
+        })
+        .await;
+        let producers = |rig: &Rig<Topic<'_>>| {
+            kafka
+                .tool(
+                    &format!(
+                        "TransactionsCommand describe-producers --topic {} --partition 0",
+                        rig.topic
+                    ),
+                    "",
+                )
+                .lines()
+                .count()
+                - 1
+        };
+        assert_eq!(
+            [producers(&committed), producers(&open)],
+            [0, 1],
+            "only an open transaction takes a broker's memory for longer"
+        );
+        assert_eq!(
+            [
+                committed.commit().await,
+                aborted.commit().await,
+                open.commit().await
+            ],
+            [AlreadyCommitted, Lost, Committed]
+        );
+        kafka.delete_before(&committed.topic, -1);
+        assert_eq!(committed.commit().await, Unknown);
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn clusters_with_transaction_version_0_and_1_work() {
+        for version in [0, 1] {
+            let kafka = Kafka::start(&["--feature", &format!("transaction.version={version}")]);
+            assert_eq!(
+                kafka.ask(|client| client.transaction_version(&kafka.brokers[0].parse()?)),
+                version
+            );
+            commits_aborts_and_fences(&kafka).await;
+        }
     }
 }

@@ -52,80 +52,6 @@ async fn keys_timestamps_headers_tombstones_and_partitions_arrive_as_they_were()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn compression_and_partitions_agree_with_the_java_client_in_both_directions() {
-    let (kafka, pipe) = (Kafka::shared(), Pipe::new(Kafka::shared()));
-    [&pipe.input, &pipe.output]
-        .iter()
-        .for_each(|topic| kafka.grow(topic, 7));
-    for (id, codec) in (1..).zip(["gzip", "snappy", "lz4", "zstd"]) {
-        let (partition, offset) = kafka
-            .ask(|client| client.offsets(&kafka.partitions(&pipe.output), Moment::Latest))
-            .pop_first()
-            .unwrap();
-        let next = Fetch {
-            partition,
-            offset,
-            epoch: -1,
-        };
-        let lines: String = (0..500)
-            .map(|number| {
-                format!(
-                    "h:{number}\t{number}{}\t{}\n",
-                    "ü".repeat(number % 5),
-                    codec.repeat(number)
-                )
-            })
-            .collect();
-        let parse = "--reader-property parse.key=true --reader-property parse.headers=true";
-        kafka.tool(
-            &format!(
-                "ConsoleProducer --topic {} --compression-codec {codec} --batch-size 200000 \
-                 {parse}",
-                pipe.input
-            ),
-            &lines,
-        );
-        pipe.config_of(
-            &pipe.source("follow: false"),
-            &pipe.sink(&format!("compression: {codec}")),
-            "",
-        );
-        pipe.run_as_configured(0).await;
-        let Fetched::Records { bytes, .. } =
-            kafka.ask(|client| client.fetch(&next, Isolation::Committed, 1))
-        else {
-            panic!("no batch")
-        };
-        assert_eq!(
-            bytes[22] & 7,
-            id,
-            "the batch's attributes must name {codec}"
-        );
-    }
-    let print = ["key", "headers", "partition", "timestamp"]
-        .map(|part| format!("--formatter-property print.{part}=true"))
-        .join(" ");
-    let [written, copied] = [&pipe.input, &pipe.output].map(|topic| {
-        let text = kafka.tool(
-            &format!(
-                "consumer.ConsoleConsumer --topic {topic} --from-beginning --max-messages 2000 \
-                 --timeout-ms 60000 {print}"
-            ),
-            "",
-        );
-        text.lines()
-            .filter(|line| line.contains("Partition:"))
-            .map(str::to_owned)
-            .collect::<std::collections::BTreeSet<_>>()
-    });
-    assert_eq!(
-        (written.len(), kafka.read(&pipe.output).len()),
-        (2000, 2000)
-    );
-    assert_eq!(written.symmetric_difference(&copied).next(), None);
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn fields_name_topic_key_and_partition() {
     let kafka = Kafka::shared();
     let (mut rig, other) = (
@@ -266,4 +192,82 @@ async fn silent_brokers_at_the_start_of_the_list_leave_time_for_the_others() {
     rig.prepare(&["{}"]).await;
     assert_eq!(rig.commit().await, Verdict::Committed);
     assert_eq!(rig.visible(), ["{}"]);
+}
+
+mod servers_long {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn compression_and_partitions_agree_with_the_java_client_in_both_directions() {
+        let (kafka, pipe) = (Kafka::shared(), Pipe::new(Kafka::shared()));
+        [&pipe.input, &pipe.output]
+            .iter()
+            .for_each(|topic| kafka.grow(topic, 7));
+        for (id, codec) in (1..).zip(["gzip", "snappy", "lz4", "zstd"]) {
+            let (partition, offset) = kafka
+                .ask(|client| client.offsets(&kafka.partitions(&pipe.output), Moment::Latest))
+                .pop_first()
+                .unwrap();
+            let next = Fetch {
+                partition,
+                offset,
+                epoch: -1,
+            };
+            let lines: String = (0..500)
+                .map(|number| {
+                    format!(
+                        "h:{number}\t{number}{}\t{}\n",
+                        "ü".repeat(number % 5),
+                        codec.repeat(number)
+                    )
+                })
+                .collect();
+            let parse = "--reader-property parse.key=true --reader-property parse.headers=true";
+            kafka.tool(
+                &format!(
+                    "ConsoleProducer --topic {} --compression-codec {codec} --batch-size 200000 \
+                     {parse}",
+                    pipe.input
+                ),
+                &lines,
+            );
+            pipe.config_of(
+                &pipe.source("follow: false"),
+                &pipe.sink(&format!("compression: {codec}")),
+                "",
+            );
+            pipe.run_as_configured(0).await;
+            let Fetched::Records { bytes, .. } =
+                kafka.ask(|client| client.fetch(&next, Isolation::Committed, 1))
+            else {
+                panic!("no batch")
+            };
+            assert_eq!(
+                bytes[22] & 7,
+                id,
+                "the batch's attributes must name {codec}"
+            );
+        }
+        let print = ["key", "headers", "partition", "timestamp"]
+            .map(|part| format!("--formatter-property print.{part}=true"))
+            .join(" ");
+        let [written, copied] = [&pipe.input, &pipe.output].map(|topic| {
+            let text = kafka.tool(
+                &format!(
+                    "consumer.ConsoleConsumer --topic {topic} --from-beginning --max-messages \
+                     2000 --timeout-ms 60000 {print}"
+                ),
+                "",
+            );
+            text.lines()
+                .filter(|line| line.contains("Partition:"))
+                .map(str::to_owned)
+                .collect::<std::collections::BTreeSet<_>>()
+        });
+        assert_eq!(
+            (written.len(), kafka.read(&pipe.output).len()),
+            (2000, 2000)
+        );
+        assert_eq!(written.symmetric_difference(&copied).next(), None);
+    }
 }

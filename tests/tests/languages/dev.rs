@@ -132,21 +132,6 @@ async fn in_c() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn in_go() {
-    each_save_runs_the_sample("go", "sink.go", "var wrong = missing").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn in_python() {
-    each_save_runs_the_sample("python", "sink.py", "wrong = os.missing").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn in_rust() {
-    each_save_runs_the_sample("rust", "src/lib.rs", "const WRONG: u8 = MISSING;").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn in_typescript() {
     each_save_runs_the_sample("typescript", "sink.ts", "throw new Error('wrong');").await;
 }
@@ -206,4 +191,23 @@ async fn a_real_run_keeps_its_ledger_and_its_target() {
         &refusal("weir dev --once --build true").await,
         &["dev-not-possible", "reads from Kafka"],
     );
+}
+
+mod new_sinks_long {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn in_go() {
+        each_save_runs_the_sample("go", "sink.go", "var wrong = missing").await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn in_python() {
+        each_save_runs_the_sample("python", "sink.py", "wrong = os.missing").await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn in_rust() {
+        each_save_runs_the_sample("rust", "src/lib.rs", "const WRONG: u8 = MISSING;").await;
+    }
 }

@@ -70,12 +70,16 @@ async fn is_right(name: &str, config: &Value) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_sink_in_cpp_links_with_the_c_sdk() {
-    run(&paths::root().join("guest-examples/files-cpp"), "make test").await;
-    is_right("files-cpp", &json!({ "directory": "/out" })).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_sink_in_zig_needs_no_sdk() {
     is_right("files-zig", &json!({})).await;
+}
+
+mod new_sinks_long {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_sink_in_cpp_links_with_the_c_sdk() {
+        run(&paths::root().join("guest-examples/files-cpp"), "make test").await;
+        is_right("files-cpp", &json!({ "directory": "/out" })).await;
+    }
 }

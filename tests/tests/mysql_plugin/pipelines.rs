@@ -57,14 +57,6 @@ async fn kills_lose_and_double_nothing_in_tables_and_binary_log(flavor: Flavor) 
     );
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn kills_lose_and_double_nothing_in_mariadb_without_a_log() {
-    let mut server = Flavor::MariaDb.start(&[]);
-    let db = Flavor::MariaDb.database_on(&server);
-    println!("{}", job().run(&db, &mut server, &MODES).await);
-    assert_eq!(db.admin("xa recover"), [""; 0]);
-}
-
 /// airbytehq/airbyte#54131, after the decision.
 async fn a_move_beyond_the_cache_of_the_log_is_rewritten(flavor: Flavor) {
     let server = flavor.start(&["log-bin=log", "sync-binlog=1", "binlog-format=row"]);
@@ -182,4 +174,16 @@ async fn the_example_loads_three_orders_and_rejects_one(flavor: Flavor) {
         panic!("one dead letter was expected")
     };
     says(letter.reason(), &["some_quantity"]);
+}
+
+mod servers_long {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn kills_lose_and_double_nothing_in_mariadb_without_a_log() {
+        let mut server = Flavor::MariaDb.start(&[]);
+        let db = Flavor::MariaDb.database_on(&server);
+        println!("{}", job().run(&db, &mut server, &MODES).await);
+        assert_eq!(db.admin("xa recover"), [""; 0]);
+    }
 }

@@ -123,95 +123,6 @@ async fn a_change_of_the_mode_settles_the_transactions_of_the_old_one() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn kafka_goes_to_postgres_doris_and_files_under_one_decision_while_one_target_is_down() {
-    const THIRD: u64 = RECORDS / 3;
-    let (kafka, mut server, project) = (
-        Kafka::shared(),
-        Server::start_with(&[PREPARED_SLOTS]),
-        Project::default(),
-    );
-    let (topic, db, out) = (kafka.topic(1), Database::on(&server), project.folder("out"));
-    let doris = Emulator::start(&project.folder("doris")).await;
-    doris.create_table("shop", PIPELINE, ORDERS_COLUMNS).await;
-    let others = Orders::new(
-        &kafka.source(&format!("topics: [{topic}], format: json, follow: true")),
-        "interval: 100ms",
-    )
-    .yaml(&doris);
-    let config = project.config(
-        &paths::plugins(),
-        &format!(
-            "{others}    db: {{ {} }}",
-            db.sink(&db.table("orders", ORDERS, "prepared"))
-        ),
-    );
-    let (text, mut written) = (
-        String::from_utf8(orders::lines(RECORDS).await).unwrap(),
-        Records::default(),
-    );
-    written.add_lines(text.as_bytes());
-    let mut lines = text.lines();
-    let mut feed = || kafka.write(&topic, lines.by_ref().take(THIRD as usize).map(Record::of));
-    let others_show = async |found: u64| {
-        let (mut table, mut files) = (written.same_hashes(), written.same_hashes());
-        doris.add_visible("shop", PIPELINE, &mut table).await;
-        files.add_folder(&out, None);
-        [table, files].map(|shown| written.compare(&shown))
-            == [Comparison {
-                found,
-                missing: RECORDS - found,
-                duplicated: 0,
-            }; 2]
-    };
-    let mut host = Host::start(&config, &[]);
-    feed();
-    host.runs_until("all show a third", async || {
-        db.count("orders") == THIRD && others_show(THIRD).await
-    })
-    .await;
-
-    server.crash();
-    feed();
-    let failures = || {
-        std::fs::read_to_string(config.with_extension("log"))
-            .unwrap()
-            .matches("cannot connect")
-            .count()
-    };
-    host.runs_until("it has tried for a while", async || failures() >= 5)
-        .await;
-    assert!(
-        others_show(THIRD).await,
-        "an epoch was decided without PostgreSQL"
-    );
-    db.recover(&mut server);
-    host.runs_until("all show two thirds", async || {
-        db.count("orders") == 2 * THIRD && others_show(2 * THIRD).await
-    })
-    .await;
-
-    doris.fail_commits(true).await;
-    feed();
-    host.runs_until("PostgreSQL commits without Doris", async || {
-        db.count("orders") > 2 * THIRD
-    })
-    .await;
-    assert!(host.kill().await);
-    doris.fail_commits(false).await;
-    edit(&config, "follow: true", "follow: false");
-    project.run(0).await;
-    db.assert_exactly_once("orders", RECORDS).await;
-    assert_eq!(
-        (
-            others_show(RECORDS).await,
-            doris.unfinished().await,
-            temporary_files(&out).len()
-        ),
-        (true, 0, 0)
-    );
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_ledger_beside_the_labels_is_named_and_the_manual_moves_it() {
     const WARNING: &str = "holds both a ledger and the sink's labels";
     let (db, project) = (Database::default(), Project::default());
@@ -241,4 +152,97 @@ async fn a_ledger_beside_the_labels_is_named_and_the_manual_moves_it() {
         check.code == Some(0) && !check.stderr.contains(WARNING),
         "{check:?}"
     );
+}
+
+mod servers_long {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn kafka_goes_to_postgres_doris_and_files_under_one_decision_while_one_target_is_down() {
+        const THIRD: u64 = RECORDS / 3;
+        let (kafka, mut server, project) = (
+            Kafka::shared(),
+            Server::start_with(&[PREPARED_SLOTS]),
+            Project::default(),
+        );
+        let (topic, db, out) = (kafka.topic(1), Database::on(&server), project.folder("out"));
+        let doris = Emulator::start(&project.folder("doris")).await;
+        doris.create_table("shop", PIPELINE, ORDERS_COLUMNS).await;
+        let others = Orders::new(
+            &kafka.source(&format!("topics: [{topic}], format: json, follow: true")),
+            "interval: 100ms",
+        )
+        .yaml(&doris);
+        let config = project.config(
+            &paths::plugins(),
+            &format!(
+                "{others}    db: {{ {} }}",
+                db.sink(&db.table("orders", ORDERS, "prepared"))
+            ),
+        );
+        let (text, mut written) = (
+            String::from_utf8(orders::lines(RECORDS).await).unwrap(),
+            Records::default(),
+        );
+        written.add_lines(text.as_bytes());
+        let mut lines = text.lines();
+        let mut feed = || kafka.write(&topic, lines.by_ref().take(THIRD as usize).map(Record::of));
+        let others_show = async |found: u64| {
+            let (mut table, mut files) = (written.same_hashes(), written.same_hashes());
+            doris.add_visible("shop", PIPELINE, &mut table).await;
+            files.add_folder(&out, None);
+            [table, files].map(|shown| written.compare(&shown))
+                == [Comparison {
+                    found,
+                    missing: RECORDS - found,
+                    duplicated: 0,
+                }; 2]
+        };
+        let mut host = Host::start(&config, &[]);
+        feed();
+        host.runs_until("all show a third", async || {
+            db.count("orders") == THIRD && others_show(THIRD).await
+        })
+        .await;
+
+        server.crash();
+        feed();
+        let failures = || {
+            std::fs::read_to_string(config.with_extension("log"))
+                .unwrap()
+                .matches("cannot connect")
+                .count()
+        };
+        host.runs_until("it has tried for a while", async || failures() >= 5)
+            .await;
+        assert!(
+            others_show(THIRD).await,
+            "an epoch was decided without PostgreSQL"
+        );
+        db.recover(&mut server);
+        host.runs_until("all show two thirds", async || {
+            db.count("orders") == 2 * THIRD && others_show(2 * THIRD).await
+        })
+        .await;
+
+        doris.fail_commits(true).await;
+        feed();
+        host.runs_until("PostgreSQL commits without Doris", async || {
+            db.count("orders") > 2 * THIRD
+        })
+        .await;
+        assert!(host.kill().await);
+        doris.fail_commits(false).await;
+        edit(&config, "follow: true", "follow: false");
+        project.run(0).await;
+        db.assert_exactly_once("orders", RECORDS).await;
+        assert_eq!(
+            (
+                others_show(RECORDS).await,
+                doris.unfinished().await,
+                temporary_files(&out).len()
+            ),
+            (true, 0, 0)
+        );
+    }
 }

@@ -362,10 +362,14 @@ fn memory_and_sqlite_answer_every_history_alike() {
     });
 }
 
-#[test]
-fn memory_and_postgresql_answer_every_history_alike() {
-    answer_alike(40, async |_| {
-        let url = PostgresUrl::parse(&postgres::url_of_new_schema()).unwrap();
-        Arc::new(PostgresLedger::open(&url, true).await.unwrap().0) as Arc<dyn Ledger>
-    });
+mod faults_long {
+    use super::*;
+
+    #[test]
+    fn memory_and_postgresql_answer_every_history_alike() {
+        answer_alike(40, async |_| {
+            let url = PostgresUrl::parse(&postgres::url_of_new_schema()).unwrap();
+            Arc::new(PostgresLedger::open(&url, true).await.unwrap().0) as Arc<dyn Ledger>
+        });
+    }
 }

@@ -284,36 +284,6 @@ cut_everywhere! {
 }
 
 #[tokio::test]
-async fn creation_that_is_cut_anywhere_leaves_nothing_or_a_whole_ledger() {
-    for fault in [Fault::Before, Fault::After] {
-        for number in 1.. {
-            assert!(number < MOST_QUESTIONS);
-            let text = postgres::url_of_new_schema();
-            let proxy = Proxy::before(&text).await;
-            proxy.fail(At::Number(number), fault);
-            let cut = PostgresLedger::open(&PostgresUrl::parse(proxy.url()).unwrap(), true).await;
-            let happened = proxy.heal();
-            let made = match &cut {
-                Ok((ledger, created)) => {
-                    assert!(created);
-                    Some(ledger.id())
-                }
-                Err(LedgerError::Unavailable { .. }) => None,
-                Err(error) => panic!("{fault:?} question {number}: {error}"),
-            };
-            let (ledger, _) = PostgresLedger::open(&PostgresUrl::parse(&text).unwrap(), true)
-                .await
-                .unwrap();
-            assert!(made.is_none_or(|id| id == ledger.id()));
-            assert_eq!(ledger.pipelines().await.unwrap(), []);
-            if !happened {
-                break;
-            }
-        }
-    }
-}
-
-#[tokio::test]
 async fn a_lost_answer_to_commit_is_told_apart_after_another_generation_came() {
     for (fault, is_made) in [(Fault::Before, false), (Fault::After, true)] {
         let bench = Bench::new().await;
@@ -409,4 +379,39 @@ async fn a_server_that_cannot_be_reached_is_unavailable() {
     let url = PostgresUrl::parse(&format!("postgres://weir:none@127.0.0.1:{port}/weir")).unwrap();
     let error = PostgresLedger::open(&url, true).await.unwrap_err();
     assert!(matches!(error, LedgerError::Unavailable { .. }), "{error}");
+}
+
+mod faults_long {
+    use super::*;
+
+    #[tokio::test]
+    async fn creation_that_is_cut_anywhere_leaves_nothing_or_a_whole_ledger() {
+        for fault in [Fault::Before, Fault::After] {
+            for number in 1.. {
+                assert!(number < MOST_QUESTIONS);
+                let text = postgres::url_of_new_schema();
+                let proxy = Proxy::before(&text).await;
+                proxy.fail(At::Number(number), fault);
+                let cut =
+                    PostgresLedger::open(&PostgresUrl::parse(proxy.url()).unwrap(), true).await;
+                let happened = proxy.heal();
+                let made = match &cut {
+                    Ok((ledger, created)) => {
+                        assert!(created);
+                        Some(ledger.id())
+                    }
+                    Err(LedgerError::Unavailable { .. }) => None,
+                    Err(error) => panic!("{fault:?} question {number}: {error}"),
+                };
+                let (ledger, _) = PostgresLedger::open(&PostgresUrl::parse(&text).unwrap(), true)
+                    .await
+                    .unwrap();
+                assert!(made.is_none_or(|id| id == ledger.id()));
+                assert_eq!(ledger.pipelines().await.unwrap(), []);
+                if !happened {
+                    break;
+                }
+            }
+        }
+    }
 }

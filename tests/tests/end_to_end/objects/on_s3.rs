@@ -380,86 +380,91 @@ async fn the_example_loads_a_bucket_into_doris() {
     );
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn two_thousand_objects_arrive_once_through_kills_broken_downloads_and_a_takeover() {
-    const OBJECTS: u32 = 2000;
-    const KILLS: usize = 50;
-    let (bucket, server, project) = (Store::MinIo.bucket(), Server::start(), Project::default());
-    let (proxy, mut dice, mut faults) = (
-        Proxy::before(&bucket),
-        fastrand::Rng::with_seed(65),
-        fastrand::Rng::with_seed(66),
-    );
-    let cut_short = |response: weir_s3::Response| weir_s3::Response {
-        body: response.body[..response.body.len() / 2].to_vec(),
-        ..response
-    };
-    proxy.when(move |request| match faults.u8(..100) {
-        0 => Some(Fault::LoseAnswer),
-        1 => Some(Fault::Answer(refusal(503, "SlowDown"))),
-        2 if request.operation() == "GetObject" => Some(Fault::Rewrite(cut_short)),
-        _ => None,
-    });
-    let from = source(
-        proxy.config("in/*"),
-        &json!({ "format": "json", "follow": true, "poll": "200ms" }),
-    );
-    let sink = format!(
-        "plugin: postgres, config: {{ url: '{}', table: t, mode: staged }}",
-        server.url()
-    );
-    let keys = "lanes: 2, checkpoint: { interval: 100ms, records: 25 }, restart: { backoff: 50ms, \
-                max_backoff: 200ms }";
-    let head = format!(
-        "ledger: '{}'\nlease: {{ period: 2s }}",
-        weir_tests::postgres::with_schema(server.url())
-    );
-    let config = project.config_with(
-        &head,
-        &project.folder("plugins"),
-        &format!("p: {{ source: {{ {from} }}, sinks: {{ t: {{ {sink} }} }}, {keys} }}"),
-    );
-    let mut session = Session::connect(server.url());
-    session.run("create table t (id bigint)");
-    let mut count = move || {
-        session
-            .run("select count(*), count(distinct id), max(id) from t")
-            .remove(0)
-    };
-    let mut numbers = Vec::from_iter(0..OBJECTS);
-    dice.shuffle(&mut numbers);
-    let put = |numbers: &[u32]| {
-        numbers.iter().for_each(|number| {
-            bucket.put(
-                &format!("in/{number:04}"),
-                orders(3 * number + 1..=3 * number + 3),
-            )
+mod servers_long {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn two_thousand_objects_arrive_once_through_kills_broken_downloads_and_a_takeover() {
+        const OBJECTS: u32 = 2000;
+        const KILLS: usize = 50;
+        let (bucket, server, project) =
+            (Store::MinIo.bucket(), Server::start(), Project::default());
+        let (proxy, mut dice, mut faults) = (
+            Proxy::before(&bucket),
+            fastrand::Rng::with_seed(65),
+            fastrand::Rng::with_seed(66),
+        );
+        let cut_short = |response: weir_s3::Response| weir_s3::Response {
+            body: response.body[..response.body.len() / 2].to_vec(),
+            ..response
+        };
+        proxy.when(move |request| match faults.u8(..100) {
+            0 => Some(Fault::LoseAnswer),
+            1 => Some(Fault::Answer(refusal(503, "SlowDown"))),
+            2 if request.operation() == "GetObject" => Some(Fault::Rewrite(cut_short)),
+            _ => None,
+        });
+        let from = source(
+            proxy.config("in/*"),
+            &json!({ "format": "json", "follow": true, "poll": "200ms" }),
+        );
+        let sink = format!(
+            "plugin: postgres, config: {{ url: '{}', table: t, mode: staged }}",
+            server.url()
+        );
+        let keys = "lanes: 2, checkpoint: { interval: 100ms, records: 25 }, restart: { backoff: \
+                    50ms, max_backoff: 200ms }";
+        let head = format!(
+            "ledger: '{}'\nlease: {{ period: 2s }}",
+            weir_tests::postgres::with_schema(server.url())
+        );
+        let config = project.config_with(
+            &head,
+            &project.folder("plugins"),
+            &format!("p: {{ source: {{ {from} }}, sinks: {{ t: {{ {sink} }} }}, {keys} }}"),
+        );
+        let mut session = Session::connect(server.url());
+        session.run("create table t (id bigint)");
+        let mut count = move || {
+            session
+                .run("select count(*), count(distinct id), max(id) from t")
+                .remove(0)
+        };
+        let mut numbers = Vec::from_iter(0..OBJECTS);
+        dice.shuffle(&mut numbers);
+        let put = |numbers: &[u32]| {
+            numbers.iter().for_each(|number| {
+                bucket.put(
+                    &format!("in/{number:04}"),
+                    orders(3 * number + 1..=3 * number + 3),
+                )
+            })
+        };
+        let (early, late) = numbers.split_at(38 * KILLS);
+        for some in early.chunks(38) {
+            let (before, mut host) = (count(), Host::start(&config, &[]));
+            put(some);
+            host.runs_until("more rows arrive", async || count() != before)
+                .await;
+            tokio::time::sleep(Duration::from_millis(dice.u64(..200))).await;
+            assert!(host.kill().await);
+        }
+        let mut first = Host::start_as("first", &config, &[], &[]);
+        first.says("generation raised").await;
+        let standby = Host::start_as("standby", &config, &[], &[]);
+        put(late);
+        first.freeze().await;
+        standby.says("generation raised").await;
+        first.wake();
+        eventually("the first host ends", async || first.has_ended()).await;
+        advances_until("rows arrive", &mut count, |counts| {
+            counts.ends_with("|6000|6000")
         })
-    };
-    let (early, late) = numbers.split_at(38 * KILLS);
-    for some in early.chunks(38) {
-        let (before, mut host) = (count(), Host::start(&config, &[]));
-        put(some);
-        host.runs_until("more rows arrive", async || count() != before)
-            .await;
-        tokio::time::sleep(Duration::from_millis(dice.u64(..200))).await;
-        assert!(host.kill().await);
+        .await;
+        standby.terminate();
+        assert_eq!(
+            (standby.wait().await.code, count()),
+            (Some(0), "6000|6000|6000".to_owned())
+        );
     }
-    let mut first = Host::start_as("first", &config, &[], &[]);
-    first.says("generation raised").await;
-    let standby = Host::start_as("standby", &config, &[], &[]);
-    put(late);
-    first.freeze().await;
-    standby.says("generation raised").await;
-    first.wake();
-    eventually("the first host ends", async || first.has_ended()).await;
-    advances_until("rows arrive", &mut count, |counts| {
-        counts.ends_with("|6000|6000")
-    })
-    .await;
-    standby.terminate();
-    assert_eq!(
-        (standby.wait().await.code, count()),
-        (Some(0), "6000|6000|6000".to_owned())
-    );
 }
