@@ -183,12 +183,33 @@ impl Run {
         assert_eq!(end.code, Some(0), "{}", end.log);
     }
 
-    /// Kafka's own tools say what it shows, and what is open.
+    /// Counts the committed records of the output topic, and checks that the records of each key
+    /// are in order.
+    fn count_and_check_order(&self) -> u64 {
+        let mut count = 0;
+        let mut newest = HashMap::new();
+        self.kafka.scan(&self.output, |_, record| {
+            count += 1;
+            let previous = newest.insert(record.key.unwrap().to_vec(), record.timestamp);
+            assert!(
+                previous < Some(record.timestamp),
+                "out of order: {record:?}"
+            );
+        });
+        count
+    }
+
+    /// Compares the three targets with the input. Kafka's own tools read its topic, and list its
+    /// open transactions.
     async fn compare(&self) -> Comparison {
         let [mut kafka, mut doris, mut files] = [(); 3].map(|()| self.written.same_hashes());
+        // Kafka's consumer exits with 0 after its timeout, even if a busy machine has given it no
+        // record yet. It therefore ends by a count, and the timeout only bounds a failing test.
+        let committed = self.count_and_check_order();
+        assert_eq!(committed, self.written.len(), "committed records in Kafka");
         let consume = format!(
             "consumer.ConsoleConsumer --topic {} --from-beginning --isolation-level \
-             read_committed --timeout-ms 20000",
+             read_committed --max-messages {committed} --timeout-ms 600000",
             self.output
         );
         kafka.add_lines(self.kafka.tool(&consume, "").as_bytes());
@@ -206,14 +227,6 @@ impl Run {
             }; 3],
             "kafka, doris, files"
         );
-        let mut newest = HashMap::new();
-        self.kafka.scan(&self.output, |_, record| {
-            assert!(
-                newest.insert(record.key.unwrap().to_vec(), record.timestamp)
-                    < Some(record.timestamp),
-                "out of order: {record:?}"
-            );
-        });
         let listed = self.kafka.tool("TransactionsCommand list", "");
         let open: Vec<&str> = listed
             .lines()
