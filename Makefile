@@ -120,8 +120,8 @@ faults: objects
 SECTIONS := $(shell sed -n 's/^\[\(.*\)\]$$/\1/p' tests/suites.txt)
 LINTS := $(filter lint-%,$(SECTIONS))
 SUITES := $(filter-out test $(LINTS),$(SECTIONS))
-LONG_SUITES := $(filter %-long,$(SUITES)) release install
-CARGO_SUITES := $(filter-out install,$(SUITES))
+LONG_SUITES := $(filter %-long,$(SUITES)) release install install-from-git fresh-clone
+CARGO_SUITES := $(filter-out install install-from-git fresh-clone,$(SUITES))
 # Makes the target that follows, and notes the result for CI, `make test-all` and `make release-check`.
 STAMPED = scripts/stamps.py run $(1) scripts/timed.sh 'make $@' $(MAKE)
 CARGO_TEST := cargo test $(WORK)
@@ -163,7 +163,9 @@ test-languages: ## Test the SDKs, new sinks, the examples, registries, and the p
 test-steps: ## Test filter, map and window
 test-flink: ## Test the worker, and the connector on a MiniCluster
 test-release: ## Test the release build: large inputs, instruction counts and Flink
-test-install: ## Install Weir by each method on a fresh Debian system, and run it there; needs root
+test-install: ## Install each package on a fresh Debian system, and run Weir there; needs root
+test-install-from-git: ## Do the same with `cargo install --git`; needs root
+test-fresh-clone: ## Run `make demo` and `make test` in a new clone, with an empty cache
 .PHONY: $(foreach prefix,test- suite- for-,$(addprefix $(prefix),$(SUITES)))
 $(addprefix test-,$(SUITES)): test-%: setup
 	@$(call STAMPED,$*) suite-$* $(if $(filter release,$*),PLUGIN_PROFILE=release)
@@ -173,6 +175,10 @@ suite-release: for-tests for-flink build instructions flink
 	@WEIR_TEST_BINARIES="$(CURDIR)/build" $(call RUN_TESTS,release) && scripts/flink-connector.sh test
 suite-install: package
 	@tests/install/run.sh
+suite-install-from-git: package
+	@tests/install/run.sh cargo_git
+suite-fresh-clone:
+	@scripts/fresh-clone.sh
 tests-of-%:
 	@$(call RUN_TESTS,$*)
 BESIDE_languages := nice -n 19 $(MAKE) test-sdks
@@ -217,7 +223,7 @@ PART_2 := sink-crashes-long verify-long
 PART_3 := flink-long kills-long
 PART_4 := faults-long
 PART_5 := servers-long
-PART_6 = release $(if $(filter 0,$(shell id -u)),install)
+PART_6 = release $(if $(filter 0,$(shell id -u)),install install-from-git)
 PART_7 := libraries-long new-sinks-long released-sinks-long
 PART_8 := outages-long
 test-long:

@@ -52,7 +52,14 @@ def git(*arguments: str) -> str:
     return os.fsdecode(subprocess.check_output(["git", *arguments]))
 
 
+def is_page(name: str) -> bool:
+    return name.endswith(".md")
+
+
 def matches(name: str, patterns: list[str]) -> bool:
+    """Only a pattern that ends in `.md` matches a page, because few suites read the manual."""
+    if is_page(name):
+        patterns = [pattern for pattern in patterns if is_page(pattern)]
     return any(fnmatchcase(name, pattern) for pattern in patterns)
 
 
@@ -69,7 +76,9 @@ class Tree:
                 content = hashlib.sha256(Path(name).read_bytes()).hexdigest()
                 self.files[name] = f"{content} {os.access(name, os.X_OK)}"
         claimed = list({pattern for suite in SUITES for pattern in suite.paths})
-        self.shared = {name for name in self.files if not matches(name, claimed)}
+        self.shared = {
+            name for name in self.files if not is_page(name) and not matches(name, claimed)
+        }
 
     def hash(self, patterns: list[str], more: set[str]) -> str:
         names = [name for name in self.files if name in more or matches(name, patterns)]
@@ -77,6 +86,8 @@ class Tree:
         return hashlib.sha256(listing.encode()).hexdigest()
 
     def inputs(self, suite: Suite) -> str:
+        if suite.only:
+            return self.hash(suite.only, set())
         return self.hash(suite.paths + suite.reads, {"Makefile"} if suite.is_lint else self.shared)
 
     def own(self, suite: Suite) -> str:

@@ -15,6 +15,7 @@ class Suite:
     setup: float = 0
     paths: list[str] = field(default_factory=list)
     reads: list[str] = field(default_factory=list)
+    only: list[str] = field(default_factory=list)
     tests: list[str] = field(default_factory=list)
 
     @property
@@ -39,8 +40,8 @@ def read_table() -> list[Suite]:
             suites[-1].tests.append(line)
         elif key in ("minutes", "setup"):
             setattr(suites[-1], key, float(value))
-        elif key in ("paths", "reads"):
+        elif key in ("paths", "reads", "only"):
             getattr(suites[-1], key).extend(value.split())
         else:
-            sys.exit(f"{TABLE}: `{key}` is no key; write minutes, setup, paths or reads")
+            sys.exit(f"{TABLE}: `{key}` is no key; write minutes, setup, paths, reads or only")
     return suites

@@ -4,7 +4,8 @@
 #
 #   run.sh [TEST...]
 #
-# `make soak` runs the test cargo_path. Like cargo_git, it compiles all plugins again.
+# The tests cargo_git and cargo_path compile all plugins again, so they run only by name:
+# `make test-install-from-git` runs the first, and `make soak` the second.
 set -Eeuo pipefail
 . "$(dirname "$0")/../../scripts/common.sh"
 trap 'say "${BASH_SOURCE[0]}:$LINENO failed: $BASH_COMMAND"' ERR
@@ -15,7 +16,7 @@ cd "$root"
 . tests/install/container.sh
 
 [ "$(id -u)" = 0 ] || die "only root can start the test system"
-[ $# -gt 0 ] || set -- contents oldest_system container tarball package service missing_target cargo_git
+[ $# -gt 0 ] || set -- contents oldest_system container tarball package service missing_target
 boot
 for name; do
   "test_$name"

@@ -21,7 +21,15 @@ pub const PATTERNS: [&str; 4] = ["staged", "keyed", "deferred", "changes"];
 
 /// The longest time for the page's commands. They install a compiler, on a busy machine.
 pub const PATIENCE: Duration = Duration::from_secs(1500);
-/// The choice that the page makes.
+/// The commands that docs/write-a-sink.md gives for a new project. A quick test compares them with
+/// the page, so that an edit of the page need not repeat the builds in every language.
+pub const COMMANDS: &str = "weir new orders --lang python --pattern staged
+cd orders
+make test      # tests the sink natively
+make verify    # builds plugins/orders.wasm, and tests it against the contract
+weir run       # moves the records of in/ into out/
+";
+/// The language and the pattern that [`COMMANDS`] choose.
 const CHOICE: &str = "--lang python --pattern staged";
 const RECORDS: u64 = 3_000;
 /// So slow that the source outlasts the kills.
@@ -40,11 +48,11 @@ pub fn block_of_the_page(language: &str) -> String {
 /// Runs the page's commands in an empty folder outside of the checkout. Then the new sink must
 /// deliver each record once, through kills.
 pub async fn write_a_sink(language: &str, pattern: &str) {
-    let (outside, commands) = (Project::default(), block_of_the_page("sh"));
-    assert!(commands.contains(CHOICE), "{commands}");
+    let outside = Project::default();
+    assert!(COMMANDS.contains(CHOICE), "{COMMANDS}");
     run(
         outside.path(),
-        &commands.replace(CHOICE, &format!("--lang {language} --pattern {pattern}")),
+        &COMMANDS.replace(CHOICE, &format!("--lang {language} --pattern {pattern}")),
     )
     .await;
     match pattern {

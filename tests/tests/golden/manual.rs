@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use serde_json::Value;
+use weir_tests::languages;
 use weir_tests::paths::{self, root};
 
 /// Endings of the project's own files. Users' files, such as `weir.yaml` and `orders.csv`, have
@@ -99,6 +100,11 @@ fn the_sink_of_the_readme_is_the_one_that_the_sdk_tests() {
         .find(|block| block.starts_with("rust\n"))
         .unwrap();
     assert!(sdk.contains(sink), "{sink}");
+}
+
+#[test]
+fn the_commands_for_a_new_sink_are_those_that_the_suites_run() {
+    assert_eq!(languages::block_of_the_page("sh"), languages::COMMANDS);
 }
 
 #[test]

@@ -146,6 +146,25 @@ fn a_change_outdates_only_the_stamps_of_its_readers() {
 }
 
 #[test]
+fn a_page_outdates_only_the_suites_that_name_it() {
+    let repository = Repository::new();
+    let table = "[test]\nreads = * *.md\n[a]\npaths = a/*\nreads = guide.md\n[b]\nreads = \
+                 *\n[long]\nonly = *.lock\n";
+    repository.project.write("table", table);
+    repository.shell("git add table");
+    assert_eq!(repository.runs("all"), "test a b long");
+    for (change, missing) in [
+        ("touch other.md a/README.md", "test"),
+        ("touch guide.md", "test test-a"),
+        ("touch unclaimed", "test test-a test-b"),
+        ("touch Cargo.lock", "test test-a test-b test-long"),
+    ] {
+        repository.shell(&format!("git clean -f; {change}"));
+        assert_eq!(repository.missing(), missing, "{change}");
+    }
+}
+
+#[test]
 fn the_latest_own_change_comes_first_and_then_the_longest_wait() {
     let mut repository = Repository::tested();
     assert_eq!(repository.runs(&within(999)), "");

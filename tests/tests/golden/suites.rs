@@ -1,7 +1,9 @@
 //! Every test belongs to a command. `make test` runs `scripts/suites.py check` on the real tests;
 //! here it meets planted mistakes.
 
+use std::collections::BTreeSet;
 use std::fs;
+use std::path::Path;
 
 use weir_tests::host::says;
 use weir_tests::paths::root;
@@ -67,4 +69,35 @@ fn the_crates_that_no_command_tests_have_no_tests() {
             .is_ok_and(|text| text.contains("#[test]") || text.contains("#[tokio::test"))
     });
     assert!(files.is_empty(), "{files:?}");
+}
+
+/// An edit of a page repeats only the suites that list the page. A test that reads an unlisted
+/// page could therefore break without anyone running it.
+#[test]
+fn each_page_that_a_test_of_a_suite_reads_is_listed_as_an_input() {
+    // The tests that read these pages belong to `make test`, which has every page as an input.
+    let read_by_make_test = ["docs/outcomes.md", "docs/tutorial.md"];
+    let table = fs::read_to_string(root().join("tests/suites.txt")).unwrap();
+    let is_listed = |page: &str| table.split_whitespace().any(|word| word == page);
+    let is_in = |file: &Path, folder: &str| file.starts_with(root().join(folder));
+    let folders = ["connectors/flink/src/test", "tests/src", "tests/tests"];
+
+    let mut pages = BTreeSet::new();
+    for file in super::manual::files() {
+        let is_test = folders.iter().any(|folder| is_in(&file, folder));
+        if !is_test || is_in(&file, "tests/tests/golden") {
+            continue;
+        }
+        let source = fs::read_to_string(file).unwrap();
+        let literals = source.split('"').map(|text| text.trim_start_matches("../"));
+        let paths = literals.filter(|text| text.ends_with(".md") && text.contains('/'));
+        pages.extend(
+            paths
+                .filter(|path| root().join(path).exists())
+                .map(str::to_owned),
+        );
+    }
+    assert!(pages.contains("docs/flink.md"), "{pages:?}");
+    pages.retain(|page| !is_listed(page) && !read_by_make_test.contains(&page.as_str()));
+    assert!(pages.is_empty(), "tests/suites.txt lacks {pages:?}");
 }
