@@ -39,7 +39,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         &["weir-protocol", "weir-records", "weir-steps", "weir-ledger"],
     ),
     (
-        "weir",
+        "weir-config",
         &[
             "weir-protocol",
             "weir-records",
@@ -51,6 +51,50 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "weir-formats",
             "weir-s3",
             "weir-http",
+        ],
+    ),
+    (
+        "weir-verify",
+        &[
+            "weir-protocol",
+            "weir-records",
+            "weir-sources",
+            "weir-ledger",
+            "weir-engine",
+            "weir-pipeline",
+            "weir-formats",
+            "weir-config",
+        ],
+    ),
+    (
+        "weir-service",
+        &[
+            "weir-protocol",
+            "weir-records",
+            "weir-sources",
+            "weir-steps",
+            "weir-ledger",
+            "weir-engine",
+            "weir-pipeline",
+            "weir-s3",
+            "weir-http",
+            "weir-config",
+        ],
+    ),
+    (
+        "weir",
+        &[
+            "weir-protocol",
+            "weir-records",
+            "weir-sources",
+            "weir-steps",
+            "weir-ledger",
+            "weir-engine",
+            "weir-pipeline",
+            "weir-http",
+            "weir-config",
+            "weir-verify",
+            "weir-service",
         ],
     ),
     ("doris-emulator", &[]),
@@ -210,23 +254,11 @@ fn the_host_and_its_tests_do_not_use_the_sdk() {
     assert_eq!(users, [""; 0]);
 }
 
-/// Nothing below the pipelines, however deep, may bring in what they keep out: a simulation runs
-/// them as they ship.
-#[test]
-fn the_pipelines_keep_out_wasmtime_sql_sockets_and_yaml() {
+/// The crates that a package needs, directly or through others, without those of its tests.
+fn all_dependencies(package: &str) -> BTreeSet<String> {
     let output = std::process::Command::new(env!("CARGO"))
-        .args([
-            "tree",
-            "--offline",
-            "--package",
-            "weir-pipeline",
-            "--edges",
-            "normal",
-            "--prefix",
-            "none",
-            "--format",
-            "{p}",
-        ])
+        .args(["tree", "--offline", "--package", package])
+        .args(["--edges=normal", "--prefix=none", "--format={p}"])
         .current_dir(weir_tests::paths::root())
         .output()
         .unwrap();
@@ -236,11 +268,34 @@ fn the_pipelines_keep_out_wasmtime_sql_sockets_and_yaml() {
         String::from_utf8_lossy(&output.stderr)
     );
     let tree = String::from_utf8(output.stdout).unwrap();
-    let all: BTreeSet<&str> = tree
-        .lines()
-        .filter_map(|line| line.split(' ').next())
-        .collect();
-    assert!(all.contains("weir-ledger"), "{tree}");
+    let names = tree.lines().filter_map(|line| line.split(' ').next());
+    names.map(str::to_owned).collect()
+}
+
+#[test]
+fn the_crates_below_the_commands_keep_out_the_command_line_and_the_admin_server() {
+    let commands = all_dependencies("weir");
+    assert!(commands.contains("clap") && commands.contains("axum"));
+    for (package, kept_out) in [
+        ("weir-config", "clap"),
+        ("weir-config", "axum"),
+        ("weir-verify", "clap"),
+        ("weir-verify", "axum"),
+        ("weir-service", "clap"),
+    ] {
+        assert!(
+            !all_dependencies(package).contains(kept_out),
+            "{package} depends on {kept_out}"
+        );
+    }
+}
+
+/// Nothing below the pipelines, however deep, may bring in what they keep out: a simulation runs
+/// them as they ship.
+#[test]
+fn the_pipelines_keep_out_wasmtime_sql_sockets_and_yaml() {
+    let all = all_dependencies("weir-pipeline");
+    assert!(all.contains("weir-ledger"), "{all:?}");
     let kept_out = [
         "wasmtime",
         "sqlx",
@@ -252,7 +307,7 @@ fn the_pipelines_keep_out_wasmtime_sql_sockets_and_yaml() {
         "weir-sources",
         "weir-engine",
     ];
-    assert!(kept_out.iter().all(|name| !all.contains(name)), "{all:?}");
+    assert!(kept_out.iter().all(|name| !all.contains(*name)), "{all:?}");
 }
 
 #[test]
