@@ -38,7 +38,10 @@ RELEASE := $(CARGO_TARGET_DIR)/release
 
 # Each profile has one selection of packages, so that its commands agree on the features of the
 # dependencies, and share their objects. The selection for shipping leaves out the simulation.
-WORK := --workspace --locked
+WORKSPACE := --workspace --locked
+# The fault points of the crash tests do nothing until the binary weir-faults activates one. Compiling them into
+# every unoptimised build lets weir and weir-faults share all crates.
+WORK := $(WORKSPACE) --features weir/faults
 SHIP := --release -p weir -p doris-emulator --locked
 
 ALL_SINKS := $(filter-out features vrl,$(patsubst plugins/%/Cargo.toml,%,$(wildcard plugins/*/Cargo.toml)))
@@ -110,11 +113,10 @@ bench: all plugins steps guests flink ## Run the side-by-side benchmarks of docs
 real-doris: for-tests for-doris ## Run the table suite on a real Doris; see tests/real-doris/README.md
 	@WEIR_TEST_REAL_DORIS=1 $(CARGO_TEST) --test system -- $(foreach module,tables tables::values tables::kills,$(addprefix $(module)::,on_decoupled_doris $(if $(DECOUPLED),,on_doris)))
 
-# Builds a second host binary with fault points. It uses the same target folder, so cargo rebuilds
-# only our own crates and `fail`.
+# Builds the host binary that can crash at a fault point.
 .PHONY: faults
 faults: objects
-	@cargo build $(WORK) --features weir/faults --bin weir-faults
+	@cargo build $(WORK) --bin weir-faults
 
 # tests/suites.txt says which tests each of these commands runs. A test fails if that leaves one out.
 SECTIONS := $(shell sed -n 's/^\[\(.*\)\]$$/\1/p' tests/suites.txt)
@@ -262,7 +264,7 @@ run-lint-rust: lint-host lint-plugins lint-steps
 # Clippy only checks the host's code, so its build script need not compile any sink.
 lint-host: objects
 	@cargo fmt --check
-	@WEIR_BUILT_IN_SINKS= scripts/lint-rust.sh $(WORK)
+	@WEIR_BUILT_IN_SINKS= scripts/lint-rust.sh $(WORKSPACE)
 
 .PHONY: bless
 bless: dev plugins steps ## Regenerate the expected outputs of the golden tests
@@ -321,12 +323,12 @@ $(addprefix run-lint-,$(SDKS)): run-lint-%: sdk-tools
 
 .PHONY: test-plugins
 test-plugins: objects ## Run the tests of the SDK, the plugins and the examples, natively and without a host
-	@cd plugins && CARGO_TARGET_DIR=$(WEIR_PLUGIN_TARGET_DIR) $(CARGO_TEST) $(addprefix --exclude ,$(notdir $(TEST_GUESTS:/=)))
+	@cd plugins && CARGO_TARGET_DIR=$(WEIR_PLUGIN_TARGET_DIR) cargo test $(WORKSPACE) $(addprefix --exclude ,$(notdir $(TEST_GUESTS:/=)))
 
 .PHONY: lint-plugins
 # Clippy checks the plugins for this machine. Only their build for WebAssembly shows the warnings of that target.
 lint-plugins: setup objects ## Check formatting and lint the SDK and all plugins
-	@cd plugins && cargo fmt --all --check && CARGO_TARGET_DIR=$(WEIR_PLUGIN_TARGET_DIR) ../scripts/lint-rust.sh $(WORK)
+	@cd plugins && cargo fmt --all --check && CARGO_TARGET_DIR=$(WEIR_PLUGIN_TARGET_DIR) ../scripts/lint-rust.sh $(WORKSPACE)
 	@messages=$$(CARGO_TERM_COLOR=never $(MAKE) plugins rust-guests 2>&1) && ! grep -q '^warning' <<< "$$messages" || { echo "$$messages"; exit 1; }
 
 .PHONY: flink flink-dev format-flink

@@ -3,8 +3,7 @@
 //! left behind.
 //!
 //! `make crash` runs this and prints the table of all points with what happened at each. A single
-//! case runs by its name, or by a part of it:
-//! `cargo test --workspace --test crash -- ledger.decide.after`.
+//! case runs by its name, or by a part of it: `make test ONLY=ledger.decide.after`.
 //!
 //! Modules in reading order: [`point`] lists the points, and the scenarios that pass each;
 //! [`scenario`] is what leads up to the crash; [`case`] is one crash with its restart; [`rig`] the
