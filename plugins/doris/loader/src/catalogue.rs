@@ -1,7 +1,8 @@
-//! Asks Doris about the table, and says when to ask again. Tables change while a pipeline runs.
+//! Fetches the table's schema from Doris, and keeps the latest result. A table can change while a
+//! pipeline runs, so the writer fetches it repeatedly.
 //!
-//! `_schema` comes first, because any number of lanes can ask for it at once. Statements tell the
-//! rest.
+//! The HTTP endpoint `_schema` is queried first, because any number of lanes can call it at once.
+//! SQL statements, of which a front end runs only two at a time, add what `_schema` lacks.
 
 use serde_json::Value;
 use weir_sdk::error::refused;
@@ -15,32 +16,37 @@ use crate::statement::{Row, SYSTEM_DATABASE, failure, literal, name, rows_of};
 use crate::table::Table;
 use crate::verdict::{StatementAnswer, refusal, statement_answer};
 
-/// How long a sink that can do without statements waits for its turn.
+/// The longest wait for the statements that describe the table, if the sink can work without them.
 const SHORT_WAIT_MS: u64 = 2_000;
 
+/// What Doris has most recently reported about the target table.
 #[derive(Default)]
 pub(crate) struct Catalogue {
     pub(crate) table: Table,
-    /// Only with `create`. Otherwise that is an error.
+    /// Whether the table or its database does not exist yet. This is only set if the configuration
+    /// lets the sink create it. Otherwise, a missing table is an error.
     pub(crate) missing: Option<Missing>,
     /// The cluster's time zone.
     pub(crate) zone: Option<String>,
-    /// Why the login can run no statements.
+    /// The error that Doris returned when the user last failed to describe the table with SQL. The
+    /// sink warns only when this is first set.
     pub(crate) no_statements: Option<Error>,
-    /// When Doris last showed the table.
+    /// When the table was last fetched, on the transport's clock. `None` forces a new fetch.
     pub(crate) seen_ms: Option<u64>,
-    /// The answer of `_schema` at the time of the last statements. If it has a version, it shows
-    /// each change.
+    /// The reply of `_schema` at the time when SQL statements last described the table. It is only
+    /// kept if it has a `schema_version`, because only then does an equal reply prove that the
+    /// table has not changed.
     described: Option<Value>,
 }
 
+/// The object that the sink has to create before it can load.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Missing {
     Table,
     Database,
 }
 
-/// Why statements have not described the table.
+/// Why the `SHOW` statements did not return a description of the table.
 enum Failed {
     NoAnswer(Error),
     Answer(Reply),
@@ -48,8 +54,9 @@ enum Failed {
 }
 
 impl Catalogue {
-    /// Takes an answer of `_schema`, and completes it. Without `is_needed`, it does not wait long
-    /// for that.
+    /// Updates the catalogue from a reply of `_schema`, and runs SQL statements for the details if
+    /// the table may have changed. If `is_needed` is false, the sink can work without those
+    /// details, and waits at most [`SHORT_WAIT_MS`] for them.
     pub(crate) fn see<T: Transport>(
         &mut self,
         client: &mut Client<T>,
@@ -85,6 +92,8 @@ impl Catalogue {
         Ok(())
     }
 
+    /// Describes the table with SQL statements. Falls back to `outline`, the partial description
+    /// from `_schema`, if the user cannot run them.
     fn complete<T: Transport>(
         &mut self,
         client: &mut Client<T>,
@@ -114,7 +123,8 @@ impl Catalogue {
             Err(Failed::Answer(reply)) => failure(&reply),
             Err(Failed::Unreadable) => refused("the sink cannot read this table's definition"),
         };
-        // Statements have worked before, so they will again.
+        // If statements have described the table before, a retry will succeed. Do not fall back to
+        // the partial description.
         if error.kind == ErrorKind::Unavailable && self.table.storage.is_some() {
             return Err(error);
         }
@@ -136,6 +146,7 @@ impl Catalogue {
         Ok(outline)
     }
 
+    /// Reads the table's full definition with `SHOW` statements, and the cluster's time zone.
     fn describe<T: Transport>(
         &mut self,
         client: &mut Client<T>,
@@ -162,6 +173,8 @@ impl Catalogue {
         .ok_or(Failed::Unreadable)
     }
 
+    /// Handles a reply that describes no table. Records what is missing if the sink may create it,
+    /// and otherwise returns the reply as an error.
     fn absent<T: Transport>(&mut self, client: &Client<T>, reply: &Reply) -> Result<Table, Error> {
         self.described = None;
         self.missing = Some(match statement_answer(reply) {
@@ -183,14 +196,14 @@ impl<T: Transport> Client<T> {
         )
     }
 
-    /// Fails if the login can run no statement at all.
+    /// Runs a trivial statement, to check that the user is allowed to run SQL over HTTP.
     pub(crate) fn try_a_statement(&mut self, deadline: Deadline) -> Result<(), Error> {
         self.run(SYSTEM_DATABASE, "SELECT @@time_zone", deadline)
             .map(drop)
     }
 
-    /// Whether Doris is rewriting the table. It answers `MODIFY COLUMN` at once, and shows the new
-    /// type only at the end.
+    /// Whether Doris is running a schema change job on the table. Doris acknowledges
+    /// `MODIFY COLUMN` at once, but shows the new type only when the job has finished.
     pub(crate) fn is_rewriting(&mut self, deadline: Deadline) -> bool {
         let sql = format!(
             "SHOW ALTER TABLE COLUMN WHERE TableName = {}",
@@ -205,6 +218,7 @@ impl<T: Transport> Client<T> {
     }
 }
 
+/// The value of `column` in the last row of a statement's result.
 fn cell(mut rows: Vec<Row>, column: &str) -> Option<String> {
     rows.pop()?.remove(column)
 }

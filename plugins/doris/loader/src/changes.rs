@@ -1,5 +1,5 @@
-//! Whether a table can take the changes of a config. Doris ignores a delete without a word if the
-//! two do not agree.
+//! Checks that the table fits the keys `key`, `deleted` and `version`, which configure a change
+//! stream. If the table and these keys disagree, Doris silently ignores deletes.
 
 use weir_sdk::Error;
 use weir_sdk::error::refused;
@@ -9,10 +9,12 @@ use crate::config::Config;
 use crate::error::warn_once;
 use crate::table::{Model, Sequence, Table};
 
+/// The advice for a user who has set `version` for a table without a sequence column.
 pub(crate) const NEEDS_SEQUENCE: &str =
     "`version` needs a table that was created with the property `function_column.sequence_col`";
 
-/// Checks `key` and `version`, and returns the key's columns.
+/// Checks `key`, `version` and `deleted` against the table, and returns the columns of the table's
+/// unique key.
 pub(crate) fn check_table(table: &Table, config: &Config) -> Result<Vec<String>, Error> {
     let name = &config.table;
     if table.model != Model::Unique {
@@ -60,6 +62,8 @@ pub(crate) fn check_table(table: &Table, config: &Config) -> Result<Vec<String>,
     })
 }
 
+/// Checks that `version` names the table's sequence column. A mismatch is an error if the stream
+/// has deletes, and otherwise a warning.
 fn check_sequence(table: &Table, config: &Config) -> Result<(), String> {
     let name = &config.table;
     let Some(version) = &config.version else {
@@ -96,7 +100,7 @@ fn check_sequence(table: &Table, config: &Config) -> Result<(), String> {
     Ok(())
 }
 
-/// Names what can make a delete fail in silence.
+/// Warns about each property of the table that can make Doris silently ignore or reorder a delete.
 pub(crate) fn warn(table: &Table, config: &Config) {
     let Some(mark) = &config.deleted else { return };
     if table

@@ -13,41 +13,45 @@ use crate::endpoint::{self, EndpointError, encode};
 use crate::reply::{LabelState, Reply};
 use crate::verdict::{lacks_label, refusal};
 
-/// Redirects followed for one request: a follower to its master, the master to a back end, and one
-/// to spare.
+/// The most redirects that one request follows: from a follower to its master, from the master to a
+/// back end, and one to spare.
 const HOP_LIMIT: usize = 3;
-/// First pause between tries of one request; it doubles up to [`PAUSE_LIMIT`].
+/// The pause before the first retry of a request. It doubles with each retry, up to
+/// [`PAUSE_LIMIT`].
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
-/// Longest pause between tries.
+/// The longest pause between two attempts of a request.
 const PAUSE_LIMIT: Duration = Duration::from_secs(2);
-/// Tries of one request within a call of the sink. The host repeats calls for longer than that.
+/// The most attempts of one request within a call of the sink. After that, the host retries the
+/// whole call.
 pub(crate) const TRY_LIMIT: u32 = 8;
-/// One in this many parts of the host's call limit stays unused, because a late result is useless.
+/// The divisor for the safety margin: a tenth of the host's time limit for a call stays unused,
+/// because the host discards a late result.
 const SPARE_PART: u64 = 10;
-/// One in this many parts of a call is reserved for querying the label's state after all tries have
-/// failed.
+/// The divisor for the reserve: a fifth of a call's usable time is kept for querying the label's
+/// state after all attempts have failed.
 const RESOLVE_PART: u64 = 5;
 
-/// Explains `Bad authority`: a follower puts the user and password into a URL for its master (FE
-/// `RestBaseController.java`, `forwardToMaster`).
+/// The advice for the error `Bad authority`: a follower puts the user and password into a URL for
+/// its master (FE `RestBaseController.java`, `forwardToMaster`).
 const COLON: &str = ". A front end that is not the master cannot pass on a password with a colon: \
                      name every front end in `fe`, or change the password";
 
 /// When the running call of the sink must be over, on the transport's clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Deadline {
+    /// The time by which all requests of the call must have ended, including state queries.
     at_ms: u64,
     /// `at_ms` minus the time reserved for resolving a label.
     work_until_ms: u64,
 }
 
 impl Deadline {
-    /// Time by which tries must have ended so that a label can still be resolved.
+    /// The time by which retries must have ended, so that the label's state can still be queried.
     pub(crate) fn work_until_ms(self) -> u64 {
         self.work_until_ms
     }
 
-    /// The same, but tries end by this time.
+    /// Returns a copy of this deadline whose retries end by `until_ms` at the latest.
     pub(crate) fn sooner(self, until_ms: u64) -> Self {
         Self {
             work_until_ms: self.work_until_ms.min(until_ms),
@@ -56,27 +60,31 @@ impl Deadline {
     }
 }
 
-/// Speaks to one Doris cluster as one user.
+/// An HTTP client for one Doris cluster, which authenticates as the configured user.
 pub(crate) struct Client<T> {
     pub(crate) transport: T,
     pub(crate) config: Config,
-    /// As `compression` says, until Doris refuses that.
+    /// Whether loads are compressed. This starts as the key `compression` says, and becomes false
+    /// when Doris refuses a compressed load.
     pub(crate) compresses: bool,
     call_limit_ms: u64,
+    /// The index of the front end to try first, modulo the number of front ends.
     front_end: usize,
+    /// The index of the next back end in round-robin order, modulo the number of back ends.
     back_end: usize,
 }
 
 /// Why one server gave no usable answer.
 enum Failed {
-    /// Another server may do better.
+    /// Only this server has failed, so the request may succeed on another one.
     Here(Error),
-    /// Every server would say the same.
+    /// Every server would give the same error, so no other one is tried.
     Everywhere(Error),
 }
 
 impl<T: Transport> Client<T> {
-    /// `start` spreads lanes over the servers.
+    /// Creates a client. `start` is the index of the first server to use; passing the lane's number
+    /// spreads the lanes over the servers.
     pub(crate) fn new(transport: T, config: Config, call_limit_ms: u32, start: u32) -> Self {
         let start = start as usize;
         Self {
@@ -99,7 +107,7 @@ impl<T: Transport> Client<T> {
         }
     }
 
-    /// Time-outs of a short request that must be over by `until_ms`.
+    /// The timeouts of a short request that must have ended by `until_ms`.
     fn limits(&self, until_ms: u64) -> Result<Limits, Error> {
         let left = until_ms.saturating_sub(self.transport.now_ms());
         if left == 0 {
@@ -116,8 +124,8 @@ impl<T: Transport> Client<T> {
         })
     }
 
-    /// Waits before try number `attempt + 1`, longer each time. False when tries or time are used
-    /// up.
+    /// Pauses with exponential backoff after the failed attempt number `attempt`, counted from 0.
+    /// Returns false, without a pause, if no attempt or no time is left.
     pub(crate) fn wait_for_another_try(&self, attempt: u32, deadline: Deadline) -> bool {
         let pause = FIRST_PAUSE
             .saturating_mul(1 << attempt.min(10))
@@ -188,7 +196,7 @@ impl<T: Transport> Client<T> {
         self.try_front_ends(|client, server| client.ask_state(server, database, label, deadline))
     }
 
-    /// Like `label_state`, but asks only this front end or its master.
+    /// Queries the state of a label from the given front end or its master, without failover.
     pub(crate) fn label_state_from(
         &self,
         server: &Endpoint,
@@ -200,6 +208,8 @@ impl<T: Transport> Client<T> {
             .map_err(Failed::into_error)
     }
 
+    /// Queries the state of a label from one front end.
+    ///
     /// Only the master knows the state. Before January 2025 (apache/doris#45921), a follower
     /// redirects to the master. Newer followers forward the request, and return an error if the
     /// master is unreachable (FE `GetStreamLoadState.java`, `RestBaseController.java`). So after an
@@ -236,12 +246,12 @@ impl<T: Transport> Client<T> {
         })
     }
 
-    /// A GET that any front end answers.
+    /// Sends a GET request to the front ends in turn, until one of them responds.
     pub(crate) fn get_any(&mut self, path: &str, deadline: Deadline) -> Result<Reply, Error> {
         self.try_front_ends(|client, server| client.get_one(server, path, deadline))
     }
 
-    /// A POST that any front end answers.
+    /// Sends a POST request to the front ends in turn, until one of them responds.
     pub(crate) fn post(
         &mut self,
         path: &str,
@@ -282,7 +292,7 @@ impl<T: Transport> Client<T> {
         })
     }
 
-    /// A GET that this front end, or the master it names, answers.
+    /// Sends a GET request to the given front end, and follows a redirect to its master.
     pub(crate) fn get_from(
         &self,
         server: &Endpoint,
@@ -330,7 +340,7 @@ impl<T: Transport> Client<T> {
         (response.status == 200).then(|| String::from_utf8_lossy(&response.body).into_owned())
     }
 
-    /// Time-outs of a load, whose connection lives as long as the epoch.
+    /// The timeouts of a load, whose connection stays open for the whole epoch.
     pub(crate) fn load_limits(&self) -> Limits {
         let total_ms = u64::from(self.config.load_timeout_s) * 1_000 + self.call_limit_ms;
         Limits {
@@ -339,7 +349,7 @@ impl<T: Transport> Client<T> {
         }
     }
 
-    /// Headers that every request to Doris has.
+    /// The headers that every authenticated request to Doris carries.
     pub(crate) fn identity(&self) -> Vec<(String, String)> {
         vec![
             ("Authorization".into(), self.config.authorization.clone()),
@@ -347,6 +357,7 @@ impl<T: Transport> Client<T> {
         ]
     }
 
+    /// The next configured back end in round-robin order, or `None` if the key `be` lists none.
     fn next_back_end(&mut self) -> Option<Endpoint> {
         let count = self.config.be.len();
         let server = self
@@ -430,7 +441,8 @@ impl<T: Transport> Client<T> {
             .map_err(|error| Failed::Here(transport_error(&error)))
     }
 
-    /// Where a response redirects to. Only 307 and 308 keep the method, and Doris sends 307.
+    /// The server that a response redirects to, or `None` if it is no redirect. Only the statuses
+    /// 307 and 308 keep the method, and Doris sends 307.
     fn redirected(
         &self,
         request: &Request,
@@ -450,7 +462,7 @@ impl<T: Transport> Client<T> {
             })
     }
 
-    /// Where `location` leads for `request`, by the rules of the config.
+    /// Resolves the `Location` header of a redirect to a server, and applies the key `addresses`.
     pub(crate) fn redirect_of(
         &self,
         request: &Request,
@@ -469,7 +481,7 @@ impl Failed {
     }
 }
 
-/// The contract's error for a request that got no answer.
+/// Converts the failure of a request that got no response into a sink error.
 pub(crate) fn transport_error(error: &TransportError) -> Error {
     match error {
         TransportError::NotGranted { .. } | TransportError::Malformed { .. } => {
@@ -481,11 +493,12 @@ pub(crate) fn transport_error(error: &TransportError) -> Error {
     }
 }
 
-/// The contract's error for a redirect that is not followed.
+/// Converts the reason for not following a redirect into a sink error, which is not retried.
 pub(crate) fn redirect_error(error: &EndpointError) -> Error {
     refused(error.to_string())
 }
 
+/// A copy of `headers` with `Content-Length: 0`, for a request without a body.
 fn no_body(headers: &[(String, String)]) -> Vec<(String, String)> {
     let mut headers = headers.to_vec();
     headers.retain(|(name, _)| name != "Content-Length");

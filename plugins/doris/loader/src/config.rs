@@ -1,4 +1,4 @@
-//! The sink's configuration: read once at `open`, checked as a whole, never changed afterwards.
+//! The sink's validated configuration, which is built once, when the sink opens.
 //!
 //! The host has already validated the JSON against the schema. This module checks the rules that a
 //! schema cannot express.
@@ -26,31 +26,32 @@ use headers::load_headers;
 pub use keys::Keys;
 pub(crate) use keys::{Compression, Partitions, UnknownFields};
 
-/// An epoch stays open for longer than its checkpoint interval while the one before cannot be
-/// committed.
+/// The lower bound in seconds for the default of `load_timeout`. It is generous because an epoch
+/// stays open beyond its checkpoint interval while the previous epoch cannot be committed.
 pub(crate) const SHORTEST_LOAD_TIMEOUT: u32 = 600;
-/// The default maximum of the front ends (FE `Config.java`, `max_stream_load_timeout_second`).
+/// The largest `load_timeout` in seconds. This is the default maximum of the front ends (FE
+/// `Config.java`, `max_stream_load_timeout_second`).
 const LONGEST_LOAD_TIMEOUT: u32 = 259_200;
-/// A front end counts milliseconds in 32 bits (FE `TransactionState.java`). With one more second,
-/// it aborts every prepared transaction at once.
+/// The largest `prepared_lifetime` in seconds. A front end counts milliseconds in 32 bits (FE
+/// `TransactionState.java`). With one more second, it aborts every prepared transaction at once.
 const LONGEST_PREPARED_LIFETIME: u32 = 2_147_483;
-/// The checked configuration.
+/// The validated configuration of a Doris sink. [`Keys`] documents each key for users.
 #[derive(Clone)]
 pub(crate) struct Config {
-    /// Front ends, at least one.
+    /// The front ends of the cluster. There is at least one.
     pub(crate) fe: Vec<Endpoint>,
-    /// Back ends to use without asking a front end; usually empty.
+    /// The back ends to use without asking a front end. The list is usually empty.
     pub(crate) be: Vec<Endpoint>,
-    /// Registered address (`host:port`) to the one to use.
+    /// Maps the `host:port` under which a server is registered in Doris to the address to use.
     pub(crate) addresses: BTreeMap<String, Endpoint>,
     pub(crate) database: String,
     pub(crate) table: String,
-    /// The `Authorization` header. Sent to front ends and their redirect targets, and never shown
-    /// in messages.
+    /// The value of the `Authorization` header. It is sent to front ends and their redirect
+    /// targets, and never shown in messages.
     pub(crate) authorization: String,
     pub(crate) columns: Option<String>,
     pub(crate) key: Vec<String>,
-    /// The field that marks a delete.
+    /// The name of the record field that marks a record as a delete.
     pub(crate) deleted: Option<String>,
     pub(crate) version: Option<String>,
     pub(crate) ddl: ddl::Keys,
@@ -81,6 +82,8 @@ impl Config {
         Self::check(serde_json::from_str(json)?)
     }
 
+    /// Validates the keys as the user wrote them, and fills in the defaults that depend on other
+    /// keys.
     pub(crate) fn check(raw: Keys) -> Result<Self, ConfigError> {
         if raw.fe.is_empty() {
             return Err(ConfigError::NoFrontEnd);
@@ -169,7 +172,7 @@ impl Config {
         config.check_together().map(|()| config)
     }
 
-    /// Refuses keys that exclude each other.
+    /// Refuses combinations of keys that exclude each other.
     fn check_together(&self) -> Result<(), ConfigError> {
         if self.ddl.are_set() && (self.columns.is_some() || self.maps_json()) {
             return Err(ConfigError::DdlWithMapping);
@@ -187,12 +190,12 @@ impl Config {
         Ok(())
     }
 
-    /// Whether the records are changes to rows by key.
+    /// Whether the records are a change stream: upserts and deletes of rows by key.
     pub(crate) fn takes_changes(&self) -> bool {
         !self.key.is_empty() || self.deleted.is_some() || self.version.is_some()
     }
 
-    /// Whether no record may pass without the table's schema.
+    /// Whether the configuration forbids loading any record before the table's schema is known.
     pub(crate) fn needs_schema(&self) -> bool {
         self.unknown_fields == UnknownFields::Reject
             || self.takes_changes()
@@ -201,16 +204,18 @@ impl Config {
             || self.time_zone == Choice::Cluster
     }
 
-    /// Whether a key is set that needs a look at each value.
+    /// Whether a key is set that makes the sink parse and check each value of a record.
     pub(crate) fn has_rules_for_values(&self) -> bool {
         self.exact || !self.renamed.is_empty() || self.has_spelling()
     }
 
-    /// Whether bad records go to Doris, which may drop them.
+    /// Whether the sink sends invalid records on to Doris, which drops them under
+    /// `max_filter_ratio`, instead of rejecting them itself.
     pub(crate) fn lets_doris_filter(&self) -> bool {
         self.max_filter_ratio > 0.0 && !self.takes_changes() && !self.has_rules_for_values()
     }
 
+    /// Whether a key says how the input writes times, dates or decimal numbers.
     pub(crate) fn has_spelling(&self) -> bool {
         let Spelling {
             time_unit,
@@ -220,7 +225,7 @@ impl Config {
         time_unit.is_some() || date_order.is_some() || decimal_mark.is_some()
     }
 
-    /// The rows that Doris may leave out.
+    /// The kinds of rows that this configuration allows Doris to drop from a load.
     pub(crate) fn may_drop(&self) -> MayDrop {
         MayDrop {
             filtered: self.max_filter_ratio > 0.0,

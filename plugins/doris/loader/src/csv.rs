@@ -12,23 +12,23 @@ use weir_sdk::formats::csv;
 
 use crate::skip::every;
 
-/// NULL, as Doris reads it.
+/// The CSV value that Doris reads as NULL.
 const NULL: &[u8] = b"\\N";
 
-/// The field layout that all rows share.
+/// What all CSV rows of a load have in common, as derived from the header and the table.
 #[derive(Debug, Default)]
 pub(crate) struct Fields {
     /// The number of trailing fields without a name in the header. Spreadsheets often leave such
     /// empty columns.
     pub(crate) unnamed: usize,
-    /// For each field, whether an empty value means NULL. True for non-text columns.
+    /// For each field, whether an empty value means NULL. This holds for columns that are not text.
     pub(crate) empty_is_null: Vec<bool>,
 }
 
-/// Between two values: ASCII's unit separator. One byte, since Doris looks for longer separators
-/// more slowly.
+/// The byte between two values: ASCII's unit separator. It is a single byte, because Doris searches
+/// for longer separators more slowly.
 const VALUE_END: u8 = 0x1f;
-/// After each row: ASCII's record separator.
+/// The byte after each row: ASCII's record separator.
 const ROW_END: u8 = 0x1e;
 /// [`VALUE_END`] as the header `column_separator` writes it (FE `Separator.java`,
 /// `convertSeparator`).
@@ -46,7 +46,8 @@ const UNNAMED: &str = "a value is in a column that has no name in the header; na
                        with `columns` at the source";
 const LINE_FEED: &str = "a line feed is outside quotes, so the record is more than one row";
 
-/// Appends a record as a row. On failure, appends nothing and returns the reason.
+/// Appends a CSV record to `out` as a row for Doris. On failure, appends nothing and returns the
+/// reason for rejecting the record.
 pub(crate) fn push_row(
     out: &mut Vec<u8>,
     record: &[u8],
@@ -66,7 +67,8 @@ pub(crate) fn push_row(
     pushed
 }
 
-/// Makes the values that begin at `start` fit the table's columns.
+/// Adapts the row that begins at `start` in `out` to the table: removes trailing unnamed fields,
+/// and turns empty values into NULL where the column is not text.
 fn fit(out: &mut Vec<u8>, start: usize, fields: &Fields) -> Result<(), &'static str> {
     for _ in 0..fields.unnamed {
         // With `null: ""`, the source has turned the empty value into NULL.
@@ -104,7 +106,8 @@ fn fit(out: &mut Vec<u8>, start: usize, fields: &Fields) -> Result<(), &'static 
     Ok(())
 }
 
-/// Checks eight bytes at a time, because it runs for every row.
+/// Whether a re-encoded row has an empty value. This runs for every row, so it checks eight bytes
+/// at a time.
 fn has_empty_value(row: &[u8]) -> bool {
     let (words, rest) = row.as_chunks();
     let mut after_end = true;
@@ -125,6 +128,7 @@ fn has_empty_value(row: &[u8]) -> bool {
     after_end
 }
 
+/// Appends the values of a CSV row without their quotes, separated by [`VALUE_END`].
 fn push_values(out: &mut Vec<u8>, row: &[u8]) -> Result<(), &'static str> {
     let start = out.len();
     if push_plain(out, row) {
@@ -150,13 +154,14 @@ fn push_values(out: &mut Vec<u8>, row: &[u8]) -> Result<(), &'static str> {
     Ok(())
 }
 
-/// The fast path for most rows, which need only other separators. It takes eight bytes at a time,
-/// and gives up at a quote, a line feed or a separator.
+/// Appends a row whose commas only have to become [`VALUE_END`], eight bytes at a time. This is the
+/// fast path for most rows. Returns false if the row has a quote, a line feed or one of the two
+/// separators; the caller must then discard what was appended.
 fn push_plain(out: &mut Vec<u8>, row: &[u8]) -> bool {
     let (words, rest) = row.as_chunks();
     for bytes in words {
         let word = u64::from_le_bytes(*bytes);
-        // The separators differ in their last bit.
+        // `VALUE_END` and `ROW_END` differ only in their lowest bit, so one comparison finds both.
         if equal(word, b'"') | equal(word | every(1), VALUE_END) | equal(word, b'\n') != 0 {
             return false;
         }
@@ -295,7 +300,8 @@ mod tests {
     #[test]
     fn it_does_not_matter_where_in_a_row_something_stands() {
         for length in 0..20 {
-            // Every byte that is not special, among them those next to the special ones.
+            // The text cycles through all ASCII bytes without a special meaning, including the
+            // neighbours of the special ones.
             let text: String = ('\u{1}'..='~')
                 .filter(|letter| !"\n\r\",\u{1e}\u{1f}".contains(*letter))
                 .cycle()
@@ -330,7 +336,8 @@ mod tests {
 
     #[test]
     fn the_fast_path_agrees_with_the_shared_reader() {
-        // All rows of nine such letters, so that each place in a word and behind it is tried.
+        // Try all rows of nine characters out of `-`, `,` and `"`. That covers each position in an
+        // eight-byte word, and the first one after it.
         for number in 0..3_usize.pow(9) {
             let row: String = (0..9)
                 .filter_map(|place| ['-', ',', '"'].get(number / 3_usize.pow(place) % 3))

@@ -1,5 +1,6 @@
-//! Doris's side of the SDK's table model: the column for each type, and the statements. `create`
-//! lays out a new table, and `alter` has the remedies that Weir prints.
+//! Connects Doris to the SDK's table model: chooses the column for each record type, and writes the
+//! DDL statements. `create` writes the statement for a new table, and `alter` writes those that
+//! Weir only prints for the user.
 
 mod alter;
 mod create;
@@ -18,17 +19,20 @@ use crate::statement::{literal, name};
 use crate::table::{Column, Kind, Model, Table};
 pub(crate) use create::Layout;
 
-/// A longer key of a JSON line is invalid.
+/// The longest column name in bytes. Doris treats a longer key in a JSON line as invalid.
 const MAX_NAME_BYTES: usize = 255;
-/// A key takes no STRING.
+/// The type of a text column that belongs to a key, because Doris allows no STRING in a key.
 const KEY_TEXT: &str = "VARCHAR(65533)";
 
+/// Writes the DDL statements for the configured table.
 struct Statements {
     config: Config,
-    /// The table as Doris has last shown it.
+    /// The table's definition as the writer has last applied it. The writer updates it.
     table: Rc<RefCell<Table>>,
 }
 
+/// Creates the SDK's [`Keeper`], which compares the records' types with the table and plans the DDL
+/// statements.
 pub(crate) fn keeper(config: &Config, table: Rc<RefCell<Table>>, setup: &Setup) -> Keeper {
     let statements = Statements {
         config: config.clone(),
@@ -56,11 +60,12 @@ pub(crate) fn keeper(config: &Config, table: Rc<RefCell<Table>>, setup: &Setup) 
 }
 
 impl Statements {
+    /// The quoted name of `table`, qualified with the configured database.
     fn relation(&self, table: &str) -> String {
         format!("{}.{}", name(&self.config.database), name(table))
     }
 
-    /// `None` if only a document can hold it.
+    /// The Doris type for a record type, or `None` if it needs a JSON or VARIANT column.
     fn sql_type(&self, kind: &Type) -> Option<String> {
         let is_plain = |name: &str| {
             !name.is_empty()
@@ -116,13 +121,14 @@ impl Target for Statements {
                 .chain(&layout.distribute_by)
                 .any(|column| column == name);
         let mut column = match kind {
-            // Doris can never widen these columns.
+            // Doris can never widen a key column or a sequence column, so start with BIGINT.
             Type::Int if is_key || version.as_deref() == Some(name) => Kind::parse("BIGINT"),
             _ if is_key && !own.can_be_key() => Kind::parse(KEY_TEXT),
             _ => own,
         }
         .to_model(name);
-        // A stored key must keep its spelling.
+        // Only a UUID outside the key is treated as a UUID. In a key it stays plain text, because
+        // it must be spelled exactly as in the stored rows.
         if *kind == Type::Uuid && key.is_empty() {
             column.domain = Scalar::UuidText.into();
         }
@@ -133,7 +139,8 @@ impl Target for Statements {
         self.new_table(table)
     }
 
-    /// In an aggregate table, a column without an aggregation would join the key.
+    /// Writes `ADD COLUMN`. In an aggregate table, each new column gets the aggregation `REPLACE`,
+    /// because a column without one would become part of the key.
     fn add(&self, columns: &[Change]) -> String {
         let aggregation =
             (self.table.borrow().model == Model::Aggregate).then(|| "REPLACE".to_owned());
@@ -179,7 +186,8 @@ fn from_model(column: &model::Column) -> Column {
     }
 }
 
-/// `role` is `KEY`, or empty.
+/// The SQL definition of a column. `role` is `KEY` or empty, and is ignored if the column has an
+/// aggregation.
 fn declare(column: &Column, role: &str) -> String {
     let default = column.default.as_ref().map(|value| {
         match column.is_no_text() && value.starts_with("CURRENT_") {
@@ -204,7 +212,8 @@ fn declare(column: &Column, role: &str) -> String {
     Vec::from_iter(words.into_iter().filter(|word| !word.is_empty())).join(" ")
 }
 
-/// Doris wants the key's columns first, in its order.
+/// The SQL definitions of all columns. Those in `key` come first and in its order, as Doris
+/// requires.
 fn declare_all(mut columns: Vec<Column>, key: &[String]) -> Vec<String> {
     columns.sort_by_key(|column| {
         key.iter()

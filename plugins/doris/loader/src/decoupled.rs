@@ -1,6 +1,6 @@
-//! The sink `doris-decoupled`. Each decided part is one plain load, with the part's key as its
-//! label. Doris refuses a label that it knows. Design note 43 has the sequences that could double a
-//! part.
+//! The sink `doris-decoupled`, a deferred sink. It sends each decided part as one load without
+//! two-phase commit, with the part's idempotency key as the label. Doris refuses a label that it
+//! already knows. Design note 43 lists the sequences of events that could duplicate a part.
 
 mod body;
 mod witness;
@@ -22,10 +22,12 @@ use crate::writer::Writer;
 use body::Body;
 use witness::Witnesses;
 
-/// Each load adds a version to its tablets, so Doris wants few and large ones.
+/// The preferred size of a part. Each load adds a version to its tablets, so Doris works best with
+/// few, large loads.
 const PART_BYTES: u32 = 32 << 20;
 
-/// The sink for a cluster whose storage is a service of its own.
+/// The sink for a Doris cluster in compute-storage decoupled mode, where two-phase commit is not
+/// usable.
 pub struct Decoupled {
     client: Client<WasiHttp>,
     writer: Writer,
@@ -41,7 +43,7 @@ impl DeferredSink for Decoupled {
 
     fn open(keys: Keys, setup: &Setup) -> Result<Self, Error> {
         let mut config = Config::check(keys).map_err(refused)?;
-        // A load whose sender has died can hold its label for this long.
+        // A load whose sender has died blocks its label until it times out, so keep that short.
         config.load_timeout_s = config.load_timeout_s.min(SHORTEST_LOAD_TIMEOUT);
         let mut writer = Writer::new(&config, setup)?;
         writer
@@ -55,7 +57,7 @@ impl DeferredSink for Decoupled {
             writer.set_input(&setup.input, &client.config)?;
             client.probe_table(&mut writer, setup, deadline)?;
             if writer.catalogue.missing != Some(Missing::Database) {
-                // This reaches a back end, and so finds a missing grant.
+                // Detecting the storage mode contacts a back end, which reveals a missing grant.
                 client.storage(deadline)?;
                 client.states_are_told(deadline)?;
             }
@@ -88,13 +90,15 @@ impl DeferredSink for Decoupled {
 
     fn send(&mut self, key: &str, part: Part<'_>) -> Result<(), Error> {
         let deadline = self.client.start_call();
-        // The operator may mend the table before the next try.
+        // After an error, fetch the table again: the operator may fix it before the next attempt.
         self.deliver(key, part, deadline)
             .inspect_err(|_| self.writer.catalogue.seen_ms = None)
     }
 }
 
 impl Decoupled {
+    /// Loads a part unless Doris already has it. Sends it again uncompressed if Doris refuses the
+    /// compression.
     fn deliver(&mut self, key: &str, part: Part<'_>, deadline: Deadline) -> Result<(), Error> {
         let stored_nothing = |error: Error| match error.known_cause() {
             Some(Cause::Unknown | Cause::DataLost) => error,
@@ -108,14 +112,16 @@ impl Decoupled {
                 return Ok(());
             };
             let (server, reply) = body.send(&mut self.client, key, deadline)?;
-            // After an error, a new instance would compress the part again.
+            // If Doris has refused the compression, retry here. After an error, the host would
+            // start a new instance, which would compress the part again.
             if !self.client.stops_compressing(&reply) {
                 return self.judge(key, &body, (server, reply), deadline);
             }
         }
     }
 
-    /// `None` if Doris has the part.
+    /// Encodes a part as the body of a load. Returns `None` if an earlier attempt has already
+    /// stored the part.
     fn body_to_send(
         &mut self,
         key: &str,
@@ -127,7 +133,7 @@ impl Decoupled {
             .map(|age| witness::now().saturating_sub(age));
         self.writer.set_input(part.input, &self.client.config)?;
         self.writer.refresh(&mut self.client, deadline)?;
-        // A table that does not exist holds no part.
+        // If the table does not exist, no earlier attempt can have stored the part.
         let is_new = self.writer.catalogue.missing.is_some();
         if let Some(first_sent) = first_sent.filter(|_| !is_new)
             && self.has_arrived(key, first_sent, deadline)?
@@ -139,18 +145,21 @@ impl Decoupled {
         Body::of(part, headers, &mut self.writer, &mut self.client, deadline).map(Some)
     }
 
-    /// False only if no earlier request has stored the part. One that is still on its way will meet
-    /// the label.
+    /// Whether an earlier request has stored the part with the label `key`. Returns false only with
+    /// proof, and fails if Doris may have forgotten the label. A request that is still in flight is
+    /// harmless, because Doris accepts the label only once.
     fn has_arrived(
         &mut self,
         key: &str,
         first_sent: Duration,
         deadline: Deadline,
     ) -> Result<bool, Error> {
-        // Another lane may have created the table a moment ago, and not yet left its witness.
+        // Check twice: another lane may have just created the table, and not yet sent its marker
+        // load.
         for pause_ms in [0, 2_000] {
             self.client.transport.pause(pause_ms);
-            // The witness is asked second, so Doris has not forgotten the part in between.
+            // Query the part first and the marker load second. If Doris still knows the older
+            // marker load, it had not forgotten the part at the time of the first query.
             match self.final_state(key, deadline)? {
                 LabelState::Visible => return Ok(true),
                 LabelState::Aborted => return Ok(false),
@@ -169,7 +178,8 @@ impl Decoupled {
         )
     }
 
-    /// Waits while a load with this label is running.
+    /// Returns the state of the label `key`, after waiting for a running load with that label to
+    /// end.
     fn final_state(&mut self, key: &str, deadline: Deadline) -> Result<LabelState, Error> {
         let database = self.client.config.database.clone();
         let mut attempt = 0;
@@ -188,7 +198,8 @@ impl Decoupled {
         }
     }
 
-    /// Succeeds if the answer of a back end says that the table holds the part.
+    /// Interprets a back end's reply to the load of a part. Succeeds only if the table holds the
+    /// part.
     fn judge(
         &mut self,
         key: &str,
@@ -206,7 +217,7 @@ impl Decoupled {
                 load.label
             ))
             .with_cause(Cause::Unknown)),
-            // Both are committed.
+            // With either status, Doris has committed the load.
             "Success" | "Publish Timeout" => {
                 check_counts(&load, body.rows, self.client.config.may_drop())
                     .map_err(|error| error.with_cause(Cause::PartlyStored))
@@ -224,7 +235,8 @@ impl Decoupled {
                 let error =
                     self.client
                         .with_bad_rows(load_failure(&load), &load, &server, deadline);
-                // Any other failure may have come after the commit.
+                // Bad data, or a load without a transaction, has stored nothing. Any other failure
+                // may have happened after the commit.
                 Err(if error.kind == ErrorKind::BadData || load.txn_id < 0 {
                     error.with_cause(Cause::StoredNothing)
                 } else {

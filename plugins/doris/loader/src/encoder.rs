@@ -1,6 +1,8 @@
-//! Reads each value of a record, and writes the record as a JSON line. With `deleted`, each line
-//! has the delete sign. A delete keeps only its key and its version. Doris checks it like any row,
-//! so its NOT NULL columns get the zero of their type.
+//! The encoder, which checks each value of a record against its column, and writes the record as a
+//! JSON line.
+//!
+//! With the key `deleted`, each line has Doris's delete sign. A delete keeps only its key and its
+//! version. Doris validates it like any row, so its NOT NULL columns get the zero of their type.
 
 mod read;
 
@@ -20,29 +22,31 @@ use crate::table::{Column, DELETE_SIGN, Table, is_hidden};
 use crate::value::{Rigour, Speller};
 use read::{Cell, Record};
 
+/// Converts JSON or CSV records into JSON lines for one definition of the table.
 pub(crate) struct Encoder {
     config: Config,
     slots: Vec<Slot>,
-    /// Finds a field's index in `slots`.
+    /// Maps the name of a record's field to its index in `slots`.
     places: Matcher,
-    /// For CSV: what each cell fills.
+    /// For CSV input, the meaning of each cell of a row, in order. `None` for JSON input.
     cells: Option<Vec<Cell>>,
-    /// The id of the schema that the slots know.
+    /// The id of the record schema whose types were last copied into the slots.
     schema: Option<u64>,
-    /// The load's zone, if its offset changes.
+    /// The load's time zone, if it is a named zone, whose offset can change over the year.
     zone: Option<TimeZone>,
 }
 
-/// A column that a load reads.
+/// A column that the load fills, or a field that an expression in the key `columns` reads.
 struct Slot {
-    /// Its key in a line.
+    /// The JSON key under which Doris expects the column's value.
     field: String,
+    /// The column's role in a change: key, version, delete mark or plain value.
     part: Part,
     column: Column,
-    /// That of its field.
+    /// The type of the record field that fills this column, if the records have a schema.
     kind: Option<Type>,
-    /// Whether the records are older than this column of the key, so that its default finds their
-    /// rows.
+    /// Whether this key column was added after the records were written. Their rows then have the
+    /// column's default, so a record without the field still matches its row.
     is_newer: bool,
 }
 
@@ -63,7 +67,7 @@ impl Encoder {
                 () if config.deleted.iter().any(is_it) => Part::Mark,
                 () => Part::Value,
             };
-            // Doris reads the keys of a line as `columns` spells them.
+            // If the key `columns` lists names, Doris expects the JSON keys in that spelling.
             let field = match listed.is_empty() {
                 true => Some(&*column.name),
                 false => listed
@@ -88,7 +92,8 @@ impl Encoder {
                 }
             }
         }
-        // An expression of `columns` may read these.
+        // Names in `columns` that are no table columns get a slot too, because an expression in
+        // that list may read them.
         for name in listed.iter().filter(|name| {
             table.column(name).is_none()
                 && !is_hidden(name)
@@ -117,7 +122,8 @@ impl Encoder {
         })
     }
 
-    /// The batch must have its ends.
+    /// Encodes a batch as JSON lines, and rejects the records that do not fit. `batch.ends` must be
+    /// filled in.
     pub(crate) fn rows(
         &mut self,
         schema: Option<&Schema>,
@@ -138,7 +144,8 @@ impl Encoder {
                 continue;
             };
             bytes.truncate(start);
-            // With `max_filter_ratio`, Doris drops such a line.
+            // With `max_filter_ratio`, an invalid JSON record is sent unchanged, and Doris drops
+            // it.
             let line = record.filter(|line| {
                 self.config.lets_doris_filter() && self.cells.is_none() && !line.is_empty()
             });
@@ -154,8 +161,8 @@ impl Encoder {
         })
     }
 
-    /// The values of one record, with their columns. With `warns`, it names those that Doris would
-    /// round.
+    /// Parses one record, and returns each column with its value. If `warns` is true, also logs a
+    /// warning for each value that Doris would round or cut.
     pub(crate) fn sample<'a>(&self, record: &'a [u8], warns: bool) -> Vec<(&Column, Value<'a>)> {
         let values = self
             .read(record)
@@ -177,6 +184,7 @@ impl Encoder {
             .collect()
     }
 
+    /// Copies the field types of the record schema into the slots, if the schema has changed.
     fn learn(&mut self, schema: Option<&Schema>) {
         if std::mem::replace(&mut self.schema, schema.map(Schema::id)) == self.schema {
             return;
@@ -198,14 +206,15 @@ impl Encoder {
         }
     }
 
+    /// The rules for checking and writing the values of one slot's column.
     fn speller(&self, slot: &Slot) -> Speller<'_> {
         let config = &self.config;
         let rigour = match () {
-            // The records of a repair are decided.
+            // A repair replays records that are already decided, so it must reject none.
             () if context::is_repair() || config.lets_doris_filter() => Rigour::None,
             () if config.exact => Rigour::All,
-            // A changed key or version would hit the wrong row, so `strict` does not count for
-            // them.
+            // `strict: false` applies only to plain values. An altered key or version would update
+            // the wrong row.
             () if !config.strict && slot.part == Part::Value => Rigour::None,
             () if slot.kind.is_some() || config.has_spelling() => Rigour::All,
             () if config.takes_changes() => Rigour::Changes,
@@ -226,6 +235,7 @@ impl Encoder {
         }
     }
 
+    /// Appends a parsed record as one JSON line. An error is the reason for rejecting the record.
     fn push_line(
         &self,
         record: &Record<'_>,
@@ -249,7 +259,8 @@ impl Encoder {
                         .into_iter()
                         .for_each(|zero| push_member(field, zero, out));
                 }
-                // A missing key stays missing, so that Doris uses the column's default.
+                // Leave out a key column that is newer than the record, so that Doris uses the
+                // column's default.
                 (_, Value::Missing) if slot.is_newer => {}
                 (part, Value::Missing) | (part @ (Part::Key | Part::Version), Value::Null) => {
                     part.allow_none(field)?
@@ -270,7 +281,8 @@ impl Encoder {
                 out,
             );
         }
-        // The writer deals with these keys, as in any other line.
+        // Keep the members without a column. The later check of JSON lines applies `unknown_fields`
+        // to them, as it does for records that are sent unchanged.
         for (name, written) in record.unknown.iter().filter(|_| !record.is_delete) {
             push_member(name, written, out);
         }
@@ -279,8 +291,9 @@ impl Encoder {
     }
 }
 
+/// Appends a JSON member whose value is already written as JSON.
 fn push_member(name: &str, written: &str, out: &mut Vec<u8>) {
     json::write_name(name, out);
-    // A nested value may have line feeds.
+    // Compact the value, because a nested one may contain line feeds.
     json::write_compact(written.as_bytes(), out);
 }

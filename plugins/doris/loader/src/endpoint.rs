@@ -1,4 +1,4 @@
-//! Addresses: base URLs of the config, and where a redirect may lead.
+//! Parses the server URLs of the configuration, and decides which redirects may be followed.
 //!
 //! A front end (FE) never takes a load's body; it answers 307 with the address of a back end (BE),
 //! and puts the caller's user and password into that address (Doris:
@@ -10,14 +10,14 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_perc
 use weir_formats::url::HttpUrl;
 use weir_sdk::http::Endpoint;
 
-/// Percent-encodes everything except RFC 3986's unreserved characters.
+/// The characters to percent-encode in a path segment: all except RFC 3986's unreserved ones.
 const SEGMENT: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'-')
     .remove(b'_')
     .remove(b'.')
     .remove(b'~');
 
-/// Where a back end serves the rows that a load could not take.
+/// The path under which a back end serves the rows that a load has rejected.
 const ERROR_LOG_PATH: &str = "/api/_load_error_log";
 
 /// Why an address cannot be used. Messages never contain credentials.
@@ -43,7 +43,8 @@ pub(crate) enum EndpointError {
 
 /// Reads a base URL of the config, for example `http://fe1:8030`.
 pub(crate) fn parse(text: &str) -> Result<Endpoint, EndpointError> {
-    // A password with `/`, `?` or `#` would pass as a port and a path.
+    // Check for credentials first: a password with `/`, `?` or `#` would be parsed as a port and a
+    // path.
     if text.contains('@') {
         return Err(EndpointError::Credentials(hide(text)));
     }
@@ -57,11 +58,11 @@ pub(crate) fn parse(text: &str) -> Result<Endpoint, EndpointError> {
     })
 }
 
-/// Where a redirect of `from` leads for a request of `path` (without query and prefix).
-/// `addresses` maps registered addresses (`host:port`) to the ones to use instead; when it has
-/// entries, others are refused.
+/// Returns the server to which `from` has redirected a request for `path`, which has no query and
+/// no prefix. `addresses` maps registered addresses (`host:port`) to the ones to use instead. If it
+/// has entries, all other addresses are refused.
 ///
-/// User info is dropped, and so is the query: the caller adds its own again.
+/// The user info and the query of `location` are dropped, because the caller adds its own.
 pub(crate) fn redirect(
     from: &Endpoint,
     location: Option<&str>,
@@ -94,8 +95,8 @@ pub(crate) fn redirect(
     Ok(target)
 }
 
-/// Splits an error log URL into server and path with query. `None`: the URL is not an error
-/// log, or is not allowed.
+/// Splits the URL of a load's error log into the server and the path with its query. Returns `None`
+/// if the URL is not that of an error log, or if `addresses` does not allow its server.
 pub(crate) fn of_error_log(
     url: &str,
     addresses: &BTreeMap<String, Endpoint>,
@@ -112,12 +113,12 @@ pub(crate) fn of_error_log(
     Some((server, format!("{path}?{}", query?)))
 }
 
-/// A database, table or label as part of a URL.
+/// Percent-encodes the name of a database, a table or a label for use in a URL.
 pub(crate) fn encode(segment: &str) -> String {
     utf8_percent_encode(segment, SEGMENT).to_string()
 }
 
-/// Lower-case `host:port` of a key of `addresses`.
+/// Normalizes an entry's name in the key `addresses` to a lower-case `host:port`.
 pub(crate) fn authority(text: &str) -> Result<String, EndpointError> {
     let endpoint = parse(&format!("http://{text}"))?;
     if endpoint.prefix.is_empty() {
@@ -131,7 +132,8 @@ fn same_path(found: &str, asked: &str) -> bool {
     found == asked || percent_decode_str(found).eq(percent_decode_str(asked))
 }
 
-/// Endpoint without prefix and user info, path, and the query when it is not empty.
+/// Splits a URL into its server (without prefix and user info), its path, and its query if that is
+/// not empty.
 fn split(text: &str) -> Result<(Endpoint, String, Option<String>), EndpointError> {
     let bad = || EndpointError::NotAUrl(hide(text));
     let url = HttpUrl::parse(text.trim()).ok_or_else(bad)?;

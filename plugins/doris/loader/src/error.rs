@@ -1,13 +1,14 @@
-//! Quotes the target in errors, and keeps warnings from repeating.
+//! Helpers for errors and log lines: sanitizes text from Doris, and suppresses repeated warnings.
 
 use std::borrow::Cow;
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 
-/// Maximum bytes of the target's text in a message. Doris 2.0 returns very long stack traces.
+/// The most bytes of text from Doris that go into a message. Doris 2.0 returns very long stack
+/// traces.
 const WORDS_LIMIT: usize = 2_000;
 
-/// Shortens the target's text to one bounded line, and removes credentials from URLs. A front end
+/// Shortens text from Doris to one bounded line, and removes credentials from URLs. A front end
 /// includes them when it reports an unreachable master (FE `RestBaseController.java`,
 /// `forwardToMaster`).
 pub(crate) fn words(text: &str) -> String {
@@ -25,7 +26,7 @@ pub(crate) fn words(text: &str) -> String {
     line
 }
 
-/// Once in each instance.
+/// Logs a warning, unless this plugin instance has already logged the same text.
 pub(crate) fn warn_once(warning: String) {
     thread_local!(static GIVEN: RefCell<BTreeSet<String>> = const { RefCell::new(BTreeSet::new()) });
     if GIVEN.with_borrow_mut(|given| given.insert(warning.clone())) {

@@ -1,20 +1,26 @@
-//! The fastest path, for flat JSON lines without a comma or a closing brace in a value. Vector
-//! instructions find those bytes and the line feeds, and each must begin the same text as in the
-//! first line. No value is read.
+//! The fastest way to skip JSON lines that have the same keys as a batch's first line. It handles
+//! flat objects without a comma or a closing brace in any value.
 //!
-//! In valid JSON, a comma, a quote and a letter cannot begin inside a string, and a key cannot
-//! stand in a list. With its only closing brace at the end, a line has no other object.
+//! SIMD instructions find all *delimiters*: commas, closing braces and line feeds. Each must be
+//! followed by the same text, such as `,"id":`, as its counterpart in the first line. No value is
+//! parsed.
+//!
+//! This is sound for valid JSON: the sequence of a comma, a quote and a letter cannot begin inside
+//! a string, and a key cannot appear in a list. A line whose only closing brace is at its end has
+//! no second object.
 
 use weir_sdk::formats::json;
 
-/// The most text between two values.
+/// The longest text between two values, such as `,"id":`, that this fast path can compare.
 const TEXT_BYTES: usize = 32;
+/// The number of bytes that are searched for delimiters at once: one for each bit of a `u64`.
 const BLOCK_BYTES: usize = 64;
 const MARKS: [u8; 3] = *b",}\n";
 
-/// The text that must stand at a mark.
+/// The text that must begin at one delimiter of a line, padded with zeros.
 struct Expected {
     text: [u8; TEXT_BYTES],
+    /// Has all bits set in the bytes of `text` that are not padding.
     mask: [u8; TEXT_BYTES],
 }
 
@@ -27,8 +33,9 @@ impl Expected {
     }
 }
 
-/// Skips the first line, and those behind it with the same keys. Returns their number and the other
-/// bytes. It reads ahead, so it leaves the last lines.
+/// Skips the leading lines of `lines` that have the same keys as `first`, which is its first line.
+/// Returns their number and the remaining bytes. The search reads ahead, so the last lines of a
+/// batch always remain.
 #[inline(never)]
 #[cfg_attr(target_family = "wasm", target_feature(enable = "simd128"))]
 pub(crate) fn skip_lines<'a>(first: &[u8], lines: &'a [u8]) -> (usize, &'a [u8]) {
@@ -62,8 +69,8 @@ pub(crate) fn skip_lines<'a>(first: &[u8], lines: &'a [u8]) -> (usize, &'a [u8])
     (count, lines.get(done..).unwrap_or_default())
 }
 
-/// One text for each mark of the line. That of the line feed goes on to the next line's first
-/// value.
+/// Returns the expected text for each delimiter of `line`. The text for the line feed extends to
+/// the first value of the next line. Returns `None` if the line does not suit this fast path.
 fn learn(line: &[u8]) -> Option<Vec<Expected>> {
     let (mut texts, mut done) = (Vec::new(), 0);
     for (key, value) in json::members(line).ok()? {
@@ -81,6 +88,7 @@ fn learn(line: &[u8]) -> Option<Vec<Expected>> {
         .collect()
 }
 
+/// The search and the comparison, with WebAssembly's SIMD instructions.
 #[cfg(target_family = "wasm")]
 mod vector {
     use std::arch::wasm32::{
@@ -128,7 +136,7 @@ mod vector {
     }
 }
 
-/// The same, byte by byte.
+/// A byte-by-byte replacement for the SIMD functions, for tests on the native target.
 #[cfg(not(target_family = "wasm"))]
 mod vector {
     use super::{BLOCK_BYTES, Expected, MARKS, TEXT_BYTES};

@@ -13,7 +13,8 @@ impl Gzip {
         Self(GzEncoder::new(Vec::new(), flate2::Compression::fast()))
     }
 
-    /// It holds nothing back, so a slow load does not look idle.
+    /// Compresses the next piece of the body. The compressor is flushed, so that a slow load does
+    /// not look idle to Doris.
     pub(crate) fn piece(&mut self, bytes: &[u8]) -> Result<Vec<u8>, Error> {
         self.0
             .write_all(bytes)
@@ -22,12 +23,13 @@ impl Gzip {
         Ok(std::mem::take(self.0.get_mut()))
     }
 
+    /// Returns the last bytes of the compressed body, with the gzip trailer.
     pub(crate) fn end(self) -> Result<Vec<u8>, Error> {
         self.0.finish().map_err(broken)
     }
 }
 
-/// Adds the header that announces it.
+/// A copy of `headers` with the header that tells Doris that the body is compressed with gzip.
 pub(crate) fn announced(headers: &[(String, String)]) -> Vec<(String, String)> {
     [headers, &[("compress_type".into(), "gz".into())]].concat()
 }

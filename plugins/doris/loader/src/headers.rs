@@ -1,4 +1,4 @@
-//! Headers of a load and of a two-phase commit request.
+//! Builds the Stream Load headers that describe a load's format and columns.
 //!
 //! Group commit can replace the label of a chunked load, even under two-phase commit. That happens
 //! if a header requests it, and since Doris 4.1 unless the header is `off_mode` (BE
@@ -51,8 +51,8 @@ impl RowFormat {
     }
 }
 
-/// Headers of every load of this sink, without label, identity and time zone. `header` is that of
-/// CSV rows.
+/// The headers that all loads of this sink share. The label, the credentials and the time zone are
+/// added later. `header` has the column names of CSV input.
 pub(crate) fn load_headers(
     config: &Config,
     format: RowFormat,
@@ -69,7 +69,7 @@ pub(crate) fn load_headers(
             config.max_filter_ratio.to_string(),
         ),
     ];
-    // Changes go out as JSON, whatever the input is.
+    // A change stream is always sent as JSON, whatever the input's format is.
     let format = if config.takes_changes() {
         RowFormat::Json
     } else {
@@ -79,7 +79,7 @@ pub(crate) fn load_headers(
     match format {
         RowFormat::Json => {
             add("format", "json");
-            // Always explicit, because the defaults changed in 4.0.
+            // Always send both headers, because their defaults changed in Doris 4.0.
             add("read_json_by_line", "true");
             add("strip_outer_array", "false");
         }
@@ -111,8 +111,8 @@ pub(crate) fn load_headers(
         }
     }
     if let Some(version) = &config.version {
-        // The table's own sequence column counts. But with this header, Doris refuses a table
-        // without one.
+        // Doris orders rows by the table's own sequence column, whatever this header names. The
+        // header only makes Doris refuse a table without one.
         add("function_column.sequence_col", version);
     }
     headers.extend(columns.map(|columns| ("columns".into(), columns)));
@@ -144,7 +144,8 @@ fn refuse_ignored_headers(config: &Config, columns: Option<&str>) -> Result<(), 
     }
 }
 
-/// The plain names in a list such as `a, b, c = f(a, b)`. They are the fields that Doris reads.
+/// The plain names in a column list such as `a, b, c = f(a, b)`, without the entries that are
+/// expressions. These are the fields that Doris reads from a record.
 pub(crate) fn field_names(list: &str) -> Vec<&str> {
     let (mut depth, mut quote) = (0, None);
     let entries = list.split(|mark| {
@@ -163,7 +164,7 @@ pub(crate) fn field_names(list: &str) -> Vec<&str> {
         .collect()
 }
 
-/// Drops trailing unnamed columns, which spreadsheets often leave.
+/// A CSV header without its trailing unnamed columns, which spreadsheets often leave.
 pub(crate) fn named(columns: &[String]) -> &[String] {
     let end = columns
         .iter()
@@ -205,7 +206,8 @@ pub(crate) fn fields(header: &[String], config: &Config, table: &Table) -> Field
     }
 }
 
-/// The `columns` header: as given, else the names of a CSV header.
+/// The value of the header `columns`: the key `columns` if it is set, or else the quoted names of
+/// the CSV header `given`.
 fn columns(config: &Config, format: RowFormat, given: &[String]) -> Result<Option<String>, Error> {
     if config.columns.is_some() {
         return Ok(config.columns.clone());
@@ -235,7 +237,7 @@ fn columns(config: &Config, format: RowFormat, given: &[String]) -> Result<Optio
                  `columns` at the source"
             )));
         }
-        // Quoted, so that a name may be an SQL keyword.
+        // Quote each name, because it may be an SQL keyword.
         names.push(format!("`{name}`"));
     }
     let columns = names.join(",");
@@ -243,8 +245,8 @@ fn columns(config: &Config, format: RowFormat, given: &[String]) -> Result<Optio
     Ok(Some(columns))
 }
 
-/// Commits by transaction id, which must be known to be ours. The reply shows whether and why the
-/// transaction ended earlier.
+/// The headers for a commit by transaction id. The caller must know that the id is still that of
+/// its own transaction. The reply shows whether and why the transaction ended earlier.
 pub(crate) fn commit_headers(transaction_id: i64) -> Vec<(String, String)> {
     vec![
         ("txn_id".into(), transaction_id.to_string()),
@@ -252,7 +254,7 @@ pub(crate) fn commit_headers(transaction_id: i64) -> Vec<(String, String)> {
     ]
 }
 
-/// Commits by label. Requires Doris 2.1, as does abort by label.
+/// The headers for a commit by label. Like an abort by label, this requires Doris 2.1.
 pub(crate) fn commit_by_label_headers(label: &str) -> Vec<(String, String)> {
     vec![
         ("label".into(), label.to_owned()),
@@ -260,7 +262,8 @@ pub(crate) fn commit_by_label_headers(label: &str) -> Vec<(String, String)> {
     ]
 }
 
-/// Abort is by label, which is all that the host has for a transaction that was not prepared.
+/// The headers for an abort. It uses the label, because the host knows nothing else about a
+/// transaction that was never prepared.
 pub(crate) fn abort_headers(label: &str) -> Vec<(String, String)> {
     vec![
         ("label".into(), label.to_owned()),

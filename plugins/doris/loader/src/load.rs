@@ -1,5 +1,5 @@
-//! One two-phase load: a request whose body goes out while records arrive, over any number of calls
-//! of the sink.
+//! Streams one load with two-phase commit. The load is a single HTTP request, whose body is sent
+//! while records arrive, over any number of calls of the sink.
 
 mod start;
 
@@ -17,36 +17,42 @@ use crate::reply::{LabelState, LoadReply, Reply};
 use crate::verdict::{load_failure, refusal};
 pub(crate) use start::Start;
 
-/// How long a response may take when the connection has already ended.
+/// How long to wait for Doris's response after it has stopped accepting a load's body.
 const EARLY_RESPONSE_WAIT: Duration = Duration::from_secs(2);
-/// Slightly below the default `streaming_load_max_mb` before Doris 4. A back end drops a longer
-/// load without an error message.
+/// The size in bytes from which a broken load may have hit Doris's limit. It is slightly below the
+/// default `streaming_load_max_mb` before Doris 4. A back end drops a longer load without an error
+/// message.
 const OLD_LOAD_LIMIT: u64 = 10_000_000_000;
-/// Lines of a list of bad rows that go into a message.
+/// How many lines of Doris's list of rejected rows are quoted in an error message.
 const ERROR_LOG_LINES: usize = 3;
 
-/// A batch of fewer bytes is small. A topic with gaps in its offsets gives one for each record.
+/// The size below which a batch counts as small. A Kafka topic with gaps in its offsets can produce
+/// one small batch for each record.
 const SMALL_BYTES: usize = 4 * 1024;
-/// After this many small batches in a row, further ones are collected, because each write is an
-/// HTTP chunk.
+/// How many consecutive small batches are written directly. Further ones are buffered, because each
+/// write becomes an HTTP chunk.
 const SMALL_IN_A_ROW: u32 = 4;
-/// Collected batches are sent when they have this size.
+/// The size at which the buffer of small batches is sent.
 const COLLECTED_BYTES: usize = 256 * 1024;
-/// They are also sent with a batch that comes this long after the last write, so a slow load does
-/// not look idle.
+/// The time since the last write after which the next batch flushes the buffer of small batches, so
+/// that a slow load does not look idle to Doris.
 const COLLECTED_MS: u64 = 100;
 
-/// A load under way.
+/// An open Stream Load request with two-phase commit, whose body is still being sent.
 pub struct Load<U> {
     label: String,
     server: Endpoint,
     upload: U,
     gzip: Option<Gzip>,
+    /// The number of rows so far, which must match the count in Doris's reply.
     rows: u64,
+    /// The number of bytes sent so far, after compression.
     bytes: u64,
     small_in_a_row: u32,
+    /// The buffer of small batches that have not been sent yet.
     collected: Vec<u8>,
-    /// The deadline of the call that wrote last. Deadlines keep their distance from the clock.
+    /// The deadline of the call that wrote last. Each deadline lies a fixed time after the start of
+    /// its call, so comparing two of them measures time without reading the clock.
     written: Deadline,
 }
 
@@ -91,7 +97,8 @@ impl<T: Transport> Client<T> {
         }
     }
 
-    /// Writes rows, or collects them for a larger write. An error ends the load.
+    /// Sends encoded rows, or buffers them for a larger write if they are few. An error ends the
+    /// load.
     pub(crate) fn write_rows(
         &mut self,
         mut load: Load<T::Upload>,
@@ -132,7 +139,7 @@ impl<T: Transport> Client<T> {
         }
     }
 
-    /// Sends bytes, and detects an early response.
+    /// Sends bytes of the load's body. Fails if Doris has already responded, or has stalled.
     fn write(
         &mut self,
         mut load: Load<T::Upload>,
@@ -162,7 +169,7 @@ impl<T: Transport> Client<T> {
         }
     }
 
-    /// Ends the body and checks the load's result.
+    /// Ends the load's body, checks Doris's reply, and returns the prepared transaction.
     pub(crate) fn finish_load(
         &mut self,
         load: Load<T::Upload>,
@@ -266,8 +273,9 @@ impl<T: Transport> Client<T> {
         error
     }
 
-    /// The error after an unknown outcome. The label's state decides whether it is retriable.
-    /// `writing`: the body was incomplete, so a prepared transaction with this label is a conflict.
+    /// The error for a load that got no response. The label's state decides whether it is
+    /// retriable. If `writing` is true, the body was incomplete, so a prepared transaction with
+    /// this label is a conflict.
     fn unclear(&mut self, label: &str, said: &str, writing: bool, deadline: Deadline) -> Error {
         let database = self.config.database.clone();
         match self.label_state(&database, label, deadline) {

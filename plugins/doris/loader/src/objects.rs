@@ -1,5 +1,5 @@
-//! Finds what Doris would drop from a JSON line without a word: text behind the first object, and
-//! keys that no column takes (BE `new_json_reader.cpp`). Doris refuses invalid JSON itself.
+//! Checks JSON lines for what Doris would silently drop: text after the first object, and keys that
+//! match no column (BE `new_json_reader.cpp`). Doris refuses invalid JSON itself.
 
 use std::collections::BTreeSet;
 
@@ -10,26 +10,31 @@ use crate::config::UnknownFields;
 use crate::flat;
 use crate::skip::skip_lines;
 
-/// How many unknown keys a writer names. Some records have a new key each.
+/// The most unknown keys that a writer remembers and reports. In some inputs, each record has a new
+/// key.
 const MAX_UNKNOWN_KEYS: usize = 100;
-/// For a smaller batch, learning from its first line costs more than it saves.
+/// The smallest batch for the `flat` fast path. For a smaller one, analysing the first line costs
+/// more than it saves.
 const MIN_FLAT_BYTES: usize = 16 * 1024;
 
 pub(crate) const BEHIND_OBJECT: &str = "the record has text after its first JSON object, which \
                                         Doris would drop; give each object a record of its own";
 
-/// Checks the JSON lines of one writer.
+/// Checks the JSON lines of one writer for unknown keys and for text after the object.
 #[derive(Debug, Default)]
 pub(crate) struct Objects {
-    /// The keys that Doris reads. Empty if they are not checked.
+    /// The JSON keys that Doris reads. The set is empty if keys are not checked.
     known: BTreeSet<String>,
     unknown_fields: UnknownFields,
-    /// The last line that passed.
+    /// The keys and punctuation of the last line that passed the check. Lines that match it are
+    /// skipped.
     layout: json::Layout,
+    /// The unknown keys seen so far, up to [`MAX_UNKNOWN_KEYS`].
     unknown: BTreeSet<String>,
-    /// The unknown keys that appeared for the first time. The caller takes them.
+    /// The unknown keys that have not been reported yet. The caller empties the list.
     pub(crate) news: Vec<String>,
-    /// A key that differs from a column only in case, and that column. The caller takes it.
+    /// A JSON key that differs from a column only in case, and that column. The caller takes the
+    /// pair out to report it.
     pub(crate) other_case: Option<(String, String)>,
 }
 
@@ -47,7 +52,7 @@ impl Objects {
         !self.unknown.is_empty()
     }
 
-    /// The number of each line to reject, from 0, with the reason.
+    /// Checks a batch of JSON lines. Returns the index of each line to reject, with the reason.
     pub(crate) fn check(&mut self, mut lines: &[u8]) -> Vec<(usize, String)> {
         let (mut number, mut rejected) = (0, Vec::new());
         if lines.len() >= MIN_FLAT_BYTES
@@ -73,6 +78,8 @@ impl Objects {
         }
     }
 
+    /// Parses one line, and records its unknown keys. An error is the reason for rejecting the
+    /// line.
     fn check_line(&mut self, line: &[u8]) -> Result<(), String> {
         let Ok(members) = json::members(line) else {
             return if has_text_behind(line) {
@@ -112,6 +119,7 @@ impl Objects {
     }
 }
 
+/// Whether `line` begins with a valid JSON object, and has more than white space after it.
 pub(crate) fn has_text_behind(line: &[u8]) -> bool {
     let mut values = serde_json::Deserializer::from_slice(line).into_iter::<IgnoredAny>();
     line.trim_ascii_start().starts_with(b"{")

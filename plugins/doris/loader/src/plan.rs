@@ -1,8 +1,8 @@
-//! How records go into one state of the table.
+//! Decides how records are sent to one definition of the table, and with which headers.
 //!
-//! On the fast way, a record keeps its format, and the sink reads only its names. On the exact way,
-//! the `encoder` reads each value, and writes JSON. A load has one format, so CSV rows take one way
-//! for a whole load.
+//! There are two paths. On the *pass-through path*, a record keeps its format, and the sink reads
+//! only its field names. On the *encoding path*, the `encoder` parses each value, and writes JSON.
+//! A load has one format, so CSV rows take the same path for a whole load.
 
 use weir_sdk::error::refused;
 use weir_sdk::formats::Value;
@@ -21,21 +21,26 @@ use crate::rows::{Rows, ends_of, rows};
 use crate::table::{Table, is_hidden};
 use crate::zone;
 
+/// The headers and the encoding of loads, for one definition of the table. The writer makes a new
+/// plan when the table changes.
 pub(crate) struct Plan {
     pub(crate) headers: Vec<(String, String)>,
     pub(crate) objects: Objects,
     format: RowFormat,
-    /// `None` if only Doris knows which field fills which column.
+    /// The encoder for the encoding path. It is `None` if only Doris knows which field fills which
+    /// column.
     encoder: Option<Encoder>,
-    /// Whether records without types take the exact way, too.
+    /// Whether all records go through the encoder. Otherwise only JSON records with a schema do.
     encodes_all: bool,
-    /// The CSV header that has last been checked.
+    /// The CSV header that was last checked against the table.
     header: Option<Vec<String>>,
     fields: Fields,
+    /// Whether the load's time zone depends on the version of Doris, because no header sets it.
     has_uncertain_zone: bool,
 }
 
-/// Whether the sink can tell the column of each field, and may send that as JSON.
+/// Whether the encoder can be used: the sink can tell which column each field fills, and the
+/// configuration allows sending the records as JSON.
 fn can_encode(format: RowFormat, config: &Config) -> bool {
     match &config.columns {
         _ if config.takes_changes() => true,
@@ -44,7 +49,8 @@ fn can_encode(format: RowFormat, config: &Config) -> bool {
     }
 }
 
-/// Whether all records take the exact way, whatever the table is.
+/// Whether the configuration sends all records through the encoder, whatever the table's columns
+/// are.
 pub(crate) fn always_encodes(format: RowFormat, config: &Config) -> bool {
     let has_typed_cells =
         format.is_csv() && !config.lets_doris_filter() && !schema::table::declared().is_empty();
@@ -52,7 +58,7 @@ pub(crate) fn always_encodes(format: RowFormat, config: &Config) -> bool {
         && (config.takes_changes() || config.has_rules_for_values() || has_typed_cells)
 }
 
-/// Finds the mistakes that need no look at the table.
+/// Checks the configuration against the input's format and CSV header, without the table's schema.
 pub(crate) fn check_config(
     format: RowFormat,
     header: &[String],
@@ -115,7 +121,7 @@ impl Plan {
         Ok(plan)
     }
 
-    /// Checks the header of the next CSV rows.
+    /// Checks the header of the following CSV rows against the table, and passes it to the encoder.
     pub(crate) fn set_header(
         &mut self,
         header: &[String],
@@ -149,6 +155,7 @@ impl Plan {
         Ok(())
     }
 
+    /// Encodes a batch for the load's body, and rejects the records that do not fit.
     pub(crate) fn rows<'a>(
         &mut self,
         schema: Option<&Schema>,
@@ -171,7 +178,7 @@ impl Plan {
         Ok(rows)
     }
 
-    /// Warns of what Doris would change in the batch's first record.
+    /// Warns about values in the batch's first record that Doris would silently change.
     pub(crate) fn sample(&self, schema: Option<&Schema>, batch: Batch<'_>) {
         let Some(encoder) = &self.encoder else { return };
         let end = batch
@@ -214,8 +221,8 @@ fn has_zone(text: &str) -> bool {
     Parts::parse(text.as_bytes()).is_some_and(|time| time.zone.is_some())
 }
 
-/// Since April 2025, Doris matches no column to a name with a dot in the header `columns`, and
-/// plans NULL.
+/// Refuses a column name with a dot in the header `columns`. Since April 2025, Doris matches no
+/// column to such a name, and stores NULL.
 fn refuse_dots(headers: &[(String, String)], table: &Table) -> Result<(), Error> {
     let mut names = headers
         .iter()

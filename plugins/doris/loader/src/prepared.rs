@@ -8,12 +8,13 @@ use crate::error::words;
 use crate::reply::LoadReply;
 use crate::verdict::load_failure;
 
-/// Name of the handle's format, as `describe` lists it.
+/// The name of the handle's format, which the plugin reports to the host.
 pub(crate) const HANDLE_FORMAT: &str = "doris-txn-1";
-/// Version inside the handle; goes with [`HANDLE_FORMAT`].
+/// The version number inside a handle. It changes together with [`HANDLE_FORMAT`].
 const VERSION: u32 = 1;
 
-/// The transaction id for a commit, with the database and label for state queries.
+/// What a committer needs to commit a prepared load: the transaction id, and the database and label
+/// for state queries. The host's ledger stores it as JSON.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Handle {
     v: u32,
@@ -23,7 +24,7 @@ pub(crate) struct Handle {
 }
 
 impl Handle {
-    /// Reads a handle of this version.
+    /// Parses a stored handle. Fails if it has another version, or no valid transaction id.
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, Error> {
         let handle: Self = serde_json::from_slice(bytes)
             .map_err(|error| broken(format!("the handle does not belong to this sink: {error}")))?;
@@ -48,16 +49,17 @@ impl Handle {
     }
 }
 
-/// Rows that Doris may leave out because the config says so.
+/// The kinds of rows that the configuration allows Doris to drop from a load.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct MayDrop {
-    /// Rows that do not fit: `max_filter_ratio` is above 0.
+    /// Whether Doris may drop rows that do not fit the table, because `max_filter_ratio` is above
+    /// 0.
     pub(crate) filtered: bool,
-    /// Rows that are not wanted: there is a header `where`.
+    /// Whether Doris may drop valid rows, because `load_headers` has a `where` condition.
     pub(crate) unselected: bool,
 }
 
-/// Checks a load's reply before its transaction may be committed.
+/// Checks the reply to a two-phase load, and returns the handle with which it can be committed.
 pub(crate) fn prepared(
     load: &LoadReply,
     database: &str,
@@ -94,7 +96,8 @@ pub(crate) fn prepared(
     })
 }
 
-/// Fails unless a successful load has kept each row.
+/// Checks the row counts of a successful load. Fails if Doris did not count `rows_sent` rows, or
+/// dropped rows that `may_drop` does not allow.
 pub(crate) fn check_counts(
     load: &LoadReply,
     rows_sent: u64,
@@ -138,6 +141,7 @@ pub(crate) fn check_counts(
     Ok(())
 }
 
+/// Doris's message about the first bad row, as a suffix for an error message. It may be empty.
 fn first(load: &LoadReply) -> String {
     if load.first_error_msg.is_empty() {
         String::new()

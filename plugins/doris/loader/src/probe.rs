@@ -11,12 +11,12 @@ use crate::reply::Reply;
 use crate::verdict::{AbortAnswer, abort_answer, is_success};
 use crate::writer::Writer;
 
-/// The host never creates this label, because its labels end in generation, epoch, lane and
-/// attempt.
+/// A label for probing, which no real load has: the host's labels end in generation, epoch, lane
+/// and attempt.
 const PROBE_LABEL: &str = "weir-probe";
 
 impl<T: Transport> Client<T> {
-    /// Checks the credentials, the table, and the rights to load and to run statements.
+    /// Checks the credentials, the table, and the privileges to load and to run statements.
     pub(crate) fn probe_table(
         &mut self,
         writer: &mut Writer,
@@ -77,7 +77,7 @@ impl<T: Transport> Client<T> {
         }
         let table = &writer.catalogue.table;
         let typed = schema::expected();
-        // The sink gives a field with a type the name of its column.
+        // The sink renames a typed or `renamed` field to its column, so check the column's name.
         let as_sent = |(key, respelled): (&String, String)| match table.column(&respelled) {
             Some(column)
                 if writer.keeper.is_some()
@@ -105,8 +105,8 @@ impl<T: Transport> Client<T> {
         self.states_are_told(deadline)
     }
 
-    /// Asks every front end, to detect each missing grant and wrong address now. Tolerates
-    /// unavailable front ends if one answers.
+    /// Fetches `_schema` from every front end, to detect each missing grant and wrong address
+    /// before a run. Tolerates unavailable front ends if one responds.
     fn schema(&mut self, deadline: Deadline) -> Result<Reply, Error> {
         let path = self.schema_path();
         let mut good = None;
@@ -177,17 +177,17 @@ impl<T: Transport> Client<T> {
     }
 }
 
-/// Where a cluster keeps its tables.
+/// Where a Doris cluster stores the data of its tables.
 pub(crate) enum Storage {
-    /// On the back ends.
+    /// The back ends store the data, and two-phase commit works.
     Integrated,
-    /// In a separate service: the compute-storage decoupled mode.
+    /// A separate service stores the data. Doris calls this the compute-storage decoupled mode.
     Decoupled,
-    /// The reply does not show the mode.
+    /// Doris's reply, whose text this holds, does not show the mode.
     Unclear(String),
 }
 
-/// Why the decoupled mode is refused.
+/// The error with which the two-phase sink refuses a cluster in decoupled mode.
 pub(crate) fn decoupled() -> Error {
     refused(
         "this Doris runs in compute-storage decoupled mode, where it reports a prepared load as \

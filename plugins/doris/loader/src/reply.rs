@@ -18,41 +18,43 @@ use crate::error::words;
 /// A parsed reply, successful or not.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Reply {
-    /// A load's result.
+    /// The result of a load, from a back end.
     Load(Box<LoadReply>),
-    /// `status` and `msg`.
+    /// A reply with the fields `status` and `msg`: the result of a commit or an abort, or a front
+    /// end's refusal.
     Short { status: String, msg: String },
-    /// `code`, `msg` and `data`.
+    /// A front end's reply with the fields `code`, `msg` and `data`. Code 0 means success.
     Entity { code: i64, msg: String, data: Value },
     /// Not one of Doris's JSON replies: a proxy's page, a route that the server does not have, an
     /// HTTP error.
     Other { http_status: u16, text: String },
 }
 
-/// Result of a load. Fields that a version leaves out are empty or zero, which never reads as
-/// success.
+/// A back end's reply to a load. Fields that a version of Doris leaves out are empty or zero, which
+/// never reads as success.
 #[derive(Debug, Clone, Default, PartialEq, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub(crate) struct LoadReply {
-    /// -1 when the transaction did not begin.
+    /// The id of the load's transaction, or -1 if none began.
     pub(crate) txn_id: i64,
     pub(crate) label: String,
-    /// The string "true" under two-phase commit.
+    /// Whether the load used two-phase commit. If it did, this is the string "true".
     pub(crate) two_phase_commit: String,
-    /// `Success`, `Publish Timeout`, `Label Already Exists` or `Fail`.
+    /// The load's outcome: `Success`, `Publish Timeout`, `Label Already Exists` or `Fail`.
     pub(crate) status: String,
-    /// Only with `Label Already Exists`.
+    /// The state of the earlier load with the same label, if `status` is `Label Already Exists`.
     pub(crate) existing_job_status: String,
     pub(crate) message: String,
     pub(crate) number_total_rows: u64,
     pub(crate) number_filtered_rows: u64,
-    /// Valid rows that Doris skipped because of the `where` header or an immutable partition. They
-    /// count toward the total, but not as filtered.
+    /// The number of valid rows that Doris skipped because of the `where` header or an immutable
+    /// partition. They count toward the total, but not as filtered.
     pub(crate) number_unselected_rows: u64,
     /// The URL of the list of invalid rows.
     #[serde(rename = "ErrorURL")]
     pub(crate) error_url: String,
-    /// Since Doris 4.0. Holds the whole row, however long, and comes last.
+    /// The error for the first invalid row, since Doris 4.0. It quotes the whole row, however long,
+    /// and is the last field of the reply.
     pub(crate) first_error_msg: String,
 }
 
@@ -60,7 +62,8 @@ pub(crate) struct LoadReply {
 const ALL_HTTP_AUTH: &str = "a back end with `enable_all_http_auth = true` requires a user with \
                              the LOAD privilege on everything (`GRANT LOAD_PRIV ON *.*.*`)";
 
-/// The key of [`LoadReply::first_error_msg`]. Within a string its quotes would be escaped.
+/// The JSON key of [`LoadReply::first_error_msg`], with its quotes. This text cannot occur inside a
+/// JSON string, where the quotes would be escaped.
 const FIRST_ERROR: &str = "\"FirstErrorMsg\"";
 
 impl Reply {
@@ -98,7 +101,7 @@ impl Reply {
         }
     }
 
-    /// The reply in words, for a message.
+    /// The reply as one sanitized line of text, for an error message.
     pub(crate) fn words(&self) -> String {
         match self {
             Self::Load(load) => words(&format!("{} {}", load.status, load.message)),
@@ -135,16 +138,17 @@ fn text_of(value: Option<&Value>) -> String {
 pub(crate) enum LabelState {
     Prepare,
     Precommitted,
-    /// Certain to become visible.
+    /// The transaction is committed, and its rows are not visible yet.
     Committed,
     Visible,
     Aborted,
-    /// No transaction of that label is remembered.
+    /// Doris knows no transaction with the label: it was never used, or has been forgotten.
     Unknown,
 }
 
 impl LabelState {
-    /// `None` for a word that Doris's source does not have.
+    /// Parses the name of a state. Returns `None` for a name that Doris's source code does not
+    /// have.
     pub(crate) fn parse(word: &str) -> Option<Self> {
         Some(match word {
             "PREPARE" => Self::Prepare,

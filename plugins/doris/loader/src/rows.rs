@@ -1,4 +1,5 @@
-//! Encodes records for a load's body, either one row per line or as [`csv`] encodes them.
+//! The pass-through path, which frames records for a load's body without checking their values:
+//! either one row per line, or as [`csv`] encodes them.
 //!
 //! A batch framed by line feeds can usually be sent unchanged, without a copy. A
 //! blank line may pass this way. It is detected at the end, because Doris skips it and the row
@@ -12,11 +13,11 @@ use weir_sdk::{Batch, Error, Framing, Rejection};
 use crate::csv::{self, Fields};
 use crate::headers::RowFormat;
 
-/// A batch's part of the body.
+/// The encoded rows of one batch, ready for a load's body, and the records that were rejected.
 #[derive(Debug, Default)]
 pub(crate) struct Rows<'a> {
     pub(crate) bytes: Cow<'a, [u8]>,
-    /// Rows in `bytes`: the batch's records less the rejections.
+    /// The number of rows in `bytes`, which is the number of records minus the rejections.
     pub(crate) count: u32,
     pub(crate) rejections: Vec<Rejection>,
 }
@@ -29,8 +30,9 @@ impl Rows<'_> {
         }
     }
 
-    /// Takes lines out again. Their numbers rise, and do not count the records that are rejected
-    /// already.
+    /// Removes lines from `bytes`, and rejects their records. `lines` has the index of each line in
+    /// ascending order, with the reason. The indexes count only the lines in `bytes`, and not the
+    /// records that were rejected earlier.
     pub(crate) fn reject_lines(&mut self, lines: Vec<(usize, String)>) -> Result<(), Error> {
         if lines.is_empty() {
             return Ok(());
@@ -66,11 +68,12 @@ impl Rows<'_> {
     }
 }
 
-/// Reasons for rejecting a record.
+/// The reason for rejecting a record without a value, such as a Kafka tombstone.
 pub(crate) const NO_VALUE: &str = "the record has no value (null), and a row needs one";
 const EMPTY: &str = "the record is empty, and Doris skips empty lines";
 
-/// Makes rows of a batch.
+/// Frames the records of a batch as rows of the given format. Borrows the batch's bytes if they
+/// need no change.
 pub(crate) fn rows<'a>(
     format: RowFormat,
     fields: &Fields,
@@ -173,7 +176,8 @@ fn is_blank(record: &[u8]) -> bool {
     record.iter().all(|byte| matches!(byte, b'\r' | b'\n'))
 }
 
-/// The host leaves out the ends of lines, unless the profile asks for them.
+/// The end offset of each record in a batch. The host omits them for records that are framed by
+/// line feeds, unless the sink's profile asks for them; they are then computed here.
 pub(crate) fn ends_of(batch: Batch<'_>) -> Cow<'_, [u32]> {
     if batch.framing == Framing::LineFeed && batch.ends.is_empty() {
         line_ends(batch.bytes).into()

@@ -1,4 +1,5 @@
-//! Commit and abort. Both may run in any process, at any later time, and any number of times.
+//! Commits and aborts two-phase loads. Both may run in any process, at any later time, and any
+//! number of times.
 
 use weir_sdk::error::{conflict, refused, unavailable};
 use weir_sdk::http::Transport;
@@ -13,10 +14,12 @@ use crate::verdict::{
 };
 
 impl<T: Transport> Client<T> {
-    /// Commits only the handle's transaction. A recreated or restored cluster reuses transaction
-    /// ids, so the id may now belong to another load. Labels are never reused, so the id is still
-    /// ours if Doris knows the label. Otherwise the commit uses the label. Unclear results are
-    /// retried on other servers within the call, and finally resolved by the label's state.
+    /// Commits the handle's transaction, and never another one.
+    ///
+    /// A recreated or restored cluster reuses transaction ids, so the id may now belong to another
+    /// load. Labels are never reused, so the id is still ours if Doris knows the label. Otherwise
+    /// the commit uses the label. Unclear results are retried on other servers within the call, and
+    /// finally resolved by the label's state.
     pub(crate) fn commit(&mut self, handle: &Handle, deadline: Deadline) -> Result<Verdict, Error> {
         let mut by_id = match self.label_state(&handle.db, &handle.label, deadline) {
             Ok(LabelState::Visible) => return Ok(Verdict::AlreadyCommitted),
@@ -99,8 +102,8 @@ impl<T: Transport> Client<T> {
         }
     }
 
-    /// Aborts a transaction that Doris will never commit. Weir writes a lost one again, so only
-    /// Doris's own word counts.
+    /// Aborts a transaction that Doris will never commit, and reports it as lost. Weir writes the
+    /// records of a lost transaction again, so this succeeds only when Doris confirms the abort.
     fn give_up(
         &mut self,
         handle: &Handle,
@@ -128,7 +131,8 @@ impl<T: Transport> Client<T> {
         let mut attempt = 0;
         loop {
             let said = match self.two_phase(&database, &headers, deadline) {
-                // A crash can come before the first writer has made the database.
+                // A crash can happen before the first writer has created the database. There is
+                // then nothing to abort.
                 Ok(reply)
                     if self.config.create_database
                         && statement_answer(&reply) == StatementAnswer::NoDatabase =>
@@ -152,7 +156,8 @@ impl<T: Transport> Client<T> {
                 Ok(LabelState::Visible) => {
                     return Err(conflict(format!("{label} is visible: {said}")));
                 }
-                // COMMITTED becomes visible, or is prepared again under the next master.
+                // A COMMITTED transaction either becomes visible, or is prepared again under the
+                // next master, so keep retrying.
                 Ok(
                     state
                     @ (LabelState::Prepare | LabelState::Precommitted | LabelState::Committed),
@@ -169,6 +174,7 @@ impl<T: Transport> Client<T> {
         }
     }
 
+    /// All headers of a commit or an abort: the credentials, and those of the operation.
     fn headers(&self, of_operation: Vec<(String, String)>) -> Vec<(String, String)> {
         let mut headers = self.identity();
         headers.extend(of_operation);

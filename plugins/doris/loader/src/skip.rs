@@ -1,14 +1,17 @@
-//! The fast path for JSON lines. Most lines differ from the one before only in their values, and
-//! then have the same keys and nothing behind their object. The shared reader also validates each
-//! value, which the benchmark cannot afford and Doris does anyway. A test compares the two.
+//! A fast path that skips JSON lines with a known layout. Most lines differ from the previous one
+//! only in their values, so they have the same keys, and no text after their object.
+//!
+//! The SDK's JSON reader would also validate each value. That is slow, and Doris does it anyway. A
+//! test compares this module with that reader.
 
 use weir_sdk::formats::json::Layout;
 
-/// Room for a quote and three words of a value.
+/// The bytes that the search for the end of a short value reads: a quote and three eight-byte
+/// words.
 const WINDOW_BYTES: usize = 25;
 
-/// Skips the lines of a layout, which includes the line feed. Returns their number and the other
-/// bytes. It reads ahead, so it may leave the last lines.
+/// Skips the leading lines that match `layout`, which includes the line feed. Returns their number
+/// and the remaining bytes. The search reads ahead, so the last lines of a batch may remain.
 #[inline(never)]
 pub(crate) fn skip_lines<'a>(layout: &Layout, lines: &'a [u8]) -> (usize, &'a [u8]) {
     let (mut count, mut done) = (0, 0);
@@ -18,8 +21,8 @@ pub(crate) fn skip_lines<'a>(layout: &Layout, lines: &'a [u8]) -> (usize, &'a [u
     (count, lines.get(done..).unwrap_or_default())
 }
 
-/// A short value needs no inner loop. In the sandbox, each turn of a loop also checks the time
-/// limit.
+/// The end offset of the JSON value that begins at `at`. Short values are handled without a loop,
+/// because in the sandbox each iteration of a loop also checks the time limit.
 #[inline(always)]
 fn value_end(lines: &[u8], at: usize) -> Option<usize> {
     let value = lines.get(at..)?;
@@ -29,7 +32,8 @@ fn value_end(lines: &[u8], at: usize) -> Option<usize> {
     }
 }
 
-/// The length of a short number, word or string without escapes. 0 for any other value.
+/// The length of the short number, literal or string without escapes at the start of `value`.
+/// Returns 0 for any other value.
 #[inline(always)]
 fn short_value(value: &[u8]) -> usize {
     let [b'"', text @ ..] = value else {
@@ -41,7 +45,8 @@ fn short_value(value: &[u8]) -> usize {
     }
 }
 
-/// Searches three words.
+/// Searches the first 24 bytes for a byte that interrupts a string if `IS_TEXT` is true, or else
+/// for one that ends a number or a literal.
 #[inline(always)]
 fn first_end<const IS_TEXT: bool>(bytes: &[u8]) -> Option<usize> {
     let ([one, two, three, ..], _) = bytes.as_chunks::<8>() else {
@@ -56,16 +61,17 @@ fn first_end<const IS_TEXT: bool>(bytes: &[u8]) -> Option<usize> {
     Some(16 + end_in::<IS_TEXT>(three)?)
 }
 
-/// Finds the first of eight bytes that interrupts a string, or that ends a number or a word.
+/// Finds the first of eight bytes that interrupts a string if `IS_TEXT` is true, or else the first
+/// that ends a number or a literal such as `true`.
 #[inline(always)]
 fn end_in<const IS_TEXT: bool>(bytes: &[u8; 8]) -> Option<usize> {
     let word = u64::from_le_bytes(*bytes);
     let marks = match IS_TEXT {
-        // A quote, a backslash or a control character. Flipping one bit puts the quote directly
-        // above those.
+        // Find a quote, a backslash or a control character. Flipping one bit maps the quote to the
+        // code directly above the control characters, so that one comparison finds both.
         true => below(word ^ every(b'"' ^ b' '), b'!') | below(word ^ every(b'\\'), 1),
-        // White space, a comma, a quote, a brace or a bracket. Setting one bit makes braces of
-        // brackets.
+        // Find white space, a comma, a quote, a brace or a bracket. Setting one bit turns brackets
+        // into braces, so that one comparison finds both.
         false => below(word, b'-') | (word | every(b'{' ^ b'[')).wrapping_add(every(0x80 - b'{')),
     };
     match marks & every(0x80) {
@@ -74,6 +80,7 @@ fn end_in<const IS_TEXT: bool>(bytes: &[u8; 8]) -> Option<usize> {
     }
 }
 
+/// Skips the JSON value at the start of `value`, of any length, and returns the bytes after it.
 #[inline(never)]
 fn skip_value(value: &[u8]) -> Option<&[u8]> {
     match value {
@@ -83,7 +90,8 @@ fn skip_value(value: &[u8]) -> Option<&[u8]> {
     }
 }
 
-/// Skips the rest of a string. It must not pass a line feed.
+/// Skips the rest of a JSON string, with its closing quote. Returns `None` at a control character,
+/// so that it never runs into the next line.
 #[inline(always)]
 fn skip_text(mut rest: &[u8]) -> Option<&[u8]> {
     loop {
@@ -95,6 +103,7 @@ fn skip_text(mut rest: &[u8]) -> Option<&[u8]> {
     }
 }
 
+/// Skips a JSON object or array. Returns `None` if it does not end within the line.
 fn skip_nested(mut rest: &[u8]) -> Option<&[u8]> {
     let mut depth = 0_usize;
     loop {
@@ -122,13 +131,14 @@ fn skip_to_end<const IS_TEXT: bool>(mut rest: &[u8]) -> Option<&[u8]> {
     }
 }
 
-/// Sets the top bit of the first byte below `limit`. The borrow can mark only later bytes.
+/// Sets the top bit of the first byte in `word` that is below `limit`. The borrow of the
+/// subtraction can also mark later bytes, so only the first mark is reliable.
 #[inline(always)]
 fn below(word: u64, limit: u8) -> u64 {
     word.wrapping_sub(every(limit)) & !word
 }
 
-/// Repeats a byte eight times.
+/// A word in which each of the eight bytes is `byte`.
 #[inline(always)]
 pub(crate) const fn every(byte: u8) -> u64 {
     u64::from_le_bytes([byte; 8])

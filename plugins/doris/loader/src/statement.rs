@@ -13,16 +13,17 @@ use crate::client::{Client, Deadline};
 use crate::reply::Reply;
 use crate::verdict::{StatementAnswer, refusal, statement_answer};
 
-/// A database that each cluster has.
+/// A database that exists in every cluster, for statements that cannot rely on the configured one.
 pub(crate) const SYSTEM_DATABASE: &str = "information_schema";
 const FIRST_PAUSE_MS: u64 = 40;
 const LONGEST_PAUSE_MS: u64 = 1_000;
 
-/// The cells that are not null, by the names of their columns.
+/// One row of a statement's result: its values that are not null, by column name.
 pub(crate) type Row = BTreeMap<String, String>;
 
 impl<T: Transport> Client<T> {
-    /// Sends a statement, and waits for its turn.
+    /// Sends an SQL statement, and returns Doris's reply, even if it is an error. Retries while the
+    /// front end is busy with other statements.
     pub(crate) fn ask(
         &mut self,
         database: &str,
@@ -48,13 +49,14 @@ impl<T: Transport> Client<T> {
             if self.transport.now_ms() + pause_ms >= deadline.work_until_ms() {
                 return Err(unavailable("the front end is busy with other statements"));
             }
-            // With equal pauses, all lanes would come back at once.
+            // Add random jitter. With equal pauses, all lanes would retry at the same time.
             self.transport
                 .pause(RandomState::new().hash_one(pause_ms) % pause_ms);
             pause_ms = LONGEST_PAUSE_MS.min(2 * pause_ms);
         }
     }
 
+    /// Runs an SQL statement, and returns the rows of its result. A failed statement is an error.
     pub(crate) fn run(
         &mut self,
         database: &str,
@@ -73,6 +75,7 @@ impl<T: Transport> Client<T> {
         })
     }
 
+    /// Whether the cluster reports that some of its back ends are offline.
     fn misses_back_ends(&mut self, deadline: Deadline) -> bool {
         let Ok(Reply::Entity { data, .. }) = self.get_any("/api/health", deadline) else {
             return false;
@@ -82,7 +85,7 @@ impl<T: Transport> Client<T> {
     }
 }
 
-/// The error for a statement that Doris has not run.
+/// Converts the reply to a failed statement into an error, with advice where the cause is known.
 pub(crate) fn failure(reply: &Reply) -> Error {
     let advice = match statement_answer(reply) {
         StatementAnswer::Busy | StatementAnswer::Later => return unavailable(reply.words()),
@@ -110,6 +113,7 @@ pub(crate) fn failure(reply: &Reply) -> Error {
     refused(reply.words()).with_advice(advice)
 }
 
+/// Extracts the result rows from the field `data` of a statement's reply.
 pub(crate) fn rows_of(data: &Value) -> Vec<Row> {
     let list = |key: &str| {
         data.get(key)
@@ -129,16 +133,17 @@ pub(crate) fn rows_of(data: &Value) -> Vec<Row> {
         .collect()
 }
 
-/// Quotes a name.
+/// Quotes an SQL identifier with backticks.
 pub(crate) fn name(name: &str) -> String {
     format!("`{}`", name.replace('`', "``"))
 }
 
+/// Quotes each SQL identifier, and joins them with commas.
 pub(crate) fn names(all: &[String]) -> String {
     Vec::from_iter(all.iter().map(|one| name(one))).join(", ")
 }
 
-/// Quotes text.
+/// Quotes text as an SQL string literal.
 pub(crate) fn literal(text: &str) -> String {
     format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
 }

@@ -1,5 +1,5 @@
-//! What the sink knows of its table. `shown` reads that from the answers to statements, and
-//! `schema` reads a part of it from `_schema`.
+//! The definition of a Doris table, as far as the sink knows it. `shown` parses it from the results
+//! of `SHOW` statements, and `schema` parses a part of it from the reply of `_schema`.
 
 mod kind;
 mod names;
@@ -12,26 +12,29 @@ use weir_sdk::table::model;
 
 pub(crate) use kind::{Kind, Shape};
 
+/// The hidden column that marks a row of a unique-key table as deleted.
 pub(crate) const DELETE_SIGN: &str = "__DORIS_DELETE_SIGN__";
 /// Columns of a unique-key table that a load may name, and that Doris lists only under
 /// `show_hidden_columns`.
 const HIDDEN_COLUMNS: [&str; 2] = [DELETE_SIGN, "__DORIS_SEQUENCE_COL__"];
 const HIDDEN_PREFIX: &str = "__DORIS_";
 
-/// It has no columns if it does not exist, or if the user may not see it.
+/// The definition of the target table. It has no columns if the table does not exist, or if the
+/// user may not see it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Table {
-    /// Those of the key come first, in its order.
+    /// The table's columns. The key columns come first, in the key's order.
     pub(crate) columns: Vec<Column>,
     pub(crate) model: Model,
     pub(crate) sequence: Sequence,
-    /// `None` if only `_schema` has answered.
+    /// The table's partitioning, bucketing and properties. They are `None` if the definition comes
+    /// only from `_schema`.
     pub(crate) storage: Option<Storage>,
-    /// Whether `_schema` has answered as it did before 2025.
+    /// Whether the reply of `_schema` had the format of Doris versions before 2025.
     pub(crate) is_on_old_doris: bool,
 }
 
-/// What becomes of rows with equal keys.
+/// The table's data model, which decides what Doris does with rows that have equal keys.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Model {
     #[default]
@@ -41,30 +44,31 @@ pub(crate) enum Model {
     Aggregate,
 }
 
-/// What orders the rows of one key.
+/// The table's sequence column, by which Doris orders the changes of one key.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Sequence {
     #[default]
     Unknown,
     None,
+    /// The sequence column is the column of this name (`function_column.sequence_col`).
     Column(String),
-    /// Each load names a column.
+    /// The table has only a sequence type, and each load names the column that fills it.
     ByLoad,
-    /// `_schema` shows only its type.
+    /// The table has a sequence column of this type. `_schema` does not show its name.
     OfKind(Kind),
 }
 
-/// The end of `SHOW CREATE TABLE`.
+/// The clauses at the end of `SHOW CREATE TABLE`, which say how the table is stored.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Storage {
-    /// The clauses for partitions, buckets and properties.
+    /// The SQL text of the clauses for partitions, buckets and properties.
     pub(crate) clauses: String,
     /// The columns that choose a row's partition.
     pub(crate) partitioned_by: Vec<String>,
-    /// Those that choose its bucket.
+    /// The columns whose hash chooses a row's bucket.
     pub(crate) distributed_by: Vec<String>,
-    /// Whether these clauses and the columns tell everything. An index or a generated column is
-    /// more.
+    /// Whether these clauses and the columns are enough to recreate the table. They are not if it
+    /// has an index or a generated column, for example.
     pub(crate) is_complete: bool,
 }
 
@@ -72,19 +76,19 @@ pub(crate) struct Storage {
 pub(crate) struct Column {
     pub(crate) name: String,
     pub(crate) kind: Kind,
-    /// `_schema` did not report it before 2025.
+    /// Whether the column accepts NULL, if that is known. `_schema` did not report it before 2025.
     pub(crate) is_nullable: Option<bool>,
     pub(crate) is_key: Option<bool>,
     pub(crate) default: Option<String>,
     /// Whether it is a generated or an auto-increment column.
     pub(crate) is_computed: bool,
-    /// In an aggregate table, such as `SUM`.
+    /// The column's aggregation in an aggregate table, such as `SUM`.
     pub(crate) aggregation: Option<String>,
     pub(crate) comment: String,
 }
 
 impl Column {
-    /// Whether the column has a type such as a number or a time.
+    /// Whether the column has a known type that is not text, such as a number or a time.
     pub(crate) fn is_no_text(&self) -> bool {
         !self.kind.sql.is_empty()
             && !matches!(self.kind.shape, Shape::Single(model::Scalar::Text(_)))
@@ -96,7 +100,7 @@ impl Column {
 }
 
 impl Table {
-    /// The column that SQL means by this name.
+    /// Finds a column by its name, ignoring case as SQL does.
     pub(crate) fn column(&self, name: &str) -> Option<&Column> {
         self.columns
             .iter()
@@ -111,9 +115,10 @@ impl Table {
             .collect()
     }
 
-    /// The table in the SDK's terms.
+    /// Converts the table's definition into the SDK's table model.
     pub(crate) fn to_model(&self) -> model::Table {
-        // No statement lets a partition take null, so such a record is rejected, and stops nothing.
+        // No statement can make a partition column nullable. Report it as nullable to the SDK, so
+        // that a record with a null there is rejected, and does not stop the pipeline.
         let has_partitions = |column: &Column| {
             self.storage
                 .as_ref()
@@ -139,7 +144,7 @@ impl Table {
     }
 }
 
-/// Whether it names a column that Doris keeps for itself.
+/// Whether `name` is that of a hidden column, which Doris maintains itself.
 pub(crate) fn is_hidden(name: &str) -> bool {
     name.starts_with(HIDDEN_PREFIX)
 }

@@ -1,5 +1,5 @@
-//! A scripted target. It answers from a list and records the requests. Its clock advances only
-//! during waits.
+//! A scripted Doris for tests. It responds from a list, and records the requests. Its clock
+//! advances by 1 ms for each request, and during waits.
 
 #![allow(
     clippy::panic,
@@ -13,7 +13,7 @@ use std::rc::Rc;
 
 use weir_sdk::http::{Limits, Request, Response, Transport, TransportError, Upload, Written};
 
-/// The outcome of the next request.
+/// The scripted outcome of one request.
 pub(crate) enum Step {
     Answer(Response),
     Fail(TransportError),
@@ -21,11 +21,12 @@ pub(crate) enum Step {
     Upload(UploadScript),
 }
 
-/// The outcome of a load.
+/// The scripted outcome of a load.
 pub(crate) struct UploadScript {
-    /// Body bytes after which the response comes; beyond the body's length: only at its end.
+    /// The number of body bytes after which the response arrives. If the body is shorter, the
+    /// response arrives at its end.
     pub(crate) ends_after: usize,
-    /// Body bytes after which nothing more is taken.
+    /// The number of body bytes after which the server stops reading.
     pub(crate) stalls_after: usize,
     pub(crate) response: Result<Response, TransportError>,
 }
@@ -41,7 +42,7 @@ struct Inner {
     now_ms: Cell<u64>,
 }
 
-/// The scripted target. Clones are the same target.
+/// A transport that plays a scripted Doris. Clones share the script and the recorded requests.
 #[derive(Clone, Default)]
 pub(crate) struct Script(Rc<Inner>);
 
@@ -52,17 +53,17 @@ impl Script {
         script
     }
 
-    /// Adds steps.
+    /// Appends steps to the script.
     pub(crate) fn then(&self, steps: impl IntoIterator<Item = Step>) {
         self.0.steps.borrow_mut().extend(steps);
     }
 
-    /// Forgets the requests so far.
+    /// Clears the list of recorded requests.
     pub(crate) fn forget(&self) {
         self.0.seen.borrow_mut().clear();
     }
 
-    /// Requests so far, as `METHOD server path`.
+    /// The recorded requests, each as `METHOD server path`.
     pub(crate) fn lines(&self) -> Vec<String> {
         self.0
             .seen
@@ -72,7 +73,7 @@ impl Script {
             .collect()
     }
 
-    /// Headers of request number `index`, names in lower case.
+    /// The headers of the recorded request number `index`, with their names in lower case.
     pub(crate) fn headers(&self, index: usize) -> Vec<(String, String)> {
         let seen = self.0.seen.borrow();
         seen[index]
@@ -89,17 +90,17 @@ impl Script {
             .map(|(_, value)| value)
     }
 
-    /// Bytes of all bodies so far.
+    /// The bytes of all request bodies so far, as one text.
     pub(crate) fn body(&self) -> String {
         String::from_utf8(self.0.body.borrow().clone()).expect("bodies are text")
     }
 
-    /// Calls that wrote to a body.
+    /// The number of writes to request bodies so far.
     pub(crate) fn writes(&self) -> u32 {
         self.0.writes.get()
     }
 
-    /// Bodies that were ended, and bodies that were cut off.
+    /// The number of request bodies that were finished, and the number that were cut off.
     pub(crate) fn bodies(&self) -> (u32, u32) {
         (self.0.finished.get(), self.0.cut_off.get())
     }
@@ -153,7 +154,8 @@ impl Transport for Script {
     }
 
     fn upload(&self, request: &Request, _limits: Limits) -> Result<ScriptUpload, TransportError> {
-        // The scripted user may run no statements. The emulator has those.
+        // Deny all SQL statements without using a step. The tests with the Doris emulator cover
+        // statements.
         if request.path.starts_with("/api/query/") {
             let denied = r#"{"msg":"Unauthorized","code":401,"data":"Access denied; you need the Admin_priv privilege"}"#;
             return Self::new([load(denied)]).upload(

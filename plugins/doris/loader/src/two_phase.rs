@@ -1,4 +1,5 @@
-//! The sink `doris`: the contract's calls, with one two-phase load for each transaction.
+//! The sink `doris`. It implements the sink contract with one two-phase Stream Load for each
+//! transaction.
 
 use weir_sdk::error::{broken, refused};
 use weir_sdk::http::{Transport, WasiHttp};
@@ -23,11 +24,13 @@ use crate::writer::Writer;
 /// The preferred batch size. It fits one wasi:http write, and is close to Doris's read size.
 const BATCH_BYTES: u32 = 1024 * 1024;
 
-/// The sink for a cluster whose back ends store the tables.
+/// The sink for a Doris cluster whose back ends store the tables, which supports two-phase commit.
 pub struct TwoPhase<T> {
     client: Client<T>,
+    /// The table writer. It is `None` in a committer and in a probe.
     writer: Option<Writer>,
-    /// Whether Doris has said that it is such a cluster.
+    /// Whether Doris has confirmed that its back ends store the tables. Until then, each load
+    /// checks the storage mode again.
     is_integrated: bool,
 }
 
@@ -52,8 +55,8 @@ impl Plugin for TwoPhase<WasiHttp> {
 }
 
 impl<T: Transport> TwoPhase<T> {
-    /// A probe runs all checks, a writer checks that it can use the target, and a committer sends
-    /// no request.
+    /// Opens the sink in the role that `setup` names. A probe runs all checks, a writer checks that
+    /// it can use the target, and a committer sends no request.
     fn new(keys: Keys, setup: &Setup, transport: T) -> Result<(Self, Profile), Error> {
         let config = Config::check(keys).map_err(refused)?;
         let writer = Writer::new(&config, setup);
@@ -66,13 +69,15 @@ impl<T: Transport> TwoPhase<T> {
             writer: None,
             is_integrated: false,
         };
-        // A committer settles debts regardless of the pipeline's current input.
+        // A committer must finish pending commits and aborts whatever the pipeline's current input
+        // is, so it ignores an error of the writer.
         if setup.role != Role::Committer {
             sink.check(writer?, setup)?;
         }
         Ok((sink, profile))
     }
 
+    /// Checks the target when a probe or a writer opens. A writer keeps `writer` for its loads.
     fn check(&mut self, mut writer: Writer, setup: &Setup) -> Result<(), Error> {
         let deadline = self.client.start_call();
         writer.set_input(&setup.input, &self.client.config)?;
@@ -89,8 +94,9 @@ impl<T: Transport> TwoPhase<T> {
         writer.open(&client.config, setup).map(drop)
     }
 
-    /// Refuses a cluster that cannot abort prepared loads, and looks at the table. If the cluster
-    /// is unavailable, the load reports that.
+    /// Returns the writer and the client, after refusing a cluster that cannot abort prepared
+    /// loads, and refreshing the table's schema. If the cluster is unavailable and the schema is
+    /// optional, this succeeds, and the next load reports the failure.
     fn checked_writer(
         &mut self,
         deadline: Deadline,
@@ -103,7 +109,8 @@ impl<T: Transport> TwoPhase<T> {
                 Ok(Storage::Unclear(_)) | Err(_) => {}
             }
         }
-        // Do not wait twice for an unresponsive cluster.
+        // If the cluster has not answered above, fetch the schema only if it is required, so as not
+        // to wait for a second timeout.
         if self.is_integrated || writer.needs_table(&self.client.config) {
             writer.refresh(&mut self.client, deadline)?;
         }
@@ -120,7 +127,7 @@ impl<T: Transport> Look for TwoPhase<T> {
 }
 
 impl<T: Transport> weir_sdk::Sink for TwoPhase<T> {
-    /// Dropping a load cuts it off.
+    /// An open transaction is a load whose body is being sent. Dropping it cuts the request off.
     type Open = Load<T::Upload>;
     type Error = Error;
 
@@ -190,8 +197,8 @@ fn no_writer() -> Error {
     broken("this instance is not a writer")
 }
 
-/// `ends`: whether the sink needs record ends. It does when it reads values, or CSV rows, which
-/// can contain line feeds.
+/// The profile that the sink reports to the host. `ends` says whether the sink needs the end offset
+/// of each record. It does when it parses values, or CSV rows, which can contain line feeds.
 fn profile(config: &Config, ends: bool) -> Profile {
     Profile {
         ends,

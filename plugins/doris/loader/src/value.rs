@@ -1,5 +1,5 @@
-//! Checks a value against its column, and spells it so that Doris keeps its meaning. The SDK's
-//! checker has the rules.
+//! Checks a scalar value against its column's type, and rewrites it where Doris would otherwise
+//! misread it. The SDK's [`Checker`] has the rules for what fits a type.
 
 mod nested;
 mod time;
@@ -16,31 +16,37 @@ const NO_DECIMAL: &str = "the value is no decimal number; JSON without a schema 
                           `decimal.handling.mode=string`";
 const TOO_LONG: &str = "the value is too long for the column, which counts bytes";
 
-/// Which faults reject a record. Doris fails the load for an invalid value, and changes one that
-/// only does not fit.
+/// Which faulty values make the sink reject a record. If the sink lets a value pass, Doris fails
+/// the load for an invalid one, and rounds or cuts a valid one that does not fit.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Rigour {
+    /// The sink rejects no value.
     None,
-    /// An invalid item of a nested value. Doris would store NULL, also in strict mode.
+    /// The sink rejects only an invalid item in a nested value, for which Doris would store NULL
+    /// even in strict mode.
     Items,
-    /// Also those of booleans and exact numbers, and a number as a time.
+    /// The level for change streams. The sink rejects invalid items of nested values, booleans,
+    /// integers and decimals that do not fit, and a number in a time column that does not fit.
     Changes,
+    /// The sink rejects every value that does not fit its column exactly.
     All,
 }
 
-/// The rules for the values of one column.
+/// Checks and writes the values of one column.
 pub(crate) struct Speller<'a> {
     pub(crate) spelling: Spelling,
+    /// The columns and nested fields whose values may be rounded: the key `round`.
     pub(crate) round: &'a [String],
     pub(crate) rigour: Rigour,
-    /// The load's zone, if its offset changes.
+    /// The load's time zone, if it is a named zone, whose offset can change over the year.
     pub(crate) zone: Option<&'a TimeZone>,
-    /// Whether its times are those of a wall clock, whatever zone they name.
+    /// Whether the column's values are wall-clock times, so that a zone in their text is dropped.
     pub(crate) is_local: bool,
 }
 
 impl Speller<'_> {
-    /// Appends the value as JSON. An error is the reason for rejecting the record.
+    /// Checks a value, and appends it to `out` as JSON. An error is the reason for rejecting the
+    /// record.
     pub(crate) fn write(
         &self,
         column: &str,
@@ -64,7 +70,9 @@ impl Speller<'_> {
         }
     }
 
-    /// The text to send instead of the value, if any.
+    /// Checks a scalar value. Returns the text to send in its place, or `None` to send it
+    /// unchanged. `is_item` says that the value is inside a nested one. An error is the reason for
+    /// rejecting the record.
     fn single(
         &self,
         path: &str,
@@ -101,6 +109,7 @@ impl Speller<'_> {
         Ok(None)
     }
 
+    /// Checks that a value fits the type `scalar`, with Doris's deviations from the SDK's rules.
     fn check(
         &self,
         kind: &Kind,
@@ -135,6 +144,7 @@ impl Speller<'_> {
         }
     }
 
+    /// Rewrites a valid value that Doris would misread. Returns `None` if it can be sent unchanged.
     fn respell(
         &self,
         kind: &Kind,
@@ -144,9 +154,10 @@ impl Speller<'_> {
     ) -> Option<String> {
         let is_json = || json::check(text.as_bytes(), json::Depth::Any).is_ok();
         match (scalar, value) {
-            // Doris reads JSON's `true` as 1.
+            // Doris would store JSON's `true` as 1, so send it as a string.
             (Scalar::Text(_) | Scalar::Json, Value::Boolean(_)) => Some(text.to_owned()),
-            // It parses a string's contents. So a string that holds JSON becomes that document.
+            // For a JSON column, Doris parses the contents of a string. A string that holds JSON
+            // becomes that document, and any other string needs a second pair of quotes.
             (Scalar::Json, Value::Text(_)) if !is_json() => {
                 Some(serde_json::Value::from(text).to_string())
             }
@@ -188,7 +199,8 @@ fn text_of<'a>(value: &'a Value<'_>) -> Option<&'a str> {
     }
 }
 
-/// Doris drops a fraction, and reads no exponent.
+/// Whether Doris reads `text` correctly as an integer. Doris drops a fraction, and cannot read an
+/// exponent.
 fn is_plain_integer(text: &str) -> bool {
     text.strip_suffix(".0")
         .unwrap_or(text)
@@ -196,6 +208,7 @@ fn is_plain_integer(text: &str) -> bool {
         .all(|byte| byte.is_ascii_digit() || byte == b'-')
 }
 
+/// Rewrites a boolean, or a number in any notation, as a plain integer.
 fn integer(text: &str) -> Option<String> {
     boolean(text.as_bytes())
         .map(|it| u8::from(it).to_string())

@@ -16,39 +16,39 @@ use crate::error::words;
 use crate::reply::{LoadReply, Reply};
 pub(crate) use statement::{StatementAnswer, statement_answer};
 
-/// Answer to "commit this transaction", by label or by id.
+/// The meaning of Doris's reply to a commit, by label or by transaction id.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum CommitAnswer {
     Committed,
-    /// Committed before. Also the answer to a first request: a back end repeats its call to the
-    /// front end when the reply is late.
+    /// The transaction was committed before. Even a first request can get this answer, because a
+    /// back end repeats its call to the front end when the reply is late.
     AlreadyCommitted,
-    /// Aborted by a request or a timeout, with Doris's reason. This is final.
+    /// The transaction was aborted by a request or a timeout, for the given reason. This is final.
     Aborted(String),
     /// Doris knows the label, but its transaction was already committed or aborted.
     NothingPrepared(String),
     /// The transaction never existed, or has ended and been forgotten.
     Missing,
-    /// Its table was dropped.
+    /// The transaction's table was dropped.
     TableGone(String),
-    /// It is a partial update, and a VARCHAR has got another length since. Doris will never commit
-    /// it.
+    /// The transaction is a partial update, and a VARCHAR column has changed its length since the
+    /// load. Doris will never commit it.
     Outdated(String),
-    /// A temporary failure or an unknown outcome. Retry.
+    /// The failure is temporary, or the outcome is unknown, so the commit should be retried.
     Again(String),
-    /// A person must change something.
+    /// Doris refuses the commit until the user fixes something, such as a privilege.
     Refused(String),
 }
 
-/// Answer to an abort by label.
+/// The meaning of Doris's reply to an abort by label.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum AbortAnswer {
     /// The abort succeeded, or no running transaction has the label; the label's state shows which.
     /// Cloud mode always gives this answer.
     CheckState,
-    /// Aborted before, or never there.
+    /// The transaction was aborted before, or never existed.
     Gone,
-    /// Committed: the decision to abort is wrong.
+    /// The transaction is committed, which contradicts the decision to abort it.
     Committed(String),
     Again(String),
     Refused(String),
@@ -69,7 +69,8 @@ enum Meaning {
     Again,
 }
 
-/// In lower case. If two phrases match at the same offset, the earlier entry wins.
+/// The phrases of replies to a commit or an abort, in lower case. If two phrases match at the same
+/// offset, the earlier entry wins.
 const PHRASES: &[(&str, Meaning)] = &[
     ("is already committed", Meaning::Finished),
     ("is already visible", Meaning::Finished),
@@ -94,6 +95,7 @@ const PHRASES: &[(&str, Meaning)] = &[
     ("failed to call frontend service", Meaning::Again),
 ];
 
+/// The meaning of the known phrase that occurs first in `msg`.
 fn meaning(msg: &str) -> Option<Meaning> {
     let lower = msg.to_ascii_lowercase();
     let missing = missing_transaction(&lower).map(|at| (at, Meaning::NoSuchTransaction));
@@ -107,7 +109,7 @@ fn meaning(msg: &str) -> Option<Meaning> {
         .map(|(_, meaning)| meaning)
 }
 
-/// The offset of `transaction [N] not found`.
+/// The offset of the phrase `transaction [N] not found` in a lower-case message, for any number N.
 fn missing_transaction(lower: &str) -> Option<usize> {
     lower
         .match_indices("transaction [")
@@ -126,7 +128,7 @@ fn abort_reason(words: &str) -> String {
         .to_owned()
 }
 
-/// Reads the answer to a commit.
+/// Classifies Doris's reply to a commit.
 pub(crate) fn commit_answer(reply: &Reply) -> CommitAnswer {
     let words = reply.words();
     let Some(msg) = short(reply) else {
@@ -151,7 +153,7 @@ pub(crate) fn commit_answer(reply: &Reply) -> CommitAnswer {
     }
 }
 
-/// Reads the answer to an abort by label.
+/// Classifies Doris's reply to an abort by label.
 pub(crate) fn abort_answer(reply: &Reply) -> AbortAnswer {
     let words = reply.words();
     let Some(msg) = short(reply) else {
@@ -182,7 +184,7 @@ fn short(reply: &Reply) -> Option<&str> {
     }
 }
 
-/// Whether a two-phase request had its effect.
+/// Whether Doris reports success for a commit or an abort.
 pub(crate) fn is_success(reply: &Reply) -> bool {
     matches!(reply, Reply::Short { status, .. } if status == "Success")
 }
@@ -207,7 +209,8 @@ pub(crate) fn refusal(reply: &Reply) -> Error {
         Reply::Entity { code, .. } => code.to_string(),
         Reply::Other { http_status, .. } => http_status.to_string(),
     };
-    // A missing back end and a refusal have the same reply format. Only the text differs.
+    // Doris reports a missing back end, which is temporary, in the same format as a refusal. Only
+    // the text tells them apart.
     let text = words.to_ascii_lowercase();
     let later = LATER.iter().any(|phrase| text.contains(phrase));
     let person = is_refusal(reply)
@@ -282,7 +285,8 @@ const PERSON: &[&str] = &[
     "label format error",
     "invalid timeout",
     "merge type",
-    // Mistakes with unique-key tables (FE `NereidsStreamLoadPlanner.java`, BE `stream_load.cpp`).
+    // The next four phrases are mistakes with unique-key tables (FE
+    // `NereidsStreamLoadPlanner.java`, BE `stream_load.cpp`).
     "sequence column",
     "load by merge or delete",
     "delete on clause",

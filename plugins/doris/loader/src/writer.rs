@@ -1,5 +1,5 @@
-//! Keeps the table in step with the records, and turns batches into rows for it. Both sinks have
-//! one writer.
+//! The table writer, which both sinks use. It fetches the table's schema, creates or alters the
+//! table when the records need that, and turns batches into rows for it.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -22,19 +22,23 @@ use crate::statement::{SYSTEM_DATABASE, name};
 use crate::table::{Model, Table};
 use crate::{changes, ddl};
 
-/// A load does not begin with an older look at the table, so a dropped column is noticed after this
-/// time.
+/// The age at which the table's schema is fetched again before a load begins. A dropped column is
+/// therefore noticed after this time.
 const LOOK_LIFETIME_MS: u64 = 60_000;
-/// Unknown keys make the writer look again, but not more often than this.
+/// The age at which the table's schema is fetched again if records have had unknown keys, for which
+/// a column may have been added.
 const LOOK_PAUSE_MS: u64 = 1_000;
 
+/// Keeps the target table in step with the records, and encodes batches for it.
 pub(crate) struct Writer {
     pub(crate) format: RowFormat,
     input: Input,
     pub(crate) catalogue: Catalogue,
-    /// `None` if only Doris knows which field fills which column.
+    /// The SDK's comparison of the records' types with the table. It is `None` if only Doris knows
+    /// which field fills which column.
     pub(crate) keeper: Option<Keeper>,
-    /// The table that the keeper and the plan have seen.
+    /// The table definition that the keeper and the plan are based on. The catalogue may already
+    /// have a newer one.
     table: Rc<RefCell<Table>>,
     plan: Option<Plan>,
     /// Whether the next batch is the first of its load.
@@ -42,7 +46,8 @@ pub(crate) struct Writer {
 }
 
 impl Writer {
-    /// It tells the host what the sink needs, so make one in every role. It sends no request.
+    /// Creates a writer, without sending a request. This also tells the host what the sink needs,
+    /// so call it in every role.
     pub(crate) fn new(config: &Config, setup: &Setup) -> Result<Self, Error> {
         let format = RowFormat::of(setup.input.format, config)?;
         let table = Rc::default();
@@ -64,7 +69,8 @@ impl Writer {
         })
     }
 
-    /// Call it before the first request. A deferred sink learns the CSV header only with each part.
+    /// Sets the input's CSV header, and checks the configuration against it. Call this before the
+    /// first request. A deferred sink calls it for each part, because only the part has the header.
     pub(crate) fn set_input(&mut self, input: &Input, config: &Config) -> Result<(), Error> {
         if input.columns != self.input.columns && self.format.is_csv() {
             self.input = input.clone();
@@ -76,7 +82,8 @@ impl Writer {
         plan::check_config(self.format, &self.header(), config)
     }
 
-    /// Files with a space after each comma have those spaces in the header too.
+    /// The names in the CSV header, or none for other formats. They are trimmed, because files with
+    /// a space after each comma have those spaces in the header too.
     fn header(&self) -> Vec<String> {
         if !self.format.is_csv() {
             return Vec::new();
@@ -89,8 +96,8 @@ impl Writer {
             .collect()
     }
 
-    /// Whether records would be rejected on the strength of an old look, or pass unchecked without
-    /// any.
+    /// Whether loads require a current schema of the table. If so, an outdated schema would reject
+    /// valid records, and a missing one would let records pass unchecked.
     pub(crate) fn needs_table(&self, config: &Config) -> bool {
         let has_types = self.keeper.as_ref().is_some_and(|keeper| {
             !keeper.options.declared.is_empty() || !schema::all_in_hand().is_empty()
@@ -98,8 +105,8 @@ impl Writer {
         config.needs_schema() || has_types || self.header().iter().any(|name| name.contains('.'))
     }
 
-    /// Looks at the table, unless the last look is recent. If the sink can do without, the load
-    /// reports a failure.
+    /// Fetches the table's schema, unless the last one is recent. If the sink can work without the
+    /// schema, a failure is ignored here, and the load reports it.
     pub(crate) fn refresh<T: Transport>(
         &mut self,
         client: &mut Client<T>,
@@ -139,7 +146,7 @@ impl Writer {
         self.see(client, reply, deadline)
     }
 
-    /// Takes an answer of `_schema`.
+    /// Updates the catalogue from a reply of `_schema`.
     pub(crate) fn see<T: Transport>(
         &mut self,
         client: &mut Client<T>,
@@ -150,8 +157,8 @@ impl Writer {
             .see(client, reply, self.needs_table(&client.config), deadline)
     }
 
-    /// Lets the last look count. Doris plans a load when it begins, so this must not happen during
-    /// one.
+    /// Applies the table schema that was fetched last. Doris plans a load when it begins, so this
+    /// must not be called during a load.
     fn adopt(&mut self, config: &Config) -> Result<(), Error> {
         let table = &self.catalogue.table;
         let name = &config.table;
@@ -182,8 +189,8 @@ impl Writer {
         Ok(())
     }
 
-    /// Compares the input with the table, and changes nothing. `None` if the table has to change
-    /// first.
+    /// Compares the input with the table, without changing the table, and returns the plan for
+    /// loads. Returns `None` if the table must first be created or altered.
     pub(crate) fn open(&mut self, config: &Config, setup: &Setup) -> Result<Option<&Plan>, Error> {
         self.adopt(config)?;
         if self.catalogue.table.model == Model::Aggregate {
@@ -200,7 +207,8 @@ impl Writer {
         Ok(Some(self.plan.insert(plan)))
     }
 
-    /// The statement that the schemas in hand need.
+    /// The DDL statement that the current record schemas need, if any. Fails for an aggregate
+    /// table, where the user must choose the aggregation of a new column.
     pub(crate) fn due(&self, config: &Config) -> Result<Option<Statement>, Error> {
         match self
             .keeper
@@ -218,6 +226,7 @@ impl Writer {
         }
     }
 
+    /// Tells the host whether records of this schema fit the table.
     pub(crate) fn look(&self, schema: &Schema) -> Fit {
         self.keeper
             .as_ref()
@@ -243,13 +252,15 @@ impl Writer {
         Ok(self.plan.insert(plan).headers.clone())
     }
 
+    /// Whether the table can take the current record schemas without a DDL statement.
     fn is_ready(&self) -> bool {
         self.keeper
             .as_ref()
             .is_none_or(|keeper| keeper.is_ready(&schema::all_in_hand()))
     }
 
-    /// Another lane may be faster. Its statement then takes the place of this one.
+    /// Runs the statement that creates or alters the table. If it fails because another lane has
+    /// made the same change first, that counts as success.
     fn change_table<T: Transport>(
         &mut self,
         client: &mut Client<T>,
@@ -281,8 +292,9 @@ impl Writer {
         }
     }
 
-    /// A refusal stops the pipeline. So it must not rest on a table that has changed since, or is
-    /// changing.
+    /// Turns a refusal into a retriable error if the table has changed since its schema was
+    /// applied, or is changing now. A refusal stops the pipeline, so it must not rest on an
+    /// outdated schema.
     fn unless_outdated<T: Transport>(
         &mut self,
         error: Error,
@@ -306,7 +318,8 @@ impl Writer {
         }
     }
 
-    /// Makes rows of a batch, and deals with the unknown keys in it.
+    /// Encodes a batch, and reports its unknown JSON keys. Fails with a retriable error if the
+    /// table has meanwhile got a column for one of them.
     pub(crate) fn rows<'a, T: Transport>(
         &mut self,
         client: &mut Client<T>,
@@ -344,6 +357,7 @@ impl Writer {
         Ok(rows)
     }
 
+    /// Encodes a batch with the current plan, without a request to Doris.
     pub(crate) fn encode<'a>(
         &mut self,
         config: &Config,

@@ -1,5 +1,5 @@
-//! The time zone of a load. Doris moves each time with a zone to it, and takes `CURRENT_TIMESTAMP`
-//! from it.
+//! Chooses the time zone of a load. Doris converts each time with a zone to it, and evaluates
+//! `CURRENT_TIMESTAMP` in it.
 
 use weir_sdk::Error;
 use weir_sdk::error::refused;
@@ -9,13 +9,14 @@ use crate::config::Config;
 use crate::error::warn_once;
 use crate::table::Table;
 
-/// That of a load without the header `timezone`, before apache/doris#56365. Since then, it is the
-/// cluster's.
+/// The time zone of a load without the header `timezone`, before apache/doris#56365. Later versions
+/// use the cluster's zone.
 const OLD_DEFAULT: &str = "Asia/Shanghai";
-/// Days in January and July 2026, in milliseconds.
+/// One day in January and one in July 2026, in milliseconds since 1970. Comparing two zones on both
+/// days covers daylight saving time.
 const SEASONS: [i64; 2] = [1_768_435_200_000, 1_784_073_600_000];
 
-/// The key `time_zone`.
+/// The parsed value of the key `time_zone`.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) enum Choice {
     Unset,
@@ -24,6 +25,7 @@ pub(crate) enum Choice {
 }
 
 impl Choice {
+    /// Parses the key `time_zone`. Returns `None` if it is neither `cluster` nor a known zone.
     pub(crate) fn of(key: Option<String>) -> Option<Self> {
         match key {
             None => Some(Self::Unset),
@@ -36,8 +38,8 @@ impl Choice {
     }
 }
 
-/// The header `timezone`. Without `time_zone`, it is the one that 0.4.0 has sent, because the
-/// stored rows are in it.
+/// The value for the header `timezone` of loads, if any. Without the key `time_zone`, this is the
+/// zone that Weir 0.4.0 sent, because the stored rows are in that zone.
 pub(crate) fn of_loads<'a>(
     config: &'a Config,
     table: &Table,
@@ -75,11 +77,12 @@ pub(crate) fn of_loads<'a>(
     Ok(zone)
 }
 
-/// Whether the zone of a load without the header depends on the version of Doris.
+/// Whether the zone of a load without the header `timezone` depends on the version of Doris.
 pub(crate) fn is_uncertain(cluster: Option<&str>) -> bool {
     !cluster.is_some_and(|cluster| are_alike(cluster, OLD_DEFAULT))
 }
 
+/// Whether two time zones have the same offsets, in winter and in summer.
 fn are_alike(one: &str, other: &str) -> bool {
     let offsets = |name: &str| {
         name.parse::<TimeZone>()

@@ -1,4 +1,4 @@
-//! Mistakes in the config.
+//! The errors for a configuration that is not valid.
 
 use super::LONGEST_PREPARED_LIFETIME;
 use crate::endpoint;

@@ -1,4 +1,4 @@
-//! The key `load_headers`: what it may hold, and what that means for the sink.
+//! Validates the key `load_headers`, whose entries the sink passes on to Stream Load.
 
 use std::collections::BTreeMap;
 
@@ -69,6 +69,7 @@ const NOT_FOR_CHANGES: &[(&[&str], &str)] = &[
 ];
 
 impl Config {
+    /// Refuses `load_headers` that would interfere with the upserts and deletes of a change stream.
     pub(super) fn check_headers_of_changes(&self) -> Result<(), ConfigError> {
         let mut unfit = NOT_FOR_CHANGES
             .iter()
@@ -79,7 +80,8 @@ impl Config {
         }
     }
 
-    /// Whether a header needs CSV rows, or their names in the header `columns`.
+    /// Whether `load_headers` has a header that depends on CSV rows, or on their names in the
+    /// header `columns`. The sink must then not convert CSV rows to JSON.
     pub(crate) fn keeps_csv(&self) -> bool {
         NOT_FOR_CHANGES
             .iter()
@@ -87,7 +89,7 @@ impl Config {
             .any(|name| self.gives_header(name))
     }
 
-    /// Whether `load_headers` has this header, in any case.
+    /// Whether `load_headers` has a header of this name, ignoring case.
     pub(crate) fn gives_header(&self, name: &str) -> bool {
         self.header(name).is_some()
     }
@@ -100,7 +102,7 @@ impl Config {
             .map(|(_, value)| value.trim())
     }
 
-    /// Whether a header has this value, in any case.
+    /// Whether `load_headers` sets the header `name` to `value`, ignoring case.
     pub(crate) fn has_header(&self, name: &str, value: &str) -> bool {
         self.header(name)
             .is_some_and(|given| given.eq_ignore_ascii_case(value))
@@ -120,13 +122,14 @@ impl Config {
     }
 }
 
-/// Whether `value` can be sent as header `name`.
+/// Checks that HTTP allows `value` as a header value. `name` is only used in the error.
 pub(crate) fn check_value(name: &str, value: &str) -> Result<(), ConfigError> {
     HeaderValue::from_bytes(value.as_bytes())
         .map(drop)
         .map_err(|_| ConfigError::HeaderValue(name.to_owned()))
 }
 
+/// Validates the key `load_headers`, and returns its entries as a list of headers.
 pub(super) fn load_headers(
     raw: BTreeMap<String, String>,
 ) -> Result<Vec<(String, String)>, ConfigError> {

@@ -1,4 +1,4 @@
-//! The keys, and their defaults.
+//! The configuration keys as the user writes them, with their defaults and their JSON Schema.
 
 use std::collections::BTreeMap;
 
@@ -256,7 +256,7 @@ fn default_prepared_lifetime() -> u32 {
     3_600
 }
 
-/// FE `Config.java`, `streaming_label_keep_max_second`.
+/// The default of Doris's `streaming_label_keep_max_second` (FE `Config.java`): twelve hours.
 fn default_labels_kept() -> u32 {
     43_200
 }

@@ -1,14 +1,14 @@
-//! The names of the target in the host's ledger.
+//! Builds the names by which the host's ledger identifies the target table.
 
 use super::Config;
 
-/// With up to this many front ends, every subset is a name of the cluster. That gives 2^6 - 1
-/// names, and the host accepts 64.
+/// The most front ends for which every subset of them counts as a name of the cluster. Six front
+/// ends give 2^6 - 1 names, and the host accepts 64.
 const FRONT_ENDS_IN_ANY_CHOICE: usize = 6;
 
 impl Config {
-    /// The table's identity for the host:
-    /// `doris://<database>.<table>@<cluster, or front ends in order>`.
+    /// The table's identity for the host: `doris://<database>.<table>@<cluster, or sorted front
+    /// ends>`.
     pub(crate) fn target(&self) -> String {
         self.table_at(
             self.cluster
@@ -54,7 +54,7 @@ impl Config {
     }
 }
 
-/// The front ends whose bits are set.
+/// Joins the front ends whose indexes are set in the bit mask `choice`, with commas.
 fn chosen(front_ends: &[&str], choice: usize) -> String {
     let chosen: Vec<&str> = front_ends
         .iter()

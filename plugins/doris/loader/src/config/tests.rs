@@ -109,8 +109,8 @@ fn the_target_is_stable_and_holds_no_credentials() {
     );
 }
 
-/// Whether two configurations share a name, so that the host treats their debts as belonging to
-/// one target.
+/// Whether two configurations share a name, so that the host treats their pending aborts as
+/// belonging to one target.
 fn one_place(before: &Config, now: &Config) -> bool {
     let names = |config: &Config| [vec![config.target()], config.other_names()].concat();
     names(before).iter().any(|name| names(now).contains(name))
@@ -180,7 +180,7 @@ fn a_cluster_stays_the_same_when_its_list_of_front_ends_changes() {
         &with("table", json!("others")).unwrap()
     ));
 
-    // Commit ec2396a stored only the target.
+    // A ledger of an older version has only the target, without the other names.
     let kept = at(&["a", "b"], None).target();
     assert_eq!(kept, "doris://shop.orders@a:8030,b:8030");
     for now in [

@@ -1,6 +1,6 @@
-//! The remedies for a column or a key that no longer fits. Doris rewrites the table for each, so
-//! Weir only prints them. Where Doris refuses `MODIFY COLUMN`, the remedy is a copy into a new
-//! table.
+//! Writes the statements that fix a column or a key that no longer fits the records. Doris rewrites
+//! the whole table for each, so Weir only prints them for the user. Where Doris refuses
+//! `MODIFY COLUMN`, the fix is a script that copies the rows into a new table.
 
 use std::hash::{DefaultHasher, Hasher as _};
 
@@ -10,12 +10,15 @@ use super::{KEY_TEXT, Statements, declare, declare_all, from_model};
 use crate::statement::{name, names};
 use crate::table::{Column, Kind, Model, Sequence, Table};
 
-/// The host cuts a message at 4 KiB.
+/// The longest copy script in bytes that is printed. The host truncates a message at 4 KiB.
 const LONGEST_SCRIPT: usize = 3_000;
-/// A later commit would go to the old table.
+/// When the user may swap the tables. A transaction that is still unconfirmed would be committed to
+/// the old table.
 const WHEN: &str = "while Weir is stopped, with UNCONFIRMED 0";
 
 impl Statements {
+    /// The SQL that changes one column: `MODIFY COLUMN` if Doris allows it, or else a copy of the
+    /// table.
     pub(super) fn change_column(&self, change: &Change) -> String {
         let table = self.table.borrow();
         let old = table
@@ -57,7 +60,8 @@ impl Statements {
         )
     }
 
-    /// `None` if the partitions or the buckets would have to change, too.
+    /// The SQL that copies the table into one with another key. Returns `None` if the table's
+    /// partitioning or bucketing is unknown, or uses a column outside the new key.
     pub(super) fn change_key(&self, changes: &[Change]) -> Option<String> {
         let table = self.table.borrow();
         let storage = table.storage.as_ref()?;
@@ -85,6 +89,8 @@ impl Statements {
         keeps_places.then(|| self.copy(&table, &Vec::from_iter(changes.iter().map(column)), &key))
     }
 
+    /// A script that copies the table with the `changed` columns and the given key. If no script
+    /// can be written, or it is too long, returns instructions in words.
     fn copy(&self, table: &Table, changed: &[Column], key: &[String]) -> String {
         self.script(table, changed, key)
             .filter(|script| script.len() <= LONGEST_SCRIPT)
@@ -100,7 +106,9 @@ impl Statements {
             })
     }
 
-    /// It drops nothing, so a statement that fails loses no row.
+    /// The statements that create a new table, copy the rows and swap the names. They drop nothing,
+    /// so no row is lost if one fails. Returns `None` if the sink cannot reproduce the table's
+    /// whole definition.
     fn script(&self, table: &Table, changed: &[Column], key: &[String]) -> Option<String> {
         let clauses = &table
             .storage
@@ -123,7 +131,8 @@ impl Statements {
             .iter()
             .filter(|new| table.column(&new.name).is_none());
         let columns = declare_all(kept.chain(added).cloned().collect(), key).join(", ");
-        // An earlier remedy may have left its old table.
+        // The names get a hash of the columns, because an earlier script may have left its old
+        // table behind.
         let mut hasher = DefaultHasher::new();
         hasher.write(columns.as_bytes());
         let own = &self.config.table;
@@ -143,7 +152,8 @@ impl Statements {
     }
 }
 
-/// Whether Doris never changes the column (FE `SchemaChangeHandler.java`).
+/// Whether Doris refuses every change to the column, as it does for partition, bucket, computed and
+/// sequence columns (FE `SchemaChangeHandler.java`).
 fn is_fixed(table: &Table, column: &Column) -> bool {
     let places_rows = match &table.storage {
         Some(storage) => {
@@ -155,7 +165,7 @@ fn is_fixed(table: &Table, column: &Column) -> bool {
     places_rows || column.is_computed || table.sequence == Sequence::Column(column.name.clone())
 }
 
-/// The widenings that Doris allows (FE `ColumnType.java`).
+/// Whether `MODIFY COLUMN` can change a column's type from `old` to `new` (FE `ColumnType.java`).
 fn can_convert(old: &Kind, new: &Kind) -> bool {
     match (old.base(), new.base()) {
         _ if old.is_nested() || new.is_nested() => old == new,

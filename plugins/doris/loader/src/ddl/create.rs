@@ -1,4 +1,4 @@
-//! `CREATE TABLE`.
+//! Writes the `CREATE TABLE` statement for the key `create`.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +16,7 @@ const NEEDS_VERSION: &str = "a new table for changes needs a sequence column; ad
                              version: __version }` to the source, and `version: __version` to the \
                              sink";
 
-/// The keys about a new table.
+/// The configuration keys that shape a table or a column that the sink creates.
 #[derive(Clone)]
 pub(crate) struct Layout {
     pub(crate) partition_by: Option<Partitions>,
@@ -29,6 +29,7 @@ pub(crate) struct Layout {
 }
 
 impl Statements {
+    /// The `CREATE TABLE` statement for the columns and the key of `table`.
     pub(super) fn new_table(&self, table: &model::Table) -> Result<String, Error> {
         let layout = &self.config.layout;
         let mut columns: Vec<_> = table.columns.iter().map(from_model).collect();
@@ -89,7 +90,8 @@ impl Statements {
         ))
     }
 
-    /// Finds what Doris would refuse, and names the key to change.
+    /// Checks that Doris would accept the columns that `partition_by`, `distribute_by`, `sort_by`
+    /// and `version` name. The error says which of these keys to change.
     fn check(&self, columns: &[Column], unique_key: &[String]) -> Result<(), String> {
         let Layout {
             partition_by,
@@ -143,7 +145,8 @@ impl Statements {
 }
 
 impl Layout {
-    /// By default the column of the partitions, or else the first one that Doris allows.
+    /// The sort key of a table without a unique key: `sort_by`, or else the partition column, or
+    /// else the first column whose type Doris allows in a key.
     fn sort_key(&self, columns: &[Column]) -> Vec<String> {
         match &self.partition_by {
             _ if !self.sort_by.is_empty() => self.sort_by.clone(),
@@ -157,6 +160,7 @@ impl Layout {
         }
     }
 
+    /// The clause `DISTRIBUTED BY`, which assigns rows to buckets.
     fn distribution(&self, unique_key: &[String]) -> String {
         let hashed = if self.distribute_by.is_empty() {
             unique_key

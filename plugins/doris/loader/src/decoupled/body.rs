@@ -1,5 +1,6 @@
-//! The request of one plain load. Doris commits whatever body it gets, so the request states its
-//! length: no proxy can then pass on half a part as a whole one.
+//! Builds and sends the request of a load without two-phase commit. Doris commits whatever body it
+//! gets, so the request has a `Content-Length`: a proxy then cannot pass on half a part as a whole
+//! one.
 
 use weir_sdk::deferred::Part;
 use weir_sdk::error::{Cause, bad_data};
@@ -12,11 +13,14 @@ use crate::load::Start;
 use crate::reply::Reply;
 use crate::writer::Writer;
 
-/// A run of records is encoded in slices of this size, because the checks make copies.
+/// The size of the slices in which a batch is encoded. Slices limit memory use, because the checks
+/// copy the records.
 const SLICE_BYTES: u32 = 1 << 20;
-/// Short CSV values with long names can grow beyond this as JSON. The host then halves the part.
+/// The largest body of a load. Short CSV values with long column names can exceed it as JSON, and
+/// the host then splits the part in half.
 const MAX_BYTES: usize = 128 << 20;
 
+/// The encoded rows of one load, with the headers of its request.
 #[derive(Default)]
 pub(super) struct Body {
     pub(super) rows: u64,
@@ -32,7 +36,7 @@ impl Body {
         }
     }
 
-    /// Fails at the first record that does not fit.
+    /// Encodes all records of a part. Fails at the first record that does not fit the table.
     pub(super) fn of<T: Transport>(
         part: Part<'_>,
         headers: Vec<(String, String)>,
@@ -66,7 +70,8 @@ impl Body {
                         .transpose()?
                         .map_or(rows.bytes, Into::into),
                 );
-                // The host cannot halve a part that may have been sent.
+                // The host cannot split a part that it may already have sent, so the limit applies
+                // only to the first attempt.
                 let is_too_large = length > MAX_BYTES && part.sent_before.is_none();
                 if is_too_large {
                     Err(bad_data("the part is too large as JSON"))
@@ -81,7 +86,8 @@ impl Body {
         Ok(body)
     }
 
-    /// Returns the number of bytes. Small runs share a write.
+    /// Appends bytes to the body, and returns their number. Small pieces are joined, so that they
+    /// need only one write.
     fn push(&mut self, bytes: &[u8]) -> usize {
         match self.pieces.last_mut() {
             Some(last) if last.len() + bytes.len() <= SLICE_BYTES as usize => {
@@ -92,7 +98,7 @@ impl Body {
         bytes.len()
     }
 
-    /// Returns the back end with its answer.
+    /// Sends the load under `label`. Returns the back end that received it, and its reply.
     pub(super) fn send<T: Transport>(
         &self,
         client: &mut Client<T>,
@@ -122,6 +128,7 @@ impl Body {
     }
 }
 
+/// Calls `take` with consecutive slices of the batch `run`, each of about [`SLICE_BYTES`].
 fn each_slice(
     run: Batch<'_>,
     mut take: impl FnMut(Batch<'_>) -> Result<(), Error>,

@@ -1,8 +1,9 @@
-//! Proves that Doris has not forgotten a label.
+//! Marker loads, which prove that Doris has not forgotten a label.
 //!
-//! Doris forgets the oldest labels of a database first. A *witness* is an empty load whose label
-//! names the second, the minute or the hour in which it was sent. While Doris knows it, it knows
-//! each label from after that period.
+//! Doris forgets the oldest labels of a database first. A *marker load* is an empty load whose
+//! label names the second, the minute or the hour in which it was sent. While Doris knows a marker
+//! load, it also knows each label that was used after that period. The labels begin with
+//! `weir-witness-`.
 
 use std::time::{Duration, SystemTime};
 
@@ -20,10 +21,12 @@ use crate::verdict::{load_failure, refusal};
 const SECOND: u64 = 1;
 const MINUTE: u64 = 60;
 const HOUR: u64 = 3_600;
-/// How many periods of each length a search goes back. Decoupled storage keeps labels for three
-/// days.
+/// The periods in which to search for a marker load, in order. Each entry has the length of a
+/// period in seconds, and the number of periods to go back. Decoupled storage keeps labels for
+/// three days.
 const SEARCH: [(u64, u64); 4] = [(MINUTE, 1), (SECOND, 65), (MINUTE, 62), (HOUR, 72)];
-/// The witness's second must be over, and the host rounds a part's age up to whole seconds.
+/// How long after it is sent a marker load counts as older than a new part. The second in its label
+/// must be over, and the host rounds a part's age up to whole seconds.
 const RIPE_AFTER: Duration = Duration::from_millis(2_200);
 /// The `load_headers` without which Doris may refuse even an empty load.
 const NEEDED_HEADERS: [&str; 3] = [
@@ -32,13 +35,15 @@ const NEEDED_HEADERS: [&str; 3] = [
     "function_column.sequence_col",
 ];
 
+/// Sends and finds the marker loads of one table.
 pub(super) struct Witnesses {
+    /// The beginning of each marker load's label, with a checksum of the table's name.
     prefix: String,
-    /// The minute of this instance's last witness.
+    /// The minute, counted from 1970, in which this instance has last sent marker loads.
     minute: Option<u64>,
 }
 
-/// The time since 1970.
+/// The wall-clock time since 1970.
 pub(super) fn now() -> Duration {
     SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default()
 }
@@ -53,8 +58,9 @@ impl Witnesses {
         }
     }
 
-    /// Makes sure of a witness that is older than the host's first decision. If that fails, `send`
-    /// tells why.
+    /// Sends the first marker loads when the sink opens. Unless Doris has an older one, waits for
+    /// [`RIPE_AFTER`], so that one is older than the host's first decision. A failure is ignored
+    /// here, because sending a part reports its cause.
     pub(super) fn begin<T: Transport>(&mut self, client: &mut Client<T>, deadline: Deadline) {
         let began = now();
         let deadline =
@@ -70,7 +76,8 @@ impl Witnesses {
         }
     }
 
-    /// Call it before each load. `is_new` says that the table has been missing a moment ago.
+    /// Sends the marker loads that are due, at most once a minute. Call this before each load.
+    /// `is_new` says that the table has just been created.
     pub(super) fn keep_up<T: Transport>(
         &mut self,
         client: &mut Client<T>,
@@ -98,7 +105,8 @@ impl Witnesses {
         }
     }
 
-    /// Whether Doris knows a witness from before this time.
+    /// Whether Doris knows a committed marker load whose period ended before `time`, or the one
+    /// that was sent when the table was created.
     pub(super) fn has_one_before<T: Transport>(
         &self,
         client: &mut Client<T>,
@@ -116,7 +124,8 @@ impl Witnesses {
             .into_iter()
             .chain(SEARCH.into_iter().flat_map(of_period))
         {
-            // An aborted one may have ended much later than it began.
+            // Only a visible marker load counts. An aborted one may have ended much later than it
+            // began.
             if client.label_state(&database, &label, deadline)? == LabelState::Visible {
                 return Ok(true);
             }
@@ -124,6 +133,7 @@ impl Witnesses {
         Ok(false)
     }
 
+    /// Sends one marker load for the current period of each length in `periods`, in seconds.
     fn leave<T: Transport>(
         &mut self,
         client: &mut Client<T>,
@@ -142,16 +152,20 @@ impl Witnesses {
         Ok(())
     }
 
+    /// The label of the marker load for the period `number`, counted from 1970 in periods of
+    /// `length` seconds.
     fn label(&self, length: u64, number: u64) -> String {
         format!("{}-{length}s-{number}", self.prefix)
     }
 
-    /// The witness of a new table is as old as any load into it.
+    /// The label of the marker load that is sent right after the sink has created the table. That
+    /// marker load is older than every part in the table.
     fn first(&self) -> String {
         format!("{}-new", self.prefix)
     }
 }
 
+/// Sends an empty load under `label`. A label that already exists is no error.
 fn load<T: Transport>(
     client: &mut Client<T>,
     label: &str,

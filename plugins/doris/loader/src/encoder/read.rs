@@ -1,4 +1,4 @@
-//! Finds the value of each column in a JSON object or a CSV row.
+//! Parses a JSON object or a CSV row, and finds the value for each column of the table.
 
 use std::borrow::Cow;
 
@@ -11,26 +11,32 @@ use super::Encoder;
 use crate::objects::{BEHIND_OBJECT, has_text_behind};
 use crate::table::DELETE_SIGN;
 
+/// The values of one record, assigned to the table's columns.
 pub(super) struct Record<'a> {
-    /// One for each slot.
+    /// The record's value for each slot, in the order of the slots.
     pub(super) values: Vec<Value<'a>>,
     pub(super) is_delete: bool,
-    /// The JSON members without a column.
+    /// The JSON members that match no column, each with its name and its JSON text.
     pub(super) unknown: Vec<(Cow<'a, str>, &'a str)>,
 }
 
+/// What a CSV cell at one position of the row is used for.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Cell {
+    /// The cell fills the slot with this index.
     Slot(usize),
+    /// The cell says whether the record is a delete.
     Mark,
+    /// The cell matches no column, and is ignored.
     Dropped,
-    /// Spreadsheets often leave empty columns without a name.
+    /// The header has no name for the cell, which must be empty. Spreadsheets often leave such
+    /// columns.
     Unnamed,
 }
 
 impl Encoder {
-    /// From now on, records are CSV rows with these names. They are SQL, so their case does not
-    /// count.
+    /// Makes the reader parse the following records as CSV rows with these column names. The names
+    /// are compared without case, as in SQL.
     pub(crate) fn set_header(&mut self, names: &[String]) -> Result<(), Error> {
         let mark = self.config.deleted.as_ref();
         let mut needed = mark.into_iter().chain(
@@ -60,6 +66,7 @@ impl Encoder {
         Ok(())
     }
 
+    /// Parses one record. An error is the reason for rejecting it.
     pub(super) fn read<'a>(&self, bytes: &'a [u8]) -> Result<Record<'a>, String> {
         let mut record = Record {
             values: self.slots.iter().map(|_| Value::Missing).collect(),
@@ -76,7 +83,8 @@ impl Encoder {
         Ok(record)
     }
 
-    /// Returns the mark of a delete as it is written.
+    /// Fills `record` from a JSON object. Returns the raw value of the field that marks a delete,
+    /// if the object has it.
     fn read_object<'a>(
         &self,
         bytes: &'a [u8],
@@ -106,7 +114,7 @@ impl Encoder {
                 Some(_) if self.config.takes_changes() || self.config.has_rules_for_values() => {
                     return Err(twice(&name));
                 }
-                // Doris takes the first, too.
+                // Of duplicate keys, keep the first value, as Doris does.
                 Some(_) => {}
                 None if name == DELETE_SIGN && self.config.takes_changes() => {}
                 None => record.unknown.push((name, written)),
@@ -115,7 +123,8 @@ impl Encoder {
         Ok(mark)
     }
 
-    /// The same for a row.
+    /// Fills `record` from a CSV row. Returns the raw value of the cell that marks a delete, if the
+    /// row has it.
     fn read_row<'a>(
         &self,
         row: &'a [u8],

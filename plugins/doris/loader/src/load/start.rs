@@ -1,4 +1,5 @@
-//! Sends a load's headers to a front end, and then to the back end that it names.
+//! Starts a load: sends its headers to a front end, and then to the back end that the front end
+//! redirects to. Both sinks begin their loads this way.
 
 use weir_sdk::error::unavailable;
 use weir_sdk::http::{Endpoint, Method, Request, Response, Transport, TransportError, Upload as _};
@@ -9,16 +10,19 @@ use crate::endpoint::encode;
 use crate::reply::Reply;
 use crate::verdict::refuses_compression;
 
-/// What a back end does with the headers.
+/// How a back end has reacted to the headers of a load.
 pub(crate) enum Start<U> {
-    /// It waits for the body.
+    /// The back end has accepted the headers, and waits for the body.
     Accepted(U),
+    /// The back end has responded without reading the body, usually to refuse the load.
     Answered(Response),
+    /// The connection has failed before a response arrived.
     Broken(TransportError),
 }
 
 impl<T: Transport> Client<T> {
-    /// Tries again only if no back end can have seen the label.
+    /// Sends the headers of a load, and returns the back end with its reaction. Retries only if no
+    /// back end can have seen the label.
     pub(crate) fn start_load(
         &mut self,
         label: &str,
@@ -51,7 +55,8 @@ impl<T: Transport> Client<T> {
         }
     }
 
-    /// Follows one more redirect, in case `be` lists a front end.
+    /// Sends a load's headers to `request.server`. Follows one more redirect, in case the key `be`
+    /// lists a front end.
     fn offer(&self, request: &mut Request, deadline: Deadline) -> Result<Start<T::Upload>, Error> {
         let until_ms = deadline.work_until_ms();
         for _ in 0..2 {
@@ -75,8 +80,8 @@ impl<T: Transport> Client<T> {
         Err(unavailable("Doris redirected a load twice"))
     }
 
-    /// Whether Doris has refused the compression. The label is then still free, and later loads go
-    /// out plain.
+    /// Turns compression off if `reply` refuses a compressed load, and returns whether it did. The
+    /// label is then still unused, so the caller can send the load again.
     pub(crate) fn stops_compressing(&mut self, reply: &Reply) -> bool {
         let stops = self.compresses && refuses_compression(reply);
         if stops {
@@ -96,7 +101,7 @@ impl<T: Transport> Client<T> {
         )
     }
 
-    /// All headers of a load.
+    /// All headers of a load: the credentials, the label, and the given `headers`.
     pub(crate) fn labelled(
         &self,
         label: &str,

@@ -1,26 +1,29 @@
-//! Doris's types. Their names are those of FE `PrimitiveType.java`, and differ between its answers.
+//! Parses Doris's column types. Their names are those of FE `PrimitiveType.java`, and one type can
+//! have different names in different replies.
 
 use weir_sdk::schema::Clock;
 use weir_sdk::table::model::{Column, Domain, Scalar};
 
-/// The digits of the largest LARGEINT.
+/// The number of digits of the largest LARGEINT.
 const LARGEINT_DIGITS: i64 = 39;
 
+/// The type of a Doris column, or of an item in a nested column.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Kind {
-    /// One spelling for each type.
+    /// The type in SQL, normalized so that each type has only one spelling.
     pub(crate) sql: String,
     pub(crate) shape: Shape,
 }
 
+/// The structure of a column type: a scalar, or a nested type with the types of its parts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Shape {
     Single(Scalar),
     Array(Box<Kind>),
-    /// With the types of its keys and its values.
+    /// A MAP, with the types of its keys and its values.
     Map([Box<Kind>; 2]),
     Struct(Vec<(String, Kind)>),
-    /// One of these three, with parts that Doris has not shown.
+    /// An ARRAY, MAP or STRUCT whose inner types are unknown.
     Nested,
 }
 
@@ -31,6 +34,7 @@ impl Default for Shape {
 }
 
 impl Kind {
+    /// Parses a type as Doris prints it, such as `decimalv3(12, 2)` or `array<text>`.
     pub(crate) fn parse(text: &str) -> Self {
         let text = text.trim();
         let (base, rest) = text.split_at(text.find(['(', '<']).unwrap_or(text.len()));
@@ -79,7 +83,9 @@ impl Kind {
         }
     }
 
-    /// `rest` is such as `<a:int,b:text>`. Quotes in it belong to a comment.
+    /// Parses an ARRAY, MAP or STRUCT type. `rest` is the text after that word, such as
+    /// `<a:int,b:text>`. Returns `None` if it is malformed, or has quotes, which belong to a
+    /// comment.
     fn nested(base: &str, rest: &str) -> Option<Self> {
         let inside = rest
             .strip_prefix('<')?
@@ -103,7 +109,7 @@ impl Kind {
                 )
             }
             _ => {
-                // Doris keeps these names in lower case.
+                // Doris stores the names of a struct's fields in lower case.
                 let field = |(name, kind): (&str, &str)| {
                     (
                         name.trim().trim_matches('`').to_lowercase(),
@@ -126,7 +132,7 @@ impl Kind {
         })
     }
 
-    /// Its name, without sizes and parts.
+    /// The type's name without sizes and inner types, such as `DECIMAL` or `ARRAY`.
     pub(crate) fn base(&self) -> &str {
         self.sql.split(['(', '<']).next().unwrap_or_default()
     }
@@ -139,7 +145,8 @@ impl Kind {
         matches!(self.shape, Shape::Single(Scalar::Signed(_))) || self.sql == "LARGEINT"
     }
 
-    /// Whether Doris moves a time with a zone to another zone, and stores no zone.
+    /// Whether the type is DATETIME. For such a column, Doris converts a time with a zone to the
+    /// load's zone, and stores no zone.
     pub(crate) fn is_datetime(&self) -> bool {
         self.sql.starts_with("DATETIME")
     }
@@ -152,7 +159,8 @@ impl Kind {
             )
     }
 
-    /// The JSON that fills a NOT NULL column in a delete.
+    /// The JSON value that fills a NOT NULL column of this type in a delete. Returns `None` for a
+    /// type that the sink does not know.
     pub(crate) fn zero(&self) -> Option<&'static str> {
         Some(match self.base() {
             "DATE" => r#""1970-01-01""#,
@@ -167,6 +175,7 @@ impl Kind {
         })
     }
 
+    /// A column of this type in the SDK's table model.
     pub(crate) fn to_model(&self, name: &str) -> Column {
         let domain = match &self.shape {
             Shape::Single(scalar) => Domain::Single(*scalar),

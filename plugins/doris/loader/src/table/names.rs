@@ -1,5 +1,6 @@
-//! How the input's names fit the table. Doris accepts any name in a load, drops the values of
-//! unknown ones, and fills the columns without a value with NULL or their default.
+//! Compares the input's field names with the table's columns. Doris accepts any name in a load,
+//! drops the values of unknown ones, and fills each column that gets no value with NULL or its
+//! default.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +13,7 @@ use crate::config::{Config, UnknownFields};
 use crate::headers::{RowFormat, field_names};
 
 impl Table {
-    /// The names whose values Doris reads. Empty if the sink does not check names.
+    /// The field names whose values Doris reads. The set is empty if the sink does not check names.
     pub(crate) fn known_names(&self, format: RowFormat, config: &Config) -> BTreeSet<String> {
         let is_mapped = if format.is_csv() {
             config.columns.is_some()
@@ -28,7 +29,8 @@ impl Table {
             .iter()
             .flat_map(|mark| [mark.as_str(), DELETE_SIGN]);
         if !listed.is_empty() {
-            // Doris then reads the keys as the list spells them (FE `Load.java`, `initColumns`).
+            // With a list in `columns`, Doris reads only those keys, in the list's spelling (FE
+            // `Load.java`, `initColumns`).
             return listed.into_iter().chain(marks).map(str::to_owned).collect();
         }
         let has_hidden = self.model == Model::Unique
@@ -49,7 +51,8 @@ impl Table {
             .collect()
     }
 
-    /// A CSV header, with the name of its column for each field that spells that differently.
+    /// Replaces each name in a CSV header with the name of the column that it matches, if the two
+    /// differ in more than case, as they do with the key `renamed`.
     pub(crate) fn respell(&self, header: &[String], config: &Config) -> Vec<String> {
         let matcher = Matcher::new(self.columns.iter().map(|column| &*column.name))
             .with_renamed(&config.renamed);

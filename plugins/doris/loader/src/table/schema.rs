@@ -1,11 +1,14 @@
-//! Reads `GET …/_schema` (FE `TableSchemaAction.java`). It lacks lengths, the decimals of times,
-//! defaults, the parts of nested types, and the name of the sequence column.
+//! Parses the reply of `GET …/_schema` (FE `TableSchemaAction.java`). That reply lacks lengths, the
+//! precision of times, defaults, the inner types of nested columns, and the name of the sequence
+//! column.
 
 use serde_json::Value;
 
 use super::{Column, HIDDEN_COLUMNS, Kind, Model, Sequence, Table, is_hidden};
 
 impl Table {
+    /// Parses the field `data` of a reply of `_schema`. Returns `None` if it has no list of
+    /// columns.
     pub(crate) fn from_schema(data: &Value) -> Option<Self> {
         let properties = data.get("properties")?.as_array()?;
         let model = match text(data, "keysType") {
@@ -52,7 +55,8 @@ impl Table {
             .flatten()
             .chain(properties)
             .collect();
-        // The delete sign shows that the lists have the hidden columns.
+        // If the lists have the delete sign, they include the hidden columns. Only then does a
+        // missing sequence column prove that the table has none.
         let sequence = match HIDDEN_COLUMNS
             .map(|hidden| indexed.iter().find(|column| text(column, "name") == hidden))
         {
@@ -75,7 +79,8 @@ fn text<'a>(object: &'a Value, key: &str) -> &'a str {
     object.get(key).and_then(Value::as_str).unwrap_or_default()
 }
 
-/// Assumes the most decimals for a time.
+/// The type of a column in `_schema`. The reply omits a time's precision, so this assumes six
+/// decimals, which is the maximum.
 fn kind(column: &Value) -> Kind {
     Kind::parse(&match text(column, "type") {
         name if name.starts_with("DECIMAL") => format!(

@@ -1,8 +1,8 @@
-//! Reads `SHOW FULL COLUMNS` and `SHOW CREATE TABLE`.
+//! Parses the results of `SHOW FULL COLUMNS` and `SHOW CREATE TABLE`.
 //!
-//! The second quotes comments and defaults, and the reader does not trust their escapes. All of
-//! them come before the partitions, so it reads the clauses from the end. An earlier line counts
-//! only if no second one looks like it.
+//! `SHOW CREATE TABLE` quotes comments and defaults, and this parser does not rely on their
+//! escaping. All of them come before the partitions, so it reads the clauses from the end. An
+//! earlier line is only used if no second line looks like it.
 
 use super::{Column, Kind, Model, Sequence, Storage, Table, is_hidden};
 use crate::headers::field_names;
@@ -11,7 +11,9 @@ use crate::statement::Row;
 const END_OF_COLUMNS: &str = "\n) ENGINE=OLAP\n";
 
 impl Table {
-    /// `None` if the answers describe no table of Doris's own engine.
+    /// Builds the table from the `rows` of `SHOW FULL COLUMNS` and the `definition` from
+    /// `SHOW CREATE TABLE`. Returns `None` if they do not describe a table of Doris's own engine,
+    /// OLAP.
     pub(crate) fn from_shown(rows: &[Row], definition: &str) -> Option<Self> {
         let (before_properties, properties) = definition.rsplit_once("\nPROPERTIES (\n")?;
         let property = |key: &str| {
@@ -59,6 +61,8 @@ impl Table {
     }
 }
 
+/// Parses one row of `SHOW FULL COLUMNS`. The `lines` of `SHOW CREATE TABLE` show whether the
+/// column is computed.
 fn column(row: &Row, lines: &[&str]) -> Option<Column> {
     let name = row.get("Field")?;
     let flag = |key: &str| {
@@ -83,6 +87,8 @@ fn column(row: &Row, lines: &[&str]) -> Option<Column> {
     })
 }
 
+/// Parses the storage clauses from the `lines` of `SHOW CREATE TABLE` that precede its
+/// `properties`.
 fn storage(lines: &[&str], properties: &str, columns: &[Column]) -> Option<Storage> {
     // The table's comment ends with a quote, and no line of the later clauses does.
     let (head, rest) = lines.split_at(
@@ -125,6 +131,7 @@ fn storage(lines: &[&str], properties: &str, columns: &[Column]) -> Option<Stora
     })
 }
 
+/// The iterator's only item, or `None` if it has none or several.
 fn only<T>(mut all: impl Iterator<Item = T>) -> Option<T> {
     all.next().filter(|_| all.next().is_none())
 }

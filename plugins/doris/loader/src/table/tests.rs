@@ -1,4 +1,4 @@
-//! The reader on a real front end's answers.
+//! Tests the parser of table definitions on the recorded replies of a real front end.
 
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 

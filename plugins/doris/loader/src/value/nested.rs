@@ -1,6 +1,7 @@
-//! Spells the values of ARRAY, MAP and STRUCT columns. Doris's syntax for them only looks like
-//! JSON: it drops a backslash without decoding what follows, wants all fields of a struct in their
-//! order, and makes NULL of an invalid item.
+//! Writes a value for its column, and converts the values of ARRAY, MAP and STRUCT columns.
+//!
+//! Doris's syntax for nested values only looks like JSON: it drops a backslash without decoding
+//! what follows, needs all fields of a struct in their order, and turns an invalid item into NULL.
 
 use weir_sdk::formats::{Number, Value, json};
 use weir_sdk::table::model::Scalar;
@@ -9,6 +10,7 @@ use super::{Rigour, Speller, text_of};
 use crate::table::{Kind, Shape};
 
 impl Speller<'_> {
+    /// Appends the value of an ARRAY, MAP or STRUCT column, converted to Doris's syntax.
     pub(super) fn write_nested(
         &self,
         column: &str,
@@ -21,18 +23,21 @@ impl Speller<'_> {
             .filter(|text| json::check(text.as_bytes(), json::Depth::Limited).is_ok());
         let mut spelled = String::new();
         match document.map(|text| self.part(column, kind, text, &mut spelled)) {
-            // Inside of a JSON string, Doris does decode escapes.
+            // Control characters need escapes, which Doris decodes only in a JSON string. So send
+            // the whole value as a string.
             Some(Ok(())) if spelled.contains(|letter| letter < ' ') => {
                 json::write_text(&spelled, out)
             }
             Some(Ok(())) => out.extend_from_slice(spelled.as_bytes()),
             Some(Err(reason)) if self.rigour != Rigour::None => return Err(reason),
-            // Text may be in Doris's own syntax, such as `[a,b]`.
+            // Send the value unchanged. It may be text in Doris's own syntax, such as `[a,b]`.
             Some(Err(_)) | None => json::write(value, out),
         }
         Ok(())
     }
 
+    /// Converts the JSON text `written`, which is a nested value or a part of one, to Doris's
+    /// syntax for the type `kind`.
     fn part(&self, path: &str, kind: &Kind, written: &str, out: &mut String) -> Result<(), String> {
         let value = json::value(written)
             .ok_or_else(|| format!("column {path}: the string is not valid Unicode"))?;
@@ -83,6 +88,8 @@ impl Speller<'_> {
         )
     }
 
+    /// Converts a JSON object to a STRUCT, with all `fields` in their order. A missing member
+    /// becomes null, and a surplus member is an error.
     fn fields(
         &self,
         path: &str,
@@ -112,6 +119,7 @@ impl Speller<'_> {
         })
     }
 
+    /// Checks a scalar inside a nested value, and appends it in Doris's syntax.
     fn item(
         &self,
         path: &str,
@@ -143,6 +151,7 @@ impl Speller<'_> {
     }
 }
 
+/// Writes `parts` between two brackets, separated by commas.
 fn enclose<P>(
     [open, close]: [char; 2],
     parts: impl Iterator<Item = P>,

@@ -1,4 +1,4 @@
-//! Spells times for Doris.
+//! Rewrites dates and times into a form that all versions of Doris read correctly.
 
 use weir_sdk::formats::Number;
 use weir_sdk::formats::time::{Parts, TimeZone, Unit, iso_micros};
@@ -9,7 +9,8 @@ use super::Speller;
 use crate::table::Kind;
 
 impl Speller<'_> {
-    /// `None` if Doris reads the text right as it is.
+    /// Rewrites the value of a date or time column. Returns `None` if the text should be sent
+    /// unchanged.
     pub(super) fn time(
         &self,
         kind: &Kind,
@@ -18,9 +19,9 @@ impl Speller<'_> {
         text: &[u8],
     ) -> Option<String> {
         let shape = Shape::of(clock, decimals, true, self.spelling);
-        // Doris has no infinite times, so they become the ends of its calendar.
+        // Doris has no infinite times, so they become the first or the last day of its calendar.
         let end = match (clock, infinity(text)) {
-            // A zone could move the day.
+            // Send only the day, because Doris could shift a time with a zone to another day.
             (Clock::Date, None) => {
                 let mut day = Vec::new();
                 shape.write(text, &mut day).ok()?;
@@ -35,7 +36,8 @@ impl Speller<'_> {
         Some(end.to_owned())
     }
 
-    /// Before June 2025, Doris gave a named zone its offset of 1970. So the sink moves such times
+    /// Rewrites a timestamp, or returns `None` if it should be sent unchanged. Before June 2025,
+    /// Doris gave a named zone its offset of 1970, so the sink converts times to such a zone
     /// itself.
     fn instant(&self, kind: &Kind, shape: Shape, text: &[u8]) -> Option<String> {
         let own_zone = self.zone.filter(|_| kind.is_datetime());
@@ -69,7 +71,8 @@ impl Speller<'_> {
     }
 }
 
-/// Only Doris reads a time such as `2024-01-31 12:00:00 Europe/Berlin`.
+/// Whether `text` is a time with a zone's name, such as `2024-01-31 12:00:00 Europe/Berlin`. Doris
+/// can parse that form, and the SDK cannot.
 pub(super) fn has_named_zone(text: &str) -> bool {
     let time = text
         .trim_end_matches(|letter: char| letter.is_ascii_alphabetic() || "/_ ".contains(letter));

@@ -1,27 +1,33 @@
-//! Classifies the answers to statements and to `_schema`.
+//! Classifies Doris's replies to SQL statements and to `_schema`.
 
 use crate::reply::Reply;
 
+/// The reason why a statement, or a request for `_schema`, has failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum StatementAnswer {
-    /// Two other statements are running.
+    /// The front end is already running two other statements, which is its limit.
     Busy,
     /// Another change of the table is under way, or the cluster is not ready.
     Later,
+    /// The table needs more replicas than the cluster has live back ends.
     TooFewBackEnds,
     NoDatabase,
     NoTable,
+    /// The user lacks the SELECT privilege on the table.
     NoSelect,
+    /// The cluster requires the ADMIN privilege for statements over HTTP.
     NoAdmin,
+    /// The front end could not authenticate the user for its own SQL connection.
     NoLogin,
+    /// Doris does not accept the name of a column.
     BadName,
-    /// Doris has read the statement, and refuses it.
+    /// Doris has parsed the statement, and refuses it for another reason.
     Wrong,
-    /// A success, or a failure on the way to Doris's parser.
+    /// The statement has succeeded, or the request failed before it reached Doris's SQL parser.
     Other,
 }
 
-/// In lower case. The first entry that matches counts.
+/// The phrases of failed statements, in lower case. The first entry that matches wins.
 const PHRASES: &[(&str, StatementAnswer)] = &[
     ("rejected from sql submitter", StatementAnswer::Busy),
     ("select_priv", StatementAnswer::NoSelect),
@@ -48,7 +54,7 @@ pub(crate) fn statement_answer(reply: &Reply) -> StatementAnswer {
         return StatementAnswer::Other;
     }
     let words = reply.words().to_lowercase();
-    // Doris puts names into quotes or brackets.
+    // Ignore the words in quotes or brackets. They are names, which could contain a phrase.
     let own = Vec::from_iter(
         words
             .split(' ')

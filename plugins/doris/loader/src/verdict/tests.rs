@@ -13,12 +13,12 @@ fn short(status: &str, msg: &str) -> Reply {
     }
 }
 
-/// The prefixes of 2.0 and of 2.1 and later.
+/// The prefixes of an error message in Doris 2.0, and in 2.1 and later.
 const PREFIXES: [&str; 2] = [
     "errCode = 2, detailMessage = ",
     "TStatus: errCode = 2, detailMessage = ",
 ];
-/// The failure statuses of different versions.
+/// The values of `status` with which different versions of Doris report a failure.
 const FAILURES: [&str; 5] = [
     "ANALYSIS_ERROR",
     "Fail",

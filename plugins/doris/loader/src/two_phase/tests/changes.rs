@@ -1,4 +1,5 @@
-//! The lines that changes become. Each case names a report about another loader.
+//! Tests the JSON lines that upserts and deletes become. An issue number names a bug report about
+//! another Doris loader, which the case rules out for this one.
 
 use serde_json::json;
 

@@ -1,4 +1,4 @@
-//! What Doris would drop or erase without a word.
+//! Tests that the sink catches keys and values that Doris would silently drop or erase.
 
 use super::*;
 
@@ -67,7 +67,8 @@ fn a_record_with_text_behind_its_object_is_rejected() {
             format!("{good}\n{good}\n{good}\n{{\"id\":1}} \r\n{good}\n")
         );
     }
-    // Messages of Kafka: an empty one, one of two lines, and one object on two lines.
+    // The batch has three Kafka messages: an empty one, one of two lines, and one object on two
+    // lines.
     let (mut sink, script) = writing("");
     let values = Column {
         bytes: b"{}\n{}{\n}".to_vec(),

@@ -65,7 +65,7 @@ fn open(role: Role, more: &str, steps: Vec<Step>) -> (Instance<TwoPhase<Script>>
     (sink, script)
 }
 
-/// The answer to the abort of a label that was never used, where the back ends store the tables.
+/// The reply to the abort of an unused label, from a cluster whose back ends store the tables.
 fn integrated() -> Step {
     two_phase(
         "ANALYSIS_ERROR",
@@ -199,7 +199,7 @@ fn storage_that_is_a_service_of_its_own_is_refused_as_soon_as_somebody_tells() {
         (Some("weir-probe"), Some("abort"))
     );
 
-    // A target that is down opens, and is asked again before the first load.
+    // The sink opens although Doris is down, and checks it again before the first load.
     let down = || {
         [
             Step::Fail(unreachable("fe1:8030")),

@@ -1,4 +1,4 @@
-//! The check before a run.
+//! Tests the probe, which checks the target before a run.
 
 use super::*;
 
@@ -100,7 +100,7 @@ fn a_probe_finds_what_would_stop_the_run() {
     assert!(error.is_none(), "one front end is enough: {error:?}");
 }
 
-/// The steps after a valid schema.
+/// Doris's responses to a successful probe, after those for the table's schema.
 fn fine() -> Vec<Step> {
     vec![
         to_be(),

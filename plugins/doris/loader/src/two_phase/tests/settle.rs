@@ -1,4 +1,4 @@
-//! Commit and abort.
+//! Tests how the sink commits and aborts transactions, including retries and failover.
 
 use super::*;
 
@@ -14,7 +14,8 @@ fn committer(steps: Vec<Step>) -> (Result<Verdict, Error>, Script) {
     (verdict, script)
 }
 
-/// A Doris message after its prefix.
+/// A redirect to a back end, and its reply to a commit or an abort, with Doris's usual prefix
+/// before `msg`.
 fn said(status: &str, msg: &str) -> Vec<Step> {
     vec![
         to_be_2pc(),
@@ -83,8 +84,8 @@ fn commit_answers_with_a_verdict_after_whatever_came_before() {
     };
     let nobody_tells = || vec![Step::Fail(connection_broke("fe1:8030")), answer("<html>")];
     use Verdict::{AlreadyCommitted, Committed, Lost, Unknown};
-    // The scenario, Doris's replies, and the verdict. The handle's id is sent only to a cluster
-    // that knows the label.
+    // Each case has a scenario, Doris's replies, and the verdict. The handle's id is sent only to a
+    // cluster that knows the label.
     let prepared = || is("PRECOMMITTED");
     let cases: Vec<(&str, Vec<Vec<Step>>, Verdict)> = vec![
         (
@@ -248,7 +249,7 @@ fn commit_that_stays_unclear_is_resolved_by_label_or_unavailable() {
     for (word, expected) in [
         ("VISIBLE", Some(Verdict::AlreadyCommitted)),
         ("ABORTED", Some(Verdict::Lost)),
-        // Perhaps not on the master's disk yet.
+        // COMMITTED gives no verdict, because it may not be on the master's disk yet.
         ("COMMITTED", None),
         ("PRECOMMITTED", None),
         ("UNKNOWN", None),
@@ -496,7 +497,7 @@ fn abort_asks_the_next_front_end_what_one_cannot_tell() {
             script.lines()
         );
     }
-    // One address for several front ends, of which only the master knows.
+    // One address serves several front ends, and only the master knows the label's state.
     let config = r#"{"fe":["http://doris:8030"],"database":"shop","table":"orders","user":"root"}"#
         .to_owned();
     let follower = [

@@ -1,4 +1,4 @@
-//! Begin, invoke and precommit.
+//! Tests the calls that write a load: `begin`, `invoke` and `precommit`.
 
 use super::*;
 
@@ -526,7 +526,7 @@ fn rows_that_do_not_add_up_are_bad_data() {
     );
 }
 
-/// A table with the columns `id` and `customer`.
+/// A reply of `_schema` for a table with the columns `id` and `customer`.
 fn table() -> Step {
     answer(
         r#"{"msg":"success","code":0,"data":{"properties":[{"name":"id","type":"INT"},{"name":"customer","type":"STRING"}],"status":200}}"#,
