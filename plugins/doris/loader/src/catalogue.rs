@@ -79,8 +79,8 @@ impl Catalogue {
                 if let Some(outline) = Table::from_schema(&data) =>
             {
                 let table = self.complete(client, outline, is_needed, deadline)?;
-                self.described = Some(data)
-                    .filter(|data| table.storage.is_some() && data.get("schema_version").is_some());
+                let has_version = table.storage.is_some() && data.get("schema_version").is_some();
+                self.described = has_version.then_some(data);
                 table
             }
             reply if statement_answer(&reply) == StatementAnswer::NoSelect => {

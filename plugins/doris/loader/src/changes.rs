@@ -52,9 +52,9 @@ pub(crate) fn check_table(table: &Table, config: &Config) -> Result<Vec<String>,
         )));
     }
     check_sequence(table, config).map_err(refused)?;
-    config.deleted.iter().try_for_each(|mark| {
-        check_replay(config.version.is_some(), table.column(mark).is_some())
-    })?;
+    if let Some(mark) = &config.deleted {
+        check_replay(config.version.is_some(), table.column(mark).is_some())?;
+    }
     Ok(if reported.is_empty() {
         config.key.clone()
     } else {

@@ -260,25 +260,18 @@ impl<T: Transport> Client<T> {
         deadline: Deadline,
     ) -> Result<Reply, Error> {
         self.try_front_ends(|client, server| {
-            let headers = client
-                .identity()
-                .into_iter()
-                .chain(
-                    headers
-                        .iter()
-                        .map(|&(name, value)| (name.into(), value.into())),
-                )
-                .collect();
+            let mut all_headers = client.identity();
+            for &(name, value) in headers {
+                all_headers.push((name.into(), value.into()));
+            }
             let limits = client.limits(deadline.at_ms).map_err(Failed::Everywhere)?;
-            let (request, until_ms) = (
-                Request {
-                    method: Method::Post,
-                    server,
-                    path: path.to_owned(),
-                    headers,
-                },
-                client.transport.now_ms() + limits.total_ms,
-            );
+            let request = Request {
+                method: Method::Post,
+                server,
+                path: path.to_owned(),
+                headers: all_headers,
+            };
+            let until_ms = client.transport.now_ms() + limits.total_ms;
             let answer = client
                 .transport
                 .upload(&request, limits)

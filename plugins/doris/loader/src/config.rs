@@ -85,38 +85,14 @@ impl Config {
     /// Validates the keys as the user wrote them, and fills in the defaults that depend on other
     /// keys.
     pub(crate) fn check(raw: Keys) -> Result<Self, ConfigError> {
-        if raw.fe.is_empty() {
-            return Err(ConfigError::NoFrontEnd);
-        }
-        for (key, value) in [
-            ("database", &raw.database),
-            ("table", &raw.table),
-            ("user", &raw.user),
-        ] {
-            if value.is_empty() {
-                return Err(ConfigError::Empty(key));
-            }
-        }
-        if raw.user.contains(':') {
-            return Err(ConfigError::Colon);
-        }
-        if endpoint::encode(&raw.database) != raw.database {
-            return Err(ConfigError::EncodedDatabase(raw.database));
-        }
-        if raw.prepared_lifetime > LONGEST_PREPARED_LIFETIME {
-            return Err(ConfigError::PreparedLifetime(raw.prepared_lifetime));
-        }
-        if !(0.0..=1.0).contains(&raw.max_filter_ratio) {
-            return Err(ConfigError::Ratio(raw.max_filter_ratio));
-        }
-        if let Some(columns) = &raw.columns {
-            check_value("columns", columns)?;
-        }
-        if let Some(version) = &raw.version {
-            check_value("function_column.sequence_col", version)?;
-        }
+        check_single_keys(&raw)?;
         let deleted = raw.deleted.field().map(str::to_owned);
         let ddl = ddl::Keys::new(raw.create, raw.add_columns);
+        let default_unknown_fields = if deleted.is_some() || ddl.are_set() {
+            UnknownFields::Reject
+        } else {
+            UnknownFields::Warn
+        };
         let config = Self {
             fe: endpoints("fe", &raw.fe)?,
             be: endpoints("be", &raw.be)?,
@@ -126,13 +102,7 @@ impl Config {
             database: raw.database,
             table: raw.table,
             columns: raw.columns,
-            unknown_fields: raw
-                .unknown_fields
-                .unwrap_or(if deleted.is_some() || ddl.are_set() {
-                    UnknownFields::Reject
-                } else {
-                    UnknownFields::Warn
-                }),
+            unknown_fields: raw.unknown_fields.unwrap_or(default_unknown_fields),
             key: raw.key,
             deleted,
             version: raw.version,
@@ -169,7 +139,8 @@ impl Config {
             labels_kept_s: raw.labels_kept,
             cluster: raw.cluster,
         };
-        config.check_together().map(|()| config)
+        config.check_together()?;
+        Ok(config)
     }
 
     /// Refuses combinations of keys that exclude each other.
@@ -232,6 +203,41 @@ impl Config {
             unselected: self.gives_header("where"),
         }
     }
+}
+
+/// Checks the keys whose validity depends on no other key, and that need no conversion.
+fn check_single_keys(raw: &Keys) -> Result<(), ConfigError> {
+    if raw.fe.is_empty() {
+        return Err(ConfigError::NoFrontEnd);
+    }
+    for (key, value) in [
+        ("database", &raw.database),
+        ("table", &raw.table),
+        ("user", &raw.user),
+    ] {
+        if value.is_empty() {
+            return Err(ConfigError::Empty(key));
+        }
+    }
+    if raw.user.contains(':') {
+        return Err(ConfigError::Colon);
+    }
+    if endpoint::encode(&raw.database) != raw.database {
+        return Err(ConfigError::EncodedDatabase(raw.database.clone()));
+    }
+    if raw.prepared_lifetime > LONGEST_PREPARED_LIFETIME {
+        return Err(ConfigError::PreparedLifetime(raw.prepared_lifetime));
+    }
+    if !(0.0..=1.0).contains(&raw.max_filter_ratio) {
+        return Err(ConfigError::Ratio(raw.max_filter_ratio));
+    }
+    if let Some(columns) = &raw.columns {
+        check_value("columns", columns)?;
+    }
+    if let Some(version) = &raw.version {
+        check_value("function_column.sequence_col", version)?;
+    }
+    Ok(())
 }
 
 /// The default limit for an open epoch. The host checks the time between two decisions only against

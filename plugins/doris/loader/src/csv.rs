@@ -141,7 +141,7 @@ fn push_values(out: &mut Vec<u8>, row: &[u8]) -> Result<(), &'static str> {
         let is_quoted = written.starts_with(b"\"");
         match value
             .iter()
-            .find(|byte| matches!(**byte, VALUE_END | ROW_END) || **byte == b'\n' && !is_quoted)
+            .find(|byte| matches!(**byte, VALUE_END | ROW_END) || (**byte == b'\n' && !is_quoted))
         {
             Some(b'\n') => return Err(LINE_FEED),
             Some(_) => return Err(SEPARATOR),
@@ -321,7 +321,8 @@ mod tests {
                 (VALUE_END, true),
                 (ROW_END, true),
             ] {
-                let (quote, separator) = (if quoted { "\"" } else { "" }, char::from(separator));
+                let quote = if quoted { "\"" } else { "" };
+                let separator = char::from(separator);
                 assert_eq!(
                     values(&format!("1,{quote}{text}{separator}{text}{quote},{text}")).unwrap_err(),
                     SEPARATOR

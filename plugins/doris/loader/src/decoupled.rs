@@ -46,10 +46,9 @@ impl DeferredSink for Decoupled {
         // A load whose sender has died blocks its label until it times out, so keep that short.
         config.load_timeout_s = config.load_timeout_s.min(SHORTEST_LOAD_TIMEOUT);
         let mut writer = Writer::new(&config, setup)?;
-        writer
-            .keeper
-            .iter_mut()
-            .for_each(|keeper| keeper.options.is_deferred = true);
+        if let Some(keeper) = &mut writer.keeper {
+            keeper.options.is_deferred = true;
+        }
         let mut witnesses = Witnesses::new(&config);
         let mut client = Client::new(WasiHttp, config, setup.call_limit_ms, setup.lane);
         let deadline = client.start_call();
@@ -115,7 +114,7 @@ impl Decoupled {
             // If Doris has refused the compression, retry here. After an error, the host would
             // start a new instance, which would compress the part again.
             if !self.client.stops_compressing(&reply) {
-                return self.judge(key, &body, (server, reply), deadline);
+                return self.judge(key, &body, &server, reply, deadline);
             }
         }
     }
@@ -135,7 +134,8 @@ impl Decoupled {
         self.writer.refresh(&mut self.client, deadline)?;
         // If the table does not exist, no earlier attempt can have stored the part.
         let is_new = self.writer.catalogue.missing.is_some();
-        if let Some(first_sent) = first_sent.filter(|_| !is_new)
+        if !is_new
+            && let Some(first_sent) = first_sent
             && self.has_arrived(key, first_sent, deadline)?
         {
             return Ok(None);
@@ -204,7 +204,8 @@ impl Decoupled {
         &mut self,
         key: &str,
         body: &Body,
-        (server, reply): (Endpoint, Reply),
+        server: &Endpoint,
+        reply: Reply,
         deadline: Deadline,
     ) -> Result<(), Error> {
         let Reply::Load(load) = reply else {
@@ -232,9 +233,9 @@ impl Decoupled {
                 "an earlier load with the label {key} has failed"
             ))),
             _ => {
-                let error =
-                    self.client
-                        .with_bad_rows(load_failure(&load), &load, &server, deadline);
+                let error = self
+                    .client
+                    .with_bad_rows(load_failure(&load), &load, server, deadline);
                 // Bad data, or a load without a transaction, has stored nothing. Any other failure
                 // may have happened after the commit.
                 Err(if error.kind == ErrorKind::BadData || load.txn_id < 0 {

@@ -61,11 +61,14 @@ impl Encoder {
         let mut slots = Vec::new();
         for column in &table.columns {
             let is_it = |name: &String| name.eq_ignore_ascii_case(&column.name);
-            let part = match () {
-                () if key.iter().any(is_it) => Part::Key,
-                () if config.version.iter().any(is_it) => Part::Version,
-                () if config.deleted.iter().any(is_it) => Part::Mark,
-                () => Part::Value,
+            let part = if key.iter().any(is_it) {
+                Part::Key
+            } else if config.version.iter().any(is_it) {
+                Part::Version
+            } else if config.deleted.iter().any(is_it) {
+                Part::Mark
+            } else {
+                Part::Value
             };
             // If the key `columns` lists names, Doris expects the JSON keys in that spelling.
             let field = match listed.is_empty() {
@@ -168,14 +171,16 @@ impl Encoder {
             .read(record)
             .map(|record| record.values)
             .unwrap_or_default();
-        for (slot, value) in self.slots.iter().zip(&values).filter(|_| warns) {
-            let speller = Speller {
-                rigour: Rigour::None,
-                ..self.speller(slot)
-            };
-            speller
-                .write(&slot.field, &slot.column.kind, value, &mut Vec::new())
-                .ok();
+        if warns {
+            for (slot, value) in self.slots.iter().zip(&values) {
+                let speller = Speller {
+                    rigour: Rigour::None,
+                    ..self.speller(slot)
+                };
+                speller
+                    .write(&slot.field, &slot.column.kind, value, &mut Vec::new())
+                    .ok();
+            }
         }
         self.slots
             .iter()
@@ -186,9 +191,11 @@ impl Encoder {
 
     /// Copies the field types of the record schema into the slots, if the schema has changed.
     fn learn(&mut self, schema: Option<&Schema>) {
-        if std::mem::replace(&mut self.schema, schema.map(Schema::id)) == self.schema {
+        let id = schema.map(Schema::id);
+        if self.schema == id {
             return;
         }
+        self.schema = id;
         let fields = schema.map(Schema::columns).unwrap_or_default();
         let has_key = fields.iter().any(|field| field.key);
         for slot in &mut self.slots {
@@ -209,16 +216,21 @@ impl Encoder {
     /// The rules for checking and writing the values of one slot's column.
     fn speller(&self, slot: &Slot) -> Speller<'_> {
         let config = &self.config;
-        let rigour = match () {
+        let rigour = if context::is_repair() || config.lets_doris_filter() {
             // A repair replays records that are already decided, so it must reject none.
-            () if context::is_repair() || config.lets_doris_filter() => Rigour::None,
-            () if config.exact => Rigour::All,
+            Rigour::None
+        } else if config.exact {
+            Rigour::All
+        } else if !config.strict && slot.part == Part::Value {
             // `strict: false` applies only to plain values. An altered key or version would update
             // the wrong row.
-            () if !config.strict && slot.part == Part::Value => Rigour::None,
-            () if slot.kind.is_some() || config.has_spelling() => Rigour::All,
-            () if config.takes_changes() => Rigour::Changes,
-            () => Rigour::Items,
+            Rigour::None
+        } else if slot.kind.is_some() || config.has_spelling() {
+            Rigour::All
+        } else if config.takes_changes() {
+            Rigour::Changes
+        } else {
+            Rigour::Items
         };
         let has = |clock| {
             slot.kind.as_ref().is_some_and(|kind| {
@@ -252,12 +264,11 @@ impl Encoder {
             match (slot.part, value) {
                 (Part::Mark, _) => push_member(field, flag(record.is_delete), out),
                 (Part::Value, _) if record.is_delete => {
-                    column
-                        .kind
-                        .zero()
-                        .filter(|_| is_nullable != Some(true))
-                        .into_iter()
-                        .for_each(|zero| push_member(field, zero, out));
+                    if is_nullable != Some(true)
+                        && let Some(zero) = column.kind.zero()
+                    {
+                        push_member(field, zero, out);
+                    }
                 }
                 // Leave out a key column that is newer than the record, so that Doris uses the
                 // column's default.
@@ -283,8 +294,10 @@ impl Encoder {
         }
         // Keep the members without a column. The later check of JSON lines applies `unknown_fields`
         // to them, as it does for records that are sent unchanged.
-        for (name, written) in record.unknown.iter().filter(|_| !record.is_delete) {
-            push_member(name, written, out);
+        if !record.is_delete {
+            for (name, written) in &record.unknown {
+                push_member(name, written, out);
+            }
         }
         out.extend_from_slice(b"}\n");
         Ok(())

@@ -26,7 +26,8 @@ struct Expected {
 
 impl Expected {
     fn new(wanted: &[u8]) -> Option<Self> {
-        let (mut text, mut mask) = ([0; TEXT_BYTES], [0; TEXT_BYTES]);
+        let mut text = [0; TEXT_BYTES];
+        let mut mask = [0; TEXT_BYTES];
         text.get_mut(..wanted.len())?.copy_from_slice(wanted);
         mask.get_mut(..wanted.len())?.fill(u8::MAX);
         Some(Self { text, mask })
@@ -42,7 +43,10 @@ pub(crate) fn skip_lines<'a>(first: &[u8], lines: &'a [u8]) -> (usize, &'a [u8])
     let Some(all) = learn(first) else {
         return (0, lines);
     };
-    let (mut count, mut done, mut start, mut due) = (0, 0, 0, all.as_slice());
+    let mut count = 0;
+    let mut done = 0;
+    let mut start = 0;
+    let mut due = all.as_slice();
     'blocks: while let Some(block) = lines
         .get(start..)
         .and_then(<[u8]>::first_chunk::<{ BLOCK_BYTES + TEXT_BYTES }>)
@@ -61,7 +65,9 @@ pub(crate) fn skip_lines<'a>(first: &[u8], lines: &'a [u8]) -> (usize, &'a [u8])
                 _ => break 'blocks,
             }
             if due.is_empty() {
-                (count, done, due) = (count + 1, start + at + 1, &all);
+                count += 1;
+                done = start + at + 1;
+                due = &all;
             }
         }
         start += BLOCK_BYTES;
@@ -72,7 +78,8 @@ pub(crate) fn skip_lines<'a>(first: &[u8], lines: &'a [u8]) -> (usize, &'a [u8])
 /// Returns the expected text for each delimiter of `line`. The text for the line feed extends to
 /// the first value of the next line. Returns `None` if the line does not suit this fast path.
 fn learn(line: &[u8]) -> Option<Vec<Expected>> {
-    let (mut texts, mut done) = (Vec::new(), 0);
+    let mut texts = Vec::new();
+    let mut done = 0;
     for (key, value) in json::members(line).ok()? {
         key.strip_prefix(|first: char| first.is_alphanumeric() || "_@$".contains(first))?;
         let start = value.as_ptr().addr() - line.as_ptr().addr();

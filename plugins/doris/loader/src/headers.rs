@@ -147,10 +147,12 @@ fn refuse_ignored_headers(config: &Config, columns: Option<&str>) -> Result<(), 
 /// The plain names in a column list such as `a, b, c = f(a, b)`, without the entries that are
 /// expressions. These are the fields that Doris reads from a record.
 pub(crate) fn field_names(list: &str) -> Vec<&str> {
-    let (mut depth, mut quote) = (0, None);
+    let mut depth = 0;
+    let mut quote = None;
     let entries = list.split(|mark| {
         match (quote, mark) {
-            (Some(open), _) => quote = quote.filter(|_| open != mark),
+            (Some(open), _) if open == mark => quote = None,
+            (Some(_), _) => {}
             (None, '\'' | '"' | '`') => quote = Some(mark),
             (None, '(') => depth += 1,
             (None, ')') => depth -= 1,

@@ -54,7 +54,8 @@ impl Objects {
 
     /// Checks a batch of JSON lines. Returns the index of each line to reject, with the reason.
     pub(crate) fn check(&mut self, mut lines: &[u8]) -> Vec<(usize, String)> {
-        let (mut number, mut rejected) = (0, Vec::new());
+        let mut number = 0;
+        let mut rejected = Vec::new();
         if lines.len() >= MIN_FLAT_BYTES
             && let Some(first) = lines.split_inclusive(|byte| *byte == b'\n').next()
             && self.check_line(first).is_ok()
@@ -66,15 +67,12 @@ impl Objects {
             let Some(line) = rest.split_inclusive(|byte| *byte == b'\n').next() else {
                 return rejected;
             };
-            rejected.extend(
-                self.check_line(line)
-                    .err()
-                    .map(|reason| (number + skipped, reason)),
-            );
-            (number, lines) = (
-                number + skipped + 1,
-                rest.get(line.len()..).unwrap_or_default(),
-            );
+            number += skipped;
+            if let Err(reason) = self.check_line(line) {
+                rejected.push((number, reason));
+            }
+            number += 1;
+            lines = rest.get(line.len()..).unwrap_or_default();
         }
     }
 

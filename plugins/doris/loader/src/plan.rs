@@ -101,10 +101,11 @@ impl Plan {
             &names,
         )?;
         refuse_dots(&headers, table)?;
-        headers.extend(
-            zone.filter(|_| !config.gives_header("timezone"))
-                .map(|zone| ("timezone".to_owned(), zone.to_owned())),
-        );
+        if let Some(zone) = zone
+            && !config.gives_header("timezone")
+        {
+            headers.push(("timezone".to_owned(), zone.to_owned()));
+        }
         let mut plan = Self {
             headers,
             objects: Objects::new(table.known_names(format, config), config.unknown_fields),
@@ -148,9 +149,9 @@ impl Plan {
             _ => table.respell(header, config),
         };
         table.check_names(self.format, named(&names), config)?;
-        self.encoder
-            .iter_mut()
-            .try_for_each(|encoder| encoder.set_header(&names))?;
+        if let Some(encoder) = &mut self.encoder {
+            encoder.set_header(&names)?;
+        }
         self.header = Some(header.to_vec());
         Ok(())
     }
@@ -163,7 +164,7 @@ impl Plan {
     ) -> Result<Rows<'a>, Error> {
         let is_json = !self.format.is_csv();
         let mut rows = match &mut self.encoder {
-            Some(encoder) if self.encodes_all || is_json && schema.is_some() => encoder.rows(
+            Some(encoder) if self.encodes_all || (is_json && schema.is_some()) => encoder.rows(
                 schema,
                 Batch {
                     ends: &ends_of(batch),
@@ -187,13 +188,11 @@ impl Plan {
             .map(|end| *end as usize)
             .or_else(|| batch.bytes.iter().position(|byte| *byte == b'\n'));
         let is_fast = !self.encodes_all && schema.is_none();
-        for (column, value) in encoder.sample(
-            batch
-                .bytes
-                .get(..end.unwrap_or_default())
-                .unwrap_or_default(),
-            is_fast,
-        ) {
+        let first_record = batch
+            .bytes
+            .get(..end.unwrap_or_default())
+            .unwrap_or_default();
+        for (column, value) in encoder.sample(first_record, is_fast) {
             let name = &column.name;
             match value {
                 Value::Boolean(_) if is_fast && !column.is_no_text() && !name.is_empty() => {
@@ -233,10 +232,13 @@ fn refuse_dots(headers: &[(String, String)], table: &Table) -> Result<(), Error>
     }) else {
         return Ok(());
     };
-    let remedy = match () {
-        () if table.is_on_old_doris => return Ok(()),
-        () if table.columns.is_empty() => "grant the user SELECT on the table",
-        () => "remove `columns`, and the `load_headers` that select or parse fields",
+    if table.is_on_old_doris {
+        return Ok(());
+    }
+    let remedy = if table.columns.is_empty() {
+        "grant the user SELECT on the table"
+    } else {
+        "remove `columns`, and the `load_headers` that select or parse fields"
     };
     Err(refused(format!(
         "Doris would store NULL in the column {name}, because its name has a dot; rename the \

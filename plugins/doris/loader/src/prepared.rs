@@ -77,10 +77,9 @@ pub(crate) fn prepared(
         .with_code("Success"));
     }
     if load.txn_id <= 0 || (!load.label.is_empty() && load.label != label) {
-        let names = (load.txn_id, &load.label);
         return Err(refused(format!(
             "Doris answered with transaction {} of label `{}` for label {label}",
-            names.0, names.1
+            load.txn_id, load.label
         )));
     }
     check_counts(load, rows_sent, may_drop)?;

@@ -67,11 +67,9 @@ impl<T: Transport> Client<T> {
 
     /// Compares the keys of the first JSON records with the table.
     fn probe_keys(&self, writer: &Writer, keys: &[String]) -> Result<(), Error> {
-        if let Some(mark) = self
-            .config
-            .deleted
-            .as_ref()
-            .filter(|mark| !keys.is_empty() && !keys.contains(mark))
+        if let Some(mark) = &self.config.deleted
+            && !keys.is_empty()
+            && !keys.contains(mark)
         {
             weir_sdk::warn!("the first records would be rejected: {}", no_mark(mark));
         }
@@ -87,15 +85,9 @@ impl<T: Transport> Client<T> {
             }
             _ => key.clone(),
         };
-        table.check_names(
-            writer.format,
-            &Vec::from_iter(
-                keys.iter()
-                    .zip(table.respell(keys, &self.config))
-                    .map(as_sent),
-            ),
-            &self.config,
-        )
+        let respelled = table.respell(keys, &self.config);
+        let sent: Vec<_> = keys.iter().zip(respelled).map(as_sent).collect();
+        table.check_names(writer.format, &sent, &self.config)
     }
 
     /// Checks that two-phase commit by label works, by aborting an unused label, and that label
@@ -146,7 +138,10 @@ impl<T: Transport> Client<T> {
                 }
             }
         }
-        last.filter(|_| !told).map_or(Ok(()), Err)
+        match last {
+            Some(error) if !told => Err(error),
+            _ => Ok(()),
+        }
     }
 
     fn two_phase_is_known(&mut self, deadline: Deadline) -> Result<(), Error> {

@@ -44,10 +44,8 @@ impl Rows<'_> {
             .collect();
         let mut indexes = (0..self.count + earlier.len() as u32)
             .filter(|index| earlier.binary_search(index).is_err());
-        let (mut kept, mut rejected) = (
-            Vec::with_capacity(self.bytes.len()),
-            lines.into_iter().peekable(),
-        );
+        let mut kept = Vec::with_capacity(self.bytes.len());
+        let mut rejected = lines.into_iter().peekable();
         for (number, line) in self
             .bytes
             .split_inclusive(|byte| *byte == b'\n')
@@ -105,7 +103,8 @@ pub(crate) fn rows<'a>(
             ends.len()
         )));
     }
-    let (mut bytes, mut rejections) = (Vec::with_capacity(records.len() + ends.len()), Vec::new());
+    let mut bytes = Vec::with_capacity(records.len() + ends.len());
+    let mut rejections = Vec::new();
     let mut absent = absent.iter().copied().peekable();
     let mut start = 0;
     for (index, &end) in (0..count).zip(ends.iter()) {

@@ -48,18 +48,7 @@ impl<T: Transport> Client<T> {
                         by_id = true;
                         continue;
                     }
-                    CommitAnswer::Missing => {
-                        return Ok(
-                            match self.label_state(&handle.db, &handle.label, deadline)? {
-                                LabelState::Visible => Verdict::AlreadyCommitted,
-                                LabelState::Aborted => lost(handle, "not reported"),
-                                LabelState::Prepare
-                                | LabelState::Precommitted
-                                | LabelState::Committed
-                                | LabelState::Unknown => forgotten(handle),
-                            },
-                        );
-                    }
+                    CommitAnswer::Missing => return self.resolve_missing(handle, deadline),
                     CommitAnswer::TableGone(words) => {
                         return Err(refused(format!(
                             "{words}. If the table was dropped, RECOVER TABLE brings it back, and \
@@ -87,6 +76,30 @@ impl<T: Transport> Client<T> {
             );
             attempt += 1;
         };
+        self.resolve_after_retries(handle, last, deadline)
+    }
+
+    /// Decides the verdict by the label's state, after a commit has not found the transaction.
+    fn resolve_missing(&mut self, handle: &Handle, deadline: Deadline) -> Result<Verdict, Error> {
+        let state = self.label_state(&handle.db, &handle.label, deadline)?;
+        Ok(match state {
+            LabelState::Visible => Verdict::AlreadyCommitted,
+            LabelState::Aborted => lost(handle, "not reported"),
+            LabelState::Prepare
+            | LabelState::Precommitted
+            | LabelState::Committed
+            | LabelState::Unknown => forgotten(handle),
+        })
+    }
+
+    /// Decides the verdict by the label's state, after all attempts to commit have failed. Returns
+    /// the `last` error if the state is not final.
+    fn resolve_after_retries(
+        &mut self,
+        handle: &Handle,
+        last: Error,
+        deadline: Deadline,
+    ) -> Result<Verdict, Error> {
         match self.label_state(&handle.db, &handle.label, deadline) {
             Ok(LabelState::Visible) => Ok(Verdict::AlreadyCommitted),
             Ok(LabelState::Aborted) => Ok(lost(handle, "not reported")),

@@ -14,9 +14,11 @@ const WINDOW_BYTES: usize = 25;
 /// and the remaining bytes. The search reads ahead, so the last lines of a batch may remain.
 #[inline(never)]
 pub(crate) fn skip_lines<'a>(layout: &Layout, lines: &'a [u8]) -> (usize, &'a [u8]) {
-    let (mut count, mut done) = (0, 0);
+    let mut count = 0;
+    let mut done = 0;
     while let Some(end) = layout.walk(lines, done, |at, ()| value_end(lines, at)) {
-        (count, done) = (count + 1, end);
+        count += 1;
+        done = end;
     }
     (count, lines.get(done..).unwrap_or_default())
 }
@@ -156,7 +158,8 @@ mod tests {
         r#"{"id":-17.5, "a key of more than sixteen bytes":"ü \"x\\","n":{"a":["}",{}]},"t":true}"#;
 
     fn is_skipped(line: &[u8]) -> bool {
-        let (mut layout, learnt) = (Layout::default(), format!("{LINE}\n"));
+        let mut layout = Layout::default();
+        let learnt = format!("{LINE}\n");
         layout.learn_members(
             learnt.as_bytes(),
             json::members(learnt.as_bytes())

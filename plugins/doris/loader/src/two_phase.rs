@@ -150,20 +150,14 @@ impl<T: Transport> weir_sdk::Sink for TwoPhase<T> {
     ) -> Result<(Self::Open, Vec<Rejection>), Error> {
         let deadline = self.client.start_call();
         let writer = self.writer.as_mut().ok_or_else(no_writer)?;
+        let schema = schema::of_batch();
         let Rows {
             bytes,
             count,
             rejections,
-        } = writer.rows(
-            &mut self.client,
-            schema::of_batch().as_deref(),
-            batch,
-            deadline,
-        )?;
-        Ok((
-            self.client.write_rows(load, &bytes, count, deadline)?,
-            rejections,
-        ))
+        } = writer.rows(&mut self.client, schema.as_deref(), batch, deadline)?;
+        let load = self.client.write_rows(load, &bytes, count, deadline)?;
+        Ok((load, rejections))
     }
 
     fn precommit(&mut self, load: Self::Open) -> Result<Prepared, Error> {

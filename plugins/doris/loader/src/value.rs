@@ -56,14 +56,10 @@ impl Speller<'_> {
     ) -> Result<(), String> {
         match kind.shape {
             Shape::Single(scalar) => {
-                let other = self.single(column, kind, scalar, value, false)?;
-                json::write(
-                    other
-                        .map(|text| Value::Text(text.into()))
-                        .as_ref()
-                        .unwrap_or(value),
-                    out,
-                );
+                match self.single(column, kind, scalar, value, false)? {
+                    Some(text) => json::write(&Value::Text(text.into()), out),
+                    None => json::write(value, out),
+                }
                 Ok(())
             }
             _ => self.write_nested(column, kind, value, out),

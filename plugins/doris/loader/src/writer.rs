@@ -53,7 +53,7 @@ impl Writer {
         let table = Rc::default();
         let is_mapped = config.columns.is_some()
             || config.maps_json()
-            || format == RowFormat::CsvAsGiven && !config.ddl.are_set();
+            || (format == RowFormat::CsvAsGiven && !config.ddl.are_set());
         let keeper = (!is_mapped).then(|| ddl::keeper(config, Rc::clone(&table), setup));
         if !is_mapped && plan::always_encodes(format, config) {
             schema::table::ask_for_headers();
@@ -75,9 +75,9 @@ impl Writer {
         if input.columns != self.input.columns && self.format.is_csv() {
             self.input = input.clone();
             self.plan = None;
-            self.keeper
-                .iter_mut()
-                .for_each(|keeper| keeper.options.header = Some(input.columns.clone()));
+            if let Some(keeper) = &mut self.keeper {
+                keeper.options.header = Some(input.columns.clone());
+            }
         }
         plan::check_config(self.format, &self.header(), config)
     }
@@ -121,18 +121,15 @@ impl Writer {
         } else {
             LOOK_LIFETIME_MS
         };
-        if self
+        let is_stale = self
             .catalogue
             .seen_ms
-            .is_none_or(|seen_ms| client.transport.now_ms() >= seen_ms + lifetime_ms)
+            .is_none_or(|seen_ms| client.transport.now_ms() >= seen_ms + lifetime_ms);
+        if is_stale
+            && let Err(error) = self.ask(client, deadline)
+            && self.needs_table(&client.config)
         {
-            self.ask(client, deadline).or_else(|error| {
-                if self.needs_table(&client.config) {
-                    Err(error)
-                } else {
-                    Ok(())
-                }
-            })?;
+            return Err(error);
         }
         Ok(())
     }
@@ -176,15 +173,16 @@ impl Writer {
         if *table == *self.table.borrow() {
             return Ok(());
         }
-        if self.table.replace(table.clone()).columns.is_empty() && table.model == Model::Unique {
+        let previous = self.table.replace(table.clone());
+        if previous.columns.is_empty() && table.model == Model::Unique {
             changes::warn(table, config);
             if config.version.is_none() && !config.gives_header("function_column.sequence_col") {
                 weir_sdk::log::warn_if_unordered(&format!("table {}.{name}", config.database));
             }
         }
-        self.keeper
-            .iter_mut()
-            .for_each(|keeper| keeper.see(table.to_model()));
+        if let Some(keeper) = &mut self.keeper {
+            keeper.see(table.to_model());
+        }
         self.plan = None;
         Ok(())
     }
@@ -196,9 +194,9 @@ impl Writer {
         if self.catalogue.table.model == Model::Aggregate {
             self.due(config)?;
         }
-        if !self.keeper.as_ref().map_or(Ok(true), |keeper| {
-            keeper.open(setup, &schema::all_in_hand())
-        })? {
+        if let Some(keeper) = &self.keeper
+            && !keeper.open(setup, &schema::all_in_hand())?
+        {
             return Ok(None);
         }
         let header = self.header();
@@ -210,11 +208,10 @@ impl Writer {
     /// The DDL statement that the current record schemas need, if any. Fails for an aggregate
     /// table, where the user must choose the aggregation of a new column.
     pub(crate) fn due(&self, config: &Config) -> Result<Option<Statement>, Error> {
-        match self
-            .keeper
-            .as_ref()
-            .map_or(Ok(None), |keeper| keeper.plan(&schema::all_in_hand()))?
-        {
+        let Some(keeper) = &self.keeper else {
+            return Ok(None);
+        };
+        match keeper.plan(&schema::all_in_hand())? {
             Some(Statement { sql, .. }) if self.catalogue.table.model == Model::Aggregate => {
                 Err(refused(format!(
                     "{} is an aggregate table, so a new column needs an aggregation, or joins the \
@@ -244,10 +241,10 @@ impl Writer {
             self.change_table(client, deadline)
                 .map_err(|error| self.unless_outdated(error, client, deadline))?;
         }
-        let plan = self.plan.take().map_or_else(
-            || Plan::new(self.format, &self.header(), &self.catalogue, &client.config),
-            Ok,
-        )?;
+        let plan = match self.plan.take() {
+            Some(plan) => plan,
+            None => Plan::new(self.format, &self.header(), &self.catalogue, &client.config)?,
+        };
         self.is_first_batch = true;
         Ok(self.plan.insert(plan).headers.clone())
     }
@@ -305,7 +302,7 @@ impl Writer {
             return error;
         }
         let is_outdated = client.is_rewriting(deadline)
-            || self.ask(client, deadline).is_ok() && self.catalogue.table != *self.table.borrow();
+            || (self.ask(client, deadline).is_ok() && self.catalogue.table != *self.table.borrow());
         self.catalogue.seen_ms = None;
         if is_outdated {
             unavailable(format!(
@@ -337,13 +334,11 @@ impl Writer {
         let other_case = objects.other_case.take();
         if !unknown.is_empty() {
             self.refresh(client, deadline)?;
-            if let Some(added) = self
+            let known = self
                 .catalogue
                 .table
-                .known_names(self.format, &client.config)
-                .iter()
-                .find(|name| unknown.contains(name))
-            {
+                .known_names(self.format, &client.config);
+            if let Some(added) = known.iter().find(|name| unknown.contains(name)) {
                 // Doris would drop the new column's values until this load ends.
                 let table = &client.config.table;
                 return Err(unavailable(format!(
@@ -370,16 +365,16 @@ impl Writer {
             .as_mut()
             .ok_or_else(|| weir_sdk::error::broken("no load has begun"))?;
         let is_first_batch = std::mem::take(&mut self.is_first_batch);
-        let check = |plan: &mut Plan, batch: Batch<'_>| {
-            plan.set_header(&header, &self.table.borrow(), config)
-                .inspect(|()| {
-                    if is_first_batch {
-                        plan.sample(schema, batch);
-                    }
-                })
+        let check = |plan: &mut Plan, batch: Batch<'_>| -> Result<(), Error> {
+            plan.set_header(&header, &self.table.borrow(), config)?;
+            if is_first_batch {
+                plan.sample(schema, batch);
+            }
+            Ok(())
         };
         if schema.is_none() {
-            return check(plan, batch).and_then(|()| plan.rows(None, batch));
+            check(plan, batch)?;
+            return plan.rows(None, batch);
         }
         let mut rows = Rows::default();
         let mut write = |batch: Batch<'_>| {

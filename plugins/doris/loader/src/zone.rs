@@ -58,9 +58,10 @@ pub(crate) fn of_loads<'a>(
             .or((config.takes_changes() || config.ddl.are_set()).then_some("UTC")),
     };
     let has_times = table.columns.iter().any(|column| column.kind.is_datetime());
-    if let Some((own, cluster)) = zone
-        .zip(cluster)
-        .filter(|(own, cluster)| has_times && !are_alike(own, cluster))
+    if has_times
+        && let Some(own) = zone
+        && let Some(cluster) = cluster
+        && !are_alike(own, cluster)
     {
         let instead = if config.gives_header("timezone") {
             ", in place of the header `timezone`"

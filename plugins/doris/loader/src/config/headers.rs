@@ -71,13 +71,15 @@ const NOT_FOR_CHANGES: &[(&[&str], &str)] = &[
 impl Config {
     /// Refuses `load_headers` that would interfere with the upserts and deletes of a change stream.
     pub(super) fn check_headers_of_changes(&self) -> Result<(), ConfigError> {
-        let mut unfit = NOT_FOR_CHANGES
-            .iter()
-            .flat_map(|(names, instead)| names.iter().map(move |name| (*name, *instead)));
-        match unfit.find(|(name, _)| self.takes_changes() && self.gives_header(name)) {
-            Some((name, instead)) => Err(ConfigError::NotForChanges { name, instead }),
-            None => Ok(()),
+        if !self.takes_changes() {
+            return Ok(());
         }
+        for &(names, instead) in NOT_FOR_CHANGES {
+            if let Some(name) = names.iter().find(|name| self.gives_header(name)) {
+                return Err(ConfigError::NotForChanges { name, instead });
+            }
+        }
+        Ok(())
     }
 
     /// Whether `load_headers` has a header that depends on CSV rows, or on their names in the

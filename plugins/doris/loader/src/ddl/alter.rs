@@ -177,6 +177,6 @@ fn can_convert(old: &Kind, new: &Kind) -> bool {
         | ("VARCHAR" | "STRING", "JSON")
         | ("DATE", "DATETIME")
         | ("DATETIME", "DATE") => true,
-        (one, other) => one == other || old.is_integer() && new.is_integer(),
+        (one, other) => one == other || (old.is_integer() && new.is_integer()),
     }
 }

@@ -48,10 +48,11 @@ impl Statements {
             (true, true) => (Vec::new(), Some("enable_duplicate_without_keys_by_default")),
         };
         if let Some(Partitions { column, unit }) = &layout.partition_by {
-            columns
-                .iter_mut()
-                .filter(|own| own.name == *column)
-                .for_each(|own| own.is_nullable = Some(false));
+            for own in &mut columns {
+                if own.name == *column {
+                    own.is_nullable = Some(false);
+                }
+            }
             clauses.push(format!(
                 "AUTO PARTITION BY RANGE(date_trunc({}, {}))()",
                 name(column),
@@ -64,29 +65,22 @@ impl Statements {
             .chain(["light_schema_change"])
             .map(|switch| (switch, "true"))
             .collect();
-        properties.extend(
-            layout
-                .properties
-                .iter()
-                .map(|(key, value)| (key.as_str(), value.as_str())),
-        );
-        properties.extend(
-            self.config
-                .version
-                .as_deref()
-                .map(|version| ("function_column.sequence_col", version)),
-        );
+        for (key, value) in &layout.properties {
+            properties.insert(key, value);
+        }
+        if let Some(version) = &self.config.version {
+            properties.insert("function_column.sequence_col", version);
+        }
+        let properties: Vec<_> = properties
+            .iter()
+            .map(|(key, value)| format!("{} = {}", literal(key), literal(value)))
+            .collect();
         Ok(format!(
             "CREATE TABLE {} (\n  {}\n) {}\nPROPERTIES ({})",
             self.relation(&self.config.table),
             declare_all(columns, &key).join(",\n  "),
             clauses.join(" "),
-            Vec::from_iter(properties.iter().map(|(key, value)| format!(
-                "{} = {}",
-                literal(key),
-                literal(value)
-            )))
-            .join(", ")
+            properties.join(", ")
         ))
     }
 

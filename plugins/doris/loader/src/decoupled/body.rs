@@ -63,13 +63,10 @@ impl Body {
                     )));
                 }
                 body.rows += u64::from(rows.count);
-                length += body.push(
-                    &gzip
-                        .as_mut()
-                        .map(|gzip| gzip.piece(&rows.bytes))
-                        .transpose()?
-                        .map_or(rows.bytes, Into::into),
-                );
+                length += match &mut gzip {
+                    Some(gzip) => body.push(&gzip.piece(&rows.bytes)?),
+                    None => body.push(&rows.bytes),
+                };
                 // The host cannot split a part that it may already have sent, so the limit applies
                 // only to the first attempt.
                 let is_too_large = length > MAX_BYTES && part.sent_before.is_none();
@@ -80,7 +77,11 @@ impl Body {
                 }
             })?;
         }
-        length += body.push(&gzip.map(Gzip::end).transpose()?.unwrap_or_default());
+        let trailer = match gzip {
+            Some(gzip) => gzip.end()?,
+            None => Vec::new(),
+        };
+        length += body.push(&trailer);
         body.headers
             .push(("Content-Length".into(), length.to_string()));
         Ok(body)
@@ -110,21 +111,22 @@ impl Body {
             .map_err(|error| error.with_cause(Cause::StoredNothing))?;
         let until_ms = deadline.work_until_ms();
         let answer = match start {
-            Start::Accepted(mut upload) => match self
-                .pieces
-                .iter()
-                .all(|piece| upload.write(piece, until_ms) == Written::All)
-            {
-                true => upload.finish(until_ms),
-                false => upload.early_response(until_ms),
-            },
+            Start::Accepted(mut upload) => {
+                let is_complete = self
+                    .pieces
+                    .iter()
+                    .all(|piece| upload.write(piece, until_ms) == Written::All);
+                if is_complete {
+                    upload.finish(until_ms)
+                } else {
+                    upload.early_response(until_ms)
+                }
+            }
             Start::Answered(response) => Ok(response),
             Start::Broken(error) => Err(error),
         };
-        Ok((
-            server,
-            Reply::of(&answer.map_err(|error| transport_error(&error))?),
-        ))
+        let response = answer.map_err(|error| transport_error(&error))?;
+        Ok((server, Reply::of(&response)))
     }
 }
 
@@ -134,7 +136,8 @@ fn each_slice(
     mut take: impl FnMut(Batch<'_>) -> Result<(), Error>,
 ) -> Result<(), Error> {
     run.check_ends()?;
-    let (mut first, mut start) = (0, 0);
+    let mut first = 0;
+    let mut start = 0;
     for ends in run
         .ends
         .chunk_by(|end, next| end / SLICE_BYTES == next / SLICE_BYTES)
@@ -157,7 +160,8 @@ fn each_slice(
             ),
             ..run
         })?;
-        (first, start) = (first + count, end);
+        first += count;
+        start = end;
     }
     Ok(())
 }

@@ -179,10 +179,9 @@ fn load<T: Transport>(
                 .any(|needed| name.eq_ignore_ascii_case(needed))
         });
     }
-    match Body::empty(load_headers(&config, RowFormat::Json, &[])?)
-        .send(client, label, deadline)?
-        .1
-    {
+    let body = Body::empty(load_headers(&config, RowFormat::Json, &[])?);
+    let (_, reply) = body.send(client, label, deadline)?;
+    match reply {
         Reply::Load(load) if load.status == "Fail" => Err(load_failure(&load)),
         Reply::Load(_) => Ok(()),
         reply => Err(refusal(&reply)),

@@ -91,13 +91,14 @@ impl Encoder {
         record: &mut Record<'a>,
     ) -> Result<Option<&'a [u8]>, String> {
         let mut mark = None;
-        for (name, written) in json::members(bytes).map_err(|why| {
+        let members = json::members(bytes).map_err(|why| {
             if has_text_behind(bytes) {
                 BEHIND_OBJECT.to_owned()
             } else {
                 why
             }
-        })? {
+        })?;
+        for (name, written) in members {
             let place = self
                 .places
                 .exact(&name)
@@ -160,9 +161,10 @@ impl Encoder {
                 Cell::Slot(_) | Cell::Dropped | Cell::Unnamed => {}
             }
         }
-        fields.next().map_or(Ok(mark), |_| {
-            Err("the row has more fields than the header".into())
-        })
+        if fields.next().is_some() {
+            return Err("the row has more fields than the header".into());
+        }
+        Ok(mark)
     }
 }
 

@@ -36,12 +36,9 @@ impl Table {
         let has_hidden = self.model == Model::Unique
             && (format.is_csv()
                 || config.has_header("unique_key_update_mode", "UPDATE_FLEXIBLE_COLUMNS"));
-        let hidden = HIDDEN_COLUMNS
-            .into_iter()
-            .filter(|_| has_hidden)
-            .chain(field_names(
-                config.header("hidden_columns").unwrap_or_default(),
-            ));
+        let own_hidden: &[&str] = if has_hidden { &HIDDEN_COLUMNS } else { &[] };
+        let listed_hidden = field_names(config.header("hidden_columns").unwrap_or_default());
+        let hidden = own_hidden.iter().copied().chain(listed_hidden);
         self.columns
             .iter()
             .map(|column| column.name.as_str())
@@ -103,13 +100,10 @@ impl Table {
             return Err(self.unknown_csv_columns(&unknown, given.len(), table));
         }
         let like = |key: &String| {
-            Some((
-                key.clone(),
-                known
-                    .iter()
-                    .find(|column| column.eq_ignore_ascii_case(key) && !is_filled(column))?
-                    .clone(),
-            ))
+            let column = known
+                .iter()
+                .find(|column| column.eq_ignore_ascii_case(key) && !is_filled(column))?;
+            Some((key.clone(), column.clone()))
         };
         self.report_keys(&unknown, unknown.iter().find_map(like), config)?;
         for column in self.columns.iter().filter(|column| {
@@ -135,11 +129,9 @@ impl Table {
         other_case: Option<(String, String)>,
         config: &Config,
     ) -> Result<(), Error> {
-        let (table, rejects) = (
-            &config.table,
-            config.unknown_fields == UnknownFields::Reject,
-        );
-        if let Some((key, column)) = other_case.filter(|_| !rejects) {
+        let table = &config.table;
+        let rejects = config.unknown_fields == UnknownFields::Reject;
+        if !rejects && let Some((key, column)) = other_case {
             return Err(refused(format!(
                 "the key `{key}` differs from the column `{column}` of the table {table} in case, \
                  and Doris would drop its values: rename one of them, or map it with \

@@ -35,7 +35,11 @@ impl Table {
                 kind: kind(column),
                 is_nullable: flag("is_nullable"),
                 is_key: flag("is_key").or(shows_key.then(|| aggregation(column).is_none())),
-                aggregation: aggregation(column).filter(|_| model == Model::Aggregate),
+                aggregation: if model == Model::Aggregate {
+                    aggregation(column)
+                } else {
+                    None
+                },
                 comment: text(column, "comment").to_owned(),
                 ..Column::default()
             }

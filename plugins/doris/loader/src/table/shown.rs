@@ -39,8 +39,10 @@ impl Table {
             None if columns.iter().any(|column| column.aggregation.is_some()) => Model::Aggregate,
             _ => Model::Duplicate,
         };
-        for column in columns.iter_mut().filter(|_| model != Model::Aggregate) {
-            column.aggregation = None;
+        if model != Model::Aggregate {
+            for column in &mut columns {
+                column.aggregation = None;
+            }
         }
         let sequence = match (
             property("function_column.sequence_col"),
@@ -133,5 +135,6 @@ fn storage(lines: &[&str], properties: &str, columns: &[Column]) -> Option<Stora
 
 /// The iterator's only item, or `None` if it has none or several.
 fn only<T>(mut all: impl Iterator<Item = T>) -> Option<T> {
-    all.next().filter(|_| all.next().is_none())
+    let first = all.next()?;
+    all.next().is_none().then_some(first)
 }

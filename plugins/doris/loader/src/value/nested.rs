@@ -112,11 +112,12 @@ impl Speller<'_> {
                 out,
             )
         })?;
-        members.first().map_or(Ok(()), |(name, _)| {
-            Err(format!(
+        match members.first() {
+            Some((name, _)) => Err(format!(
                 "column {path}: the struct lacks the field {name:?}; drop it in a `map` step"
-            ))
-        })
+            )),
+            None => Ok(()),
+        }
     }
 
     /// Checks a scalar inside a nested value, and appends it in Doris's syntax.
@@ -160,7 +161,9 @@ fn enclose<P>(
 ) -> Result<(), String> {
     out.push(open);
     for (index, part) in parts.enumerate() {
-        out.extend((index > 0).then_some(','));
+        if index > 0 {
+            out.push(',');
+        }
         write(part, out)?;
     }
     out.push(close);

@@ -40,7 +40,7 @@ impl Speller<'_> {
     /// Doris gave a named zone its offset of 1970, so the sink converts times to such a zone
     /// itself.
     fn instant(&self, kind: &Kind, shape: Shape, text: &[u8]) -> Option<String> {
-        let own_zone = self.zone.filter(|_| kind.is_datetime());
+        let own_zone = if kind.is_datetime() { self.zone } else { None };
         let step = 10_i64.pow(6_u32.saturating_sub(shape.decimals as u32));
         let drops_zone = self.is_local || own_zone.is_some();
         if iso_micros(text)
@@ -58,16 +58,11 @@ impl Speller<'_> {
         };
         let parts =
             Parts::from_number(micros.to_string().as_bytes(), Some(Unit::Microseconds)).ok()?;
-        Some(
-            format!(
-                "{}{suffix}",
-                Parts {
-                    zone: None,
-                    ..parts
-                }
-            )
-            .replace('T', " "),
-        )
+        let parts = Parts {
+            zone: None,
+            ..parts
+        };
+        Some(format!("{parts}{suffix}").replace('T', " "))
     }
 }
 

@@ -133,14 +133,14 @@ fn a_value_that_doris_would_change_or_fail_at_is_rejected_alone() {
                 &format!(r#"{{"id":1,"v":{value},"d":0}}"#),
             )
         };
-        good.split(' ').for_each(|value| {
+        for value in good.split(' ') {
             assert!(
                 with("", value)
                     .unwrap()
                     .contains(&format!(r#""v":{value},"#)),
                 "{kind} {value}"
-            )
-        });
+            );
+        }
         for value in bad.split(' ') {
             assert!(
                 with("", value).unwrap_err().starts_with("column v: "),
