@@ -5,9 +5,9 @@ use weir_sdk::Error;
 use weir_sdk::error::refused;
 use weir_sdk::table::changes::{check_replay, warn_of_text_mark};
 
-use crate::config::Config;
+use crate::config::DorisConfig;
 use crate::error::warn_once;
-use crate::table::{Model, Sequence, Table};
+use crate::table::{DorisTable, KeyModel, SequenceColumn};
 
 /// The advice for a user who has set `version` for a table without a sequence column.
 pub(crate) const NEEDS_SEQUENCE: &str =
@@ -15,9 +15,9 @@ pub(crate) const NEEDS_SEQUENCE: &str =
 
 /// Checks `key`, `version` and `deleted` against the table, and returns the columns of the table's
 /// unique key.
-pub(crate) fn check_table(table: &Table, config: &Config) -> Result<Vec<String>, Error> {
+pub(crate) fn check_table(table: &DorisTable, config: &DorisConfig) -> Result<Vec<String>, Error> {
     let name = &config.table;
-    if table.model != Model::Unique {
+    if table.model != KeyModel::Unique {
         return Err(refused(format!(
             "`key`, `deleted` and `version` need a table with a UNIQUE KEY, and {name} has none; \
              remove these keys"
@@ -64,10 +64,14 @@ pub(crate) fn check_table(table: &Table, config: &Config) -> Result<Vec<String>,
 
 /// Checks that `version` names the table's sequence column. A mismatch is an error if the stream
 /// has deletes, and otherwise a warning.
-fn check_sequence(table: &Table, config: &Config) -> Result<(), String> {
+fn check_sequence(table: &DorisTable, config: &DorisConfig) -> Result<(), String> {
     let name = &config.table;
     let Some(version) = &config.version else {
-        if config.deleted.is_none() || matches!(table.sequence, Sequence::None | Sequence::Unknown)
+        if config.deleted.is_none()
+            || matches!(
+                table.sequence,
+                SequenceColumn::None | SequenceColumn::Unknown
+            )
         {
             return Ok(());
         }
@@ -77,13 +81,15 @@ fn check_sequence(table: &Table, config: &Config) -> Result<(), String> {
         ));
     };
     let other = match &table.sequence {
-        Sequence::None => {
+        SequenceColumn::None => {
             return Err(format!(
                 "the table {name} has no sequence column; {NEEDS_SEQUENCE}"
             ));
         }
-        Sequence::Column(own) if !own.eq_ignore_ascii_case(version) => own.clone(),
-        Sequence::OfKind(kind) if table.column(version).is_some_and(|own| own.kind != *kind) => {
+        SequenceColumn::Column(own) if !own.eq_ignore_ascii_case(version) => own.clone(),
+        SequenceColumn::OfKind(kind)
+            if table.column(version).is_some_and(|own| own.kind != *kind) =>
+        {
             format!("one of the type {}", kind.sql)
         }
         _ => return Ok(()),
@@ -101,15 +107,18 @@ fn check_sequence(table: &Table, config: &Config) -> Result<(), String> {
 }
 
 /// Warns about each property of the table that can make Doris silently ignore or reorder a delete.
-pub(crate) fn warn(table: &Table, config: &Config) {
+pub(crate) fn warn(table: &DorisTable, config: &DorisConfig) {
     let Some(mark) = &config.deleted else { return };
     if table
         .column(mark)
-        .is_some_and(|column| !column.is_no_text())
+        .is_some_and(|column| !column.is_non_text())
     {
         warn_of_text_mark(mark);
     }
-    let is_unknown = matches!(table.sequence, Sequence::Unknown | Sequence::OfKind(_));
+    let is_unknown = matches!(
+        table.sequence,
+        SequenceColumn::Unknown | SequenceColumn::OfKind(_)
+    );
     if config.version.is_none() {
         let unknown = if is_unknown {
             " If the table has one, deletes are lost unless `version` names it."

@@ -8,9 +8,9 @@ use weir_sdk::http::{
 };
 use weir_sdk::{Error, ErrorKind};
 
-use crate::config::{Compression, Config};
-use crate::endpoint::{self, EndpointError, encode};
-use crate::reply::{LabelState, Reply};
+use crate::config::{Compression, DorisConfig};
+use crate::endpoint::{self, EndpointError, encode_segment};
+use crate::reply::{DorisReply, LabelState};
 use crate::verdict::{lacks_label, refusal};
 
 /// The most redirects that one request follows: from a follower to its master, from the master to a
@@ -23,29 +23,29 @@ const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const PAUSE_LIMIT: Duration = Duration::from_secs(2);
 /// The most attempts of one request within a call of the sink. After that, the host retries the
 /// whole call.
-pub(crate) const TRY_LIMIT: u32 = 8;
+pub(crate) const MAX_ATTEMPTS: u32 = 8;
 /// The divisor for the safety margin: a tenth of the host's time limit for a call stays unused,
 /// because the host discards a late result.
-const SPARE_PART: u64 = 10;
+const MARGIN_DIVISOR: u64 = 10;
 /// The divisor for the reserve: a fifth of a call's usable time is kept for querying the label's
 /// state after all attempts have failed.
-const RESOLVE_PART: u64 = 5;
+const RESERVE_DIVISOR: u64 = 5;
 
 /// The advice for the error `Bad authority`: a follower puts the user and password into a URL for
 /// its master (FE `RestBaseController.java`, `forwardToMaster`).
-const COLON: &str = ". A front end that is not the master cannot pass on a password with a colon: \
-                     name every front end in `fe`, or change the password";
+const COLON_ADVICE: &str = ". A front end that is not the master cannot pass on a password with a \
+                            colon: name every front end in `fe`, or change the password";
 
 /// When the running call of the sink must be over, on the transport's clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Deadline {
+pub(crate) struct CallDeadline {
     /// The time by which all requests of the call must have ended, including state queries.
     at_ms: u64,
     /// `at_ms` minus the time reserved for resolving a label.
     work_until_ms: u64,
 }
 
-impl Deadline {
+impl CallDeadline {
     /// The time by which retries must have ended, so that the label's state can still be queried.
     pub(crate) fn work_until_ms(self) -> u64 {
         self.work_until_ms
@@ -61,9 +61,9 @@ impl Deadline {
 }
 
 /// An HTTP client for one Doris cluster, which authenticates as the configured user.
-pub(crate) struct Client<T> {
+pub(crate) struct DorisClient<T> {
     pub(crate) transport: T,
-    pub(crate) config: Config,
+    pub(crate) config: DorisConfig,
     /// Whether loads are compressed. This starts as the key `compression` says, and becomes false
     /// when Doris refuses a compressed load.
     pub(crate) compresses: bool,
@@ -75,17 +75,17 @@ pub(crate) struct Client<T> {
 }
 
 /// Why one server gave no usable answer.
-enum Failed {
+enum ServerFailure {
     /// Only this server has failed, so the request may succeed on another one.
-    Here(Error),
+    ThisServer(Error),
     /// Every server would give the same error, so no other one is tried.
-    Everywhere(Error),
+    AllServers(Error),
 }
 
-impl<T: Transport> Client<T> {
+impl<T: Transport> DorisClient<T> {
     /// Creates a client. `start` is the index of the first server to use; passing the lane's number
     /// spreads the lanes over the servers.
-    pub(crate) fn new(transport: T, config: Config, call_limit_ms: u32, start: u32) -> Self {
+    pub(crate) fn new(transport: T, config: DorisConfig, call_limit_ms: u32, start: u32) -> Self {
         let start = start as usize;
         Self {
             transport,
@@ -98,12 +98,12 @@ impl<T: Transport> Client<T> {
     }
 
     /// The deadline of a call that starts now.
-    pub(crate) fn start_call(&self) -> Deadline {
-        let usable = self.call_limit_ms - self.call_limit_ms / SPARE_PART;
+    pub(crate) fn start_call(&self) -> CallDeadline {
+        let usable = self.call_limit_ms - self.call_limit_ms / MARGIN_DIVISOR;
         let now = self.transport.now_ms();
-        Deadline {
+        CallDeadline {
             at_ms: now + usable,
-            work_until_ms: now + usable - usable / RESOLVE_PART,
+            work_until_ms: now + usable - usable / RESERVE_DIVISOR,
         }
     }
 
@@ -126,12 +126,13 @@ impl<T: Transport> Client<T> {
 
     /// Pauses with exponential backoff after the failed attempt number `attempt`, counted from 0.
     /// Returns false, without a pause, if no attempt or no time is left.
-    pub(crate) fn wait_for_another_try(&self, attempt: u32, deadline: Deadline) -> bool {
+    pub(crate) fn wait_before_retry(&self, attempt: u32, deadline: CallDeadline) -> bool {
         let pause = FIRST_PAUSE
             .saturating_mul(1 << attempt.min(10))
             .min(PAUSE_LIMIT)
             .as_millis() as u64;
-        if attempt + 1 >= TRY_LIMIT || self.transport.now_ms() + pause >= deadline.work_until_ms {
+        if attempt + 1 >= MAX_ATTEMPTS || self.transport.now_ms() + pause >= deadline.work_until_ms
+        {
             return false;
         }
         self.transport.pause(pause);
@@ -144,7 +145,7 @@ impl<T: Transport> Client<T> {
         &mut self,
         path: &str,
         headers: &[(String, String)],
-        deadline: Deadline,
+        deadline: CallDeadline,
     ) -> Result<Endpoint, Error> {
         if let Some(server) = self.next_back_end() {
             return Ok(server);
@@ -165,9 +166,9 @@ impl<T: Transport> Client<T> {
         &mut self,
         database: &str,
         headers: &[(String, String)],
-        deadline: Deadline,
-    ) -> Result<Reply, Error> {
-        let path = format!("/api/{}/_stream_load_2pc", encode(database));
+        deadline: CallDeadline,
+    ) -> Result<DorisReply, Error> {
+        let path = format!("/api/{}/_stream_load_2pc", encode_segment(database));
         let until_ms = deadline.work_until_ms;
         let send = |client: &mut Self, server: Endpoint| {
             let request = Request {
@@ -178,10 +179,10 @@ impl<T: Transport> Client<T> {
             };
             client
                 .follow(request, until_ms)
-                .map(|response| Reply::of(&response))
+                .map(|response| DorisReply::of(&response))
         };
         match self.next_back_end() {
-            Some(server) => send(self, server).map_err(Failed::into_error),
+            Some(server) => send(self, server).map_err(ServerFailure::into_error),
             None => self.try_front_ends(send),
         }
     }
@@ -191,7 +192,7 @@ impl<T: Transport> Client<T> {
         &mut self,
         database: &str,
         label: &str,
-        deadline: Deadline,
+        deadline: CallDeadline,
     ) -> Result<LabelState, Error> {
         self.try_front_ends(|client, server| client.ask_state(server, database, label, deadline))
     }
@@ -202,10 +203,10 @@ impl<T: Transport> Client<T> {
         server: &Endpoint,
         database: &str,
         label: &str,
-        deadline: Deadline,
+        deadline: CallDeadline,
     ) -> Result<LabelState, Error> {
         self.ask_state(server.clone(), database, label, deadline)
-            .map_err(Failed::into_error)
+            .map_err(ServerFailure::into_error)
     }
 
     /// Queries the state of a label from one front end.
@@ -219,35 +220,40 @@ impl<T: Transport> Client<T> {
         server: Endpoint,
         database: &str,
         label: &str,
-        deadline: Deadline,
-    ) -> Result<LabelState, Failed> {
+        deadline: CallDeadline,
+    ) -> Result<LabelState, ServerFailure> {
         let asked = server.authority.clone();
         let path = format!(
             "/api/{}/get_load_state?label={}",
-            encode(database),
-            encode(label)
+            encode_segment(database),
+            encode_segment(label)
         );
         let reply = self.get_one(server, &path, deadline)?;
         let state = match &reply {
-            Reply::Entity { code: 0, data, .. } => data.as_str().and_then(LabelState::parse),
-            Reply::Entity { .. } if lacks_label(&reply, label) => Some(LabelState::Unknown),
-            Reply::Entity { .. } | Reply::Load(_) | Reply::Short { .. } | Reply::Other { .. } => {
-                None
-            }
+            DorisReply::Entity { code: 0, data, .. } => data.as_str().and_then(LabelState::parse),
+            DorisReply::Entity { .. } if lacks_label(&reply, label) => Some(LabelState::Unknown),
+            DorisReply::Entity { .. }
+            | DorisReply::Load(_)
+            | DorisReply::Short { .. }
+            | DorisReply::Other { .. } => None,
         };
         state.ok_or_else(|| {
             let mut error = refusal(&reply).while_doing(&format!(
                 "{asked} does not report the state of label {label}"
             ));
             if error.message.contains("Bad authority") {
-                error.message.push_str(COLON);
+                error.message.push_str(COLON_ADVICE);
             }
-            Failed::Here(error)
+            ServerFailure::ThisServer(error)
         })
     }
 
     /// Sends a GET request to the front ends in turn, until one of them responds.
-    pub(crate) fn get_any(&mut self, path: &str, deadline: Deadline) -> Result<Reply, Error> {
+    pub(crate) fn get_any(
+        &mut self,
+        path: &str,
+        deadline: CallDeadline,
+    ) -> Result<DorisReply, Error> {
         self.try_front_ends(|client, server| client.get_one(server, path, deadline))
     }
 
@@ -257,14 +263,16 @@ impl<T: Transport> Client<T> {
         path: &str,
         headers: &[(&str, &str)],
         body: &str,
-        deadline: Deadline,
-    ) -> Result<Reply, Error> {
+        deadline: CallDeadline,
+    ) -> Result<DorisReply, Error> {
         self.try_front_ends(|client, server| {
-            let mut all_headers = client.identity();
+            let mut all_headers = client.common_headers();
             for &(name, value) in headers {
                 all_headers.push((name.into(), value.into()));
             }
-            let limits = client.limits(deadline.at_ms).map_err(Failed::Everywhere)?;
+            let limits = client
+                .limits(deadline.at_ms)
+                .map_err(ServerFailure::AllServers)?;
             let request = Request {
                 method: Method::Post,
                 server,
@@ -280,8 +288,8 @@ impl<T: Transport> Client<T> {
                     _ => upload.early_response(until_ms),
                 });
             answer
-                .map(|response| Reply::of(&response))
-                .map_err(|error| Failed::Here(transport_error(&error)))
+                .map(|response| DorisReply::of(&response))
+                .map_err(|error| ServerFailure::ThisServer(transport_error(&error)))
         })
     }
 
@@ -290,21 +298,26 @@ impl<T: Transport> Client<T> {
         &self,
         server: &Endpoint,
         path: &str,
-        deadline: Deadline,
-    ) -> Result<Reply, Error> {
+        deadline: CallDeadline,
+    ) -> Result<DorisReply, Error> {
         self.get_one(server.clone(), path, deadline)
-            .map_err(Failed::into_error)
+            .map_err(ServerFailure::into_error)
     }
 
-    fn get_one(&self, server: Endpoint, path: &str, deadline: Deadline) -> Result<Reply, Failed> {
+    fn get_one(
+        &self,
+        server: Endpoint,
+        path: &str,
+        deadline: CallDeadline,
+    ) -> Result<DorisReply, ServerFailure> {
         let request = Request {
             method: Method::Get,
             server,
             path: path.to_owned(),
-            headers: self.identity(),
+            headers: self.common_headers(),
         };
         self.follow(request, deadline.at_ms)
-            .map(|response| Reply::of(&response))
+            .map(|response| DorisReply::of(&response))
     }
 
     /// Fetches the start of a load's error log, without credentials. Returns `None` on any failure.
@@ -314,7 +327,7 @@ impl<T: Transport> Client<T> {
         &self,
         url: &str,
         loaded: &Endpoint,
-        deadline: Deadline,
+        deadline: CallDeadline,
     ) -> Option<String> {
         let (server, path) = endpoint::of_error_log(url, &self.config.addresses)?;
         if server != *loaded && !self.config.be.contains(&server) {
@@ -343,7 +356,7 @@ impl<T: Transport> Client<T> {
     }
 
     /// The headers that every authenticated request to Doris carries.
-    pub(crate) fn identity(&self) -> Vec<(String, String)> {
+    pub(crate) fn common_headers(&self) -> Vec<(String, String)> {
         vec![
             ("Authorization".into(), self.config.authorization.clone()),
             ("Accept-Encoding".into(), "identity".into()),
@@ -366,7 +379,7 @@ impl<T: Transport> Client<T> {
     /// each was asked once.
     fn try_front_ends<R>(
         &mut self,
-        mut ask: impl FnMut(&mut Self, Endpoint) -> Result<R, Failed>,
+        mut ask: impl FnMut(&mut Self, Endpoint) -> Result<R, ServerFailure>,
     ) -> Result<R, Error> {
         let mut failures: Vec<Error> = Vec::new();
         for _ in 0..self.config.fe.len() {
@@ -380,16 +393,16 @@ impl<T: Transport> Client<T> {
             };
             match ask(self, server) {
                 Ok(answer) => return Ok(answer),
-                Err(Failed::Everywhere(error)) => return Err(error),
-                Err(Failed::Here(error)) => failures.push(error),
+                Err(ServerFailure::AllServers(error)) => return Err(error),
+                Err(ServerFailure::ThisServer(error)) => failures.push(error),
             }
             self.front_end = self.front_end.wrapping_add(1);
         }
-        Err(one_of(failures))
+        Err(combine_failures(failures))
     }
 
     /// Sends a request and follows redirects with all its headers.
-    fn follow(&self, mut request: Request, until_ms: u64) -> Result<Response, Failed> {
+    fn follow(&self, mut request: Request, until_ms: u64) -> Result<Response, ServerFailure> {
         for _ in 0..=HOP_LIMIT {
             let response = self.send(&request, until_ms)?;
             match self.redirected(&request, &response)? {
@@ -397,41 +410,41 @@ impl<T: Transport> Client<T> {
                 None => return Ok(response),
             }
         }
-        Err(Failed::Here(unavailable(format!(
+        Err(ServerFailure::ThisServer(unavailable(format!(
             "Doris redirected more than {HOP_LIMIT} times"
         ))))
     }
 
     /// Sends a load's headers to a front end, and returns the server that it redirects to. Loads no
     /// data.
-    fn locate(&self, mut request: Request, until_ms: u64) -> Result<Endpoint, Failed> {
+    fn locate(&self, mut request: Request, until_ms: u64) -> Result<Endpoint, ServerFailure> {
         for _ in 0..HOP_LIMIT {
             let response = self.send(&request, until_ms)?;
             match self.redirected(&request, &response)? {
                 Some(server) if self.config.fe.contains(&server) => request.server = server,
                 Some(server) => return Ok(server),
                 None => {
-                    let error = refusal(&Reply::of(&response))
+                    let error = refusal(&DorisReply::of(&response))
                         .while_doing(&format!("{} refuses the load", request.server.authority));
                     let for_all = error.kind == ErrorKind::Refused;
                     return Err(if for_all {
-                        Failed::Everywhere(error)
+                        ServerFailure::AllServers(error)
                     } else {
-                        Failed::Here(error)
+                        ServerFailure::ThisServer(error)
                     });
                 }
             }
         }
-        Err(Failed::Here(unavailable(format!(
+        Err(ServerFailure::ThisServer(unavailable(format!(
             "front ends redirected to each other more than {HOP_LIMIT} times"
         ))))
     }
 
-    fn send(&self, request: &Request, until_ms: u64) -> Result<Response, Failed> {
-        let limits = self.limits(until_ms).map_err(Failed::Everywhere)?;
+    fn send(&self, request: &Request, until_ms: u64) -> Result<Response, ServerFailure> {
+        let limits = self.limits(until_ms).map_err(ServerFailure::AllServers)?;
         self.transport
             .exchange(request, limits)
-            .map_err(|error| Failed::Here(transport_error(&error)))
+            .map_err(|error| ServerFailure::ThisServer(transport_error(&error)))
     }
 
     /// The server that a response redirects to, or `None` if it is no redirect. Only the statuses
@@ -440,7 +453,7 @@ impl<T: Transport> Client<T> {
         &self,
         request: &Request,
         response: &Response,
-    ) -> Result<Option<Endpoint>, Failed> {
+    ) -> Result<Option<Endpoint>, ServerFailure> {
         if !matches!(response.status, 307 | 308) {
             return Ok(None);
         }
@@ -449,9 +462,9 @@ impl<T: Transport> Client<T> {
             .map_err(|error| match request.method {
                 // The redirect uses the master's registered address. The configuration may list the
                 // master under another address.
-                Method::Get => Failed::Here(redirect_error(&error)),
+                Method::Get => ServerFailure::ThisServer(redirect_error(&error)),
                 // The redirect goes to a back end, and all front ends know the same back ends.
-                Method::Post | Method::Put => Failed::Everywhere(redirect_error(&error)),
+                Method::Post | Method::Put => ServerFailure::AllServers(redirect_error(&error)),
             })
     }
 
@@ -466,10 +479,10 @@ impl<T: Transport> Client<T> {
     }
 }
 
-impl Failed {
+impl ServerFailure {
     fn into_error(self) -> Error {
         match self {
-            Self::Here(error) | Self::Everywhere(error) => error,
+            Self::ThisServer(error) | Self::AllServers(error) => error,
         }
     }
 }
@@ -500,8 +513,8 @@ fn no_body(headers: &[(String, String)]) -> Vec<(String, String)> {
 }
 
 /// Combines the failures of several servers. The result is retriable if any of them may recover.
-fn one_of(failures: Vec<Error>) -> Error {
-    let worth_a_try = failures.is_empty()
+fn combine_failures(failures: Vec<Error>) -> Error {
+    let is_retriable = failures.is_empty()
         || failures
             .iter()
             .any(|error| error.kind == ErrorKind::Unavailable);
@@ -510,21 +523,21 @@ fn one_of(failures: Vec<Error>) -> Error {
         .map(|error| error.code.clone())
         .next_back()
         .unwrap_or_default();
-    let mut said: Vec<String> = Vec::new();
+    let mut messages: Vec<String> = Vec::new();
     for failure in failures {
-        if !said.contains(&failure.message) {
-            said.push(failure.message);
+        if !messages.contains(&failure.message) {
+            messages.push(failure.message);
         }
     }
-    let said = if said.is_empty() {
+    let messages = if messages.is_empty() {
         "no front end could be asked".to_owned()
     } else {
-        said.join("; ")
+        messages.join("; ")
     };
-    if worth_a_try {
-        unavailable(said)
+    if is_retriable {
+        unavailable(messages)
     } else {
-        refused(said)
+        refused(messages)
     }
     .with_code(code)
 }

@@ -16,11 +16,11 @@ use weir_sdk::http::Endpoint;
 use weir_sdk::table::ddl;
 use weir_sdk::table::model::Spelling;
 
-use crate::ddl::Layout;
+use crate::ddl::TableLayout;
 use crate::endpoint;
-use crate::prepared::MayDrop;
-use crate::zone::Choice;
-pub(crate) use error::ConfigError;
+use crate::prepared::AllowedDrops;
+use crate::zone::ZoneChoice;
+pub(crate) use error::DorisConfigError;
 pub(crate) use headers::check_value;
 use headers::load_headers;
 pub use keys::Keys;
@@ -37,7 +37,7 @@ const LONGEST_LOAD_TIMEOUT: u32 = 259_200;
 const LONGEST_PREPARED_LIFETIME: u32 = 2_147_483;
 /// The validated configuration of a Doris sink. [`Keys`] documents each key for users.
 #[derive(Clone)]
-pub(crate) struct Config {
+pub(crate) struct DorisConfig {
     /// The front ends of the cluster. There is at least one.
     pub(crate) fe: Vec<Endpoint>,
     /// The back ends to use without asking a front end. The list is usually empty.
@@ -56,12 +56,12 @@ pub(crate) struct Config {
     pub(crate) version: Option<String>,
     pub(crate) ddl: ddl::Keys,
     pub(crate) create_database: bool,
-    pub(crate) layout: Layout,
+    pub(crate) layout: TableLayout,
     pub(crate) renamed: BTreeMap<String, String>,
     pub(crate) exact: bool,
     pub(crate) round: Vec<String>,
     pub(crate) spelling: Spelling,
-    pub(crate) time_zone: Choice,
+    pub(crate) time_zone: ZoneChoice,
     pub(crate) compression: Compression,
     pub(crate) load_headers: Vec<(String, String)>,
     pub(crate) unknown_fields: UnknownFields,
@@ -76,15 +76,15 @@ pub(crate) struct Config {
     cluster: Option<String>,
 }
 
-impl Config {
+impl DorisConfig {
     #[cfg(test)]
-    pub(crate) fn parse(json: &str) -> Result<Self, ConfigError> {
+    pub(crate) fn parse(json: &str) -> Result<Self, DorisConfigError> {
         Self::check(serde_json::from_str(json)?)
     }
 
     /// Validates the keys as the user wrote them, and fills in the defaults that depend on other
     /// keys.
-    pub(crate) fn check(raw: Keys) -> Result<Self, ConfigError> {
+    pub(crate) fn check(raw: Keys) -> Result<Self, DorisConfigError> {
         check_single_keys(&raw)?;
         let deleted = raw.deleted.field().map(str::to_owned);
         let ddl = ddl::Keys::new(raw.create, raw.add_columns);
@@ -108,7 +108,7 @@ impl Config {
             version: raw.version,
             ddl,
             create_database: raw.create && raw.create_database,
-            layout: Layout {
+            layout: TableLayout {
                 partition_by: raw.partition_by,
                 distribute_by: raw.distribute_by,
                 buckets: raw.buckets,
@@ -125,7 +125,7 @@ impl Config {
                 date_order: raw.date_order.map(Into::into),
                 decimal_mark: raw.decimal_mark,
             },
-            time_zone: Choice::of(raw.time_zone).ok_or(ConfigError::Zone)?,
+            time_zone: ZoneChoice::of(raw.time_zone).ok_or(DorisConfigError::Zone)?,
             compression: raw.compression,
             strict: raw.strict,
             max_filter_ratio: raw.max_filter_ratio,
@@ -144,19 +144,19 @@ impl Config {
     }
 
     /// Refuses combinations of keys that exclude each other.
-    fn check_together(&self) -> Result<(), ConfigError> {
+    fn check_together(&self) -> Result<(), DorisConfigError> {
         if self.ddl.are_set() && (self.columns.is_some() || self.maps_json()) {
-            return Err(ConfigError::DdlWithMapping);
+            return Err(DorisConfigError::DdlWithMapping);
         }
         self.check_headers_of_changes()?;
         if self.unknown_fields == UnknownFields::Reject && self.maps_json() {
-            return Err(ConfigError::RejectWithPaths);
+            return Err(DorisConfigError::RejectWithPaths);
         }
-        if self.time_zone != Choice::Unset && self.gives_header("timezone") {
-            return Err(ConfigError::TwoZones);
+        if self.time_zone != ZoneChoice::Unset && self.gives_header("timezone") {
+            return Err(DorisConfigError::TwoZones);
         }
         if self.takes_changes() && !self.layout.sort_by.is_empty() {
-            return Err(ConfigError::SortedChanges);
+            return Err(DorisConfigError::SortedChanges);
         }
         Ok(())
     }
@@ -172,7 +172,7 @@ impl Config {
             || self.takes_changes()
             || self.ddl.are_set()
             || self.has_rules_for_values()
-            || self.time_zone == Choice::Cluster
+            || self.time_zone == ZoneChoice::Cluster
     }
 
     /// Whether a key is set that makes the sink parse and check each value of a record.
@@ -197,8 +197,8 @@ impl Config {
     }
 
     /// The kinds of rows that this configuration allows Doris to drop from a load.
-    pub(crate) fn may_drop(&self) -> MayDrop {
-        MayDrop {
+    pub(crate) fn may_drop(&self) -> AllowedDrops {
+        AllowedDrops {
             filtered: self.max_filter_ratio > 0.0,
             unselected: self.gives_header("where"),
         }
@@ -206,9 +206,9 @@ impl Config {
 }
 
 /// Checks the keys whose validity depends on no other key, and that need no conversion.
-fn check_single_keys(raw: &Keys) -> Result<(), ConfigError> {
+fn check_single_keys(raw: &Keys) -> Result<(), DorisConfigError> {
     if raw.fe.is_empty() {
-        return Err(ConfigError::NoFrontEnd);
+        return Err(DorisConfigError::NoFrontEnd);
     }
     for (key, value) in [
         ("database", &raw.database),
@@ -216,20 +216,20 @@ fn check_single_keys(raw: &Keys) -> Result<(), ConfigError> {
         ("user", &raw.user),
     ] {
         if value.is_empty() {
-            return Err(ConfigError::Empty(key));
+            return Err(DorisConfigError::Empty(key));
         }
     }
     if raw.user.contains(':') {
-        return Err(ConfigError::Colon);
+        return Err(DorisConfigError::Colon);
     }
-    if endpoint::encode(&raw.database) != raw.database {
-        return Err(ConfigError::EncodedDatabase(raw.database.clone()));
+    if endpoint::encode_segment(&raw.database) != raw.database {
+        return Err(DorisConfigError::EncodedDatabase(raw.database.clone()));
     }
     if raw.prepared_lifetime > LONGEST_PREPARED_LIFETIME {
-        return Err(ConfigError::PreparedLifetime(raw.prepared_lifetime));
+        return Err(DorisConfigError::PreparedLifetime(raw.prepared_lifetime));
     }
     if !(0.0..=1.0).contains(&raw.max_filter_ratio) {
-        return Err(ConfigError::Ratio(raw.max_filter_ratio));
+        return Err(DorisConfigError::Ratio(raw.max_filter_ratio));
     }
     if let Some(columns) = &raw.columns {
         check_value("columns", columns)?;
@@ -246,14 +246,16 @@ fn default_load_timeout(prepared_lifetime: u32) -> u32 {
     prepared_lifetime.clamp(SHORTEST_LOAD_TIMEOUT, LONGEST_LOAD_TIMEOUT)
 }
 
-fn endpoints(key: &'static str, urls: &[String]) -> Result<Vec<Endpoint>, ConfigError> {
+fn endpoints(key: &'static str, urls: &[String]) -> Result<Vec<Endpoint>, DorisConfigError> {
     urls.iter()
-        .map(|url| endpoint::parse(url).map_err(|source| ConfigError::Address { key, source }))
+        .map(|url| endpoint::parse(url).map_err(|source| DorisConfigError::Address { key, source }))
         .collect()
 }
 
-fn addresses(raw: &BTreeMap<String, String>) -> Result<BTreeMap<String, Endpoint>, ConfigError> {
-    let wrong = |source| ConfigError::Address {
+fn addresses(
+    raw: &BTreeMap<String, String>,
+) -> Result<BTreeMap<String, Endpoint>, DorisConfigError> {
+    let wrong = |source| DorisConfigError::Address {
         key: "addresses",
         source,
     };

@@ -17,7 +17,7 @@ const NULL: &[u8] = b"\\N";
 
 /// What all CSV rows of a load have in common, as derived from the header and the table.
 #[derive(Debug, Default)]
-pub(crate) struct Fields {
+pub(crate) struct CsvLayout {
     /// The number of trailing fields without a name in the header. Spreadsheets often leave such
     /// empty columns.
     pub(crate) unnamed: usize,
@@ -51,7 +51,7 @@ const LINE_FEED: &str = "a line feed is outside quotes, so the record is more th
 pub(crate) fn push_row(
     out: &mut Vec<u8>,
     record: &[u8],
-    fields: &Fields,
+    fields: &CsvLayout,
 ) -> Result<(), &'static str> {
     let start = out.len();
     let pushed = match push_values(out, csv::without_line_end(record))
@@ -69,7 +69,7 @@ pub(crate) fn push_row(
 
 /// Adapts the row that begins at `start` in `out` to the table: removes trailing unnamed fields,
 /// and turns empty values into NULL where the column is not text.
-fn fit(out: &mut Vec<u8>, start: usize, fields: &Fields) -> Result<(), &'static str> {
+fn fit(out: &mut Vec<u8>, start: usize, fields: &CsvLayout) -> Result<(), &'static str> {
     for _ in 0..fields.unnamed {
         // With `null: ""`, the source has turned the empty value into NULL.
         let row = out.get(start..).unwrap_or_default();
@@ -193,10 +193,10 @@ mod tests {
 
     /// Parses a row as Doris does, by splitting only at the separators.
     fn values(record: &str) -> Result<Vec<String>, &'static str> {
-        fitted(record, &Fields::default())
+        fitted(record, &CsvLayout::default())
     }
 
-    fn fitted(record: &str, fields: &Fields) -> Result<Vec<String>, &'static str> {
+    fn fitted(record: &str, fields: &CsvLayout) -> Result<Vec<String>, &'static str> {
         let mut out = b"before".to_vec();
         let pushed = push_row(&mut out, record.as_bytes(), fields);
         let row = String::from_utf8(out).unwrap();
@@ -239,7 +239,7 @@ mod tests {
 
     #[test]
     fn an_empty_value_is_null_where_the_column_holds_no_text() {
-        let fields = Fields {
+        let fields = CsvLayout {
             unnamed: 0,
             empty_is_null: vec![true, false, true],
         };
@@ -265,7 +265,7 @@ mod tests {
 
     #[test]
     fn columns_without_a_name_are_left_out_where_they_are_empty() {
-        let fields = Fields {
+        let fields = CsvLayout {
             unnamed: 2,
             empty_is_null: vec![false, true],
         };

@@ -14,10 +14,10 @@ use weir_sdk::table::ddl::Rules;
 use weir_sdk::table::model::{self, Change, Keeper, Options, Scalar, Target};
 use weir_sdk::{Error, Setup};
 
-use crate::config::{Config, UnknownFields};
-use crate::statement::{literal, name};
-use crate::table::{Column, Kind, Model, Table};
-pub(crate) use create::Layout;
+use crate::config::{DorisConfig, UnknownFields};
+use crate::statement::{quote_literal, quote_name};
+use crate::table::{DorisColumn, DorisTable, DorisType, KeyModel};
+pub(crate) use create::TableLayout;
 
 /// The longest column name in bytes. Doris treats a longer key in a JSON line as invalid.
 const MAX_NAME_BYTES: usize = 255;
@@ -25,16 +25,20 @@ const MAX_NAME_BYTES: usize = 255;
 const KEY_TEXT: &str = "VARCHAR(65533)";
 
 /// Writes the DDL statements for the configured table.
-struct Statements {
-    config: Config,
+struct DdlBuilder {
+    config: DorisConfig,
     /// The table's definition as the writer has last applied it. The writer updates it.
-    table: Rc<RefCell<Table>>,
+    table: Rc<RefCell<DorisTable>>,
 }
 
 /// Creates the SDK's [`Keeper`], which compares the records' types with the table and plans the DDL
 /// statements.
-pub(crate) fn keeper(config: &Config, table: Rc<RefCell<Table>>, setup: &Setup) -> Keeper {
-    let statements = Statements {
+pub(crate) fn keeper(
+    config: &DorisConfig,
+    table: Rc<RefCell<DorisTable>>,
+    setup: &Setup,
+) -> Keeper {
+    let statements = DdlBuilder {
         config: config.clone(),
         table,
     };
@@ -59,10 +63,14 @@ pub(crate) fn keeper(config: &Config, table: Rc<RefCell<Table>>, setup: &Setup) 
     Keeper::new(options, statements, setup)
 }
 
-impl Statements {
+impl DdlBuilder {
     /// The quoted name of `table`, qualified with the configured database.
     fn relation(&self, table: &str) -> String {
-        format!("{}.{}", name(&self.config.database), name(table))
+        format!(
+            "{}.{}",
+            quote_name(&self.config.database),
+            quote_name(table)
+        )
     }
 
     /// The Doris type for a record type, or `None` if it needs a JSON or VARIANT column.
@@ -103,9 +111,9 @@ impl Statements {
     }
 }
 
-impl Target for Statements {
+impl Target for DdlBuilder {
     fn column(&self, name: &str, kind: &Type, key: &[&Type]) -> model::Column {
-        let Config {
+        let DorisConfig {
             layout, version, ..
         } = &self.config;
         let document = if layout.variant_columns {
@@ -113,7 +121,7 @@ impl Target for Statements {
         } else {
             "JSON"
         };
-        let own = Kind::parse(self.sql_type(kind).as_deref().unwrap_or(document));
+        let own = DorisType::parse(self.sql_type(kind).as_deref().unwrap_or(document));
         let is_key = !key.is_empty()
             || layout
                 .sort_by
@@ -122,8 +130,8 @@ impl Target for Statements {
                 .any(|column| column == name);
         let mut column = match kind {
             // Doris can never widen a key column or a sequence column, so start with BIGINT.
-            Type::Int if is_key || version.as_deref() == Some(name) => Kind::parse("BIGINT"),
-            _ if is_key && !own.can_be_key() => Kind::parse(KEY_TEXT),
+            Type::Int if is_key || version.as_deref() == Some(name) => DorisType::parse("BIGINT"),
+            _ if is_key && !own.can_be_key() => DorisType::parse(KEY_TEXT),
             _ => own,
         }
         .to_model(name);
@@ -143,10 +151,10 @@ impl Target for Statements {
     /// because a column without one would become part of the key.
     fn add(&self, columns: &[Change]) -> String {
         let aggregation =
-            (self.table.borrow().model == Model::Aggregate).then(|| "REPLACE".to_owned());
+            (self.table.borrow().model == KeyModel::Aggregate).then(|| "REPLACE".to_owned());
         let declared = columns.iter().map(|change| {
             declare(
-                &Column {
+                &DorisColumn {
                     aggregation: aggregation.clone(),
                     ..from_model(&change.new)
                 },
@@ -177,28 +185,28 @@ impl Target for Statements {
     }
 }
 
-fn from_model(column: &model::Column) -> Column {
-    Column {
+fn from_model(column: &model::Column) -> DorisColumn {
+    DorisColumn {
         name: column.name.clone(),
-        kind: Kind::parse(&column.sql),
+        kind: DorisType::parse(&column.sql),
         is_nullable: Some(!column.not_null),
-        ..Column::default()
+        ..DorisColumn::default()
     }
 }
 
 /// The SQL definition of a column. `role` is `KEY` or empty, and is ignored if the column has an
 /// aggregation.
-fn declare(column: &Column, role: &str) -> String {
+fn declare(column: &DorisColumn, role: &str) -> String {
     let default = column.default.as_ref().map(|value| {
-        match column.is_no_text() && value.starts_with("CURRENT_") {
+        match column.is_non_text() && value.starts_with("CURRENT_") {
             true => format!("DEFAULT {value}"),
-            false => format!("DEFAULT {}", literal(value)),
+            false => format!("DEFAULT {}", quote_literal(value)),
         }
     });
     let comment =
-        (!column.comment.is_empty()).then(|| format!("COMMENT {}", literal(&column.comment)));
+        (!column.comment.is_empty()).then(|| format!("COMMENT {}", quote_literal(&column.comment)));
     let words: [&str; _] = [
-        &name(&column.name),
+        &quote_name(&column.name),
         &column.kind.sql,
         column.aggregation.as_deref().unwrap_or(role),
         if column.is_nullable == Some(false) {
@@ -214,7 +222,7 @@ fn declare(column: &Column, role: &str) -> String {
 
 /// The SQL definitions of all columns. Those in `key` come first and in its order, as Doris
 /// requires.
-fn declare_all(mut columns: Vec<Column>, key: &[String]) -> Vec<String> {
+fn declare_all(mut columns: Vec<DorisColumn>, key: &[String]) -> Vec<String> {
     columns.sort_by_key(|column| {
         key.iter()
             .position(|name| *name == column.name)

@@ -12,15 +12,15 @@ use weir_sdk::error::{Cause, refused, unavailable};
 use weir_sdk::http::{Endpoint, Transport as _, WasiHttp};
 use weir_sdk::{Error, ErrorKind, Profile, Role, Setup, Wishes};
 
-use crate::catalogue::Missing;
-use crate::client::{Client, Deadline};
-use crate::config::{Config, Keys, SHORTEST_LOAD_TIMEOUT};
+use crate::catalogue::MissingObject;
+use crate::client::{CallDeadline, DorisClient};
+use crate::config::{DorisConfig, Keys, SHORTEST_LOAD_TIMEOUT};
 use crate::prepared::check_counts;
-use crate::reply::{LabelState, Reply};
+use crate::reply::{DorisReply, LabelState};
 use crate::verdict::{load_failure, refusal};
-use crate::writer::Writer;
-use body::Body;
-use witness::Witnesses;
+use crate::writer::TableWriter;
+use body::LoadBody;
+use witness::MarkerLoads;
 
 /// The preferred size of a part. Each load adds a version to its tablets, so Doris works best with
 /// few, large loads.
@@ -29,9 +29,9 @@ const PART_BYTES: u32 = 32 << 20;
 /// The sink for a Doris cluster in compute-storage decoupled mode, where two-phase commit is not
 /// usable.
 pub struct Decoupled {
-    client: Client<WasiHttp>,
-    writer: Writer,
-    witnesses: Witnesses,
+    client: DorisClient<WasiHttp>,
+    writer: TableWriter,
+    marker_loads: MarkerLoads,
 }
 
 impl DeferredSink for Decoupled {
@@ -42,31 +42,31 @@ impl DeferredSink for Decoupled {
     type Config = Keys;
 
     fn open(keys: Keys, setup: &Setup) -> Result<Self, Error> {
-        let mut config = Config::check(keys).map_err(refused)?;
+        let mut config = DorisConfig::check(keys).map_err(refused)?;
         // A load whose sender has died blocks its label until it times out, so keep that short.
         config.load_timeout_s = config.load_timeout_s.min(SHORTEST_LOAD_TIMEOUT);
-        let mut writer = Writer::new(&config, setup)?;
+        let mut writer = TableWriter::new(&config, setup)?;
         if let Some(keeper) = &mut writer.keeper {
             keeper.options.is_deferred = true;
         }
-        let mut witnesses = Witnesses::new(&config);
-        let mut client = Client::new(WasiHttp, config, setup.call_limit_ms, setup.lane);
+        let mut marker_loads = MarkerLoads::new(&config);
+        let mut client = DorisClient::new(WasiHttp, config, setup.call_limit_ms, setup.lane);
         let deadline = client.start_call();
         if setup.role == Role::Probe {
             writer.set_input(&setup.input, &client.config)?;
             client.probe_table(&mut writer, setup, deadline)?;
-            if writer.catalogue.missing != Some(Missing::Database) {
+            if writer.catalogue.missing != Some(MissingObject::Database) {
                 // Detecting the storage mode contacts a back end, which reveals a missing grant.
-                client.storage(deadline)?;
-                client.states_are_told(deadline)?;
+                client.storage_mode(deadline)?;
+                client.check_label_states(deadline)?;
             }
         } else {
-            witnesses.begin(&mut client, deadline);
+            marker_loads.begin(&mut client, deadline);
         }
         Ok(Self {
             client,
             writer,
-            witnesses,
+            marker_loads,
         })
     }
 
@@ -91,14 +91,14 @@ impl DeferredSink for Decoupled {
         let deadline = self.client.start_call();
         // After an error, fetch the table again: the operator may fix it before the next attempt.
         self.deliver(key, part, deadline)
-            .inspect_err(|_| self.writer.catalogue.seen_ms = None)
+            .inspect_err(|_| self.writer.catalogue.fetched_ms = None)
     }
 }
 
 impl Decoupled {
     /// Loads a part unless Doris already has it. Sends it again uncompressed if Doris refuses the
     /// compression.
-    fn deliver(&mut self, key: &str, part: Part<'_>, deadline: Deadline) -> Result<(), Error> {
+    fn deliver(&mut self, key: &str, part: Part<'_>, deadline: CallDeadline) -> Result<(), Error> {
         let stored_nothing = |error: Error| match error.known_cause() {
             Some(Cause::Unknown | Cause::DataLost) => error,
             _ => error.with_cause(Cause::StoredNothing),
@@ -113,8 +113,8 @@ impl Decoupled {
             let (server, reply) = body.send(&mut self.client, key, deadline)?;
             // If Doris has refused the compression, retry here. After an error, the host would
             // start a new instance, which would compress the part again.
-            if !self.client.stops_compressing(&reply) {
-                return self.judge(key, &body, &server, reply, deadline);
+            if !self.client.disable_compression_if_refused(&reply) {
+                return self.check_load_reply(key, &body, &server, reply, deadline);
             }
         }
     }
@@ -125,8 +125,8 @@ impl Decoupled {
         &mut self,
         key: &str,
         part: Part<'_>,
-        deadline: Deadline,
-    ) -> Result<Option<Body>, Error> {
+        deadline: CallDeadline,
+    ) -> Result<Option<LoadBody>, Error> {
         let first_sent = part
             .sent_before
             .map(|age| witness::now().saturating_sub(age));
@@ -141,8 +141,8 @@ impl Decoupled {
             return Ok(None);
         }
         let headers = self.writer.prepare(&mut self.client, deadline)?;
-        self.witnesses.keep_up(&mut self.client, is_new, deadline);
-        Body::of(part, headers, &mut self.writer, &mut self.client, deadline).map(Some)
+        self.marker_loads.renew(&mut self.client, is_new, deadline);
+        LoadBody::of(part, headers, &mut self.writer, &mut self.client, deadline).map(Some)
     }
 
     /// Whether an earlier request has stored the part with the label `key`. Returns false only with
@@ -152,7 +152,7 @@ impl Decoupled {
         &mut self,
         key: &str,
         first_sent: Duration,
-        deadline: Deadline,
+        deadline: CallDeadline,
     ) -> Result<bool, Error> {
         // Check twice: another lane may have just created the table, and not yet sent its marker
         // load.
@@ -164,8 +164,8 @@ impl Decoupled {
                 LabelState::Visible => return Ok(true),
                 LabelState::Aborted => return Ok(false),
                 _ if self
-                    .witnesses
-                    .has_one_before(&mut self.client, first_sent, deadline)? =>
+                    .marker_loads
+                    .exists_before(&mut self.client, first_sent, deadline)? =>
                 {
                     return Ok(false);
                 }
@@ -180,7 +180,7 @@ impl Decoupled {
 
     /// Returns the state of the label `key`, after waiting for a running load with that label to
     /// end.
-    fn final_state(&mut self, key: &str, deadline: Deadline) -> Result<LabelState, Error> {
+    fn final_state(&mut self, key: &str, deadline: CallDeadline) -> Result<LabelState, Error> {
         let database = self.client.config.database.clone();
         let mut attempt = 0;
         loop {
@@ -188,7 +188,7 @@ impl Decoupled {
                 state @ (LabelState::Visible | LabelState::Aborted | LabelState::Unknown) => {
                     return Ok(state);
                 }
-                _ if self.client.wait_for_another_try(attempt, deadline) => attempt += 1,
+                _ if self.client.wait_before_retry(attempt, deadline) => attempt += 1,
                 state => {
                     return Err(unavailable(format!(
                         "an earlier load with the label {key} is still running, as {state:?}"
@@ -200,15 +200,15 @@ impl Decoupled {
 
     /// Interprets a back end's reply to the load of a part. Succeeds only if the table holds the
     /// part.
-    fn judge(
+    fn check_load_reply(
         &mut self,
         key: &str,
-        body: &Body,
+        body: &LoadBody,
         server: &Endpoint,
-        reply: Reply,
-        deadline: Deadline,
+        reply: DorisReply,
+        deadline: CallDeadline,
     ) -> Result<(), Error> {
-        let Reply::Load(load) = reply else {
+        let DorisReply::Load(load) = reply else {
             return Err(refusal(&reply));
         };
         match load.status.as_str() {
@@ -233,9 +233,9 @@ impl Decoupled {
                 "an earlier load with the label {key} has failed"
             ))),
             _ => {
-                let error = self
-                    .client
-                    .with_bad_rows(load_failure(&load), &load, server, deadline);
+                let error =
+                    self.client
+                        .with_rejected_rows(load_failure(&load), &load, server, deadline);
                 // Bad data, or a load without a transaction, has stored nothing. Any other failure
                 // may have happened after the commit.
                 Err(if error.kind == ErrorKind::BadData || load.txn_id < 0 {

@@ -15,21 +15,21 @@ use weir_sdk::table::changes::Part;
 use weir_sdk::{Batch, Error, Rejection, context};
 
 use crate::changes::check_table;
-use crate::config::Config;
+use crate::config::DorisConfig;
 use crate::headers::field_names;
-use crate::rows::{NO_VALUE, Rows};
-use crate::table::{Column, DELETE_SIGN, Table, is_hidden};
-use crate::value::{Rigour, Speller};
-use read::{Cell, Record};
+use crate::rows::{EncodedRows, NO_VALUE};
+use crate::table::{DELETE_SIGN, DorisColumn, DorisTable, is_hidden};
+use crate::value::{Strictness, ValueWriter};
+use read::{CsvCell, ParsedRecord};
 
 /// Converts JSON or CSV records into JSON lines for one definition of the table.
-pub(crate) struct Encoder {
-    config: Config,
-    slots: Vec<Slot>,
+pub(crate) struct JsonRowEncoder {
+    config: DorisConfig,
+    slots: Vec<ColumnSlot>,
     /// Maps the name of a record's field to its index in `slots`.
-    places: Matcher,
+    matcher: Matcher,
     /// For CSV input, the meaning of each cell of a row, in order. `None` for JSON input.
-    cells: Option<Vec<Cell>>,
+    cells: Option<Vec<CsvCell>>,
     /// The id of the record schema whose types were last copied into the slots.
     schema: Option<u64>,
     /// The load's time zone, if it is a named zone, whose offset can change over the year.
@@ -37,21 +37,25 @@ pub(crate) struct Encoder {
 }
 
 /// A column that the load fills, or a field that an expression in the key `columns` reads.
-struct Slot {
+struct ColumnSlot {
     /// The JSON key under which Doris expects the column's value.
     field: String,
     /// The column's role in a change: key, version, delete mark or plain value.
     part: Part,
-    column: Column,
+    column: DorisColumn,
     /// The type of the record field that fills this column, if the records have a schema.
     kind: Option<Type>,
     /// Whether this key column was added after the records were written. Their rows then have the
     /// column's default, so a record without the field still matches its row.
-    is_newer: bool,
+    is_newer_than_records: bool,
 }
 
-impl Encoder {
-    pub(crate) fn new(table: &Table, config: &Config, zone: Option<&str>) -> Result<Self, Error> {
+impl JsonRowEncoder {
+    pub(crate) fn new(
+        table: &DorisTable,
+        config: &DorisConfig,
+        zone: Option<&str>,
+    ) -> Result<Self, Error> {
         let key = if config.takes_changes() {
             check_table(table, config)?
         } else {
@@ -60,12 +64,12 @@ impl Encoder {
         let listed = field_names(config.columns.as_deref().unwrap_or_default());
         let mut slots = Vec::new();
         for column in &table.columns {
-            let is_it = |name: &String| name.eq_ignore_ascii_case(&column.name);
-            let part = if key.iter().any(is_it) {
+            let is_this_column = |name: &String| name.eq_ignore_ascii_case(&column.name);
+            let part = if key.iter().any(is_this_column) {
                 Part::Key
-            } else if config.version.iter().any(is_it) {
+            } else if config.version.iter().any(is_this_column) {
                 Part::Version
-            } else if config.deleted.iter().any(is_it) {
+            } else if config.deleted.iter().any(is_this_column) {
                 Part::Mark
             } else {
                 Part::Value
@@ -79,12 +83,12 @@ impl Encoder {
                     .find(|name| name.eq_ignore_ascii_case(&column.name)),
             };
             match field {
-                Some(field) => slots.push(Slot {
+                Some(field) => slots.push(ColumnSlot {
                     field: field.to_owned(),
                     part,
                     column: column.clone(),
                     kind: None,
-                    is_newer: false,
+                    is_newer_than_records: false,
                 }),
                 None if part == Part::Value => {}
                 None => {
@@ -102,15 +106,15 @@ impl Encoder {
                 && !is_hidden(name)
                 && config.deleted.as_deref() != Some(name)
         }) {
-            slots.push(Slot {
+            slots.push(ColumnSlot {
                 field: (*name).to_owned(),
                 part: Part::Value,
-                column: Column::default(),
+                column: DorisColumn::default(),
                 kind: None,
-                is_newer: false,
+                is_newer_than_records: false,
             });
         }
-        let places =
+        let matcher =
             Matcher::new(slots.iter().map(|slot| &*slot.field)).with_renamed(&config.renamed);
         let zone = zone
             .filter(|name| name.contains('/'))
@@ -118,7 +122,7 @@ impl Encoder {
         Ok(Self {
             config: config.clone(),
             slots,
-            places,
+            matcher,
             cells: None,
             schema: None,
             zone,
@@ -131,9 +135,13 @@ impl Encoder {
         &mut self,
         schema: Option<&Schema>,
         batch: Batch<'_>,
-    ) -> Result<Rows<'static>, Error> {
-        self.learn(schema);
-        let spellers: Vec<_> = self.slots.iter().map(|slot| self.speller(slot)).collect();
+    ) -> Result<EncodedRows<'static>, Error> {
+        self.apply_schema(schema);
+        let value_writers: Vec<_> = self
+            .slots
+            .iter()
+            .map(|slot| self.value_writer(slot))
+            .collect();
         let mut bytes = Vec::with_capacity(batch.bytes.len() + batch.bytes.len() / 4);
         let mut rejections = Vec::new();
         for (index, record) in batch.values()? {
@@ -142,7 +150,7 @@ impl Encoder {
                 .ok_or_else(|| NO_VALUE.to_owned())
                 .and_then(|record| self.read(record));
             let Err(reason) =
-                read.and_then(|record| self.push_line(&record, &spellers, &mut bytes))
+                read.and_then(|record| self.push_line(&record, &value_writers, &mut bytes))
             else {
                 continue;
             };
@@ -157,7 +165,7 @@ impl Encoder {
                 Some(Err(_)) | None => rejections.push(Rejection { index, reason }),
             }
         }
-        Ok(Rows {
+        Ok(EncodedRows {
             bytes: bytes.into(),
             count: batch.count - rejections.len() as u32,
             rejections,
@@ -166,18 +174,22 @@ impl Encoder {
 
     /// Parses one record, and returns each column with its value. If `warns` is true, also logs a
     /// warning for each value that Doris would round or cut.
-    pub(crate) fn sample<'a>(&self, record: &'a [u8], warns: bool) -> Vec<(&Column, Value<'a>)> {
+    pub(crate) fn sample<'a>(
+        &self,
+        record: &'a [u8],
+        warns: bool,
+    ) -> Vec<(&DorisColumn, Value<'a>)> {
         let values = self
             .read(record)
             .map(|record| record.values)
             .unwrap_or_default();
         if warns {
             for (slot, value) in self.slots.iter().zip(&values) {
-                let speller = Speller {
-                    rigour: Rigour::None,
-                    ..self.speller(slot)
+                let value_writer = ValueWriter {
+                    strictness: Strictness::None,
+                    ..self.value_writer(slot)
                 };
-                speller
+                value_writer
                     .write(&slot.field, &slot.column.kind, value, &mut Vec::new())
                     .ok();
             }
@@ -190,7 +202,7 @@ impl Encoder {
     }
 
     /// Copies the field types of the record schema into the slots, if the schema has changed.
-    fn learn(&mut self, schema: Option<&Schema>) {
+    fn apply_schema(&mut self, schema: Option<&Schema>) {
         let id = schema.map(Schema::id);
         if self.schema == id {
             return;
@@ -200,37 +212,38 @@ impl Encoder {
         let has_key = fields.iter().any(|field| field.key);
         for slot in &mut self.slots {
             slot.kind = None;
-            slot.is_newer = has_key && slot.part == Part::Key && slot.column.default.is_some();
+            slot.is_newer_than_records =
+                has_key && slot.part == Part::Key && slot.column.default.is_some();
         }
-        let places = self
-            .places
+        let indexes = self
+            .matcher
             .pair(&Vec::from_iter(fields.iter().map(|field| &field.name)));
-        for (field, place) in fields.iter().zip(places) {
-            if let Some(slot) = place.and_then(|place| self.slots.get_mut(place)) {
+        for (field, index) in fields.iter().zip(indexes) {
+            if let Some(slot) = index.and_then(|index| self.slots.get_mut(index)) {
                 slot.kind.clone_from(&field.kind);
-                slot.is_newer = false;
+                slot.is_newer_than_records = false;
             }
         }
     }
 
     /// The rules for checking and writing the values of one slot's column.
-    fn speller(&self, slot: &Slot) -> Speller<'_> {
+    fn value_writer(&self, slot: &ColumnSlot) -> ValueWriter<'_> {
         let config = &self.config;
-        let rigour = if context::is_repair() || config.lets_doris_filter() {
+        let strictness = if context::is_repair() || config.lets_doris_filter() {
             // A repair replays records that are already decided, so it must reject none.
-            Rigour::None
+            Strictness::None
         } else if config.exact {
-            Rigour::All
+            Strictness::All
         } else if !config.strict && slot.part == Part::Value {
             // `strict: false` applies only to plain values. An altered key or version would update
             // the wrong row.
-            Rigour::None
+            Strictness::None
         } else if slot.kind.is_some() || config.has_spelling() {
-            Rigour::All
+            Strictness::All
         } else if config.takes_changes() {
-            Rigour::Changes
+            Strictness::Changes
         } else {
-            Rigour::Items
+            Strictness::Items
         };
         let has = |clock| {
             slot.kind.as_ref().is_some_and(|kind| {
@@ -238,10 +251,10 @@ impl Encoder {
             })
         };
         let is_local = has(Clock::Local) && !has(Clock::Utc);
-        Speller {
+        ValueWriter {
             spelling: config.spelling,
             round: &config.round,
-            rigour,
+            strictness,
             zone: self.zone.as_ref(),
             is_local,
         }
@@ -250,14 +263,16 @@ impl Encoder {
     /// Appends a parsed record as one JSON line. An error is the reason for rejecting the record.
     fn push_line(
         &self,
-        record: &Record<'_>,
-        spellers: &[Speller<'_>],
+        record: &ParsedRecord<'_>,
+        value_writers: &[ValueWriter<'_>],
         out: &mut Vec<u8>,
     ) -> Result<(), String> {
         let flag = |is_set: bool| if is_set { "1" } else { "0" };
         out.push(b'{');
-        for ((slot, speller), value) in self.slots.iter().zip(spellers).zip(&record.values) {
-            let Slot { field, column, .. } = slot;
+        for ((slot, value_writer), value) in
+            self.slots.iter().zip(value_writers).zip(&record.values)
+        {
+            let ColumnSlot { field, column, .. } = slot;
             let is_nullable = column
                 .is_nullable
                 .map(|is_nullable| is_nullable || column.is_computed);
@@ -272,7 +287,7 @@ impl Encoder {
                 }
                 // Leave out a key column that is newer than the record, so that Doris uses the
                 // column's default.
-                (_, Value::Missing) if slot.is_newer => {}
+                (_, Value::Missing) if slot.is_newer_than_records => {}
                 (part, Value::Missing) | (part @ (Part::Key | Part::Version), Value::Null) => {
                     part.allow_none(field)?
                 }
@@ -281,7 +296,7 @@ impl Encoder {
                 }
                 _ => {
                     json::write_name(field, out);
-                    speller.write(field, &column.kind, value, out)?;
+                    value_writer.write(field, &column.kind, value, out)?;
                 }
             }
         }

@@ -46,7 +46,7 @@ pub(crate) fn parse(text: &str) -> Result<Endpoint, EndpointError> {
     // Check for credentials first: a password with `/`, `?` or `#` would be parsed as a port and a
     // path.
     if text.contains('@') {
-        return Err(EndpointError::Credentials(hide(text)));
+        return Err(EndpointError::Credentials(hide_credentials(text)));
     }
     let (endpoint, path, query) = split(text)?;
     if query.is_some() {
@@ -114,7 +114,7 @@ pub(crate) fn of_error_log(
 }
 
 /// Percent-encodes the name of a database, a table or a label for use in a URL.
-pub(crate) fn encode(segment: &str) -> String {
+pub(crate) fn encode_segment(segment: &str) -> String {
     utf8_percent_encode(segment, SEGMENT).to_string()
 }
 
@@ -124,7 +124,7 @@ pub(crate) fn authority(text: &str) -> Result<String, EndpointError> {
     if endpoint.prefix.is_empty() {
         Ok(endpoint.authority)
     } else {
-        Err(EndpointError::NotAUrl(hide(text)))
+        Err(EndpointError::NotAUrl(hide_credentials(text)))
     }
 }
 
@@ -135,7 +135,7 @@ fn same_path(found: &str, asked: &str) -> bool {
 /// Splits a URL into its server (without prefix and user info), its path, and its query if that is
 /// not empty.
 fn split(text: &str) -> Result<(Endpoint, String, Option<String>), EndpointError> {
-    let bad = || EndpointError::NotAUrl(hide(text));
+    let bad = || EndpointError::NotAUrl(hide_credentials(text));
     let url = HttpUrl::parse(text.trim()).ok_or_else(bad)?;
     let rest = url.path_and_query().ok_or_else(bad)?;
     let endpoint = Endpoint {
@@ -153,7 +153,7 @@ fn split(text: &str) -> Result<(Endpoint, String, Option<String>), EndpointError
 }
 
 /// Hides everything before the last `@`, for messages.
-fn hide(text: &str) -> String {
+fn hide_credentials(text: &str) -> String {
     match text.rsplit_once('@') {
         Some((_, rest)) => format!("…@{rest}"),
         None => text.to_owned(),
@@ -342,8 +342,8 @@ mod tests {
 
     #[test]
     fn names_are_encoded() {
-        assert_eq!(encode("orders_2"), "orders_2");
-        assert_eq!(encode("a/b c?d"), "a%2Fb%20c%3Fd");
+        assert_eq!(encode_segment("orders_2"), "orders_2");
+        assert_eq!(encode_segment("a/b c?d"), "a%2Fb%20c%3Fd");
         assert_eq!(authority("BE1:8040").unwrap(), "be1:8040");
         assert!(authority("be1:8040/x").is_err());
     }

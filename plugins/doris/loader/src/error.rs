@@ -6,15 +6,15 @@ use std::collections::BTreeSet;
 
 /// The most bytes of text from Doris that go into a message. Doris 2.0 returns very long stack
 /// traces.
-const WORDS_LIMIT: usize = 2_000;
+const MAX_QUOTED_BYTES: usize = 2_000;
 
 /// Shortens text from Doris to one bounded line, and removes credentials from URLs. A front end
 /// includes them when it reports an unreachable master (FE `RestBaseController.java`,
 /// `forwardToMaster`).
-pub(crate) fn words(text: &str) -> String {
-    let mut line = String::with_capacity(text.len().min(WORDS_LIMIT));
+pub(crate) fn sanitize(text: &str) -> String {
+    let mut line = String::with_capacity(text.len().min(MAX_QUOTED_BYTES));
     for word in text.split_whitespace().map(without_user_info) {
-        if line.len() + word.len() > WORDS_LIMIT {
+        if line.len() + word.len() > MAX_QUOTED_BYTES {
             line.push_str(" …");
             break;
         }
@@ -50,17 +50,17 @@ mod tests {
 
     #[test]
     fn words_are_one_bounded_line() {
-        assert_eq!(words("  a\n\tb \r\n c"), "a b c");
+        assert_eq!(sanitize("  a\n\tb \r\n c"), "a b c");
         let long = "word ".repeat(10_000);
-        assert!(words(&long).len() <= WORDS_LIMIT + " …".len());
-        assert!(words(&long).ends_with('…'));
+        assert!(sanitize(&long).len() <= MAX_QUOTED_BYTES + " …".len());
+        assert!(sanitize(&long).ends_with('…'));
     }
 
     #[test]
     fn words_hold_no_credentials() {
         let said = "I/O error on GET request for \"http://root:s3cr%20et@10.0.0.1:8030/api/shop/get_load_state\": Connection refused";
         assert_eq!(
-            words(said),
+            sanitize(said),
             "I/O error on GET request for \"http://…@10.0.0.1:8030/api/shop/get_load_state\": \
              Connection refused"
         );
@@ -69,7 +69,7 @@ mod tests {
             "user 'root@10.0.0.1' (using password: YES)",
             "://",
         ] {
-            assert_eq!(words(said), said);
+            assert_eq!(sanitize(said), said);
         }
     }
 }

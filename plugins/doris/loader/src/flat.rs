@@ -15,16 +15,16 @@ use weir_sdk::formats::json;
 const TEXT_BYTES: usize = 32;
 /// The number of bytes that are searched for delimiters at once: one for each bit of a `u64`.
 const BLOCK_BYTES: usize = 64;
-const MARKS: [u8; 3] = *b",}\n";
+const DELIMITERS: [u8; 3] = *b",}\n";
 
 /// The text that must begin at one delimiter of a line, padded with zeros.
-struct Expected {
+struct ExpectedText {
     text: [u8; TEXT_BYTES],
     /// Has all bits set in the bytes of `text` that are not padding.
     mask: [u8; TEXT_BYTES],
 }
 
-impl Expected {
+impl ExpectedText {
     fn new(wanted: &[u8]) -> Option<Self> {
         let mut text = [0; TEXT_BYTES];
         let mut mask = [0; TEXT_BYTES];
@@ -40,13 +40,13 @@ impl Expected {
 #[inline(never)]
 #[cfg_attr(target_family = "wasm", target_feature(enable = "simd128"))]
 pub(crate) fn skip_lines<'a>(first: &[u8], lines: &'a [u8]) -> (usize, &'a [u8]) {
-    let Some(all) = learn(first) else {
+    let Some(all) = expected_texts(first) else {
         return (0, lines);
     };
     let mut count = 0;
     let mut done = 0;
     let mut start = 0;
-    let mut due = all.as_slice();
+    let mut pending = all.as_slice();
     'blocks: while let Some(block) = lines
         .get(start..)
         .and_then(<[u8]>::first_chunk::<{ BLOCK_BYTES + TEXT_BYTES }>)
@@ -54,20 +54,20 @@ pub(crate) fn skip_lines<'a>(first: &[u8], lines: &'a [u8]) -> (usize, &'a [u8])
         let Some(searched) = block.first_chunk() else {
             break;
         };
-        let mut marks = vector::marks(searched);
-        while marks != 0 {
-            let at = marks.trailing_zeros() as usize;
-            marks &= marks - 1;
-            match (due, block.get(at..).and_then(<[u8]>::first_chunk)) {
+        let mut delimiters = vector::delimiters(searched);
+        while delimiters != 0 {
+            let at = delimiters.trailing_zeros() as usize;
+            delimiters &= delimiters - 1;
+            match (pending, block.get(at..).and_then(<[u8]>::first_chunk)) {
                 ([expected, later @ ..], Some(found)) if vector::is_at(expected, found) => {
-                    due = later
+                    pending = later
                 }
                 _ => break 'blocks,
             }
-            if due.is_empty() {
+            if pending.is_empty() {
                 count += 1;
                 done = start + at + 1;
-                due = &all;
+                pending = &all;
             }
         }
         start += BLOCK_BYTES;
@@ -77,7 +77,7 @@ pub(crate) fn skip_lines<'a>(first: &[u8], lines: &'a [u8]) -> (usize, &'a [u8])
 
 /// Returns the expected text for each delimiter of `line`. The text for the line feed extends to
 /// the first value of the next line. Returns `None` if the line does not suit this fast path.
-fn learn(line: &[u8]) -> Option<Vec<Expected>> {
+fn expected_texts(line: &[u8]) -> Option<Vec<ExpectedText>> {
     let mut texts = Vec::new();
     let mut done = 0;
     for (key, value) in json::members(line).ok()? {
@@ -91,7 +91,7 @@ fn learn(line: &[u8]) -> Option<Vec<Expected>> {
         .iter()
         .copied()
         .chain([line.get(done..)?, &[b"\n", *opening].concat()])
-        .map(Expected::new)
+        .map(ExpectedText::new)
         .collect()
 }
 
@@ -103,7 +103,7 @@ mod vector {
         v128_xor,
     };
 
-    use super::{BLOCK_BYTES, Expected, MARKS, TEXT_BYTES};
+    use super::{BLOCK_BYTES, DELIMITERS, ExpectedText, TEXT_BYTES};
 
     #[inline]
     #[target_feature(enable = "simd128")]
@@ -119,12 +119,12 @@ mod vector {
 
     #[inline]
     #[target_feature(enable = "simd128")]
-    pub(super) fn marks(block: &[u8; BLOCK_BYTES]) -> u64 {
+    pub(super) fn delimiters(block: &[u8; BLOCK_BYTES]) -> u64 {
         let bits = |at| {
-            let is = |mark| u8x16_eq(load(block, at), u8x16_splat(mark));
+            let is = |delimiter| u8x16_eq(load(block, at), u8x16_splat(delimiter));
             u64::from(u8x16_bitmask(v128_or(
-                v128_or(is(MARKS[0]), is(MARKS[1])),
-                is(MARKS[2]),
+                v128_or(is(DELIMITERS[0]), is(DELIMITERS[1])),
+                is(DELIMITERS[2]),
             ))) << at
         };
         bits(0) | bits(16) | bits(32) | bits(48)
@@ -132,7 +132,7 @@ mod vector {
 
     #[inline]
     #[target_feature(enable = "simd128")]
-    pub(super) fn is_at(expected: &Expected, found: &[u8; TEXT_BYTES]) -> bool {
+    pub(super) fn is_at(expected: &ExpectedText, found: &[u8; TEXT_BYTES]) -> bool {
         let differences = |at| {
             v128_and(
                 v128_xor(load(found, at), load(&expected.text, at)),
@@ -146,16 +146,15 @@ mod vector {
 /// A byte-by-byte replacement for the SIMD functions, for tests on the native target.
 #[cfg(not(target_family = "wasm"))]
 mod vector {
-    use super::{BLOCK_BYTES, Expected, MARKS, TEXT_BYTES};
+    use super::{BLOCK_BYTES, DELIMITERS, ExpectedText, TEXT_BYTES};
 
-    pub(super) fn marks(block: &[u8; BLOCK_BYTES]) -> u64 {
-        block
-            .iter()
-            .rev()
-            .fold(0, |bits, byte| bits << 1 | u64::from(MARKS.contains(byte)))
+    pub(super) fn delimiters(block: &[u8; BLOCK_BYTES]) -> u64 {
+        block.iter().rev().fold(0, |bits, byte| {
+            bits << 1 | u64::from(DELIMITERS.contains(byte))
+        })
     }
 
-    pub(super) fn is_at(expected: &Expected, found: &[u8; TEXT_BYTES]) -> bool {
+    pub(super) fn is_at(expected: &ExpectedText, found: &[u8; TEXT_BYTES]) -> bool {
         found
             .iter()
             .zip(expected.mask)

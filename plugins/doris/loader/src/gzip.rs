@@ -6,9 +6,9 @@ use flate2::write::GzEncoder;
 use weir_sdk::Error;
 use weir_sdk::error::broken;
 
-pub(crate) struct Gzip(GzEncoder<Vec<u8>>);
+pub(crate) struct GzipStream(GzEncoder<Vec<u8>>);
 
-impl Gzip {
+impl GzipStream {
     pub(crate) fn new() -> Self {
         Self(GzEncoder::new(Vec::new(), flate2::Compression::fast()))
     }
@@ -30,6 +30,6 @@ impl Gzip {
 }
 
 /// A copy of `headers` with the header that tells Doris that the body is compressed with gzip.
-pub(crate) fn announced(headers: &[(String, String)]) -> Vec<(String, String)> {
+pub(crate) fn with_header(headers: &[(String, String)]) -> Vec<(String, String)> {
     [headers, &[("compress_type".into(), "gz".into())]].concat()
 }

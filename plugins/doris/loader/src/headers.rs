@@ -7,9 +7,9 @@
 use weir_sdk::error::refused;
 use weir_sdk::{Error, Format};
 
-use crate::config::{Config, check_value};
-use crate::csv::{self, Fields};
-use crate::table::{Column, DELETE_SIGN, Table};
+use crate::config::{DorisConfig, check_value};
+use crate::csv::{self, CsvLayout};
+use crate::table::{DELETE_SIGN, DorisColumn, DorisTable};
 
 /// The encoding of a record in the body.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -28,7 +28,7 @@ const CSV_HEADERS: [&str; 3] = ["column_separator", "enclose", "escape"];
 
 impl RowFormat {
     /// Chooses the row format. Fails for input formats without fields.
-    pub(crate) fn of(format: Format, config: &Config) -> Result<Self, Error> {
+    pub(crate) fn of(format: Format, config: &DorisConfig) -> Result<Self, Error> {
         match format {
             Format::Json => Ok(Self::Json),
             Format::Csv if CSV_HEADERS.iter().any(|name| config.gives_header(name)) => {
@@ -54,7 +54,7 @@ impl RowFormat {
 /// The headers that all loads of this sink share. The label, the credentials and the time zone are
 /// added later. `header` has the column names of CSV input.
 pub(crate) fn load_headers(
-    config: &Config,
+    config: &DorisConfig,
     format: RowFormat,
     header: &[String],
 ) -> Result<Vec<(String, String)>, Error> {
@@ -122,7 +122,7 @@ pub(crate) fn load_headers(
 
 /// Refuses headers that Doris would ignore silently, and so store wrong rows (FE
 /// `NereidsStreamLoadPlanner.java`, `NereidsLoadScanProvider.java`).
-fn refuse_ignored_headers(config: &Config, columns: Option<&str>) -> Result<(), Error> {
+fn refuse_ignored_headers(config: &DorisConfig, columns: Option<&str>) -> Result<(), Error> {
     if config.updates_fixed_columns() && columns.is_none() {
         return Err(refused(
             "a partial update needs the key `columns`; without it, Doris erases every column that \
@@ -177,7 +177,7 @@ pub(crate) fn named(columns: &[String]) -> &[String] {
 
 /// Derives the CSV field layout from the sink's `columns` if that is a list of names, else from the
 /// header, else from the table's column order.
-pub(crate) fn fields(header: &[String], config: &Config, table: &Table) -> Fields {
+pub(crate) fn fields(header: &[String], config: &DorisConfig, table: &DorisTable) -> CsvLayout {
     let mapped = config.columns.as_deref().map(|columns| {
         columns
             .split(',')
@@ -186,7 +186,7 @@ pub(crate) fn fields(header: &[String], config: &Config, table: &Table) -> Field
     });
     let names = match &mapped {
         Some(names) if names.iter().any(|name| name.contains(['=', '(', ')'])) => {
-            return Fields::default();
+            return CsvLayout::default();
         }
         Some(names) => names.clone(),
         None => named(header).iter().map(String::as_str).collect(),
@@ -196,13 +196,13 @@ pub(crate) fn fields(header: &[String], config: &Config, table: &Table) -> Field
     } else {
         header.len() - named(header).len()
     };
-    let by_name = |name: &&str| table.column(name).is_some_and(Column::is_no_text);
+    let by_name = |name: &&str| table.column(name).is_some_and(DorisColumn::is_non_text);
     let empty_is_null = if names.is_empty() {
-        table.columns.iter().map(Column::is_no_text).collect()
+        table.columns.iter().map(DorisColumn::is_non_text).collect()
     } else {
         names.iter().map(by_name).collect()
     };
-    Fields {
+    CsvLayout {
         unnamed,
         empty_is_null,
     }
@@ -210,7 +210,11 @@ pub(crate) fn fields(header: &[String], config: &Config, table: &Table) -> Field
 
 /// The value of the header `columns`: the key `columns` if it is set, or else the quoted names of
 /// the CSV header `given`.
-fn columns(config: &Config, format: RowFormat, given: &[String]) -> Result<Option<String>, Error> {
+fn columns(
+    config: &DorisConfig,
+    format: RowFormat,
+    given: &[String],
+) -> Result<Option<String>, Error> {
     if config.columns.is_some() {
         return Ok(config.columns.clone());
     }
@@ -279,8 +283,8 @@ mod tests {
     use super::*;
     use weir_sdk::ErrorKind;
 
-    fn config(more: &str) -> Config {
-        Config::parse(&format!(
+    fn config(more: &str) -> DorisConfig {
+        DorisConfig::parse(&format!(
             r#"{{"fe":["http://fe:8030"],"database":"d","table":"t","user":"root"{more}}}"#
         ))
         .unwrap()

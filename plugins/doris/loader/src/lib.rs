@@ -38,7 +38,7 @@ mod zone;
 
 pub use config::Keys;
 pub use decoupled::Decoupled;
-pub use load::Load;
+pub use load::StreamLoad;
 pub use two_phase::TwoPhase;
 
 const NEEDS: &[(&str, &str)] = &[(

@@ -9,13 +9,13 @@ use weir_sdk::error::{conflict, unavailable};
 use weir_sdk::http::{Endpoint, Response, Transport, TransportError, Upload, Written};
 use weir_sdk::{Error, ErrorKind, Prepared};
 
-use crate::client::{Client, Deadline};
-use crate::error::words;
-use crate::gzip::{self, Gzip};
+use crate::client::{CallDeadline, DorisClient};
+use crate::error::sanitize;
+use crate::gzip::{self, GzipStream};
 use crate::prepared::prepared;
-use crate::reply::{LabelState, LoadReply, Reply};
+use crate::reply::{DorisReply, LabelState, LoadReply};
 use crate::verdict::{load_failure, refusal};
-pub(crate) use start::Start;
+pub(crate) use start::LoadStart;
 
 /// How long to wait for Doris's response after it has stopped accepting a load's body.
 const EARLY_RESPONSE_WAIT: Duration = Duration::from_secs(2);
@@ -33,47 +33,47 @@ const SMALL_BYTES: usize = 4 * 1024;
 /// write becomes an HTTP chunk.
 const SMALL_IN_A_ROW: u32 = 4;
 /// The size at which the buffer of small batches is sent.
-const COLLECTED_BYTES: usize = 256 * 1024;
+const BUFFER_BYTES: usize = 256 * 1024;
 /// The time since the last write after which the next batch flushes the buffer of small batches, so
 /// that a slow load does not look idle to Doris.
-const COLLECTED_MS: u64 = 100;
+const BUFFER_MS: u64 = 100;
 
 /// An open Stream Load request with two-phase commit, whose body is still being sent.
-pub struct Load<U> {
+pub struct StreamLoad<U> {
     label: String,
     server: Endpoint,
     upload: U,
-    gzip: Option<Gzip>,
+    gzip: Option<GzipStream>,
     /// The number of rows so far, which must match the count in Doris's reply.
     rows: u64,
     /// The number of bytes sent so far, after compression.
     bytes: u64,
     small_in_a_row: u32,
     /// The buffer of small batches that have not been sent yet.
-    collected: Vec<u8>,
+    buffered: Vec<u8>,
     /// The deadline of the call that wrote last. Each deadline lies a fixed time after the start of
     /// its call, so comparing two of them measures time without reading the clock.
-    written: Deadline,
+    written: CallDeadline,
 }
 
-impl<T: Transport> Client<T> {
+impl<T: Transport> DorisClient<T> {
     /// Begins a two-phase load.
     pub(crate) fn begin_stream(
         &mut self,
         label: &str,
         headers: &[(String, String)],
-        deadline: Deadline,
-    ) -> Result<Load<T::Upload>, Error> {
-        let gzip = self.compresses.then(Gzip::new);
+        deadline: CallDeadline,
+    ) -> Result<StreamLoad<T::Upload>, Error> {
+        let gzip = self.compresses.then(GzipStream::new);
         let all = if self.compresses {
-            gzip::announced(headers)
+            gzip::with_header(headers)
         } else {
             headers.to_vec()
         };
         match self.start_load(label, &all, deadline)? {
-            (server, Start::Accepted(upload)) => {
+            (server, LoadStart::Accepted(upload)) => {
                 let label = label.to_owned();
-                Ok(Load {
+                Ok(StreamLoad {
                     label,
                     server,
                     upload,
@@ -81,18 +81,20 @@ impl<T: Transport> Client<T> {
                     rows: 0,
                     bytes: 0,
                     small_in_a_row: 0,
-                    collected: Vec::new(),
+                    buffered: Vec::new(),
                     written: deadline,
                 })
             }
-            (_, Start::Answered(response)) if self.stops_compressing(&Reply::of(&response)) => {
+            (_, LoadStart::Answered(response))
+                if self.disable_compression_if_refused(&DorisReply::of(&response)) =>
+            {
                 self.begin_stream(label, headers, deadline)
             }
-            (server, Start::Answered(response)) => {
+            (server, LoadStart::Answered(response)) => {
                 Err(self.refused_load(&response, &server, deadline))
             }
-            (_, Start::Broken(error)) => {
-                Err(self.unclear(label, &error.to_string(), true, deadline))
+            (_, LoadStart::Broken(error)) => {
+                Err(self.unknown_outcome(label, &error.to_string(), true, deadline))
             }
         }
     }
@@ -101,11 +103,11 @@ impl<T: Transport> Client<T> {
     /// load.
     pub(crate) fn write_rows(
         &mut self,
-        mut load: Load<T::Upload>,
+        mut load: StreamLoad<T::Upload>,
         bytes: &[u8],
         rows: u32,
-        deadline: Deadline,
-    ) -> Result<Load<T::Upload>, Error> {
+        deadline: CallDeadline,
+    ) -> Result<StreamLoad<T::Upload>, Error> {
         load.rows += u64::from(rows);
         load.small_in_a_row = if bytes.len() < SMALL_BYTES {
             load.small_in_a_row.saturating_add(1)
@@ -113,39 +115,39 @@ impl<T: Transport> Client<T> {
             0
         };
         if load.small_in_a_row <= SMALL_IN_A_ROW {
-            load = self.write_collected(load, deadline)?;
+            load = self.flush_buffer(load, deadline)?;
             return self.write(load, bytes, deadline);
         }
-        load.collected.extend_from_slice(bytes);
-        let is_due = load.collected.len() >= COLLECTED_BYTES
-            || deadline.work_until_ms() >= load.written.work_until_ms() + COLLECTED_MS;
+        load.buffered.extend_from_slice(bytes);
+        let is_due = load.buffered.len() >= BUFFER_BYTES
+            || deadline.work_until_ms() >= load.written.work_until_ms() + BUFFER_MS;
         if is_due {
-            self.write_collected(load, deadline)
+            self.flush_buffer(load, deadline)
         } else {
             Ok(load)
         }
     }
 
-    fn write_collected(
+    fn flush_buffer(
         &mut self,
-        mut load: Load<T::Upload>,
-        deadline: Deadline,
-    ) -> Result<Load<T::Upload>, Error> {
-        let collected = std::mem::take(&mut load.collected);
-        if collected.is_empty() {
+        mut load: StreamLoad<T::Upload>,
+        deadline: CallDeadline,
+    ) -> Result<StreamLoad<T::Upload>, Error> {
+        let buffered = std::mem::take(&mut load.buffered);
+        if buffered.is_empty() {
             Ok(load)
         } else {
-            self.write(load, &collected, deadline)
+            self.write(load, &buffered, deadline)
         }
     }
 
     /// Sends bytes of the load's body. Fails if Doris has already responded, or has stalled.
     fn write(
         &mut self,
-        mut load: Load<T::Upload>,
+        mut load: StreamLoad<T::Upload>,
         bytes: &[u8],
-        deadline: Deadline,
-    ) -> Result<Load<T::Upload>, Error> {
+        deadline: CallDeadline,
+    ) -> Result<StreamLoad<T::Upload>, Error> {
         if load.upload.ended() {
             return Err(self.early_end(load, deadline));
         }
@@ -172,14 +174,14 @@ impl<T: Transport> Client<T> {
     /// Ends the load's body, checks Doris's reply, and returns the prepared transaction.
     pub(crate) fn finish_load(
         &mut self,
-        load: Load<T::Upload>,
-        deadline: Deadline,
+        load: StreamLoad<T::Upload>,
+        deadline: CallDeadline,
     ) -> Result<Prepared, Error> {
-        let mut load = self.write_collected(load, deadline)?;
+        let mut load = self.flush_buffer(load, deadline)?;
         if let Some(gzip) = load.gzip.take() {
             load = self.write(load, &gzip.end()?, deadline)?;
         }
-        let Load {
+        let StreamLoad {
             label,
             upload,
             rows,
@@ -190,10 +192,15 @@ impl<T: Transport> Client<T> {
         let response = match upload.finish(deadline.work_until_ms()) {
             Ok(response) => response,
             Err(error) => {
-                return Err(self.unclear(&label, &broke_off(&error, bytes), false, deadline));
+                return Err(self.unknown_outcome(
+                    &label,
+                    &describe_broken_load(&error, bytes),
+                    false,
+                    deadline,
+                ));
             }
         };
-        let Reply::Load(reply) = Reply::of(&response) else {
+        let DorisReply::Load(reply) = DorisReply::of(&response) else {
             return Err(self.refused_load(&response, &server, deadline));
         };
         let prepared = prepared(
@@ -204,17 +211,17 @@ impl<T: Transport> Client<T> {
             self.config.may_drop(),
         );
         prepared.map_err(|error| {
-            self.with_bad_rows(error, &reply, &server, deadline)
+            self.with_rejected_rows(error, &reply, &server, deadline)
                 .while_doing(&format!("load {label} at {}", server.authority))
         })
     }
 
     /// The error for a load that ended before its body was complete.
-    fn early_end(&mut self, load: Load<T::Upload>, deadline: Deadline) -> Error {
+    fn early_end(&mut self, load: StreamLoad<T::Upload>, deadline: CallDeadline) -> Error {
         let until_ms = deadline
             .work_until_ms()
             .min(self.transport.now_ms() + EARLY_RESPONSE_WAIT.as_millis() as u64);
-        let Load {
+        let StreamLoad {
             label,
             upload,
             server,
@@ -223,30 +230,39 @@ impl<T: Transport> Client<T> {
         } = load;
         match upload.early_response(until_ms) {
             Ok(response) => self.refused_load(&response, &server, deadline),
-            Err(error) => self.unclear(&label, &broke_off(&error, bytes), true, deadline),
+            Err(error) => {
+                self.unknown_outcome(&label, &describe_broken_load(&error, bytes), true, deadline)
+            }
         }
         .while_doing(&format!("load {label} at {}", server.authority))
     }
 
     /// Converts an early or unexpected response into an error.
-    fn refused_load(&self, response: &Response, server: &Endpoint, deadline: Deadline) -> Error {
-        match Reply::of(response) {
-            Reply::Load(load) if load.status == "Success" => {
+    fn refused_load(
+        &self,
+        response: &Response,
+        server: &Endpoint,
+        deadline: CallDeadline,
+    ) -> Error {
+        match DorisReply::of(response) {
+            DorisReply::Load(load) if load.status == "Success" => {
                 unavailable("Doris ended the load before its last record was sent")
                     .with_code(load.status.clone())
             }
-            Reply::Load(load) => self.with_bad_rows(load_failure(&load), &load, server, deadline),
+            DorisReply::Load(load) => {
+                self.with_rejected_rows(load_failure(&load), &load, server, deadline)
+            }
             other => refusal(&other),
         }
     }
 
     /// Adds the first rejected rows to the error, if the error log is available.
-    pub(crate) fn with_bad_rows(
+    pub(crate) fn with_rejected_rows(
         &self,
         mut error: Error,
         load: &LoadReply,
         server: &Endpoint,
-        deadline: Deadline,
+        deadline: CallDeadline,
     ) -> Error {
         if error.kind != ErrorKind::BadData || load.error_url.is_empty() {
             return error;
@@ -259,7 +275,7 @@ impl<T: Transport> Client<T> {
                 .lines()
                 .filter(|line| !line.trim().is_empty())
                 .take(ERROR_LOG_LINES)
-                .map(words)
+                .map(sanitize)
                 .collect();
             error
                 .message
@@ -276,19 +292,25 @@ impl<T: Transport> Client<T> {
     /// The error for a load that got no response. The label's state decides whether it is
     /// retriable. If `writing` is true, the body was incomplete, so a prepared transaction with
     /// this label is a conflict.
-    fn unclear(&mut self, label: &str, said: &str, writing: bool, deadline: Deadline) -> Error {
+    fn unknown_outcome(
+        &mut self,
+        label: &str,
+        cause: &str,
+        writing: bool,
+        deadline: CallDeadline,
+    ) -> Error {
         let database = self.config.database.clone();
         match self.label_state(&database, label, deadline) {
             Ok(state @ (LabelState::Committed | LabelState::Visible)) => conflict(format!(
-                "{said}; and Doris has label {label} as {state:?}, although Weir never decided to \
-                 commit it"
+                "{cause}; and Doris has label {label} as {state:?}, although Weir never decided \
+                 to commit it"
             )),
             Ok(state @ LabelState::Precommitted) if writing => conflict(format!(
-                "{said}; and Doris has label {label} as {state:?} before its load has ended"
+                "{cause}; and Doris has label {label} as {state:?} before its load has ended"
             )),
-            Ok(state) => unavailable(format!("{said}; Doris has label {label} as {state:?}")),
+            Ok(state) => unavailable(format!("{cause}; Doris has label {label} as {state:?}")),
             Err(error) => unavailable(format!(
-                "{said}; and the label's state cannot be queried: {}",
+                "{cause}; and the label's state cannot be queried: {}",
                 error.message
             )),
         }
@@ -296,7 +318,7 @@ impl<T: Transport> Client<T> {
 }
 
 /// Describes a load that ended without a response, with a hint if it may have hit the size limit.
-fn broke_off(error: &TransportError, bytes: u64) -> String {
+fn describe_broken_load(error: &TransportError, bytes: u64) -> String {
     if bytes < OLD_LOAD_LIMIT {
         return error.to_string();
     }

@@ -17,12 +17,12 @@ const MAX_UNKNOWN_KEYS: usize = 100;
 /// more than it saves.
 const MIN_FLAT_BYTES: usize = 16 * 1024;
 
-pub(crate) const BEHIND_OBJECT: &str = "the record has text after its first JSON object, which \
+pub(crate) const TRAILING_TEXT: &str = "the record has text after its first JSON object, which \
                                         Doris would drop; give each object a record of its own";
 
 /// Checks the JSON lines of one writer for unknown keys and for text after the object.
 #[derive(Debug, Default)]
-pub(crate) struct Objects {
+pub(crate) struct JsonLineChecker {
     /// The JSON keys that Doris reads. The set is empty if keys are not checked.
     known: BTreeSet<String>,
     unknown_fields: UnknownFields,
@@ -32,13 +32,13 @@ pub(crate) struct Objects {
     /// The unknown keys seen so far, up to [`MAX_UNKNOWN_KEYS`].
     unknown: BTreeSet<String>,
     /// The unknown keys that have not been reported yet. The caller empties the list.
-    pub(crate) news: Vec<String>,
+    pub(crate) new_unknown_keys: Vec<String>,
     /// A JSON key that differs from a column only in case, and that column. The caller takes the
     /// pair out to report it.
     pub(crate) other_case: Option<(String, String)>,
 }
 
-impl Objects {
+impl JsonLineChecker {
     pub(crate) fn new(known: BTreeSet<String>, unknown_fields: UnknownFields) -> Self {
         Self {
             known,
@@ -80,8 +80,8 @@ impl Objects {
     /// line.
     fn check_line(&mut self, line: &[u8]) -> Result<(), String> {
         let Ok(members) = json::members(line) else {
-            return if has_text_behind(line) {
-                Err(BEHIND_OBJECT.into())
+            return if has_trailing_text(line) {
+                Err(TRAILING_TEXT.into())
             } else {
                 Ok(())
             };
@@ -94,7 +94,7 @@ impl Objects {
         {
             first_unknown.get_or_insert(key);
             if self.unknown.len() < MAX_UNKNOWN_KEYS && self.unknown.insert(key.to_string()) {
-                self.news.push(key.to_string());
+                self.new_unknown_keys.push(key.to_string());
             }
             let is_filled = |column: &str| members.iter().any(|(key, _)| key == column);
             if let Some(column) = self
@@ -118,7 +118,7 @@ impl Objects {
 }
 
 /// Whether `line` begins with a valid JSON object, and has more than white space after it.
-pub(crate) fn has_text_behind(line: &[u8]) -> bool {
+pub(crate) fn has_trailing_text(line: &[u8]) -> bool {
     let mut values = serde_json::Deserializer::from_slice(line).into_iter::<IgnoredAny>();
     line.trim_ascii_start().starts_with(b"{")
         && matches!(values.next(), Some(Ok(_)))

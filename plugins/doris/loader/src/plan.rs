@@ -10,38 +10,38 @@ use weir_sdk::formats::time::Parts;
 use weir_sdk::schema::{self, Schema};
 use weir_sdk::{Batch, Error};
 
-use crate::catalogue::Catalogue;
-use crate::config::{Config, ConfigError};
-use crate::csv::Fields;
-use crate::encoder::Encoder;
+use crate::catalogue::TableCatalogue;
+use crate::config::{DorisConfig, DorisConfigError};
+use crate::csv::CsvLayout;
+use crate::encoder::JsonRowEncoder;
 use crate::error::warn_once;
 use crate::headers::{RowFormat, field_names, fields, load_headers, named};
-use crate::objects::Objects;
-use crate::rows::{Rows, ends_of, rows};
-use crate::table::{Table, is_hidden};
+use crate::objects::JsonLineChecker;
+use crate::rows::{EncodedRows, ends_of, rows};
+use crate::table::{DorisTable, is_hidden};
 use crate::zone;
 
 /// The headers and the encoding of loads, for one definition of the table. The writer makes a new
 /// plan when the table changes.
-pub(crate) struct Plan {
+pub(crate) struct LoadPlan {
     pub(crate) headers: Vec<(String, String)>,
-    pub(crate) objects: Objects,
+    pub(crate) line_checker: JsonLineChecker,
     format: RowFormat,
     /// The encoder for the encoding path. It is `None` if only Doris knows which field fills which
     /// column.
-    encoder: Option<Encoder>,
+    encoder: Option<JsonRowEncoder>,
     /// Whether all records go through the encoder. Otherwise only JSON records with a schema do.
     encodes_all: bool,
     /// The CSV header that was last checked against the table.
     header: Option<Vec<String>>,
-    fields: Fields,
+    fields: CsvLayout,
     /// Whether the load's time zone depends on the version of Doris, because no header sets it.
     has_uncertain_zone: bool,
 }
 
 /// Whether the encoder can be used: the sink can tell which column each field fills, and the
 /// configuration allows sending the records as JSON.
-fn can_encode(format: RowFormat, config: &Config) -> bool {
+fn can_encode(format: RowFormat, config: &DorisConfig) -> bool {
     match &config.columns {
         _ if config.takes_changes() => true,
         columns if format.is_csv() => columns.is_none() && !config.keeps_csv(),
@@ -51,7 +51,7 @@ fn can_encode(format: RowFormat, config: &Config) -> bool {
 
 /// Whether the configuration sends all records through the encoder, whatever the table's columns
 /// are.
-pub(crate) fn always_encodes(format: RowFormat, config: &Config) -> bool {
+pub(crate) fn always_encodes(format: RowFormat, config: &DorisConfig) -> bool {
     let has_typed_cells =
         format.is_csv() && !config.lets_doris_filter() && !schema::table::declared().is_empty();
     can_encode(format, config)
@@ -62,31 +62,31 @@ pub(crate) fn always_encodes(format: RowFormat, config: &Config) -> bool {
 pub(crate) fn check_config(
     format: RowFormat,
     header: &[String],
-    config: &Config,
+    config: &DorisConfig,
 ) -> Result<(), Error> {
     if config.has_rules_for_values() && !can_encode(format, config) {
-        return Err(refused(ConfigError::ValuesWithMapping));
+        return Err(refused(DorisConfigError::ValuesWithMapping));
     }
     load_headers(config, format, header).map(drop)
 }
 
-impl Plan {
+impl LoadPlan {
     pub(crate) fn new(
         format: RowFormat,
         header: &[String],
-        catalogue: &Catalogue,
-        config: &Config,
+        catalogue: &TableCatalogue,
+        config: &DorisConfig,
     ) -> Result<Self, Error> {
-        let Catalogue {
+        let TableCatalogue {
             table,
             zone: cluster,
             ..
         } = catalogue;
-        let zone = zone::of_loads(config, table, cluster.as_deref())?;
+        let zone = zone::for_loads(config, table, cluster.as_deref())?;
         let has_hidden = !config.takes_changes() && header.iter().any(|name| is_hidden(name));
         let has_encoder = can_encode(format, config) && !table.columns.is_empty() && !has_hidden;
         let encoder = has_encoder
-            .then(|| Encoder::new(table, config, zone))
+            .then(|| JsonRowEncoder::new(table, config, zone))
             .transpose()?;
         let names = table.respell(header, config);
         let has_nested = table.columns.iter().any(|column| column.kind.is_nested())
@@ -108,7 +108,10 @@ impl Plan {
         }
         let mut plan = Self {
             headers,
-            objects: Objects::new(table.known_names(format, config), config.unknown_fields),
+            line_checker: JsonLineChecker::new(
+                table.known_names(format, config),
+                config.unknown_fields,
+            ),
             format,
             encoder,
             encodes_all,
@@ -126,8 +129,8 @@ impl Plan {
     pub(crate) fn set_header(
         &mut self,
         header: &[String],
-        table: &Table,
-        config: &Config,
+        table: &DorisTable,
+        config: &DorisConfig,
     ) -> Result<(), Error> {
         if !self.format.is_csv() || self.header.as_deref() == Some(header) {
             return Ok(());
@@ -161,7 +164,7 @@ impl Plan {
         &mut self,
         schema: Option<&Schema>,
         batch: Batch<'a>,
-    ) -> Result<Rows<'a>, Error> {
+    ) -> Result<EncodedRows<'a>, Error> {
         let is_json = !self.format.is_csv();
         let mut rows = match &mut self.encoder {
             Some(encoder) if self.encodes_all || (is_json && schema.is_some()) => encoder.rows(
@@ -174,7 +177,7 @@ impl Plan {
             _ => rows(self.format, &self.fields, batch)?,
         };
         if is_json {
-            rows.reject_lines(self.objects.check(&rows.bytes))?;
+            rows.reject_lines(self.line_checker.check(&rows.bytes))?;
         }
         Ok(rows)
     }
@@ -195,7 +198,7 @@ impl Plan {
         for (column, value) in encoder.sample(first_record, is_fast) {
             let name = &column.name;
             match value {
-                Value::Boolean(_) if is_fast && !column.is_no_text() && !name.is_empty() => {
+                Value::Boolean(_) if is_fast && !column.is_non_text() && !name.is_empty() => {
                     warn_once(format!(
                         "Doris stores true and false as 1 and 0 in the text column {name}; \
                          `exact: true` keeps the words"
@@ -222,7 +225,7 @@ fn has_zone(text: &str) -> bool {
 
 /// Refuses a column name with a dot in the header `columns`. Since April 2025, Doris matches no
 /// column to such a name, and stores NULL.
-fn refuse_dots(headers: &[(String, String)], table: &Table) -> Result<(), Error> {
+fn refuse_dots(headers: &[(String, String)], table: &DorisTable) -> Result<(), Error> {
     let mut names = headers
         .iter()
         .filter(|(key, _)| key == "columns")

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use weir_sdk::error::{bad_data, broken, conflict, refused};
 use weir_sdk::{Error, Prepared};
 
-use crate::error::words;
+use crate::error::sanitize;
 use crate::reply::LoadReply;
 use crate::verdict::load_failure;
 
@@ -51,7 +51,7 @@ impl Handle {
 
 /// The kinds of rows that the configuration allows Doris to drop from a load.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct MayDrop {
+pub(crate) struct AllowedDrops {
     /// Whether Doris may drop rows that do not fit the table, because `max_filter_ratio` is above
     /// 0.
     pub(crate) filtered: bool,
@@ -65,7 +65,7 @@ pub(crate) fn prepared(
     database: &str,
     label: &str,
     rows_sent: u64,
-    may_drop: MayDrop,
+    may_drop: AllowedDrops,
 ) -> Result<Prepared, Error> {
     if load.status != "Success" {
         return Err(load_failure(load));
@@ -100,14 +100,14 @@ pub(crate) fn prepared(
 pub(crate) fn check_counts(
     load: &LoadReply,
     rows_sent: u64,
-    may_drop: MayDrop,
+    may_drop: AllowedDrops,
 ) -> Result<(), Error> {
     if load.number_filtered_rows > 0 && !may_drop.filtered {
         return Err(bad_data(format!(
             "Doris dropped {} of {} rows{}",
             load.number_filtered_rows,
             load.number_total_rows,
-            first(load)
+            first_error(load)
         )));
     }
     // Doris reports `Success` even with unselected rows (BE `vtablet_finder.cpp`, `is_mutable`).
@@ -141,11 +141,11 @@ pub(crate) fn check_counts(
 }
 
 /// Doris's message about the first bad row, as a suffix for an error message. It may be empty.
-fn first(load: &LoadReply) -> String {
+fn first_error(load: &LoadReply) -> String {
     if load.first_error_msg.is_empty() {
         String::new()
     } else {
-        format!(": {}", words(&load.first_error_msg))
+        format!(": {}", sanitize(&load.first_error_msg))
     }
 }
 
@@ -169,7 +169,7 @@ mod tests {
 
     #[test]
     fn a_good_reply_makes_a_handle_that_reads_back() {
-        let prepared = prepared(&good(), "shop", "l", 100, MayDrop::default()).unwrap();
+        let prepared = prepared(&good(), "shop", "l", 100, AllowedDrops::default()).unwrap();
         assert_eq!(prepared.records, Some(100));
         assert_eq!(
             prepared.handle,
@@ -224,7 +224,7 @@ mod tests {
             let mut load = good();
             change(&mut load);
             assert_eq!(
-                prepared(&load, "shop", "l", 100, MayDrop::default())
+                prepared(&load, "shop", "l", 100, AllowedDrops::default())
                     .unwrap_err()
                     .kind,
                 kind,
@@ -239,9 +239,9 @@ mod tests {
             number_filtered_rows: 3,
             ..good()
         };
-        let may_drop = MayDrop {
+        let may_drop = AllowedDrops {
             filtered: true,
-            ..MayDrop::default()
+            ..AllowedDrops::default()
         };
         assert!(prepared(&load, "shop", "l", 100, may_drop).is_ok());
         assert!(prepared(&load, "shop", "l", 97, may_drop).is_err());
@@ -258,7 +258,7 @@ mod tests {
             "shop",
             "l",
             100,
-            MayDrop {
+            AllowedDrops {
                 filtered: true,
                 unselected: false,
             },
@@ -275,7 +275,7 @@ mod tests {
                 "shop",
                 "l",
                 100,
-                MayDrop {
+                AllowedDrops {
                     filtered: false,
                     unselected: true
                 }

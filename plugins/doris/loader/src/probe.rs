@@ -5,33 +5,33 @@ use weir_sdk::http::Transport;
 use weir_sdk::table::changes::no_mark;
 use weir_sdk::{Error, ErrorKind, Setup, schema};
 
-use crate::client::{Client, Deadline};
+use crate::client::{CallDeadline, DorisClient};
 use crate::headers::abort_headers;
-use crate::reply::Reply;
+use crate::reply::DorisReply;
 use crate::verdict::{AbortAnswer, abort_answer, is_success};
-use crate::writer::Writer;
+use crate::writer::TableWriter;
 
 /// A label for probing, which no real load has: the host's labels end in generation, epoch, lane
 /// and attempt.
 const PROBE_LABEL: &str = "weir-probe";
 
-impl<T: Transport> Client<T> {
+impl<T: Transport> DorisClient<T> {
     /// Checks the credentials, the table, and the privileges to load and to run statements.
     pub(crate) fn probe_table(
         &mut self,
-        writer: &mut Writer,
+        writer: &mut TableWriter,
         setup: &Setup,
-        deadline: Deadline,
+        deadline: CallDeadline,
     ) -> Result<(), Error> {
         let reply = self.schema(deadline)?;
-        writer.see(self, reply, deadline)?;
+        writer.update_from_schema(self, reply, deadline)?;
         let headers = writer
             .open(&self.config, setup)?
             .map(|plan| plan.headers.clone());
         if self.config.ddl.are_set()
-            && let Err(error) = self.try_a_statement(deadline)
+            && let Err(error) = self.check_statements(deadline)
         {
-            match writer.due(&self.config)? {
+            match writer.pending_statement(&self.config)? {
                 Some(statement) => return statement.report(Err(error)),
                 None => weir_sdk::warn!(
                     "the pipeline will stop when the table has to change: {}",
@@ -59,14 +59,14 @@ impl<T: Transport> Client<T> {
         }
         self.load_server(
             &self.load_path(),
-            &self.labelled(PROBE_LABEL, &headers),
+            &self.all_load_headers(PROBE_LABEL, &headers),
             deadline,
         )
         .map(drop)
     }
 
     /// Compares the keys of the first JSON records with the table.
-    fn probe_keys(&self, writer: &Writer, keys: &[String]) -> Result<(), Error> {
+    fn probe_keys(&self, writer: &TableWriter, keys: &[String]) -> Result<(), Error> {
         if let Some(mark) = &self.config.deleted
             && !keys.is_empty()
             && !keys.contains(mark)
@@ -92,14 +92,14 @@ impl<T: Transport> Client<T> {
 
     /// Checks that two-phase commit by label works, by aborting an unused label, and that label
     /// states can be queried.
-    pub(crate) fn probe_cluster(&mut self, deadline: Deadline) -> Result<(), Error> {
-        self.two_phase_is_known(deadline)?;
-        self.states_are_told(deadline)
+    pub(crate) fn probe_cluster(&mut self, deadline: CallDeadline) -> Result<(), Error> {
+        self.check_two_phase_commit(deadline)?;
+        self.check_label_states(deadline)
     }
 
     /// Fetches `_schema` from every front end, to detect each missing grant and wrong address
     /// before a run. Tolerates unavailable front ends if one responds.
-    fn schema(&mut self, deadline: Deadline) -> Result<Reply, Error> {
+    fn schema(&mut self, deadline: CallDeadline) -> Result<DorisReply, Error> {
         let path = self.schema_path();
         let mut good = None;
         let mut last = None;
@@ -122,12 +122,12 @@ impl<T: Transport> Client<T> {
 
     /// Checks that at least one front end reports label states. Aborts need the state, and only the
     /// master knows it.
-    pub(crate) fn states_are_told(&mut self, deadline: Deadline) -> Result<(), Error> {
-        let mut told = false;
+    pub(crate) fn check_label_states(&mut self, deadline: CallDeadline) -> Result<(), Error> {
+        let mut has_answered = false;
         let mut last = None;
         for server in self.config.fe.clone() {
             match self.label_state_from(&server, &self.config.database, PROBE_LABEL, deadline) {
-                Ok(_) => told = true,
+                Ok(_) => has_answered = true,
                 Err(error) => {
                     weir_sdk::info!(
                         "front end {} does not report label states: {}",
@@ -139,17 +139,17 @@ impl<T: Transport> Client<T> {
             }
         }
         match last {
-            Some(error) if !told => Err(error),
+            Some(error) if !has_answered => Err(error),
             _ => Ok(()),
         }
     }
 
-    fn two_phase_is_known(&mut self, deadline: Deadline) -> Result<(), Error> {
-        match self.storage(deadline)? {
-            Storage::Integrated => Ok(()),
-            Storage::Decoupled => Err(decoupled()),
-            Storage::Unclear(words) => Err(refused(format!(
-                "Doris does not abort by label, which requires version 2.1 or later: {words}"
+    fn check_two_phase_commit(&mut self, deadline: CallDeadline) -> Result<(), Error> {
+        match self.storage_mode(deadline)? {
+            StorageMode::Integrated => Ok(()),
+            StorageMode::Decoupled => Err(decoupled()),
+            StorageMode::Unclear(message) => Err(refused(format!(
+                "Doris does not abort by label, which requires version 2.1 or later: {message}"
             ))),
         }
     }
@@ -157,23 +157,23 @@ impl<T: Transport> Client<T> {
     /// Detects the storage mode by aborting an unused label. In decoupled mode, the back end always
     /// answers `Success` (BE `cloud_stream_load_executor.cpp`, `operate_txn_2pc`), and the front
     /// end has no state for such a label.
-    pub(crate) fn storage(&mut self, deadline: Deadline) -> Result<Storage, Error> {
-        let mut headers = self.identity();
+    pub(crate) fn storage_mode(&mut self, deadline: CallDeadline) -> Result<StorageMode, Error> {
+        let mut headers = self.common_headers();
         headers.extend(abort_headers(PROBE_LABEL));
         let database = self.config.database.clone();
         let reply = self.two_phase(&database, &headers, deadline)?;
         Ok(match abort_answer(&reply) {
-            _ if is_success(&reply) => Storage::Decoupled,
-            AbortAnswer::Gone | AbortAnswer::CheckState => Storage::Integrated,
-            AbortAnswer::Committed(words)
-            | AbortAnswer::Again(words)
-            | AbortAnswer::Refused(words) => Storage::Unclear(words),
+            _ if is_success(&reply) => StorageMode::Decoupled,
+            AbortAnswer::Gone | AbortAnswer::CheckState => StorageMode::Integrated,
+            AbortAnswer::Committed(message)
+            | AbortAnswer::Retry(message)
+            | AbortAnswer::Refused(message) => StorageMode::Unclear(message),
         })
     }
 }
 
 /// Where a Doris cluster stores the data of its tables.
-pub(crate) enum Storage {
+pub(crate) enum StorageMode {
     /// The back ends store the data, and two-phase commit works.
     Integrated,
     /// A separate service stores the data. Doris calls this the compute-storage decoupled mode.

@@ -13,11 +13,11 @@ use serde::Deserialize;
 use serde_json::Value;
 use weir_sdk::http::Response;
 
-use crate::error::words;
+use crate::error::sanitize;
 
 /// A parsed reply, successful or not.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) enum Reply {
+pub(crate) enum DorisReply {
     /// The result of a load, from a back end.
     Load(Box<LoadReply>),
     /// A reply with the fields `status` and `msg`: the result of a commit or an abort, or a front
@@ -66,13 +66,13 @@ const ALL_HTTP_AUTH: &str = "a back end with `enable_all_http_auth = true` requi
 /// JSON string, where the quotes would be escaped.
 const FIRST_ERROR: &str = "\"FirstErrorMsg\"";
 
-impl Reply {
-    /// Parses a response. An unrecognized response becomes [`Reply::Other`].
+impl DorisReply {
+    /// Parses a response. An unrecognized response becomes [`DorisReply::Other`].
     pub(crate) fn of(response: &Response) -> Self {
         let text = String::from_utf8_lossy(&response.body);
         let other = || Self::Other {
             http_status: response.status,
-            text: words(&text),
+            text: sanitize(&text),
         };
         if response.status != 200 {
             return other();
@@ -102,18 +102,18 @@ impl Reply {
     }
 
     /// The reply as one sanitized line of text, for an error message.
-    pub(crate) fn words(&self) -> String {
+    pub(crate) fn summary(&self) -> String {
         match self {
-            Self::Load(load) => words(&format!("{} {}", load.status, load.message)),
-            Self::Short { status, msg } => words(&format!("{status} {msg}")),
+            Self::Load(load) => sanitize(&format!("{} {}", load.status, load.message)),
+            Self::Short { status, msg } => sanitize(&format!("{status} {msg}")),
             Self::Entity { code, msg, data } => {
-                words(&format!("{code} {msg} {}", text_of(Some(data))))
+                sanitize(&format!("{code} {msg} {}", text_of(Some(data))))
             }
             Self::Other {
                 http_status: 403,
                 text,
             } if text.is_empty() => format!("HTTP 403 with an empty body: {ALL_HTTP_AUTH}"),
-            Self::Other { http_status, text } => words(&format!("HTTP {http_status} {text}")),
+            Self::Other { http_status, text } => sanitize(&format!("HTTP {http_status} {text}")),
         }
     }
 }
@@ -167,8 +167,8 @@ mod tests {
     #![allow(clippy::panic, reason = "a panic is a failed test")]
     use super::*;
 
-    fn of(body: &str) -> Reply {
-        Reply::of(&Response {
+    fn of(body: &str) -> DorisReply {
+        DorisReply::of(&Response {
             status: 200,
             location: None,
             body: body.as_bytes().to_vec(),
@@ -177,7 +177,7 @@ mod tests {
 
     #[test]
     fn a_load_with_the_fields_of_the_documented_sample() {
-        let Reply::Load(load) = of(r#"{
+        let DorisReply::Load(load) = of(r#"{
             "TxnId": 18036, "Label": "55c8ffc9-1c40-4d51-b75e-f2265b3602ef", "TwoPhaseCommit": "true", "Status": "Success",
             "Message": "OK", "NumberTotalRows": 100, "NumberLoadedRows": 100, "NumberFilteredRows": 0, "NumberUnselectedRows": 0,
             "LoadBytes": 1031, "LoadTimeMs": 77, "BeginTxnTimeMs": 1, "StreamLoadPutTimeMs": 1, "ReadDataTimeMs": 0,
@@ -197,7 +197,7 @@ mod tests {
 
     #[test]
     fn a_load_with_an_error_url_and_a_first_error() {
-        let Reply::Load(load) = of(
+        let DorisReply::Load(load) = of(
             r#"{"TxnId": 3, "Status": "Fail", "Message": "[DATA_QUALITY_ERROR]too many filtered rows",
             "ErrorURL": "http://be:8040/api/_load_error_log?file=x", "FirstErrorMsg": "no partition"}"#,
         ) else {
@@ -216,7 +216,7 @@ mod tests {
             ",\n    \"FirstErrorMsg\": \"x\\",
             r#", "FirstErrorMsg""#,
         ] {
-            let Reply::Load(load) = of(&format!("{fields}{end}")) else {
+            let DorisReply::Load(load) = of(&format!("{fields}{end}")) else {
                 panic!("not a load: {end}")
             };
             assert_eq!(
@@ -230,14 +230,14 @@ mod tests {
             assert_eq!(load.error_url, "http://be:8040/api/_load_error_log?file=x");
         }
         assert!(
-            matches!(of(fields), Reply::Other { .. }),
+            matches!(of(fields), DorisReply::Other { .. }),
             "a reply that was cut elsewhere is none"
         );
     }
 
     #[test]
     fn group_commit_leaves_no_two_phase_commit() {
-        let Reply::Load(load) =
+        let DorisReply::Load(load) =
             of(r#"{"TxnId": 3, "Label": "x", "GroupCommit": true, "Status": "Success"}"#)
         else {
             panic!("not a load")
@@ -249,7 +249,7 @@ mod tests {
     fn the_other_dialects() {
         assert_eq!(
             of(r#"{"status":"FAILED","msg":"There is no 100-continue header"}"#),
-            Reply::Short {
+            DorisReply::Short {
                 status: "FAILED".into(),
                 msg: "There is no 100-continue header".into()
             }
@@ -259,7 +259,7 @@ mod tests {
                 "{\n    \"status\": \"Success\",\n    \"msg\": \"transaction [18036] commit \
                  successfully.\"\n}"
             ),
-            Reply::Short {
+            DorisReply::Short {
                 status: "Success".into(),
                 msg: "transaction [18036] commit successfully.".into()
             }
@@ -268,7 +268,7 @@ mod tests {
             of(
                 r#"{"msg":"Unauthorized","code":401,"data":"Access denied for user 'u@1.2.3.4'","count":0}"#
             ),
-            Reply::Entity {
+            DorisReply::Entity {
                 code: 401,
                 msg: "Unauthorized".into(),
                 data: "Access denied for user 'u@1.2.3.4'".into()
@@ -276,7 +276,7 @@ mod tests {
         );
         assert_eq!(
             of(r#"{"msg":"success","code":0,"data":"VISIBLE","count":0}"#),
-            Reply::Entity {
+            DorisReply::Entity {
                 code: 0,
                 msg: "success".into(),
                 data: "VISIBLE".into()
@@ -300,7 +300,7 @@ mod tests {
             assert!(
                 matches!(
                     of(body),
-                    Reply::Other {
+                    DorisReply::Other {
                         http_status: 200,
                         ..
                     }
@@ -314,8 +314,8 @@ mod tests {
             body: br#"{"Status": "Success"}"#.to_vec(),
         };
         assert!(matches!(
-            Reply::of(&response),
-            Reply::Other {
+            DorisReply::of(&response),
+            DorisReply::Other {
                 http_status: 503,
                 ..
             }

@@ -10,21 +10,21 @@ use std::borrow::Cow;
 use weir_sdk::error::broken;
 use weir_sdk::{Batch, Error, Framing, Rejection};
 
-use crate::csv::{self, Fields};
+use crate::csv::{self, CsvLayout};
 use crate::headers::RowFormat;
 
 /// The encoded rows of one batch, ready for a load's body, and the records that were rejected.
 #[derive(Debug, Default)]
-pub(crate) struct Rows<'a> {
+pub(crate) struct EncodedRows<'a> {
     pub(crate) bytes: Cow<'a, [u8]>,
     /// The number of rows in `bytes`, which is the number of records minus the rejections.
     pub(crate) count: u32,
     pub(crate) rejections: Vec<Rejection>,
 }
 
-impl Rows<'_> {
-    pub(crate) fn into_owned(self) -> Rows<'static> {
-        Rows {
+impl EncodedRows<'_> {
+    pub(crate) fn into_owned(self) -> EncodedRows<'static> {
+        EncodedRows {
             bytes: self.bytes.into_owned().into(),
             ..self
         }
@@ -74,9 +74,9 @@ const EMPTY: &str = "the record is empty, and Doris skips empty lines";
 /// need no change.
 pub(crate) fn rows<'a>(
     format: RowFormat,
-    fields: &Fields,
+    fields: &CsvLayout,
     batch: Batch<'a>,
-) -> Result<Rows<'a>, Error> {
+) -> Result<EncodedRows<'a>, Error> {
     let Batch {
         count,
         framing,
@@ -90,7 +90,7 @@ pub(crate) fn rows<'a>(
         if count > 0 && records.last() != Some(&b'\n') {
             return Err(broken("a batch framed by line feeds does not end in one"));
         }
-        return Ok(Rows {
+        return Ok(EncodedRows {
             bytes: records.into(),
             count,
             rejections: vec![],
@@ -129,7 +129,7 @@ pub(crate) fn rows<'a>(
             });
         }
     }
-    Ok(Rows {
+    Ok(EncodedRows {
         bytes: bytes.into(),
         count: count - rejections.len() as u32,
         rejections,
@@ -140,7 +140,7 @@ pub(crate) fn rows<'a>(
 fn push_row(
     bytes: &mut Vec<u8>,
     format: RowFormat,
-    fields: &Fields,
+    fields: &CsvLayout,
     record: &[u8],
 ) -> Result<(), &'static str> {
     match format {
@@ -232,13 +232,13 @@ mod tests {
 
     fn rows(
         format: RowFormat,
-        fields: &Fields,
+        fields: &CsvLayout,
         batch: RecordBatch,
-    ) -> Result<Rows<'static>, Error> {
+    ) -> Result<EncodedRows<'static>, Error> {
         super::rows(format, fields, Batch::from(&*Box::leak(Box::new(batch))))
     }
 
-    fn text<'a>(rows: &'a Rows<'_>) -> &'a str {
+    fn text<'a>(rows: &'a EncodedRows<'_>) -> &'a str {
         std::str::from_utf8(&rows.bytes).unwrap()
     }
 
@@ -246,7 +246,7 @@ mod tests {
     fn lines_are_passed_on_in_their_own_buffer() {
         let batch = batch(Framing::LineFeed, &["{}\n", "\n", "[1]\r\n"], false, &[]);
         let before = batch.values.bytes.as_ptr();
-        let rows = rows(RowFormat::Json, &Fields::default(), batch).unwrap();
+        let rows = rows(RowFormat::Json, &CsvLayout::default(), batch).unwrap();
         assert_eq!((text(&rows), rows.count), ("{}\n\n[1]\r\n", 3));
         assert_eq!(rows.bytes.as_ptr(), before, "the buffer was copied");
     }
@@ -260,7 +260,7 @@ mod tests {
         ] {
             let rows = rows(
                 format,
-                &Fields::default(),
+                &CsvLayout::default(),
                 batch(Framing::LineFeed, &["a\n", "\n", "\r\n", "b\n"], true, &[]),
             )
             .unwrap();
@@ -279,7 +279,7 @@ mod tests {
     fn bare_records_become_lines() {
         let rows = rows(
             RowFormat::Json,
-            &Fields::default(),
+            &CsvLayout::default(),
             batch(Framing::Bare, &["{\n \"a\": 1\n}", "", "2"], true, &[]),
         )
         .unwrap();
@@ -293,7 +293,7 @@ mod tests {
         );
         let rows = self::rows(
             RowFormat::CsvAsGiven,
-            &Fields::default(),
+            &CsvLayout::default(),
             batch(Framing::Bare, &["1,\"two\nlines\"", "2,x"], true, &[]),
         )
         .unwrap();
@@ -307,7 +307,7 @@ mod tests {
                 ["1,\"two\nlines\"", "2,a\x1fb", "3,x"].map(|record| format!("{record}{end}"));
             let rows = rows(
                 RowFormat::Csv,
-                &Fields::default(),
+                &CsvLayout::default(),
                 batch(framing, &records.each_ref().map(String::as_str), true, &[]),
             )
             .unwrap();
@@ -334,7 +334,7 @@ mod tests {
             for with_ends in [true, framing == Framing::Bare] {
                 let rows = rows(
                     RowFormat::Json,
-                    &Fields::default(),
+                    &CsvLayout::default(),
                     batch(framing, &records, with_ends, &[1]),
                 )
                 .unwrap();
@@ -353,7 +353,7 @@ mod tests {
         for format in [RowFormat::Csv, RowFormat::CsvAsGiven] {
             let rows = rows(
                 format,
-                &Fields::default(),
+                &CsvLayout::default(),
                 batch(Framing::LineFeed, &[], false, &[]),
             )
             .unwrap();
@@ -372,7 +372,7 @@ mod tests {
         let open = batch(Framing::LineFeed, &["a"], false, &[]);
         for bad in [long, falling, short, open] {
             assert_eq!(
-                rows(RowFormat::Json, &Fields::default(), bad)
+                rows(RowFormat::Json, &CsvLayout::default(), bad)
                     .unwrap_err()
                     .kind,
                 ErrorKind::Broken

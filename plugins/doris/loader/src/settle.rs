@@ -5,7 +5,7 @@ use weir_sdk::error::{conflict, refused, unavailable};
 use weir_sdk::http::Transport;
 use weir_sdk::{Error, ErrorKind, Verdict};
 
-use crate::client::{Client, Deadline};
+use crate::client::{CallDeadline, DorisClient};
 use crate::headers::{abort_headers, commit_by_label_headers, commit_headers};
 use crate::prepared::Handle;
 use crate::reply::LabelState;
@@ -13,14 +13,18 @@ use crate::verdict::{
     AbortAnswer, CommitAnswer, StatementAnswer, abort_answer, commit_answer, statement_answer,
 };
 
-impl<T: Transport> Client<T> {
+impl<T: Transport> DorisClient<T> {
     /// Commits the handle's transaction, and never another one.
     ///
     /// A recreated or restored cluster reuses transaction ids, so the id may now belong to another
     /// load. Labels are never reused, so the id is still ours if Doris knows the label. Otherwise
     /// the commit uses the label. Unclear results are retried on other servers within the call, and
     /// finally resolved by the label's state.
-    pub(crate) fn commit(&mut self, handle: &Handle, deadline: Deadline) -> Result<Verdict, Error> {
+    pub(crate) fn commit(
+        &mut self,
+        handle: &Handle,
+        deadline: CallDeadline,
+    ) -> Result<Verdict, Error> {
         let mut by_id = match self.label_state(&handle.db, &handle.label, deadline) {
             Ok(LabelState::Visible) => return Ok(Verdict::AlreadyCommitted),
             Ok(
@@ -49,24 +53,26 @@ impl<T: Transport> Client<T> {
                         continue;
                     }
                     CommitAnswer::Missing => return self.resolve_missing(handle, deadline),
-                    CommitAnswer::TableGone(words) => {
+                    CommitAnswer::TableGone(message) => {
                         return Err(refused(format!(
-                            "{words}. If the table was dropped, RECOVER TABLE brings it back, and \
-                             the rows that are prepared for it can be committed then, as long as \
-                             Doris keeps them ({} s)",
+                            "{message}. If the table was dropped, RECOVER TABLE brings it back, \
+                             and the rows that are prepared for it can be committed then, as long \
+                             as Doris keeps them ({} s)",
                             self.config.prepared_lifetime_s
                         )));
                     }
-                    CommitAnswer::Outdated(words) => return self.give_up(handle, &words, deadline),
-                    CommitAnswer::Refused(words) => return Err(refused(words)),
-                    CommitAnswer::NothingPrepared(words) | CommitAnswer::Again(words) => {
-                        unavailable(words)
+                    CommitAnswer::Outdated(message) => {
+                        return self.abort_as_lost(handle, &message, deadline);
+                    }
+                    CommitAnswer::Refused(message) => return Err(refused(message)),
+                    CommitAnswer::NothingPrepared(message) | CommitAnswer::Retry(message) => {
+                        unavailable(message)
                     }
                 },
                 Err(error) if error.kind == ErrorKind::Unavailable => error,
                 Err(error) => return Err(error),
             };
-            if !self.wait_for_another_try(attempt, deadline) {
+            if !self.wait_before_retry(attempt, deadline) {
                 break error;
             }
             weir_sdk::info!(
@@ -80,7 +86,11 @@ impl<T: Transport> Client<T> {
     }
 
     /// Decides the verdict by the label's state, after a commit has not found the transaction.
-    fn resolve_missing(&mut self, handle: &Handle, deadline: Deadline) -> Result<Verdict, Error> {
+    fn resolve_missing(
+        &mut self,
+        handle: &Handle,
+        deadline: CallDeadline,
+    ) -> Result<Verdict, Error> {
         let state = self.label_state(&handle.db, &handle.label, deadline)?;
         Ok(match state {
             LabelState::Visible => Verdict::AlreadyCommitted,
@@ -98,7 +108,7 @@ impl<T: Transport> Client<T> {
         &mut self,
         handle: &Handle,
         last: Error,
-        deadline: Deadline,
+        deadline: CallDeadline,
     ) -> Result<Verdict, Error> {
         match self.label_state(&handle.db, &handle.label, deadline) {
             Ok(LabelState::Visible) => Ok(Verdict::AlreadyCommitted),
@@ -117,11 +127,11 @@ impl<T: Transport> Client<T> {
 
     /// Aborts a transaction that Doris will never commit, and reports it as lost. Weir writes the
     /// records of a lost transaction again, so this succeeds only when Doris confirms the abort.
-    fn give_up(
+    fn abort_as_lost(
         &mut self,
         handle: &Handle,
         why: &str,
-        deadline: Deadline,
+        deadline: CallDeadline,
     ) -> Result<Verdict, Error> {
         self.two_phase(
             &handle.db,
@@ -138,12 +148,12 @@ impl<T: Transport> Client<T> {
     }
 
     /// Aborts the label's transaction. Succeeds only when none of its data is pending or visible.
-    pub(crate) fn abort(&mut self, label: &str, deadline: Deadline) -> Result<(), Error> {
+    pub(crate) fn abort(&mut self, label: &str, deadline: CallDeadline) -> Result<(), Error> {
         let database = self.config.database.clone();
         let headers = self.headers(abort_headers(label));
         let mut attempt = 0;
         loop {
-            let said = match self.two_phase(&database, &headers, deadline) {
+            let response = match self.two_phase(&database, &headers, deadline) {
                 // A crash can happen before the first writer has created the database. There is
                 // then nothing to abort.
                 Ok(reply)
@@ -154,12 +164,12 @@ impl<T: Transport> Client<T> {
                 }
                 Ok(reply) => match abort_answer(&reply) {
                     AbortAnswer::Gone => return Ok(()),
-                    AbortAnswer::Committed(words) => {
-                        return Err(conflict(format!("{label} is committed: {words}")));
+                    AbortAnswer::Committed(message) => {
+                        return Err(conflict(format!("{label} is committed: {message}")));
                     }
-                    AbortAnswer::Refused(words) => return Err(refused(words)),
-                    AbortAnswer::CheckState => reply.words(),
-                    AbortAnswer::Again(words) => words,
+                    AbortAnswer::Refused(message) => return Err(refused(message)),
+                    AbortAnswer::CheckState => reply.summary(),
+                    AbortAnswer::Retry(message) => message,
                 },
                 Err(error) if error.kind == ErrorKind::Unavailable => error.message,
                 Err(error) => return Err(error),
@@ -167,19 +177,19 @@ impl<T: Transport> Client<T> {
             let error = match self.label_state(&database, label, deadline) {
                 Ok(LabelState::Aborted | LabelState::Unknown) => return Ok(()),
                 Ok(LabelState::Visible) => {
-                    return Err(conflict(format!("{label} is visible: {said}")));
+                    return Err(conflict(format!("{label} is visible: {response}")));
                 }
                 // A COMMITTED transaction either becomes visible, or is prepared again under the
                 // next master, so keep retrying.
                 Ok(
                     state
                     @ (LabelState::Prepare | LabelState::Precommitted | LabelState::Committed),
-                ) => unavailable(format!("{said}; {label} is still {state:?}")),
+                ) => unavailable(format!("{response}; {label} is still {state:?}")),
                 // Retry even a refusal. One address can serve several front ends, and the next try
                 // may reach another.
-                Err(error) => error.while_doing(&said),
+                Err(error) => error.while_doing(&response),
             };
-            if !self.wait_for_another_try(attempt, deadline) {
+            if !self.wait_before_retry(attempt, deadline) {
                 return Err(error.while_doing(&format!("abort of {label}")));
             }
             weir_sdk::info!("abort of {label} is tried again: {}", error.message);
@@ -189,7 +199,7 @@ impl<T: Transport> Client<T> {
 
     /// All headers of a commit or an abort: the credentials, and those of the operation.
     fn headers(&self, of_operation: Vec<(String, String)>) -> Vec<(String, String)> {
-        let mut headers = self.identity();
+        let mut headers = self.common_headers();
         headers.extend(of_operation);
         headers
     }

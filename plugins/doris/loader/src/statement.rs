@@ -9,8 +9,8 @@ use weir_sdk::Error;
 use weir_sdk::error::{refused, unavailable};
 use weir_sdk::http::Transport;
 
-use crate::client::{Client, Deadline};
-use crate::reply::Reply;
+use crate::client::{CallDeadline, DorisClient};
+use crate::reply::DorisReply;
 use crate::verdict::{StatementAnswer, refusal, statement_answer};
 
 /// A database that exists in every cluster, for statements that cannot rely on the configured one.
@@ -19,17 +19,17 @@ const FIRST_PAUSE_MS: u64 = 40;
 const LONGEST_PAUSE_MS: u64 = 1_000;
 
 /// One row of a statement's result: its values that are not null, by column name.
-pub(crate) type Row = BTreeMap<String, String>;
+pub(crate) type ResultRow = BTreeMap<String, String>;
 
-impl<T: Transport> Client<T> {
+impl<T: Transport> DorisClient<T> {
     /// Sends an SQL statement, and returns Doris's reply, even if it is an error. Retries while the
     /// front end is busy with other statements.
-    pub(crate) fn ask(
+    pub(crate) fn send_statement(
         &mut self,
         database: &str,
         sql: &str,
-        deadline: Deadline,
-    ) -> Result<Reply, Error> {
+        deadline: CallDeadline,
+    ) -> Result<DorisReply, Error> {
         let path = format!("/api/query/default_cluster/{database}");
         let body = json!({ "stmt": sql }).to_string();
         let mut pause_ms = FIRST_PAUSE_MS;
@@ -57,27 +57,27 @@ impl<T: Transport> Client<T> {
     }
 
     /// Runs an SQL statement, and returns the rows of its result. A failed statement is an error.
-    pub(crate) fn run(
+    pub(crate) fn run_statement(
         &mut self,
         database: &str,
         sql: &str,
-        deadline: Deadline,
-    ) -> Result<Vec<Row>, Error> {
-        let reply = self.ask(database, sql, deadline)?;
-        if let Reply::Entity { code: 0, data, .. } = &reply {
+        deadline: CallDeadline,
+    ) -> Result<Vec<ResultRow>, Error> {
+        let reply = self.send_statement(database, sql, deadline)?;
+        if let DorisReply::Entity { code: 0, data, .. } = &reply {
             return Ok(rows_of(data));
         }
         Err(match statement_answer(&reply) {
-            StatementAnswer::TooFewBackEnds if self.misses_back_ends(deadline) => {
-                unavailable(reply.words())
+            StatementAnswer::TooFewBackEnds if self.has_offline_back_ends(deadline) => {
+                unavailable(reply.summary())
             }
             _ => failure(&reply),
         })
     }
 
     /// Whether the cluster reports that some of its back ends are offline.
-    fn misses_back_ends(&mut self, deadline: Deadline) -> bool {
-        let Ok(Reply::Entity { data, .. }) = self.get_any("/api/health", deadline) else {
+    fn has_offline_back_ends(&mut self, deadline: CallDeadline) -> bool {
+        let Ok(DorisReply::Entity { data, .. }) = self.get_any("/api/health", deadline) else {
             return false;
         };
         let count = |key: &str| data.get(key).and_then(Value::as_u64);
@@ -86,12 +86,12 @@ impl<T: Transport> Client<T> {
 }
 
 /// Converts the reply to a failed statement into an error, with advice where the cause is known.
-pub(crate) fn failure(reply: &Reply) -> Error {
+pub(crate) fn failure(reply: &DorisReply) -> Error {
     let advice = match statement_answer(reply) {
-        StatementAnswer::Busy | StatementAnswer::Later => return unavailable(reply.words()),
+        StatementAnswer::Busy | StatementAnswer::Transient => return unavailable(reply.summary()),
         StatementAnswer::Other => return refusal(reply),
         StatementAnswer::Wrong | StatementAnswer::NoTable | StatementAnswer::NoSelect => {
-            return refused(reply.words());
+            return refused(reply.summary());
         }
         StatementAnswer::NoDatabase => {
             "correct `database`, or set `create` and `create_database: true`"
@@ -102,7 +102,7 @@ pub(crate) fn failure(reply: &Reply) -> Error {
         StatementAnswer::NoAdmin => {
             "with `enable_all_http_auth`, only a user with ADMIN may run statements"
         }
-        StatementAnswer::NoLogin => {
+        StatementAnswer::LoginFailed => {
             "for a statement, the front end logs in again from 127.0.0.1, so the user must exist \
              for that host"
         }
@@ -110,11 +110,11 @@ pub(crate) fn failure(reply: &Reply) -> Error {
             "rename the field, or set Doris's variable `enable_unicode_name_support`"
         }
     };
-    refused(reply.words()).with_advice(advice)
+    refused(reply.summary()).with_advice(advice)
 }
 
 /// Extracts the result rows from the field `data` of a statement's reply.
-pub(crate) fn rows_of(data: &Value) -> Vec<Row> {
+pub(crate) fn rows_of(data: &Value) -> Vec<ResultRow> {
     let list = |key: &str| {
         data.get(key)
             .and_then(Value::as_array)
@@ -134,16 +134,16 @@ pub(crate) fn rows_of(data: &Value) -> Vec<Row> {
 }
 
 /// Quotes an SQL identifier with backticks.
-pub(crate) fn name(name: &str) -> String {
+pub(crate) fn quote_name(name: &str) -> String {
     format!("`{}`", name.replace('`', "``"))
 }
 
 /// Quotes each SQL identifier, and joins them with commas.
-pub(crate) fn names(all: &[String]) -> String {
-    Vec::from_iter(all.iter().map(|one| name(one))).join(", ")
+pub(crate) fn quote_names(all: &[String]) -> String {
+    Vec::from_iter(all.iter().map(|one| quote_name(one))).join(", ")
 }
 
 /// Quotes text as an SQL string literal.
-pub(crate) fn literal(text: &str) -> String {
+pub(crate) fn quote_literal(text: &str) -> String {
     format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
 }

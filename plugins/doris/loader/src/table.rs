@@ -10,7 +10,7 @@ mod tests;
 
 use weir_sdk::table::model;
 
-pub(crate) use kind::{Kind, Shape};
+pub(crate) use kind::{DorisType, TypeShape};
 
 /// The hidden column that marks a row of a unique-key table as deleted.
 pub(crate) const DELETE_SIGN: &str = "__DORIS_DELETE_SIGN__";
@@ -22,21 +22,21 @@ const HIDDEN_PREFIX: &str = "__DORIS_";
 /// The definition of the target table. It has no columns if the table does not exist, or if the
 /// user may not see it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Table {
+pub(crate) struct DorisTable {
     /// The table's columns. The key columns come first, in the key's order.
-    pub(crate) columns: Vec<Column>,
-    pub(crate) model: Model,
-    pub(crate) sequence: Sequence,
+    pub(crate) columns: Vec<DorisColumn>,
+    pub(crate) model: KeyModel,
+    pub(crate) sequence: SequenceColumn,
     /// The table's partitioning, bucketing and properties. They are `None` if the definition comes
     /// only from `_schema`.
-    pub(crate) storage: Option<Storage>,
+    pub(crate) storage: Option<StorageClauses>,
     /// Whether the reply of `_schema` had the format of Doris versions before 2025.
     pub(crate) is_on_old_doris: bool,
 }
 
 /// The table's data model, which decides what Doris does with rows that have equal keys.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Model {
+pub(crate) enum KeyModel {
     #[default]
     Unknown,
     Duplicate,
@@ -46,7 +46,7 @@ pub(crate) enum Model {
 
 /// The table's sequence column, by which Doris orders the changes of one key.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Sequence {
+pub(crate) enum SequenceColumn {
     #[default]
     Unknown,
     None,
@@ -55,12 +55,12 @@ pub(crate) enum Sequence {
     /// The table has only a sequence type, and each load names the column that fills it.
     ByLoad,
     /// The table has a sequence column of this type. `_schema` does not show its name.
-    OfKind(Kind),
+    OfKind(DorisType),
 }
 
 /// The clauses at the end of `SHOW CREATE TABLE`, which say how the table is stored.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Storage {
+pub(crate) struct StorageClauses {
     /// The SQL text of the clauses for partitions, buckets and properties.
     pub(crate) clauses: String,
     /// The columns that choose a row's partition.
@@ -73,9 +73,9 @@ pub(crate) struct Storage {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Column {
+pub(crate) struct DorisColumn {
     pub(crate) name: String,
-    pub(crate) kind: Kind,
+    pub(crate) kind: DorisType,
     /// Whether the column accepts NULL, if that is known. `_schema` did not report it before 2025.
     pub(crate) is_nullable: Option<bool>,
     pub(crate) is_key: Option<bool>,
@@ -87,11 +87,11 @@ pub(crate) struct Column {
     pub(crate) comment: String,
 }
 
-impl Column {
+impl DorisColumn {
     /// Whether the column has a known type that is not text, such as a number or a time.
-    pub(crate) fn is_no_text(&self) -> bool {
+    pub(crate) fn is_non_text(&self) -> bool {
         !self.kind.sql.is_empty()
-            && !matches!(self.kind.shape, Shape::Single(model::Scalar::Text(_)))
+            && !matches!(self.kind.shape, TypeShape::Single(model::Scalar::Text(_)))
     }
 
     pub(crate) fn has_default(&self) -> bool {
@@ -99,9 +99,9 @@ impl Column {
     }
 }
 
-impl Table {
+impl DorisTable {
     /// Finds a column by its name, ignoring case as SQL does.
-    pub(crate) fn column(&self, name: &str) -> Option<&Column> {
+    pub(crate) fn column(&self, name: &str) -> Option<&DorisColumn> {
         self.columns
             .iter()
             .find(|column| column.name.eq_ignore_ascii_case(name))
@@ -119,19 +119,19 @@ impl Table {
     pub(crate) fn to_model(&self) -> model::Table {
         // No statement can make a partition column nullable. Report it as nullable to the SDK, so
         // that a record with a null there is rejected, and does not stop the pipeline.
-        let has_partitions = |column: &Column| {
+        let has_partitions = |column: &DorisColumn| {
             self.storage
                 .as_ref()
                 .is_some_and(|storage| storage.partitioned_by.contains(&column.name))
         };
-        let column = |column: &Column| model::Column {
+        let column = |column: &DorisColumn| model::Column {
             not_null: column.is_nullable == Some(false)
                 && !column.is_computed
                 && !has_partitions(column),
             has_default: column.has_default() || self.storage.is_none(),
             ..column.kind.to_model(&column.name)
         };
-        let key = if self.model == Model::Duplicate {
+        let key = if self.model == KeyModel::Duplicate {
             Vec::new()
         } else {
             self.key()

@@ -10,25 +10,25 @@ use weir_sdk::{
     Transaction, Verdict, Wishes,
 };
 
-use crate::catalogue::Missing;
-use crate::client::{Client, Deadline};
-use crate::config::{Config, ConfigError, Keys};
+use crate::catalogue::MissingObject;
+use crate::client::{CallDeadline, DorisClient};
+use crate::config::{DorisConfig, DorisConfigError, Keys};
 use crate::headers::RowFormat;
-use crate::load::Load;
+use crate::load::StreamLoad;
 use crate::plan::always_encodes;
 use crate::prepared::{HANDLE_FORMAT, Handle};
-use crate::probe::{Storage, decoupled};
-use crate::rows::Rows;
-use crate::writer::Writer;
+use crate::probe::{StorageMode, decoupled};
+use crate::rows::EncodedRows;
+use crate::writer::TableWriter;
 
 /// The preferred batch size. It fits one wasi:http write, and is close to Doris's read size.
 const BATCH_BYTES: u32 = 1024 * 1024;
 
 /// The sink for a Doris cluster whose back ends store the tables, which supports two-phase commit.
 pub struct TwoPhase<T> {
-    client: Client<T>,
+    client: DorisClient<T>,
     /// The table writer. It is `None` in a committer and in a probe.
-    writer: Option<Writer>,
+    writer: Option<TableWriter>,
     /// Whether Doris has confirmed that its back ends store the tables. Until then, each load
     /// checks the storage mode again.
     is_integrated: bool,
@@ -50,7 +50,7 @@ impl Plugin for TwoPhase<WasiHttp> {
     }
 
     fn read_config(json: &str) -> Result<Keys, Error> {
-        serde_json::from_str(json).map_err(|error| refused(ConfigError::Json(error)))
+        serde_json::from_str(json).map_err(|error| refused(DorisConfigError::Json(error)))
     }
 }
 
@@ -58,14 +58,14 @@ impl<T: Transport> TwoPhase<T> {
     /// Opens the sink in the role that `setup` names. A probe runs all checks, a writer checks that
     /// it can use the target, and a committer sends no request.
     fn new(keys: Keys, setup: &Setup, transport: T) -> Result<(Self, Profile), Error> {
-        let config = Config::check(keys).map_err(refused)?;
-        let writer = Writer::new(&config, setup);
-        let parses = |Writer { format, .. }: &Writer| {
+        let config = DorisConfig::check(keys).map_err(refused)?;
+        let writer = TableWriter::new(&config, setup);
+        let parses = |TableWriter { format, .. }: &TableWriter| {
             *format == RowFormat::Csv || config.ddl.are_set() || always_encodes(*format, &config)
         };
         let profile = profile(&config, writer.as_ref().is_ok_and(parses));
         let mut sink = Self {
-            client: Client::new(transport, config, setup.call_limit_ms, setup.lane),
+            client: DorisClient::new(transport, config, setup.call_limit_ms, setup.lane),
             writer: None,
             is_integrated: false,
         };
@@ -78,12 +78,12 @@ impl<T: Transport> TwoPhase<T> {
     }
 
     /// Checks the target when a probe or a writer opens. A writer keeps `writer` for its loads.
-    fn check(&mut self, mut writer: Writer, setup: &Setup) -> Result<(), Error> {
+    fn check(&mut self, mut writer: TableWriter, setup: &Setup) -> Result<(), Error> {
         let deadline = self.client.start_call();
         writer.set_input(&setup.input, &self.client.config)?;
         if setup.role == Role::Probe {
             self.client.probe_table(&mut writer, setup, deadline)?;
-            return if writer.catalogue.missing == Some(Missing::Database) {
+            return if writer.catalogue.missing == Some(MissingObject::Database) {
                 Ok(())
             } else {
                 self.client.probe_cluster(deadline)
@@ -99,14 +99,14 @@ impl<T: Transport> TwoPhase<T> {
     /// optional, this succeeds, and the next load reports the failure.
     fn checked_writer(
         &mut self,
-        deadline: Deadline,
-    ) -> Result<(&mut Writer, &mut Client<T>), Error> {
+        deadline: CallDeadline,
+    ) -> Result<(&mut TableWriter, &mut DorisClient<T>), Error> {
         let writer = self.writer.as_mut().ok_or_else(no_writer)?;
         if !self.is_integrated {
-            match self.client.storage(deadline) {
-                Ok(Storage::Decoupled) => return Err(decoupled()),
-                Ok(Storage::Integrated) => self.is_integrated = true,
-                Ok(Storage::Unclear(_)) | Err(_) => {}
+            match self.client.storage_mode(deadline) {
+                Ok(StorageMode::Decoupled) => return Err(decoupled()),
+                Ok(StorageMode::Integrated) => self.is_integrated = true,
+                Ok(StorageMode::Unclear(_)) | Err(_) => {}
             }
         }
         // If the cluster has not answered above, fetch the schema only if it is required, so as not
@@ -128,7 +128,7 @@ impl<T: Transport> Look for TwoPhase<T> {
 
 impl<T: Transport> weir_sdk::Sink for TwoPhase<T> {
     /// An open transaction is a load whose body is being sent. Dropping it cuts the request off.
-    type Open = Load<T::Upload>;
+    type Open = StreamLoad<T::Upload>;
     type Error = Error;
 
     fn wishes(&self) -> Wishes {
@@ -151,7 +151,7 @@ impl<T: Transport> weir_sdk::Sink for TwoPhase<T> {
         let deadline = self.client.start_call();
         let writer = self.writer.as_mut().ok_or_else(no_writer)?;
         let schema = schema::of_batch();
-        let Rows {
+        let EncodedRows {
             bytes,
             count,
             rejections,
@@ -193,7 +193,7 @@ fn no_writer() -> Error {
 
 /// The profile that the sink reports to the host. `ends` says whether the sink needs the end offset
 /// of each record. It does when it parses values, or CSV rows, which can contain line feeds.
-fn profile(config: &Config, ends: bool) -> Profile {
+fn profile(config: &DorisConfig, ends: bool) -> Profile {
     Profile {
         ends,
         max_batch_bytes: BATCH_BYTES,

@@ -10,7 +10,7 @@ use weir_sdk::table::model::{Checker, Column, Scalar, Spelling, boolean};
 use weir_sdk::table::number;
 
 use crate::error::warn_once;
-use crate::table::{Kind, Shape};
+use crate::table::{DorisType, TypeShape};
 
 const NO_DECIMAL: &str = "the value is no decimal number; JSON without a schema needs Debezium's \
                           `decimal.handling.mode=string`";
@@ -19,7 +19,7 @@ const TOO_LONG: &str = "the value is too long for the column, which counts bytes
 /// Which faulty values make the sink reject a record. If the sink lets a value pass, Doris fails
 /// the load for an invalid one, and rounds or cuts a valid one that does not fit.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Rigour {
+pub(crate) enum Strictness {
     /// The sink rejects no value.
     None,
     /// The sink rejects only an invalid item in a nested value, for which Doris would store NULL
@@ -33,30 +33,30 @@ pub(crate) enum Rigour {
 }
 
 /// Checks and writes the values of one column.
-pub(crate) struct Speller<'a> {
+pub(crate) struct ValueWriter<'a> {
     pub(crate) spelling: Spelling,
     /// The columns and nested fields whose values may be rounded: the key `round`.
     pub(crate) round: &'a [String],
-    pub(crate) rigour: Rigour,
+    pub(crate) strictness: Strictness,
     /// The load's time zone, if it is a named zone, whose offset can change over the year.
     pub(crate) zone: Option<&'a TimeZone>,
     /// Whether the column's values are wall-clock times, so that a zone in their text is dropped.
     pub(crate) is_local: bool,
 }
 
-impl Speller<'_> {
+impl ValueWriter<'_> {
     /// Checks a value, and appends it to `out` as JSON. An error is the reason for rejecting the
     /// record.
     pub(crate) fn write(
         &self,
         column: &str,
-        kind: &Kind,
+        kind: &DorisType,
         value: &Value<'_>,
         out: &mut Vec<u8>,
     ) -> Result<(), String> {
         match kind.shape {
-            Shape::Single(scalar) => {
-                match self.single(column, kind, scalar, value, false)? {
+            TypeShape::Single(scalar) => {
+                match self.check_scalar(column, kind, scalar, value, false)? {
                     Some(text) => json::write(&Value::Text(text.into()), out),
                     None => json::write(value, out),
                 }
@@ -69,10 +69,10 @@ impl Speller<'_> {
     /// Checks a scalar value. Returns the text to send in its place, or `None` to send it
     /// unchanged. `is_item` says that the value is inside a nested one. An error is the reason for
     /// rejecting the record.
-    fn single(
+    fn check_scalar(
         &self,
         path: &str,
-        kind: &Kind,
+        kind: &DorisType,
         scalar: Scalar,
         value: &Value<'_>,
         is_item: bool,
@@ -88,12 +88,14 @@ impl Speller<'_> {
             return Ok(self.respell(kind, scalar, value, text));
         };
         let is_valid = self.check(kind, scalar, value, true).is_ok();
-        let rejects = match (self.rigour, scalar) {
-            (Rigour::None, _) => false,
-            (Rigour::All, _) => true,
+        let rejects = match (self.strictness, scalar) {
+            (Strictness::None, _) => false,
+            (Strictness::All, _) => true,
             _ if is_item => !is_valid,
-            (Rigour::Changes, Scalar::Boolean | Scalar::Signed(_) | Scalar::Decimal(..)) => true,
-            (Rigour::Changes, Scalar::Time(..)) => !matches!(value, Value::Text(_)),
+            (Strictness::Changes, Scalar::Boolean | Scalar::Signed(_) | Scalar::Decimal(..)) => {
+                true
+            }
+            (Strictness::Changes, Scalar::Time(..)) => !matches!(value, Value::Text(_)),
             _ => false,
         };
         if rejects {
@@ -108,7 +110,7 @@ impl Speller<'_> {
     /// Checks that a value fits the type `scalar`, with Doris's deviations from the SDK's rules.
     fn check(
         &self,
-        kind: &Kind,
+        kind: &DorisType,
         scalar: Scalar,
         value: &Value<'_>,
         may_round: bool,
@@ -143,7 +145,7 @@ impl Speller<'_> {
     /// Rewrites a valid value that Doris would misread. Returns `None` if it can be sent unchanged.
     fn respell(
         &self,
-        kind: &Kind,
+        kind: &DorisType,
         scalar: Scalar,
         value: &Value<'_>,
         text: &str,
@@ -179,7 +181,7 @@ impl Speller<'_> {
     }
 }
 
-fn warn_of_change(path: &str, kind: &Kind) {
+fn warn_of_change(path: &str, kind: &DorisType) {
     warn_once(format!(
         "Doris changes some values for the column {path}, which is {}. Widen it, allow that with \
          `round: [{path}]`, or let the sink check each value with `exact: true`",

@@ -12,8 +12,8 @@ mod statement;
 use weir_sdk::Error;
 use weir_sdk::error::{bad_data, conflict, refused, unavailable};
 
-use crate::error::words;
-use crate::reply::{LoadReply, Reply};
+use crate::error::sanitize;
+use crate::reply::{DorisReply, LoadReply};
 pub(crate) use statement::{StatementAnswer, statement_answer};
 
 /// The meaning of Doris's reply to a commit, by label or by transaction id.
@@ -35,7 +35,7 @@ pub(crate) enum CommitAnswer {
     /// load. Doris will never commit it.
     Outdated(String),
     /// The failure is temporary, or the outcome is unknown, so the commit should be retried.
-    Again(String),
+    Retry(String),
     /// Doris refuses the commit until the user fixes something, such as a privilege.
     Refused(String),
 }
@@ -50,13 +50,13 @@ pub(crate) enum AbortAnswer {
     Gone,
     /// The transaction is committed, which contradicts the decision to abort it.
     Committed(String),
-    Again(String),
+    Retry(String),
     Refused(String),
 }
 
 /// A phrase's meaning in a two-phase commit reply.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Meaning {
+enum PhraseMeaning {
     Finished,
     Aborted,
     NotPrepared,
@@ -66,39 +66,39 @@ enum Meaning {
     NoTable,
     Outdated,
     Denied,
-    Again,
+    Retry,
 }
 
 /// The phrases of replies to a commit or an abort, in lower case. If two phrases match at the same
 /// offset, the earlier entry wins.
-const PHRASES: &[(&str, Meaning)] = &[
-    ("is already committed", Meaning::Finished),
-    ("is already visible", Meaning::Finished),
-    ("is already aborted", Meaning::Aborted),
-    ("is prepare, not pre-committed", Meaning::NotPrepared),
-    ("running transaction not found", Meaning::NothingRuns),
-    ("transaction not found, label=", Meaning::NoSuchLabel),
-    ("transaction not found", Meaning::NoSuchTransaction),
-    ("access denied", Meaning::Denied),
-    ("unauthorized", Meaning::Denied),
-    ("no valid basic authorization", Meaning::Denied),
-    ("need auth information", Meaning::Denied),
-    ("unknown database", Meaning::Denied),
-    ("unknown table", Meaning::NoTable),
-    ("table not found", Meaning::NoTable),
-    ("check schema compatibility failed", Meaning::Outdated),
-    ("illegal input", Meaning::Denied),
-    ("transaction operation", Meaning::Denied),
-    ("convert txn_id", Meaning::Denied),
-    ("lock timeout", Meaning::Again),
-    ("not master", Meaning::Again),
-    ("failed to call frontend service", Meaning::Again),
+const PHRASES: &[(&str, PhraseMeaning)] = &[
+    ("is already committed", PhraseMeaning::Finished),
+    ("is already visible", PhraseMeaning::Finished),
+    ("is already aborted", PhraseMeaning::Aborted),
+    ("is prepare, not pre-committed", PhraseMeaning::NotPrepared),
+    ("running transaction not found", PhraseMeaning::NothingRuns),
+    ("transaction not found, label=", PhraseMeaning::NoSuchLabel),
+    ("transaction not found", PhraseMeaning::NoSuchTransaction),
+    ("access denied", PhraseMeaning::Denied),
+    ("unauthorized", PhraseMeaning::Denied),
+    ("no valid basic authorization", PhraseMeaning::Denied),
+    ("need auth information", PhraseMeaning::Denied),
+    ("unknown database", PhraseMeaning::Denied),
+    ("unknown table", PhraseMeaning::NoTable),
+    ("table not found", PhraseMeaning::NoTable),
+    ("check schema compatibility failed", PhraseMeaning::Outdated),
+    ("illegal input", PhraseMeaning::Denied),
+    ("transaction operation", PhraseMeaning::Denied),
+    ("convert txn_id", PhraseMeaning::Denied),
+    ("lock timeout", PhraseMeaning::Retry),
+    ("not master", PhraseMeaning::Retry),
+    ("failed to call frontend service", PhraseMeaning::Retry),
 ];
 
 /// The meaning of the known phrase that occurs first in `msg`.
-fn meaning(msg: &str) -> Option<Meaning> {
+fn meaning(msg: &str) -> Option<PhraseMeaning> {
     let lower = msg.to_ascii_lowercase();
-    let missing = missing_transaction(&lower).map(|at| (at, Meaning::NoSuchTransaction));
+    let missing = missing_transaction(&lower).map(|at| (at, PhraseMeaning::NoSuchTransaction));
     let phrases = PHRASES
         .iter()
         .filter_map(|(phrase, meaning)| lower.find(phrase).map(|at| (at, *meaning)));
@@ -121,111 +121,121 @@ fn missing_transaction(lower: &str) -> Option<usize> {
 }
 
 /// The text after `abort reason:`, or else the whole message.
-fn abort_reason(words: &str) -> String {
-    words
+fn abort_reason(message: &str) -> String {
+    message
         .split_once("abort reason: ")
-        .map_or(words, |(_, reason)| reason)
+        .map_or(message, |(_, reason)| reason)
         .to_owned()
 }
 
 /// Classifies Doris's reply to a commit.
-pub(crate) fn commit_answer(reply: &Reply) -> CommitAnswer {
-    let words = reply.words();
-    let Some(msg) = short(reply) else {
+pub(crate) fn commit_answer(reply: &DorisReply) -> CommitAnswer {
+    let message = reply.summary();
+    let Some(msg) = short_message(reply) else {
         return if is_refusal(reply) {
-            CommitAnswer::Refused(words)
+            CommitAnswer::Refused(message)
         } else {
-            CommitAnswer::Again(words)
+            CommitAnswer::Retry(message)
         };
     };
     if is_success(reply) {
         return CommitAnswer::Committed;
     }
     match meaning(msg) {
-        Some(Meaning::Finished) => CommitAnswer::AlreadyCommitted,
-        Some(Meaning::Aborted) => CommitAnswer::Aborted(abort_reason(&words)),
-        Some(Meaning::NothingRuns) => CommitAnswer::NothingPrepared(words),
-        Some(Meaning::NoSuchTransaction | Meaning::NoSuchLabel) => CommitAnswer::Missing,
-        Some(Meaning::NoTable) => CommitAnswer::TableGone(words),
-        Some(Meaning::Outdated) => CommitAnswer::Outdated(words),
-        Some(Meaning::Denied) => CommitAnswer::Refused(words),
-        Some(Meaning::NotPrepared | Meaning::Again) | None => CommitAnswer::Again(words),
+        Some(PhraseMeaning::Finished) => CommitAnswer::AlreadyCommitted,
+        Some(PhraseMeaning::Aborted) => CommitAnswer::Aborted(abort_reason(&message)),
+        Some(PhraseMeaning::NothingRuns) => CommitAnswer::NothingPrepared(message),
+        Some(PhraseMeaning::NoSuchTransaction | PhraseMeaning::NoSuchLabel) => {
+            CommitAnswer::Missing
+        }
+        Some(PhraseMeaning::NoTable) => CommitAnswer::TableGone(message),
+        Some(PhraseMeaning::Outdated) => CommitAnswer::Outdated(message),
+        Some(PhraseMeaning::Denied) => CommitAnswer::Refused(message),
+        Some(PhraseMeaning::NotPrepared | PhraseMeaning::Retry) | None => {
+            CommitAnswer::Retry(message)
+        }
     }
 }
 
 /// Classifies Doris's reply to an abort by label.
-pub(crate) fn abort_answer(reply: &Reply) -> AbortAnswer {
-    let words = reply.words();
-    let Some(msg) = short(reply) else {
+pub(crate) fn abort_answer(reply: &DorisReply) -> AbortAnswer {
+    let message = reply.summary();
+    let Some(msg) = short_message(reply) else {
         return if is_refusal(reply) {
-            AbortAnswer::Refused(words)
+            AbortAnswer::Refused(message)
         } else {
-            AbortAnswer::Again(words)
+            AbortAnswer::Retry(message)
         };
     };
     if is_success(reply) {
         return AbortAnswer::CheckState;
     }
     match meaning(msg) {
-        Some(Meaning::Finished) => AbortAnswer::Committed(words),
-        Some(Meaning::Aborted | Meaning::NoSuchLabel | Meaning::NoSuchTransaction) => {
-            AbortAnswer::Gone
+        Some(PhraseMeaning::Finished) => AbortAnswer::Committed(message),
+        Some(
+            PhraseMeaning::Aborted | PhraseMeaning::NoSuchLabel | PhraseMeaning::NoSuchTransaction,
+        ) => AbortAnswer::Gone,
+        Some(PhraseMeaning::NothingRuns) => AbortAnswer::CheckState,
+        Some(PhraseMeaning::Denied | PhraseMeaning::NoTable | PhraseMeaning::Outdated) => {
+            AbortAnswer::Refused(message)
         }
-        Some(Meaning::NothingRuns) => AbortAnswer::CheckState,
-        Some(Meaning::Denied | Meaning::NoTable | Meaning::Outdated) => AbortAnswer::Refused(words),
-        Some(Meaning::NotPrepared | Meaning::Again) | None => AbortAnswer::Again(words),
+        Some(PhraseMeaning::NotPrepared | PhraseMeaning::Retry) | None => {
+            AbortAnswer::Retry(message)
+        }
     }
 }
 
-fn short(reply: &Reply) -> Option<&str> {
+fn short_message(reply: &DorisReply) -> Option<&str> {
     match reply {
-        Reply::Short { msg, .. } => Some(msg),
-        Reply::Load(_) | Reply::Entity { .. } | Reply::Other { .. } => None,
+        DorisReply::Short { msg, .. } => Some(msg),
+        DorisReply::Load(_) | DorisReply::Entity { .. } | DorisReply::Other { .. } => None,
     }
 }
 
 /// Whether Doris reports success for a commit or an abort.
-pub(crate) fn is_success(reply: &Reply) -> bool {
-    matches!(reply, Reply::Short { status, .. } if status == "Success")
+pub(crate) fn is_success(reply: &DorisReply) -> bool {
+    matches!(reply, DorisReply::Short { status, .. } if status == "Success")
 }
 
 /// Whether a reply in an unexpected dialect is an error that the user must fix.
-fn is_refusal(reply: &Reply) -> bool {
+fn is_refusal(reply: &DorisReply) -> bool {
     match reply {
-        Reply::Load(_) | Reply::Short { .. } => false,
-        Reply::Entity { code, .. } => matches!(code, 401 | 403 | 404),
-        Reply::Other { http_status, .. } => {
+        DorisReply::Load(_) | DorisReply::Short { .. } => false,
+        DorisReply::Entity { code, .. } => matches!(code, 401 | 403 | 404),
+        DorisReply::Other { http_status, .. } => {
             (400..500).contains(http_status) && !matches!(http_status, 408 | 425 | 429)
         }
     }
 }
 
 /// Converts an unsuccessful reply, such as a front end's refusal or a proxy's page, into an error.
-pub(crate) fn refusal(reply: &Reply) -> Error {
-    let words = reply.words();
+pub(crate) fn refusal(reply: &DorisReply) -> Error {
+    let message = reply.summary();
     let code = match reply {
-        Reply::Load(load) => load.status.clone(),
-        Reply::Short { status, .. } => status.clone(),
-        Reply::Entity { code, .. } => code.to_string(),
-        Reply::Other { http_status, .. } => http_status.to_string(),
+        DorisReply::Load(load) => load.status.clone(),
+        DorisReply::Short { status, .. } => status.clone(),
+        DorisReply::Entity { code, .. } => code.to_string(),
+        DorisReply::Other { http_status, .. } => http_status.to_string(),
     };
     // Doris reports a missing back end, which is temporary, in the same format as a refusal. Only
     // the text tells them apart.
-    let text = words.to_ascii_lowercase();
-    let later = LATER.iter().any(|phrase| text.contains(phrase));
-    let person = is_refusal(reply)
-        || matches!(reply, Reply::Short { .. })
-        || PERSON.iter().any(|phrase| text.contains(phrase));
-    let error = if person && !later {
-        refused(words)
+    let text = message.to_ascii_lowercase();
+    let is_transient = TRANSIENT_PHRASES.iter().any(|phrase| text.contains(phrase));
+    let is_user_error = is_refusal(reply)
+        || matches!(reply, DorisReply::Short { .. })
+        || USER_ERROR_PHRASES
+            .iter()
+            .any(|phrase| text.contains(phrase));
+    let error = if is_user_error && !is_transient {
+        refused(message)
     } else {
-        unavailable(words)
+        unavailable(message)
     };
     error.with_code(code)
 }
 
 /// Phrases of temporary conditions, in lower case.
-const LATER: &[&str] = &[
+const TRANSIENT_PHRASES: &[&str] = &[
     "current running txns on db",
     "current committed txns on table",
     "lock timeout",
@@ -251,7 +261,7 @@ const LATER: &[&str] = &[
 ];
 
 /// Phrases of failures caused by bad records, in lower case.
-const DATA: &[&str] = &[
+const BAD_DATA_PHRASES: &[&str] = &[
     "data_quality_error",
     "too many filtered rows",
     "unqualified data",
@@ -264,7 +274,7 @@ const DATA: &[&str] = &[
 ];
 
 /// Phrases of errors that the user must fix, in lower case.
-const PERSON: &[&str] = &[
+const USER_ERROR_PHRASES: &[&str] = &[
     "access denied",
     "not_authorized",
     "no valid basic authorization",
@@ -303,10 +313,10 @@ const PERSON: &[&str] = &[
 /// conditions, then errors that the user must fix. Unknown messages are retried, because a needless
 /// stop is worse than a logged retry.
 pub(crate) fn load_failure(load: &LoadReply) -> Error {
-    let said = words(&format!("{} ({})", load.message, load.status));
+    let message = sanitize(&format!("{} ({})", load.message, load.status));
     let error = match load.status.as_str() {
         "Label Already Exists" => conflict(format!(
-            "Doris knows the label {} already{}: {said}",
+            "Doris knows the label {} already{}: {message}",
             load.label,
             if load.existing_job_status.is_empty() {
                 String::new()
@@ -315,22 +325,22 @@ pub(crate) fn load_failure(load: &LoadReply) -> Error {
             }
         )),
         "Publish Timeout" => conflict(format!(
-            "Doris committed {} without being asked: {said}",
+            "Doris committed {} without being asked: {message}",
             load.label
         )),
         _ => {
-            let text = said.to_ascii_lowercase();
+            let text = message.to_ascii_lowercase();
             let has = |phrases: &[&str]| phrases.iter().any(|phrase| text.contains(phrase));
-            if has(DATA) {
-                bad_data(said)
-            } else if has(LATER) {
-                unavailable(said)
+            if has(BAD_DATA_PHRASES) {
+                bad_data(message)
+            } else if has(TRANSIENT_PHRASES) {
+                unavailable(message)
             } else if text.contains("no sequence column") {
-                refused(said).with_advice(crate::changes::NEEDS_SEQUENCE)
-            } else if has(PERSON) {
-                refused(said)
+                refused(message).with_advice(crate::changes::NEEDS_SEQUENCE)
+            } else if has(USER_ERROR_PHRASES) {
+                refused(message)
             } else {
-                unavailable(said)
+                unavailable(message)
             }
         }
     };
@@ -339,14 +349,14 @@ pub(crate) fn load_failure(load: &LoadReply) -> Error {
 
 /// Whether Doris has refused a load for its compression, before it took the label (BE
 /// `stream_load.cpp`, until apache/doris#48990).
-pub(crate) fn refuses_compression(reply: &Reply) -> bool {
-    matches!(reply, Reply::Load(load) if load.txn_id < 0 && load.message.contains("compress data of JSON format is not supported"))
+pub(crate) fn refuses_compression(reply: &DorisReply) -> bool {
+    matches!(reply, DorisReply::Load(load) if load.txn_id < 0 && load.message.contains("compress data of JSON format is not supported"))
 }
 
 /// Whether decoupled storage says that it does not know a label (cloud `meta_service_txn.cpp`).
-pub(crate) fn lacks_label(reply: &Reply, label: &str) -> bool {
+pub(crate) fn lacks_label(reply: &DorisReply, label: &str) -> bool {
     reply
-        .words()
+        .summary()
         .contains(&format!("Label [{label}] has not found"))
 }
 

@@ -11,44 +11,44 @@ use weir_sdk::schema::{self, Respelled, Schema};
 use weir_sdk::table::model::{Keeper, Statement};
 use weir_sdk::{Batch, Error, ErrorKind, Input, Setup};
 
-use crate::catalogue::{Catalogue, Missing};
-use crate::client::{Client, Deadline};
-use crate::config::Config;
+use crate::catalogue::{MissingObject, TableCatalogue};
+use crate::client::{CallDeadline, DorisClient};
+use crate::config::DorisConfig;
 use crate::headers::RowFormat;
-use crate::plan::{self, Plan};
-use crate::reply::Reply;
-use crate::rows::{Rows, ends_of};
-use crate::statement::{SYSTEM_DATABASE, name};
-use crate::table::{Model, Table};
+use crate::plan::{self, LoadPlan};
+use crate::reply::DorisReply;
+use crate::rows::{EncodedRows, ends_of};
+use crate::statement::{SYSTEM_DATABASE, quote_name};
+use crate::table::{DorisTable, KeyModel};
 use crate::{changes, ddl};
 
 /// The age at which the table's schema is fetched again before a load begins. A dropped column is
 /// therefore noticed after this time.
-const LOOK_LIFETIME_MS: u64 = 60_000;
+const SCHEMA_MAX_AGE_MS: u64 = 60_000;
 /// The age at which the table's schema is fetched again if records have had unknown keys, for which
 /// a column may have been added.
-const LOOK_PAUSE_MS: u64 = 1_000;
+const SCHEMA_RECHECK_MS: u64 = 1_000;
 
 /// Keeps the target table in step with the records, and encodes batches for it.
-pub(crate) struct Writer {
+pub(crate) struct TableWriter {
     pub(crate) format: RowFormat,
     input: Input,
-    pub(crate) catalogue: Catalogue,
+    pub(crate) catalogue: TableCatalogue,
     /// The SDK's comparison of the records' types with the table. It is `None` if only Doris knows
     /// which field fills which column.
     pub(crate) keeper: Option<Keeper>,
     /// The table definition that the keeper and the plan are based on. The catalogue may already
     /// have a newer one.
-    table: Rc<RefCell<Table>>,
-    plan: Option<Plan>,
+    table: Rc<RefCell<DorisTable>>,
+    plan: Option<LoadPlan>,
     /// Whether the next batch is the first of its load.
     is_first_batch: bool,
 }
 
-impl Writer {
+impl TableWriter {
     /// Creates a writer, without sending a request. This also tells the host what the sink needs,
     /// so call it in every role.
-    pub(crate) fn new(config: &Config, setup: &Setup) -> Result<Self, Error> {
+    pub(crate) fn new(config: &DorisConfig, setup: &Setup) -> Result<Self, Error> {
         let format = RowFormat::of(setup.input.format, config)?;
         let table = Rc::default();
         let is_mapped = config.columns.is_some()
@@ -61,7 +61,7 @@ impl Writer {
         Ok(Self {
             format,
             input: setup.input.clone(),
-            catalogue: Catalogue::default(),
+            catalogue: TableCatalogue::default(),
             keeper,
             table,
             plan: None,
@@ -71,7 +71,7 @@ impl Writer {
 
     /// Sets the input's CSV header, and checks the configuration against it. Call this before the
     /// first request. A deferred sink calls it for each part, because only the part has the header.
-    pub(crate) fn set_input(&mut self, input: &Input, config: &Config) -> Result<(), Error> {
+    pub(crate) fn set_input(&mut self, input: &Input, config: &DorisConfig) -> Result<(), Error> {
         if input.columns != self.input.columns && self.format.is_csv() {
             self.input = input.clone();
             self.plan = None;
@@ -98,7 +98,7 @@ impl Writer {
 
     /// Whether loads require a current schema of the table. If so, an outdated schema would reject
     /// valid records, and a missing one would let records pass unchecked.
-    pub(crate) fn needs_table(&self, config: &Config) -> bool {
+    pub(crate) fn needs_table(&self, config: &DorisConfig) -> bool {
         let has_types = self.keeper.as_ref().is_some_and(|keeper| {
             !keeper.options.declared.is_empty() || !schema::all_in_hand().is_empty()
         });
@@ -109,24 +109,24 @@ impl Writer {
     /// schema, a failure is ignored here, and the load reports it.
     pub(crate) fn refresh<T: Transport>(
         &mut self,
-        client: &mut Client<T>,
-        deadline: Deadline,
+        client: &mut DorisClient<T>,
+        deadline: CallDeadline,
     ) -> Result<(), Error> {
         let has_unknown_keys = self
             .plan
             .as_ref()
-            .is_some_and(|plan| plan.objects.has_unknown_keys());
+            .is_some_and(|plan| plan.line_checker.has_unknown_keys());
         let lifetime_ms = if has_unknown_keys {
-            LOOK_PAUSE_MS
+            SCHEMA_RECHECK_MS
         } else {
-            LOOK_LIFETIME_MS
+            SCHEMA_MAX_AGE_MS
         };
         let is_stale = self
             .catalogue
-            .seen_ms
-            .is_none_or(|seen_ms| client.transport.now_ms() >= seen_ms + lifetime_ms);
+            .fetched_ms
+            .is_none_or(|fetched_ms| client.transport.now_ms() >= fetched_ms + lifetime_ms);
         if is_stale
-            && let Err(error) = self.ask(client, deadline)
+            && let Err(error) = self.fetch_table(client, deadline)
             && self.needs_table(&client.config)
         {
             return Err(error);
@@ -134,29 +134,29 @@ impl Writer {
         Ok(())
     }
 
-    fn ask<T: Transport>(
+    fn fetch_table<T: Transport>(
         &mut self,
-        client: &mut Client<T>,
-        deadline: Deadline,
+        client: &mut DorisClient<T>,
+        deadline: CallDeadline,
     ) -> Result<(), Error> {
         let reply = client.get_any(&client.schema_path(), deadline)?;
-        self.see(client, reply, deadline)
+        self.update_from_schema(client, reply, deadline)
     }
 
     /// Updates the catalogue from a reply of `_schema`.
-    pub(crate) fn see<T: Transport>(
+    pub(crate) fn update_from_schema<T: Transport>(
         &mut self,
-        client: &mut Client<T>,
-        reply: Reply,
-        deadline: Deadline,
+        client: &mut DorisClient<T>,
+        reply: DorisReply,
+        deadline: CallDeadline,
     ) -> Result<(), Error> {
         self.catalogue
-            .see(client, reply, self.needs_table(&client.config), deadline)
+            .update_from_schema(client, reply, self.needs_table(&client.config), deadline)
     }
 
     /// Applies the table schema that was fetched last. Doris plans a load when it begins, so this
     /// must not be called during a load.
-    fn adopt(&mut self, config: &Config) -> Result<(), Error> {
+    fn apply_fetched_table(&mut self, config: &DorisConfig) -> Result<(), Error> {
         let table = &self.catalogue.table;
         let name = &config.table;
         if table.columns.is_empty() && self.catalogue.missing.is_none() && config.needs_schema() {
@@ -164,7 +164,7 @@ impl Writer {
                 "this config needs the columns of the table {name}; grant the user SELECT on it"
             )));
         }
-        if table.model == Model::Duplicate && weir_sdk::context::has_updates() {
+        if table.model == KeyModel::Duplicate && weir_sdk::context::has_updates() {
             return Err(refused(format!(
                 "{name} would keep every version of a row; use a table with a UNIQUE KEY, or set \
                  the option `updates` to false"
@@ -174,7 +174,7 @@ impl Writer {
             return Ok(());
         }
         let previous = self.table.replace(table.clone());
-        if previous.columns.is_empty() && table.model == Model::Unique {
+        if previous.columns.is_empty() && table.model == KeyModel::Unique {
             changes::warn(table, config);
             if config.version.is_none() && !config.gives_header("function_column.sequence_col") {
                 weir_sdk::log::warn_if_unordered(&format!("table {}.{name}", config.database));
@@ -189,10 +189,14 @@ impl Writer {
 
     /// Compares the input with the table, without changing the table, and returns the plan for
     /// loads. Returns `None` if the table must first be created or altered.
-    pub(crate) fn open(&mut self, config: &Config, setup: &Setup) -> Result<Option<&Plan>, Error> {
-        self.adopt(config)?;
-        if self.catalogue.table.model == Model::Aggregate {
-            self.due(config)?;
+    pub(crate) fn open(
+        &mut self,
+        config: &DorisConfig,
+        setup: &Setup,
+    ) -> Result<Option<&LoadPlan>, Error> {
+        self.apply_fetched_table(config)?;
+        if self.catalogue.table.model == KeyModel::Aggregate {
+            self.pending_statement(config)?;
         }
         if let Some(keeper) = &self.keeper
             && !keeper.open(setup, &schema::all_in_hand())?
@@ -200,26 +204,29 @@ impl Writer {
             return Ok(None);
         }
         let header = self.header();
-        let mut plan = Plan::new(self.format, &header, &self.catalogue, config)?;
+        let mut plan = LoadPlan::new(self.format, &header, &self.catalogue, config)?;
         plan.set_header(&header, &self.catalogue.table, config)?;
         Ok(Some(self.plan.insert(plan)))
     }
 
     /// The DDL statement that the current record schemas need, if any. Fails for an aggregate
     /// table, where the user must choose the aggregation of a new column.
-    pub(crate) fn due(&self, config: &Config) -> Result<Option<Statement>, Error> {
+    pub(crate) fn pending_statement(
+        &self,
+        config: &DorisConfig,
+    ) -> Result<Option<Statement>, Error> {
         let Some(keeper) = &self.keeper else {
             return Ok(None);
         };
         match keeper.plan(&schema::all_in_hand())? {
-            Some(Statement { sql, .. }) if self.catalogue.table.model == Model::Aggregate => {
+            Some(Statement { sql, .. }) if self.catalogue.table.model == KeyModel::Aggregate => {
                 Err(refused(format!(
                     "{} is an aggregate table, so a new column needs an aggregation, or joins the \
                      key. Put yours in place of REPLACE, and run: {sql}",
                     config.table
                 )))
             }
-            due => Ok(due),
+            statement => Ok(statement),
         }
     }
 
@@ -233,17 +240,17 @@ impl Writer {
     /// Creates or changes the table if that is due, and returns the headers of the next load.
     pub(crate) fn prepare<T: Transport>(
         &mut self,
-        client: &mut Client<T>,
-        deadline: Deadline,
+        client: &mut DorisClient<T>,
+        deadline: CallDeadline,
     ) -> Result<Vec<(String, String)>, Error> {
-        self.adopt(&client.config)?;
+        self.apply_fetched_table(&client.config)?;
         if !self.is_ready() {
             self.change_table(client, deadline)
                 .map_err(|error| self.unless_outdated(error, client, deadline))?;
         }
         let plan = match self.plan.take() {
             Some(plan) => plan,
-            None => Plan::new(self.format, &self.header(), &self.catalogue, &client.config)?,
+            None => LoadPlan::new(self.format, &self.header(), &self.catalogue, &client.config)?,
         };
         self.is_first_batch = true;
         Ok(self.plan.insert(plan).headers.clone())
@@ -260,26 +267,28 @@ impl Writer {
     /// made the same change first, that counts as success.
     fn change_table<T: Transport>(
         &mut self,
-        client: &mut Client<T>,
-        deadline: Deadline,
+        client: &mut DorisClient<T>,
+        deadline: CallDeadline,
     ) -> Result<(), Error> {
-        self.ask(client, deadline)?;
-        self.adopt(&client.config)?;
-        let Some(statement) = self.due(&client.config)? else {
+        self.fetch_table(client, deadline)?;
+        self.apply_fetched_table(&client.config)?;
+        let Some(statement) = self.pending_statement(&client.config)? else {
             return Ok(());
         };
         let database = client.config.database.clone();
-        if self.catalogue.missing == Some(Missing::Database) {
-            client.run(
+        if self.catalogue.missing == Some(MissingObject::Database) {
+            client.run_statement(
                 SYSTEM_DATABASE,
-                &format!("CREATE DATABASE IF NOT EXISTS {}", name(&database)),
+                &format!("CREATE DATABASE IF NOT EXISTS {}", quote_name(&database)),
                 deadline,
             )?;
         }
         statement.warn();
-        let outcome = client.run(&database, &statement.sql, deadline).map(drop);
-        self.ask(client, deadline)?;
-        self.adopt(&client.config)?;
+        let outcome = client
+            .run_statement(&database, &statement.sql, deadline)
+            .map(drop);
+        self.fetch_table(client, deadline)?;
+        self.apply_fetched_table(&client.config)?;
         match (outcome, self.is_ready()) {
             (Err(_), true) => Ok(()),
             (Ok(()), false) => {
@@ -295,15 +304,16 @@ impl Writer {
     fn unless_outdated<T: Transport>(
         &mut self,
         error: Error,
-        client: &mut Client<T>,
-        deadline: Deadline,
+        client: &mut DorisClient<T>,
+        deadline: CallDeadline,
     ) -> Error {
         if error.kind != ErrorKind::Refused || self.catalogue.table.storage.is_none() {
             return error;
         }
         let is_outdated = client.is_rewriting(deadline)
-            || (self.ask(client, deadline).is_ok() && self.catalogue.table != *self.table.borrow());
-        self.catalogue.seen_ms = None;
+            || (self.fetch_table(client, deadline).is_ok()
+                && self.catalogue.table != *self.table.borrow());
+        self.catalogue.fetched_ms = None;
         if is_outdated {
             unavailable(format!(
                 "Doris is changing the table {}",
@@ -319,19 +329,19 @@ impl Writer {
     /// table has meanwhile got a column for one of them.
     pub(crate) fn rows<'a, T: Transport>(
         &mut self,
-        client: &mut Client<T>,
+        client: &mut DorisClient<T>,
         schema: Option<&Schema>,
         batch: Batch<'a>,
-        deadline: Deadline,
-    ) -> Result<Rows<'a>, Error> {
+        deadline: CallDeadline,
+    ) -> Result<EncodedRows<'a>, Error> {
         let rows = self
             .encode(&client.config, schema, batch)
             .map_err(|error| self.unless_outdated(error, client, deadline))?;
-        let Some(Plan { objects, .. }) = &mut self.plan else {
+        let Some(LoadPlan { line_checker, .. }) = &mut self.plan else {
             return Ok(rows);
         };
-        let unknown = std::mem::take(&mut objects.news);
-        let other_case = objects.other_case.take();
+        let unknown = std::mem::take(&mut line_checker.new_unknown_keys);
+        let other_case = line_checker.other_case.take();
         if !unknown.is_empty() {
             self.refresh(client, deadline)?;
             let known = self
@@ -355,17 +365,17 @@ impl Writer {
     /// Encodes a batch with the current plan, without a request to Doris.
     pub(crate) fn encode<'a>(
         &mut self,
-        config: &Config,
+        config: &DorisConfig,
         schema: Option<&Schema>,
         batch: Batch<'a>,
-    ) -> Result<Rows<'a>, Error> {
+    ) -> Result<EncodedRows<'a>, Error> {
         let header = self.header();
         let plan = self
             .plan
             .as_mut()
             .ok_or_else(|| weir_sdk::error::broken("no load has begun"))?;
         let is_first_batch = std::mem::take(&mut self.is_first_batch);
-        let check = |plan: &mut Plan, batch: Batch<'_>| -> Result<(), Error> {
+        let check = |plan: &mut LoadPlan, batch: Batch<'_>| -> Result<(), Error> {
             plan.set_header(&header, &self.table.borrow(), config)?;
             if is_first_batch {
                 plan.sample(schema, batch);
@@ -376,7 +386,7 @@ impl Writer {
             check(plan, batch)?;
             return plan.rows(None, batch);
         }
-        let mut rows = Rows::default();
+        let mut rows = EncodedRows::default();
         let mut write = |batch: Batch<'_>| {
             check(plan, batch)?;
             rows = plan.rows(schema, batch)?.into_owned();
@@ -390,6 +400,6 @@ impl Writer {
             Some(keeper) => keeper.pass(schema, batch, write)?,
             None => write(Respelled::default().of(batch, schema, &self.input))?,
         };
-        Ok(Rows { rejections, ..rows })
+        Ok(EncodedRows { rejections, ..rows })
     }
 }

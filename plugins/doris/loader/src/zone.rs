@@ -5,26 +5,26 @@ use weir_sdk::Error;
 use weir_sdk::error::refused;
 use weir_sdk::formats::time::TimeZone;
 
-use crate::config::Config;
+use crate::config::DorisConfig;
 use crate::error::warn_once;
-use crate::table::Table;
+use crate::table::DorisTable;
 
 /// The time zone of a load without the header `timezone`, before apache/doris#56365. Later versions
 /// use the cluster's zone.
-const OLD_DEFAULT: &str = "Asia/Shanghai";
+const OLD_DEFAULT_ZONE: &str = "Asia/Shanghai";
 /// One day in January and one in July 2026, in milliseconds since 1970. Comparing two zones on both
 /// days covers daylight saving time.
 const SEASONS: [i64; 2] = [1_768_435_200_000, 1_784_073_600_000];
 
 /// The parsed value of the key `time_zone`.
 #[derive(Clone, PartialEq, Eq)]
-pub(crate) enum Choice {
+pub(crate) enum ZoneChoice {
     Unset,
     Cluster,
     Named(String),
 }
 
-impl Choice {
+impl ZoneChoice {
     /// Parses the key `time_zone`. Returns `None` if it is neither `cluster` nor a known zone.
     pub(crate) fn of(key: Option<String>) -> Option<Self> {
         match key {
@@ -40,20 +40,20 @@ impl Choice {
 
 /// The value for the header `timezone` of loads, if any. Without the key `time_zone`, this is the
 /// zone that Weir 0.4.0 sent, because the stored rows are in that zone.
-pub(crate) fn of_loads<'a>(
-    config: &'a Config,
-    table: &Table,
+pub(crate) fn for_loads<'a>(
+    config: &'a DorisConfig,
+    table: &DorisTable,
     cluster: Option<&'a str>,
 ) -> Result<Option<&'a str>, Error> {
     let zone = match &config.time_zone {
-        Choice::Named(name) => return Ok(Some(name)),
-        Choice::Cluster if cluster.is_some() => return Ok(cluster),
-        Choice::Cluster => {
+        ZoneChoice::Named(name) => return Ok(Some(name)),
+        ZoneChoice::Cluster if cluster.is_some() => return Ok(cluster),
+        ZoneChoice::Cluster => {
             return Err(refused(
                 "this user may not ask for the cluster's time zone; write its name in `time_zone`",
             ));
         }
-        Choice::Unset => config
+        ZoneChoice::Unset => config
             .header("timezone")
             .or((config.takes_changes() || config.ddl.are_set()).then_some("UTC")),
     };
@@ -61,7 +61,7 @@ pub(crate) fn of_loads<'a>(
     if has_times
         && let Some(own) = zone
         && let Some(cluster) = cluster
-        && !are_alike(own, cluster)
+        && !have_same_offsets(own, cluster)
     {
         let instead = if config.gives_header("timezone") {
             ", in place of the header `timezone`"
@@ -80,11 +80,11 @@ pub(crate) fn of_loads<'a>(
 
 /// Whether the zone of a load without the header `timezone` depends on the version of Doris.
 pub(crate) fn is_uncertain(cluster: Option<&str>) -> bool {
-    !cluster.is_some_and(|cluster| are_alike(cluster, OLD_DEFAULT))
+    !cluster.is_some_and(|cluster| have_same_offsets(cluster, OLD_DEFAULT_ZONE))
 }
 
 /// Whether two time zones have the same offsets, in winter and in summer.
-fn are_alike(one: &str, other: &str) -> bool {
+fn have_same_offsets(one: &str, other: &str) -> bool {
     let offsets = |name: &str| {
         name.parse::<TimeZone>()
             .ok()

@@ -5,7 +5,7 @@ use crate::endpoint;
 
 /// Configuration errors that the schema does not catch. Each names the key.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum ConfigError {
+pub(crate) enum DorisConfigError {
     #[error("the configuration cannot be read: {0}")]
     Json(#[from] serde_json::Error),
     #[error("key `{key}`: {source}")]

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use http::{HeaderName, HeaderValue};
 
-use super::{Config, ConfigError};
+use super::{DorisConfig, DorisConfigError};
 
 /// Load headers that the user may not set, in lower case, each with the reason or the alternative.
 pub(super) const OWNED_HEADERS: &[(&str, &str)] = &[
@@ -68,15 +68,15 @@ const NOT_FOR_CHANGES: &[(&[&str], &str)] = &[
     ),
 ];
 
-impl Config {
+impl DorisConfig {
     /// Refuses `load_headers` that would interfere with the upserts and deletes of a change stream.
-    pub(super) fn check_headers_of_changes(&self) -> Result<(), ConfigError> {
+    pub(super) fn check_headers_of_changes(&self) -> Result<(), DorisConfigError> {
         if !self.takes_changes() {
             return Ok(());
         }
         for &(names, instead) in NOT_FOR_CHANGES {
             if let Some(name) = names.iter().find(|name| self.gives_header(name)) {
-                return Err(ConfigError::NotForChanges { name, instead });
+                return Err(DorisConfigError::NotForChanges { name, instead });
             }
         }
         Ok(())
@@ -125,26 +125,26 @@ impl Config {
 }
 
 /// Checks that HTTP allows `value` as a header value. `name` is only used in the error.
-pub(crate) fn check_value(name: &str, value: &str) -> Result<(), ConfigError> {
+pub(crate) fn check_value(name: &str, value: &str) -> Result<(), DorisConfigError> {
     HeaderValue::from_bytes(value.as_bytes())
         .map(drop)
-        .map_err(|_| ConfigError::HeaderValue(name.to_owned()))
+        .map_err(|_| DorisConfigError::HeaderValue(name.to_owned()))
 }
 
 /// Validates the key `load_headers`, and returns its entries as a list of headers.
 pub(super) fn load_headers(
     raw: BTreeMap<String, String>,
-) -> Result<Vec<(String, String)>, ConfigError> {
+) -> Result<Vec<(String, String)>, DorisConfigError> {
     for (name, value) in &raw {
         let lower = name.to_ascii_lowercase();
         if let Some((_, instead)) = OWNED_HEADERS.iter().find(|(owned, _)| *owned == lower) {
-            return Err(ConfigError::OwnedHeader {
+            return Err(DorisConfigError::OwnedHeader {
                 name: name.clone(),
                 instead,
             });
         }
         HeaderName::from_bytes(name.as_bytes())
-            .map_err(|_| ConfigError::HeaderName(name.clone()))?;
+            .map_err(|_| DorisConfigError::HeaderName(name.clone()))?;
         check_value(name, value)?;
     }
     Ok(raw.into_iter().collect())

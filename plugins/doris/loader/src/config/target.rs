@@ -1,12 +1,12 @@
 //! Builds the names by which the host's ledger identifies the target table.
 
-use super::Config;
+use super::DorisConfig;
 
 /// The most front ends for which every subset of them counts as a name of the cluster. Six front
 /// ends give 2^6 - 1 names, and the host accepts 64.
 const FRONT_ENDS_IN_ANY_CHOICE: usize = 6;
 
-impl Config {
+impl DorisConfig {
     /// The table's identity for the host: `doris://<database>.<table>@<cluster, or sorted front
     /// ends>`.
     pub(crate) fn target(&self) -> String {

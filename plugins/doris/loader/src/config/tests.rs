@@ -7,10 +7,10 @@ fn minimal() -> Value {
     json!({ "fe": ["http://fe2:8030", "http://FE1:8030"], "database": "shop", "table": "orders", "user": "root" })
 }
 
-fn with(key: &str, value: Value) -> Result<Config, ConfigError> {
+fn with(key: &str, value: Value) -> Result<DorisConfig, DorisConfigError> {
     let mut json = minimal();
     json.as_object_mut().unwrap().insert(key.to_owned(), value);
-    Config::parse(&json.to_string())
+    DorisConfig::parse(&json.to_string())
 }
 
 #[test]
@@ -51,7 +51,7 @@ fn the_schema_and_the_type_know_the_same_keys() {
 #[test]
 fn defaults_in_the_schema_are_the_ones_used() {
     let schema: Value = serde_json::from_str(&weir_sdk::config::schema::<Keys>()).unwrap();
-    let config = Config::parse(&minimal().to_string()).unwrap();
+    let config = DorisConfig::parse(&minimal().to_string()).unwrap();
     let default = |key: &str| schema["properties"][key]["default"].clone();
     assert_eq!(
         default("connect_timeout"),
@@ -72,7 +72,7 @@ fn defaults_in_the_schema_are_the_ones_used() {
     assert!(with("prepared_lifetime", most.clone()).is_ok());
     assert!(matches!(
         with("prepared_lifetime", json!(2_592_000)),
-        Err(ConfigError::PreparedLifetime(_))
+        Err(DorisConfigError::PreparedLifetime(_))
     ));
     assert_eq!(default("strict"), json!(config.strict));
     assert_eq!(
@@ -111,8 +111,8 @@ fn the_target_is_stable_and_holds_no_credentials() {
 
 /// Whether two configurations share a name, so that the host treats their pending aborts as
 /// belonging to one target.
-fn one_place(before: &Config, now: &Config) -> bool {
-    let names = |config: &Config| [vec![config.target()], config.other_names()].concat();
+fn one_place(before: &DorisConfig, now: &DorisConfig) -> bool {
+    let names = |config: &DorisConfig| [vec![config.target()], config.other_names()].concat();
     names(before).iter().any(|name| names(now).contains(name))
 }
 
@@ -127,7 +127,7 @@ fn a_cluster_stays_the_same_when_its_list_of_front_ends_changes() {
         if let Some(cluster) = cluster {
             json["cluster"] = json!(cluster);
         }
-        Config::parse(&json.to_string()).unwrap()
+        DorisConfig::parse(&json.to_string()).unwrap()
     };
     for (case, before, now) in [
         ("one becomes two", at(&["a"], None), at(&["a", "b"], None)),
@@ -205,7 +205,7 @@ fn no_list_of_front_ends_has_more_names_than_the_host_takes() {
             .collect();
         for cluster in [json!(null), json!("prod")] {
             let json = json!({ "fe": fe, "database": "shop", "table": "orders", "user": "root", "cluster": cluster });
-            let names = Config::parse(&json.to_string()).unwrap().other_names();
+            let names = DorisConfig::parse(&json.to_string()).unwrap().other_names();
             assert!(
                 names.len() <= 64 && names.len() + 1 >= count,
                 "{count}: {}",
@@ -223,7 +223,7 @@ fn owned_headers_are_refused_in_any_case() {
                 .err()
                 .unwrap();
             assert!(
-                matches!(error, ConfigError::OwnedHeader { .. }),
+                matches!(error, DorisConfigError::OwnedHeader { .. }),
                 "{name}: {error}"
             );
         }
@@ -237,15 +237,15 @@ fn owned_headers_are_refused_in_any_case() {
     );
     assert!(matches!(
         with("load_headers", json!({ "a b": "x" })),
-        Err(ConfigError::HeaderName(_))
+        Err(DorisConfigError::HeaderName(_))
     ));
     assert!(matches!(
         with("load_headers", json!({ "where": "a\r\nlabel: x" })),
-        Err(ConfigError::HeaderValue(_))
+        Err(DorisConfigError::HeaderValue(_))
     ));
     assert!(matches!(
         with("columns", json!("a\nb")),
-        Err(ConfigError::HeaderValue(_))
+        Err(DorisConfigError::HeaderValue(_))
     ));
 }
 
@@ -253,11 +253,11 @@ fn owned_headers_are_refused_in_any_case() {
 fn what_a_schema_cannot_say_is_checked() {
     assert!(matches!(
         with("fe", json!([])),
-        Err(ConfigError::NoFrontEnd)
+        Err(DorisConfigError::NoFrontEnd)
     ));
     assert!(matches!(
         with("fe", json!(["http://u:p@fe:8030"])),
-        Err(ConfigError::Address { key: "fe", .. })
+        Err(DorisConfigError::Address { key: "fe", .. })
     ));
     for url in [
         "http://u:se/cret@fe:8030",
@@ -270,25 +270,25 @@ fn what_a_schema_cannot_say_is_checked() {
     }
     assert!(matches!(
         with("addresses", json!({ "be": "be:8040" })),
-        Err(ConfigError::Address { .. })
+        Err(DorisConfigError::Address { .. })
     ));
     assert!(matches!(
         with("user", json!("a:b")),
-        Err(ConfigError::Colon)
+        Err(DorisConfigError::Colon)
     ));
     assert!(matches!(
         with("table", json!("")),
-        Err(ConfigError::Empty("table"))
+        Err(DorisConfigError::Empty("table"))
     ));
     assert!(matches!(
         with("max_filter_ratio", json!(1.5)),
-        Err(ConfigError::Ratio(_))
+        Err(DorisConfigError::Ratio(_))
     ));
     for database in ["订单", "a b", "größe"] {
         assert!(
             matches!(
                 with("database", json!(database)),
-                Err(ConfigError::EncodedDatabase(_))
+                Err(DorisConfigError::EncodedDatabase(_))
             ),
             "{database}"
         );

@@ -6,17 +6,17 @@ use std::hash::{DefaultHasher, Hasher as _};
 
 use weir_sdk::table::model::{Change, PLACEHOLDER};
 
-use super::{KEY_TEXT, Statements, declare, declare_all, from_model};
-use crate::statement::{name, names};
-use crate::table::{Column, Kind, Model, Sequence, Table};
+use super::{DdlBuilder, KEY_TEXT, declare, declare_all, from_model};
+use crate::statement::{quote_name, quote_names};
+use crate::table::{DorisColumn, DorisTable, DorisType, KeyModel, SequenceColumn};
 
 /// The longest copy script in bytes that is printed. The host truncates a message at 4 KiB.
 const LONGEST_SCRIPT: usize = 3_000;
 /// When the user may swap the tables. A transaction that is still unconfirmed would be committed to
 /// the old table.
-const WHEN: &str = "while Weir is stopped, with UNCONFIRMED 0";
+const WHEN_TO_SWAP: &str = "while Weir is stopped, with UNCONFIRMED 0";
 
-impl Statements {
+impl DdlBuilder {
     /// The SQL that changes one column: `MODIFY COLUMN` if Doris allows it, or else a copy of the
     /// table.
     pub(super) fn change_column(&self, change: &Change) -> String {
@@ -26,12 +26,12 @@ impl Statements {
             .cloned()
             .unwrap_or_else(|| from_model(&change.new));
         let is_key = old.is_key == Some(true);
-        let mut new = Column {
-            kind: Kind::parse(&change.new.sql),
+        let mut new = DorisColumn {
+            kind: DorisType::parse(&change.new.sql),
             ..old.clone()
         };
         if is_key && !new.kind.can_be_key() {
-            new.kind = Kind::parse(KEY_TEXT);
+            new.kind = DorisType::parse(KEY_TEXT);
         }
         if change
             .old
@@ -67,12 +67,12 @@ impl Statements {
         let storage = table.storage.as_ref()?;
         let column = |change: &Change| match table.column(&change.new.name) {
             Some(old) if old.is_key == Some(true) => old.clone(),
-            Some(old) => Column {
-                kind: Kind::parse(&change.new.sql),
+            Some(old) => DorisColumn {
+                kind: DorisType::parse(&change.new.sql),
                 is_nullable: Some(false),
                 ..old.clone()
             },
-            None => Column {
+            None => DorisColumn {
                 default: Some(PLACEHOLDER.to_owned()),
                 ..from_model(&change.new)
             },
@@ -81,26 +81,26 @@ impl Statements {
             .iter()
             .map(|change| change.new.name.clone())
             .collect();
-        let keeps_places = storage
+        let keeps_layout = storage
             .partitioned_by
             .iter()
             .chain(&storage.distributed_by)
             .all(|name| key.contains(name));
-        keeps_places.then(|| self.copy(&table, &Vec::from_iter(changes.iter().map(column)), &key))
+        keeps_layout.then(|| self.copy(&table, &Vec::from_iter(changes.iter().map(column)), &key))
     }
 
     /// A script that copies the table with the `changed` columns and the given key. If no script
     /// can be written, or it is too long, returns instructions in words.
-    fn copy(&self, table: &Table, changed: &[Column], key: &[String]) -> String {
+    fn copy(&self, table: &DorisTable, changed: &[DorisColumn], key: &[String]) -> String {
         self.script(table, changed, key)
             .filter(|script| script.len() <= LONGEST_SCRIPT)
             .unwrap_or_else(|| {
                 format!(
                     "SHOW CREATE TABLE {}. Doris cannot make this change in place, so create a \
                      new table from that text, with the key ({}) and {}. Copy the rows with \
-                     INSERT INTO … SELECT, and swap the names, {WHEN}",
+                     INSERT INTO … SELECT, and swap the names, {WHEN_TO_SWAP}",
                     self.relation(&self.config.table),
-                    names(key),
+                    quote_names(key),
                     declare_all(changed.to_vec(), key).join(", ")
                 )
             })
@@ -109,17 +109,22 @@ impl Statements {
     /// The statements that create a new table, copy the rows and swap the names. They drop nothing,
     /// so no row is lost if one fails. Returns `None` if the sink cannot reproduce the table's
     /// whole definition.
-    fn script(&self, table: &Table, changed: &[Column], key: &[String]) -> Option<String> {
+    fn script(
+        &self,
+        table: &DorisTable,
+        changed: &[DorisColumn],
+        key: &[String],
+    ) -> Option<String> {
         let clauses = &table
             .storage
             .as_ref()
-            .filter(|storage| storage.is_complete && table.sequence != Sequence::ByLoad)?
+            .filter(|storage| storage.is_complete && table.sequence != SequenceColumn::ByLoad)?
             .clauses;
         let model = match table.model {
-            Model::Unique => format!("UNIQUE KEY({}) ", names(key)),
-            Model::Duplicate if key.is_empty() => String::new(),
-            Model::Duplicate => format!("DUPLICATE KEY({}) ", names(key)),
-            Model::Aggregate | Model::Unknown => return None,
+            KeyModel::Unique => format!("UNIQUE KEY({}) ", quote_names(key)),
+            KeyModel::Duplicate if key.is_empty() => String::new(),
+            KeyModel::Duplicate => format!("DUPLICATE KEY({}) ", quote_names(key)),
+            KeyModel::Aggregate | KeyModel::Unknown => return None,
         };
         let kept = table.columns.iter().map(|old| {
             changed
@@ -139,22 +144,22 @@ impl Statements {
         let [new, old] =
             ["new", "old"].map(|word| format!("{own:.50}_{word}_{:08x}", hasher.finish() as u32));
         let [from, to] = [own, &new].map(|table| self.relation(table));
-        let list = names(&Vec::from_iter(
+        let list = quote_names(&Vec::from_iter(
             table.columns.iter().map(|column| column.name.clone()),
         ));
         Some(format!(
-            "/* only {WHEN} */ CREATE TABLE {to} ({columns}) {model}{clauses}; INSERT INTO {to} \
-             ({list}) SELECT {list} FROM {from}; ALTER TABLE {from} RENAME {}; ALTER TABLE {to} \
-             RENAME {}",
-            name(&old),
-            name(own)
+            "/* only {WHEN_TO_SWAP} */ CREATE TABLE {to} ({columns}) {model}{clauses}; INSERT \
+             INTO {to} ({list}) SELECT {list} FROM {from}; ALTER TABLE {from} RENAME {}; ALTER \
+             TABLE {to} RENAME {}",
+            quote_name(&old),
+            quote_name(own)
         ))
     }
 }
 
 /// Whether Doris refuses every change to the column, as it does for partition, bucket, computed and
 /// sequence columns (FE `SchemaChangeHandler.java`).
-fn is_fixed(table: &Table, column: &Column) -> bool {
+fn is_fixed(table: &DorisTable, column: &DorisColumn) -> bool {
     let places_rows = match &table.storage {
         Some(storage) => {
             storage.partitioned_by.contains(&column.name)
@@ -162,11 +167,13 @@ fn is_fixed(table: &Table, column: &Column) -> bool {
         }
         None => column.is_key != Some(false),
     };
-    places_rows || column.is_computed || table.sequence == Sequence::Column(column.name.clone())
+    places_rows
+        || column.is_computed
+        || table.sequence == SequenceColumn::Column(column.name.clone())
 }
 
 /// Whether `MODIFY COLUMN` can change a column's type from `old` to `new` (FE `ColumnType.java`).
-fn can_convert(old: &Kind, new: &Kind) -> bool {
+fn can_convert(old: &DorisType, new: &DorisType) -> bool {
     match (old.base(), new.base()) {
         _ if old.is_nested() || new.is_nested() => old == new,
         (_, "DOUBLE" | "VARCHAR" | "STRING") if old.is_integer() => true,

@@ -7,10 +7,10 @@ use weir_sdk::Error;
 use weir_sdk::error::refused;
 use weir_sdk::table::model;
 
-use super::{Statements, declare_all, from_model};
+use super::{DdlBuilder, declare_all, from_model};
 use crate::config::Partitions;
-use crate::statement::{literal, name, names};
-use crate::table::Column;
+use crate::statement::{quote_literal, quote_name, quote_names};
+use crate::table::DorisColumn;
 
 const NEEDS_VERSION: &str = "a new table for changes needs a sequence column; add `metadata: { \
                              version: __version }` to the source, and `version: __version` to the \
@@ -18,7 +18,7 @@ const NEEDS_VERSION: &str = "a new table for changes needs a sequence column; ad
 
 /// The configuration keys that shape a table or a column that the sink creates.
 #[derive(Clone)]
-pub(crate) struct Layout {
+pub(crate) struct TableLayout {
     pub(crate) partition_by: Option<Partitions>,
     pub(crate) distribute_by: Vec<String>,
     pub(crate) buckets: Option<u32>,
@@ -28,7 +28,7 @@ pub(crate) struct Layout {
     pub(crate) properties: BTreeMap<String, String>,
 }
 
-impl Statements {
+impl DdlBuilder {
     /// The `CREATE TABLE` statement for the columns and the key of `table`.
     pub(super) fn new_table(&self, table: &model::Table) -> Result<String, Error> {
         let layout = &self.config.layout;
@@ -41,10 +41,10 @@ impl Statements {
         };
         let (mut clauses, switch) = match (table.key.is_empty(), key.is_empty()) {
             (false, _) => (
-                vec![format!("UNIQUE KEY({})", names(&key))],
+                vec![format!("UNIQUE KEY({})", quote_names(&key))],
                 Some("enable_unique_key_merge_on_write"),
             ),
-            (true, false) => (vec![format!("DUPLICATE KEY({})", names(&key))], None),
+            (true, false) => (vec![format!("DUPLICATE KEY({})", quote_names(&key))], None),
             (true, true) => (Vec::new(), Some("enable_duplicate_without_keys_by_default")),
         };
         if let Some(Partitions { column, unit }) = &layout.partition_by {
@@ -55,7 +55,7 @@ impl Statements {
             }
             clauses.push(format!(
                 "AUTO PARTITION BY RANGE(date_trunc({}, {}))()",
-                name(column),
+                quote_name(column),
                 json!(unit)
             ));
         }
@@ -73,7 +73,7 @@ impl Statements {
         }
         let properties: Vec<_> = properties
             .iter()
-            .map(|(key, value)| format!("{} = {}", literal(key), literal(value)))
+            .map(|(key, value)| format!("{} = {}", quote_literal(key), quote_literal(value)))
             .collect();
         Ok(format!(
             "CREATE TABLE {} (\n  {}\n) {}\nPROPERTIES ({})",
@@ -86,8 +86,8 @@ impl Statements {
 
     /// Checks that Doris would accept the columns that `partition_by`, `distribute_by`, `sort_by`
     /// and `version` name. The error says which of these keys to change.
-    fn check(&self, columns: &[Column], unique_key: &[String]) -> Result<(), String> {
-        let Layout {
+    fn check(&self, columns: &[DorisColumn], unique_key: &[String]) -> Result<(), String> {
+        let TableLayout {
             partition_by,
             distribute_by,
             sort_by,
@@ -112,7 +112,7 @@ impl Statements {
             .iter()
             .flat_map(|(key, names)| names.iter().map(|name| (*key, *name)))
         {
-            let Some(Column { kind, .. }) = columns.iter().find(|column| column.name == *name)
+            let Some(DorisColumn { kind, .. }) = columns.iter().find(|column| column.name == *name)
             else {
                 return Err(format!(
                     "the records have no type for {name:?}; correct `{key}`, or declare it under \
@@ -138,10 +138,10 @@ impl Statements {
     }
 }
 
-impl Layout {
+impl TableLayout {
     /// The sort key of a table without a unique key: `sort_by`, or else the partition column, or
     /// else the first column whose type Doris allows in a key.
-    fn sort_key(&self, columns: &[Column]) -> Vec<String> {
+    fn sort_key(&self, columns: &[DorisColumn]) -> Vec<String> {
         match &self.partition_by {
             _ if !self.sort_by.is_empty() => self.sort_by.clone(),
             Some(partitions) => vec![partitions.column.clone()],
@@ -164,7 +164,7 @@ impl Layout {
         let rule = if hashed.is_empty() {
             "RANDOM".to_owned()
         } else {
-            format!("HASH({})", names(hashed))
+            format!("HASH({})", quote_names(hashed))
         };
         format!(
             "DISTRIBUTED BY {rule} BUCKETS {}",

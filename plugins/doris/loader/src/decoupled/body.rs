@@ -7,11 +7,11 @@ use weir_sdk::error::{Cause, bad_data};
 use weir_sdk::http::{Endpoint, Transport, Upload as _, Written};
 use weir_sdk::{Batch, Error, Rejection, schema};
 
-use crate::client::{Client, Deadline, transport_error};
-use crate::gzip::{self, Gzip};
-use crate::load::Start;
-use crate::reply::Reply;
-use crate::writer::Writer;
+use crate::client::{CallDeadline, DorisClient, transport_error};
+use crate::gzip::{self, GzipStream};
+use crate::load::LoadStart;
+use crate::reply::DorisReply;
+use crate::writer::TableWriter;
 
 /// The size of the slices in which a batch is encoded. Slices limit memory use, because the checks
 /// copy the records.
@@ -22,13 +22,13 @@ const MAX_BYTES: usize = 128 << 20;
 
 /// The encoded rows of one load, with the headers of its request.
 #[derive(Default)]
-pub(super) struct Body {
+pub(super) struct LoadBody {
     pub(super) rows: u64,
     headers: Vec<(String, String)>,
     pieces: Vec<Vec<u8>>,
 }
 
-impl Body {
+impl LoadBody {
     pub(super) fn empty(headers: Vec<(String, String)>) -> Self {
         Self {
             headers,
@@ -40,13 +40,13 @@ impl Body {
     pub(super) fn of<T: Transport>(
         part: Part<'_>,
         headers: Vec<(String, String)>,
-        writer: &mut Writer,
-        client: &mut Client<T>,
-        deadline: Deadline,
+        writer: &mut TableWriter,
+        client: &mut DorisClient<T>,
+        deadline: CallDeadline,
     ) -> Result<Self, Error> {
-        let mut gzip = client.compresses.then(Gzip::new);
+        let mut gzip = client.compresses.then(GzipStream::new);
         let mut body = Self::empty(if client.compresses {
-            gzip::announced(&headers)
+            gzip::with_header(&headers)
         } else {
             headers
         });
@@ -102,16 +102,16 @@ impl Body {
     /// Sends the load under `label`. Returns the back end that received it, and its reply.
     pub(super) fn send<T: Transport>(
         &self,
-        client: &mut Client<T>,
+        client: &mut DorisClient<T>,
         label: &str,
-        deadline: Deadline,
-    ) -> Result<(Endpoint, Reply), Error> {
+        deadline: CallDeadline,
+    ) -> Result<(Endpoint, DorisReply), Error> {
         let (server, start) = client
             .start_load(label, &self.headers, deadline)
             .map_err(|error| error.with_cause(Cause::StoredNothing))?;
         let until_ms = deadline.work_until_ms();
         let answer = match start {
-            Start::Accepted(mut upload) => {
+            LoadStart::Accepted(mut upload) => {
                 let is_complete = self
                     .pieces
                     .iter()
@@ -122,11 +122,11 @@ impl Body {
                     upload.early_response(until_ms)
                 }
             }
-            Start::Answered(response) => Ok(response),
-            Start::Broken(error) => Err(error),
+            LoadStart::Answered(response) => Ok(response),
+            LoadStart::Broken(error) => Err(error),
         };
         let response = answer.map_err(|error| transport_error(&error))?;
-        Ok((server, Reply::of(&response)))
+        Ok((server, DorisReply::of(&response)))
     }
 }
 

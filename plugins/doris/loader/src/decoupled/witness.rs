@@ -10,12 +10,12 @@ use std::time::{Duration, SystemTime};
 use weir_sdk::Error;
 use weir_sdk::http::Transport;
 
-use super::body::Body;
-use crate::client::{Client, Deadline};
-use crate::config::Config;
+use super::body::LoadBody;
+use crate::client::{CallDeadline, DorisClient};
+use crate::config::DorisConfig;
 use crate::error::warn_once;
 use crate::headers::{RowFormat, load_headers};
-use crate::reply::{LabelState, Reply};
+use crate::reply::{DorisReply, LabelState};
 use crate::verdict::{load_failure, refusal};
 
 const SECOND: u64 = 1;
@@ -24,10 +24,10 @@ const HOUR: u64 = 3_600;
 /// The periods in which to search for a marker load, in order. Each entry has the length of a
 /// period in seconds, and the number of periods to go back. Decoupled storage keeps labels for
 /// three days.
-const SEARCH: [(u64, u64); 4] = [(MINUTE, 1), (SECOND, 65), (MINUTE, 62), (HOUR, 72)];
+const SEARCH_PERIODS: [(u64, u64); 4] = [(MINUTE, 1), (SECOND, 65), (MINUTE, 62), (HOUR, 72)];
 /// How long after it is sent a marker load counts as older than a new part. The second in its label
 /// must be over, and the host rounds a part's age up to whole seconds.
-const RIPE_AFTER: Duration = Duration::from_millis(2_200);
+const USABLE_AFTER: Duration = Duration::from_millis(2_200);
 /// The `load_headers` without which Doris may refuse even an empty load.
 const NEEDED_HEADERS: [&str; 3] = [
     "cloud_cluster",
@@ -36,7 +36,7 @@ const NEEDED_HEADERS: [&str; 3] = [
 ];
 
 /// Sends and finds the marker loads of one table.
-pub(super) struct Witnesses {
+pub(super) struct MarkerLoads {
     /// The beginning of each marker load's label, with a checksum of the table's name.
     prefix: String,
     /// The minute, counted from 1970, in which this instance has last sent marker loads.
@@ -48,8 +48,8 @@ pub(super) fn now() -> Duration {
     SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default()
 }
 
-impl Witnesses {
-    pub(super) fn new(config: &Config) -> Self {
+impl MarkerLoads {
+    pub(super) fn new(config: &DorisConfig) -> Self {
         let mut table = flate2::Crc::new();
         table.update(config.table.as_bytes());
         Self {
@@ -59,30 +59,34 @@ impl Witnesses {
     }
 
     /// Sends the first marker loads when the sink opens. Unless Doris has an older one, waits for
-    /// [`RIPE_AFTER`], so that one is older than the host's first decision. A failure is ignored
+    /// [`USABLE_AFTER`], so that one is older than the host's first decision. A failure is ignored
     /// here, because sending a part reports its cause.
-    pub(super) fn begin<T: Transport>(&mut self, client: &mut Client<T>, deadline: Deadline) {
+    pub(super) fn begin<T: Transport>(
+        &mut self,
+        client: &mut DorisClient<T>,
+        deadline: CallDeadline,
+    ) {
         let began = now();
         let deadline =
             deadline.sooner(client.transport.now_ms() + client.config.connect_timeout_ms);
         if self
-            .leave(client, &[SECOND, MINUTE, HOUR], deadline)
+            .send_for_periods(client, &[SECOND, MINUTE, HOUR], deadline)
             .is_ok()
-            && self.has_one_before(client, began.saturating_sub(RIPE_AFTER), deadline) != Ok(true)
+            && self.exists_before(client, began.saturating_sub(USABLE_AFTER), deadline) != Ok(true)
         {
             client
                 .transport
-                .pause((began + RIPE_AFTER).saturating_sub(now()).as_millis() as u64);
+                .pause((began + USABLE_AFTER).saturating_sub(now()).as_millis() as u64);
         }
     }
 
     /// Sends the marker loads that are due, at most once a minute. Call this before each load.
     /// `is_new` says that the table has just been created.
-    pub(super) fn keep_up<T: Transport>(
+    pub(super) fn renew<T: Transport>(
         &mut self,
-        client: &mut Client<T>,
+        client: &mut DorisClient<T>,
         is_new: bool,
-        deadline: Deadline,
+        deadline: CallDeadline,
     ) {
         let periods = match self.minute {
             None => &[SECOND, MINUTE, HOUR][..],
@@ -90,11 +94,11 @@ impl Witnesses {
             Some(_) => &[MINUTE, HOUR],
         };
         let first = if is_new {
-            load(client, &self.first(), deadline)
+            send_marker_load(client, &self.new_table_label(), deadline)
         } else {
             Ok(())
         };
-        match first.and_then(|()| self.leave(client, periods, deadline)) {
+        match first.and_then(|()| self.send_for_periods(client, periods, deadline)) {
             Err(error) if error.kind != weir_sdk::ErrorKind::Unavailable => {
                 warn_once(format!(
                     "Doris refuses an empty load, so a crash may need `weir resolve`: {}",
@@ -107,11 +111,11 @@ impl Witnesses {
 
     /// Whether Doris knows a committed marker load whose period ended before `time`, or the one
     /// that was sent when the table was created.
-    pub(super) fn has_one_before<T: Transport>(
+    pub(super) fn exists_before<T: Transport>(
         &self,
-        client: &mut Client<T>,
+        client: &mut DorisClient<T>,
         time: Duration,
-        deadline: Deadline,
+        deadline: CallDeadline,
     ) -> Result<bool, Error> {
         let database = client.config.database.clone();
         let of_period = |(length, count): (u64, u64)| {
@@ -120,9 +124,9 @@ impl Witnesses {
                 .take(count as usize)
                 .map(move |number| self.label(length, number))
         };
-        for label in [self.first()]
+        for label in [self.new_table_label()]
             .into_iter()
-            .chain(SEARCH.into_iter().flat_map(of_period))
+            .chain(SEARCH_PERIODS.into_iter().flat_map(of_period))
         {
             // Only a visible marker load counts. An aborted one may have ended much later than it
             // began.
@@ -134,15 +138,15 @@ impl Witnesses {
     }
 
     /// Sends one marker load for the current period of each length in `periods`, in seconds.
-    fn leave<T: Transport>(
+    fn send_for_periods<T: Transport>(
         &mut self,
-        client: &mut Client<T>,
+        client: &mut DorisClient<T>,
         periods: &[u64],
-        deadline: Deadline,
+        deadline: CallDeadline,
     ) -> Result<(), Error> {
         let second = now().as_secs();
         for length in periods {
-            load(
+            send_marker_load(
                 client,
                 &self.label(*length, now().as_secs() / length),
                 deadline,
@@ -160,16 +164,16 @@ impl Witnesses {
 
     /// The label of the marker load that is sent right after the sink has created the table. That
     /// marker load is older than every part in the table.
-    fn first(&self) -> String {
+    fn new_table_label(&self) -> String {
         format!("{}-new", self.prefix)
     }
 }
 
 /// Sends an empty load under `label`. A label that already exists is no error.
-fn load<T: Transport>(
-    client: &mut Client<T>,
+fn send_marker_load<T: Transport>(
+    client: &mut DorisClient<T>,
     label: &str,
-    deadline: Deadline,
+    deadline: CallDeadline,
 ) -> Result<(), Error> {
     let mut config = client.config.clone();
     if config.columns.is_none() {
@@ -179,11 +183,11 @@ fn load<T: Transport>(
                 .any(|needed| name.eq_ignore_ascii_case(needed))
         });
     }
-    let body = Body::empty(load_headers(&config, RowFormat::Json, &[])?);
+    let body = LoadBody::empty(load_headers(&config, RowFormat::Json, &[])?);
     let (_, reply) = body.send(client, label, deadline)?;
     match reply {
-        Reply::Load(load) if load.status == "Fail" => Err(load_failure(&load)),
-        Reply::Load(_) => Ok(()),
+        DorisReply::Load(load) if load.status == "Fail" => Err(load_failure(&load)),
+        DorisReply::Load(_) => Ok(()),
         reply => Err(refusal(&reply)),
     }
 }

@@ -7,12 +7,12 @@ use weir_sdk::error::refused;
 use weir_sdk::formats::{Value, csv, json};
 use weir_sdk::table::changes::{Part, is_delete};
 
-use super::Encoder;
-use crate::objects::{BEHIND_OBJECT, has_text_behind};
+use super::JsonRowEncoder;
+use crate::objects::{TRAILING_TEXT, has_trailing_text};
 use crate::table::DELETE_SIGN;
 
 /// The values of one record, assigned to the table's columns.
-pub(super) struct Record<'a> {
+pub(super) struct ParsedRecord<'a> {
     /// The record's value for each slot, in the order of the slots.
     pub(super) values: Vec<Value<'a>>,
     pub(super) is_delete: bool,
@@ -22,7 +22,7 @@ pub(super) struct Record<'a> {
 
 /// What a CSV cell at one position of the row is used for.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Cell {
+pub(super) enum CsvCell {
     /// The cell fills the slot with this index.
     Slot(usize),
     /// The cell says whether the record is a delete.
@@ -34,7 +34,7 @@ pub(super) enum Cell {
     Unnamed,
 }
 
-impl Encoder {
+impl JsonRowEncoder {
     /// Makes the reader parse the following records as CSV rows with these column names. The names
     /// are compared without case, as in SQL.
     pub(crate) fn set_header(&mut self, names: &[String]) -> Result<(), Error> {
@@ -58,17 +58,17 @@ impl Encoder {
             .iter()
             .position(|slot| slot.field.eq_ignore_ascii_case(name))
         {
-            _ if name.is_empty() => Cell::Unnamed,
-            _ if mark.is_some_and(|mark| mark.eq_ignore_ascii_case(name)) => Cell::Mark,
-            place => place.map_or(Cell::Dropped, Cell::Slot),
+            _ if name.is_empty() => CsvCell::Unnamed,
+            _ if mark.is_some_and(|mark| mark.eq_ignore_ascii_case(name)) => CsvCell::Mark,
+            index => index.map_or(CsvCell::Dropped, CsvCell::Slot),
         };
         self.cells = Some(names.iter().map(cell).collect());
         Ok(())
     }
 
     /// Parses one record. An error is the reason for rejecting it.
-    pub(super) fn read<'a>(&self, bytes: &'a [u8]) -> Result<Record<'a>, String> {
-        let mut record = Record {
+    pub(super) fn read<'a>(&self, bytes: &'a [u8]) -> Result<ParsedRecord<'a>, String> {
+        let mut record = ParsedRecord {
             values: self.slots.iter().map(|_| Value::Missing).collect(),
             is_delete: false,
             unknown: Vec::new(),
@@ -88,32 +88,32 @@ impl Encoder {
     fn read_object<'a>(
         &self,
         bytes: &'a [u8],
-        record: &mut Record<'a>,
+        record: &mut ParsedRecord<'a>,
     ) -> Result<Option<&'a [u8]>, String> {
         let mut mark = None;
         let members = json::members(bytes).map_err(|why| {
-            if has_text_behind(bytes) {
-                BEHIND_OBJECT.to_owned()
+            if has_trailing_text(bytes) {
+                TRAILING_TEXT.to_owned()
             } else {
                 why
             }
         })?;
         for (name, written) in members {
-            let place = self
-                .places
+            let index = self
+                .matcher
                 .exact(&name)
-                .or_else(|| self.places.renamed(&name));
-            match place.and_then(|place| record.values.get_mut(place)) {
+                .or_else(|| self.matcher.renamed(&name));
+            match index.and_then(|index| record.values.get_mut(index)) {
                 _ if self.config.deleted.as_deref() == Some(&*name) => {
                     if mark.replace(written.as_bytes()).is_some() {
-                        return Err(twice(&name));
+                        return Err(duplicate_field(&name));
                     }
                 }
                 Some(value @ Value::Missing) => {
                     *value = json::value(written).ok_or("a string is not valid Unicode")?
                 }
                 Some(_) if self.config.takes_changes() || self.config.has_rules_for_values() => {
-                    return Err(twice(&name));
+                    return Err(duplicate_field(&name));
                 }
                 // Of duplicate keys, keep the first value, as Doris does.
                 Some(_) => {}
@@ -129,8 +129,8 @@ impl Encoder {
     fn read_row<'a>(
         &self,
         row: &'a [u8],
-        cells: &[Cell],
-        record: &mut Record<'a>,
+        cells: &[CsvCell],
+        record: &mut ParsedRecord<'a>,
     ) -> Result<Option<&'a [u8]>, String> {
         let mut mark = None;
         let mut fields = csv::split(csv::without_line_end(row));
@@ -141,24 +141,24 @@ impl Encoder {
             let value = csv::value(written).ok_or("the row is not valid UTF-8")?;
             let is_empty = matches!(&value, Value::Text(text) if text.is_empty());
             match *cell {
-                Cell::Slot(place)
+                CsvCell::Slot(index)
                     if let Some((slot, own)) =
-                        self.slots.get(place).zip(record.values.get_mut(place)) =>
+                        self.slots.get(index).zip(record.values.get_mut(index)) =>
                 {
-                    let value = if is_empty && slot.column.is_no_text() {
+                    let value = if is_empty && slot.column.is_non_text() {
                         Value::Null
                     } else {
                         value
                     };
                     if std::mem::replace(own, value) != Value::Missing {
-                        return Err(twice(&slot.field));
+                        return Err(duplicate_field(&slot.field));
                     }
                 }
-                Cell::Mark => mark = Some(written),
-                Cell::Unnamed if !is_empty && value != Value::Null => {
+                CsvCell::Mark => mark = Some(written),
+                CsvCell::Unnamed if !is_empty && value != Value::Null => {
                     return Err("a column without a name has a value".into());
                 }
-                Cell::Slot(_) | Cell::Dropped | Cell::Unnamed => {}
+                CsvCell::Slot(_) | CsvCell::Dropped | CsvCell::Unnamed => {}
             }
         }
         if fields.next().is_some() {
@@ -168,6 +168,6 @@ impl Encoder {
     }
 }
 
-fn twice(name: &str) -> String {
+fn duplicate_field(name: &str) -> String {
     format!("the field {name:?} appears twice")
 }

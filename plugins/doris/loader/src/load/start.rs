@@ -5,13 +5,13 @@ use weir_sdk::error::unavailable;
 use weir_sdk::http::{Endpoint, Method, Request, Response, Transport, TransportError, Upload as _};
 use weir_sdk::{Error, ErrorKind};
 
-use crate::client::{Client, Deadline, redirect_error, transport_error};
-use crate::endpoint::encode;
-use crate::reply::Reply;
+use crate::client::{CallDeadline, DorisClient, redirect_error, transport_error};
+use crate::endpoint::encode_segment;
+use crate::reply::DorisReply;
 use crate::verdict::refuses_compression;
 
 /// How a back end has reacted to the headers of a load.
-pub(crate) enum Start<U> {
+pub(crate) enum LoadStart<U> {
     /// The back end has accepted the headers, and waits for the body.
     Accepted(U),
     /// The back end has responded without reading the body, usually to refuse the load.
@@ -20,17 +20,17 @@ pub(crate) enum Start<U> {
     Broken(TransportError),
 }
 
-impl<T: Transport> Client<T> {
+impl<T: Transport> DorisClient<T> {
     /// Sends the headers of a load, and returns the back end with its reaction. Retries only if no
     /// back end can have seen the label.
     pub(crate) fn start_load(
         &mut self,
         label: &str,
         headers: &[(String, String)],
-        deadline: Deadline,
-    ) -> Result<(Endpoint, Start<T::Upload>), Error> {
+        deadline: CallDeadline,
+    ) -> Result<(Endpoint, LoadStart<T::Upload>), Error> {
         let path = self.load_path();
-        let headers = self.labelled(label, headers);
+        let headers = self.all_load_headers(label, headers);
         let mut attempt = 0;
         loop {
             let server = self.load_server(&path, &headers, deadline)?;
@@ -41,10 +41,10 @@ impl<T: Transport> Client<T> {
                 headers: headers.clone(),
             };
             let error = match self.offer(&mut request, deadline)? {
-                Start::Broken(error) if error.nothing_sent() => transport_error(&error),
+                LoadStart::Broken(error) if error.nothing_sent() => transport_error(&error),
                 start => return Ok((request.server, start)),
             };
-            if error.kind == ErrorKind::Refused || !self.wait_for_another_try(attempt, deadline) {
+            if error.kind == ErrorKind::Refused || !self.wait_before_retry(attempt, deadline) {
                 return Err(error.while_doing("the load cannot start"));
             }
             weir_sdk::info!(
@@ -57,11 +57,15 @@ impl<T: Transport> Client<T> {
 
     /// Sends a load's headers to `request.server`. Follows one more redirect, in case the key `be`
     /// lists a front end.
-    fn offer(&self, request: &mut Request, deadline: Deadline) -> Result<Start<T::Upload>, Error> {
+    fn offer(
+        &self,
+        request: &mut Request,
+        deadline: CallDeadline,
+    ) -> Result<LoadStart<T::Upload>, Error> {
         let until_ms = deadline.work_until_ms();
         for _ in 0..2 {
             let answer = match self.transport.upload(request, self.load_limits()) {
-                Ok(upload) if upload.accepted(until_ms) => return Ok(Start::Accepted(upload)),
+                Ok(upload) if upload.accepted(until_ms) => return Ok(LoadStart::Accepted(upload)),
                 upload => upload.and_then(|upload| upload.early_response(until_ms)),
             };
             match answer {
@@ -74,7 +78,7 @@ impl<T: Transport> Client<T> {
                         .redirect_of(request, location.as_deref())
                         .map_err(|error| redirect_error(&error))?;
                 }
-                answer => return Ok(answer.map_or_else(Start::Broken, Start::Answered)),
+                answer => return Ok(answer.map_or_else(LoadStart::Broken, LoadStart::Answered)),
             }
         }
         Err(unavailable("Doris redirected a load twice"))
@@ -82,7 +86,7 @@ impl<T: Transport> Client<T> {
 
     /// Turns compression off if `reply` refuses a compressed load, and returns whether it did. The
     /// label is then still unused, so the caller can send the load again.
-    pub(crate) fn stops_compressing(&mut self, reply: &Reply) -> bool {
+    pub(crate) fn disable_compression_if_refused(&mut self, reply: &DorisReply) -> bool {
         let stops = self.compresses && refuses_compression(reply);
         if stops {
             self.compresses = false;
@@ -96,19 +100,19 @@ impl<T: Transport> Client<T> {
     pub(crate) fn load_path(&self) -> String {
         format!(
             "/api/{}/{}/_stream_load",
-            encode(&self.config.database),
-            encode(&self.config.table)
+            encode_segment(&self.config.database),
+            encode_segment(&self.config.table)
         )
     }
 
     /// All headers of a load: the credentials, the label, and the given `headers`.
-    pub(crate) fn labelled(
+    pub(crate) fn all_load_headers(
         &self,
         label: &str,
         headers: &[(String, String)],
     ) -> Vec<(String, String)> {
         [
-            &self.identity()[..],
+            &self.common_headers()[..],
             &[("label".into(), label.to_owned())],
             headers,
         ]

@@ -9,31 +9,31 @@ const LARGEINT_DIGITS: i64 = 39;
 
 /// The type of a Doris column, or of an item in a nested column.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Kind {
+pub(crate) struct DorisType {
     /// The type in SQL, normalized so that each type has only one spelling.
     pub(crate) sql: String,
-    pub(crate) shape: Shape,
+    pub(crate) shape: TypeShape,
 }
 
 /// The structure of a column type: a scalar, or a nested type with the types of its parts.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Shape {
+pub(crate) enum TypeShape {
     Single(Scalar),
-    Array(Box<Kind>),
+    Array(Box<DorisType>),
     /// A MAP, with the types of its keys and its values.
-    Map([Box<Kind>; 2]),
-    Struct(Vec<(String, Kind)>),
+    Map([Box<DorisType>; 2]),
+    Struct(Vec<(String, DorisType)>),
     /// An ARRAY, MAP or STRUCT whose inner types are unknown.
     Nested,
 }
 
-impl Default for Shape {
+impl Default for TypeShape {
     fn default() -> Self {
         Self::Single(Scalar::Other)
     }
 }
 
-impl Kind {
+impl DorisType {
     /// Parses a type as Doris prints it, such as `decimalv3(12, 2)` or `array<text>`.
     pub(crate) fn parse(text: &str) -> Self {
         let text = text.trim();
@@ -42,7 +42,7 @@ impl Kind {
         if matches!(base.as_str(), "ARRAY" | "MAP" | "STRUCT") {
             return Self::nested(&base, rest).unwrap_or(Self {
                 sql: format!("{base}{rest}"),
-                shape: Shape::Nested,
+                shape: TypeShape::Nested,
             });
         }
         let sizes: Vec<u16> = rest
@@ -79,7 +79,7 @@ impl Kind {
         };
         Self {
             sql,
-            shape: Shape::Single(scalar),
+            shape: TypeShape::Single(scalar),
         }
     }
 
@@ -99,13 +99,13 @@ impl Kind {
         let (inside, shape) = match base {
             "ARRAY" => {
                 let item = Self::parse(inside);
-                (item.sql.clone(), Shape::Array(item.into()))
+                (item.sql.clone(), TypeShape::Array(item.into()))
             }
             "MAP" => {
                 let [key, value] = [parts.next()?, parts.next()?].map(Self::parse);
                 (
                     format!("{},{}", key.sql, value.sql),
-                    Shape::Map([key, value].map(Box::new)),
+                    TypeShape::Map([key, value].map(Box::new)),
                 )
             }
             _ => {
@@ -121,9 +121,11 @@ impl Kind {
                     .collect::<Option<_>>()?;
                 let declared: Vec<_> = fields
                     .iter()
-                    .map(|(name, kind)| format!("{}:{}", crate::statement::name(name), kind.sql))
+                    .map(|(name, kind)| {
+                        format!("{}:{}", crate::statement::quote_name(name), kind.sql)
+                    })
                     .collect();
-                (declared.join(","), Shape::Struct(fields))
+                (declared.join(","), TypeShape::Struct(fields))
             }
         };
         Some(Self {
@@ -138,11 +140,11 @@ impl Kind {
     }
 
     pub(crate) fn is_nested(&self) -> bool {
-        !matches!(self.shape, Shape::Single(_))
+        !matches!(self.shape, TypeShape::Single(_))
     }
 
     pub(crate) fn is_integer(&self) -> bool {
-        matches!(self.shape, Shape::Single(Scalar::Signed(_))) || self.sql == "LARGEINT"
+        matches!(self.shape, TypeShape::Single(Scalar::Signed(_))) || self.sql == "LARGEINT"
     }
 
     /// Whether the type is DATETIME. For such a column, Doris converts a time with a zone to the
@@ -170,7 +172,7 @@ impl Kind {
             "JSON" | "MAP" | "STRUCT" | "VARIANT" => "{}",
             "IPV4" => r#""0.0.0.0""#,
             "IPV6" => r#""::""#,
-            _ if self.shape == Shape::default() => return None,
+            _ if self.shape == TypeShape::default() => return None,
             _ => "0",
         })
     }
@@ -178,16 +180,16 @@ impl Kind {
     /// A column of this type in the SDK's table model.
     pub(crate) fn to_model(&self, name: &str) -> Column {
         let domain = match &self.shape {
-            Shape::Single(scalar) => Domain::Single(*scalar),
-            Shape::Array(item) => Domain::List(item.to_model("element").into()),
-            Shape::Map([_, value]) => Domain::Map(value.to_model("value").into()),
-            Shape::Struct(fields) => Domain::Struct(
+            TypeShape::Single(scalar) => Domain::Single(*scalar),
+            TypeShape::Array(item) => Domain::List(item.to_model("element").into()),
+            TypeShape::Map([_, value]) => Domain::Map(value.to_model("value").into()),
+            TypeShape::Struct(fields) => Domain::Struct(
                 fields
                     .iter()
                     .map(|(name, kind)| kind.to_model(name))
                     .collect(),
             ),
-            Shape::Nested => Domain::default(),
+            TypeShape::Nested => Domain::default(),
         };
         Column::new(name, &self.sql, domain)
     }

@@ -8,13 +8,13 @@ use weir_sdk::Error;
 use weir_sdk::error::refused;
 use weir_sdk::formats::names::Matcher;
 
-use super::{DELETE_SIGN, HIDDEN_COLUMNS, Model, Table};
-use crate::config::{Config, UnknownFields};
+use super::{DELETE_SIGN, DorisTable, HIDDEN_COLUMNS, KeyModel};
+use crate::config::{DorisConfig, UnknownFields};
 use crate::headers::{RowFormat, field_names};
 
-impl Table {
+impl DorisTable {
     /// The field names whose values Doris reads. The set is empty if the sink does not check names.
-    pub(crate) fn known_names(&self, format: RowFormat, config: &Config) -> BTreeSet<String> {
+    pub(crate) fn known_names(&self, format: RowFormat, config: &DorisConfig) -> BTreeSet<String> {
         let is_mapped = if format.is_csv() {
             config.columns.is_some()
         } else {
@@ -33,7 +33,7 @@ impl Table {
             // `Load.java`, `initColumns`).
             return listed.into_iter().chain(marks).map(str::to_owned).collect();
         }
-        let has_hidden = self.model == Model::Unique
+        let has_hidden = self.model == KeyModel::Unique
             && (format.is_csv()
                 || config.has_header("unique_key_update_mode", "UPDATE_FLEXIBLE_COLUMNS"));
         let own_hidden: &[&str] = if has_hidden { &HIDDEN_COLUMNS } else { &[] };
@@ -50,11 +50,11 @@ impl Table {
 
     /// Replaces each name in a CSV header with the name of the column that it matches, if the two
     /// differ in more than case, as they do with the key `renamed`.
-    pub(crate) fn respell(&self, header: &[String], config: &Config) -> Vec<String> {
+    pub(crate) fn respell(&self, header: &[String], config: &DorisConfig) -> Vec<String> {
         let matcher = Matcher::new(self.columns.iter().map(|column| &*column.name))
             .with_renamed(&config.renamed);
-        let respell = |(name, place): (&String, Option<usize>)| match place
-            .and_then(|place| self.columns.get(place))
+        let respell = |(name, index): (&String, Option<usize>)| match index
+            .and_then(|index| self.columns.get(index))
         {
             Some(column)
                 if self.column(name).is_none() && config.deleted.as_ref() != Some(name) =>
@@ -76,7 +76,7 @@ impl Table {
         &self,
         format: RowFormat,
         given: &[String],
-        config: &Config,
+        config: &DorisConfig,
     ) -> Result<(), Error> {
         let table = &config.table;
         let known = self.known_names(format, config);
@@ -99,13 +99,13 @@ impl Table {
         if format.is_csv() && !unknown.is_empty() {
             return Err(self.unknown_csv_columns(&unknown, given.len(), table));
         }
-        let like = |key: &String| {
+        let other_case = |key: &String| {
             let column = known
                 .iter()
                 .find(|column| column.eq_ignore_ascii_case(key) && !is_filled(column))?;
             Some((key.clone(), column.clone()))
         };
-        self.report_keys(&unknown, unknown.iter().find_map(like), config)?;
+        self.report_keys(&unknown, unknown.iter().find_map(other_case), config)?;
         for column in self.columns.iter().filter(|column| {
             column.is_nullable == Some(false)
                 && !column.has_default()
@@ -127,7 +127,7 @@ impl Table {
         &self,
         unknown: &[String],
         other_case: Option<(String, String)>,
-        config: &Config,
+        config: &DorisConfig,
     ) -> Result<(), Error> {
         let table = &config.table;
         let rejects = config.unknown_fields == UnknownFields::Reject;

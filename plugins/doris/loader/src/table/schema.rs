@@ -4,18 +4,20 @@
 
 use serde_json::Value;
 
-use super::{Column, HIDDEN_COLUMNS, Kind, Model, Sequence, Table, is_hidden};
+use super::{
+    DorisColumn, DorisTable, DorisType, HIDDEN_COLUMNS, KeyModel, SequenceColumn, is_hidden,
+};
 
-impl Table {
+impl DorisTable {
     /// Parses the field `data` of a reply of `_schema`. Returns `None` if it has no list of
     /// columns.
     pub(crate) fn from_schema(data: &Value) -> Option<Self> {
         let properties = data.get("properties")?.as_array()?;
         let model = match text(data, "keysType") {
-            "DUP_KEYS" => Model::Duplicate,
-            "UNIQUE_KEYS" => Model::Unique,
-            "AGG_KEYS" => Model::Aggregate,
-            _ => Model::Unknown,
+            "DUP_KEYS" => KeyModel::Duplicate,
+            "UNIQUE_KEYS" => KeyModel::Unique,
+            "AGG_KEYS" => KeyModel::Aggregate,
+            _ => KeyModel::Unknown,
         };
         // Versions before 2025 have no `is_key`. There, only the key's columns lack an aggregation.
         let aggregation = |column: &Value| {
@@ -30,18 +32,18 @@ impl Table {
                     .get(key)
                     .map(|_| text(column, key).eq_ignore_ascii_case("yes"))
             };
-            Column {
+            DorisColumn {
                 name: text(column, "name").to_owned(),
                 kind: kind(column),
                 is_nullable: flag("is_nullable"),
                 is_key: flag("is_key").or(shows_key.then(|| aggregation(column).is_none())),
-                aggregation: if model == Model::Aggregate {
+                aggregation: if model == KeyModel::Aggregate {
                     aggregation(column)
                 } else {
                     None
                 },
                 comment: text(column, "comment").to_owned(),
-                ..Column::default()
+                ..DorisColumn::default()
             }
         };
         let columns: Vec<_> = properties
@@ -64,9 +66,9 @@ impl Table {
         let sequence = match HIDDEN_COLUMNS
             .map(|hidden| indexed.iter().find(|column| text(column, "name") == hidden))
         {
-            [_, Some(column)] => Sequence::OfKind(kind(column)),
-            [Some(_), None] => Sequence::None,
-            [None, None] => Sequence::Unknown,
+            [_, Some(column)] => SequenceColumn::OfKind(kind(column)),
+            [Some(_), None] => SequenceColumn::None,
+            [None, None] => SequenceColumn::Unknown,
         };
         let is_on_old_doris = columns.iter().any(|column| column.is_nullable.is_none());
         Some(Self {
@@ -85,8 +87,8 @@ fn text<'a>(object: &'a Value, key: &str) -> &'a str {
 
 /// The type of a column in `_schema`. The reply omits a time's precision, so this assumes six
 /// decimals, which is the maximum.
-fn kind(column: &Value) -> Kind {
-    Kind::parse(&match text(column, "type") {
+fn kind(column: &Value) -> DorisType {
+    DorisType::parse(&match text(column, "type") {
         name if name.starts_with("DECIMAL") => format!(
             "{name}({},{})",
             text(column, "precision"),

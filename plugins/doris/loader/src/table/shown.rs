@@ -4,17 +4,19 @@
 //! escaping. All of them come before the partitions, so it reads the clauses from the end. An
 //! earlier line is only used if no second line looks like it.
 
-use super::{Column, Kind, Model, Sequence, Storage, Table, is_hidden};
+use super::{
+    DorisColumn, DorisTable, DorisType, KeyModel, SequenceColumn, StorageClauses, is_hidden,
+};
 use crate::headers::field_names;
-use crate::statement::Row;
+use crate::statement::ResultRow;
 
 const END_OF_COLUMNS: &str = "\n) ENGINE=OLAP\n";
 
-impl Table {
+impl DorisTable {
     /// Builds the table from the `rows` of `SHOW FULL COLUMNS` and the `definition` from
     /// `SHOW CREATE TABLE`. Returns `None` if they do not describe a table of Doris's own engine,
     /// OLAP.
-    pub(crate) fn from_shown(rows: &[Row], definition: &str) -> Option<Self> {
+    pub(crate) fn from_shown(rows: &[ResultRow], definition: &str) -> Option<Self> {
         let (before_properties, properties) = definition.rsplit_once("\nPROPERTIES (\n")?;
         let property = |key: &str| {
             let start = format!("\"{key}\" = \"");
@@ -33,13 +35,15 @@ impl Table {
         let model = match only(definition.split(END_OF_COLUMNS).skip(1))
             .and_then(|rest| rest.split(' ').next())
         {
-            Some("UNIQUE") => Model::Unique,
-            Some("AGGREGATE") => Model::Aggregate,
-            None if property("enable_unique_key_merge_on_write").is_some() => Model::Unique,
-            None if columns.iter().any(|column| column.aggregation.is_some()) => Model::Aggregate,
-            _ => Model::Duplicate,
+            Some("UNIQUE") => KeyModel::Unique,
+            Some("AGGREGATE") => KeyModel::Aggregate,
+            None if property("enable_unique_key_merge_on_write").is_some() => KeyModel::Unique,
+            None if columns.iter().any(|column| column.aggregation.is_some()) => {
+                KeyModel::Aggregate
+            }
+            _ => KeyModel::Duplicate,
         };
-        if model != Model::Aggregate {
+        if model != KeyModel::Aggregate {
             for column in &mut columns {
                 column.aggregation = None;
             }
@@ -48,9 +52,9 @@ impl Table {
             property("function_column.sequence_col"),
             property("function_column.sequence_type"),
         ) {
-            (Some(name), _) => Sequence::Column(name.to_owned()),
-            (None, Some(_)) => Sequence::ByLoad,
-            (None, None) => Sequence::None,
+            (Some(name), _) => SequenceColumn::Column(name.to_owned()),
+            (None, Some(_)) => SequenceColumn::ByLoad,
+            (None, None) => SequenceColumn::None,
         };
         let storage = Some(storage(&lines, properties, &columns)?);
         Some(Self {
@@ -65,7 +69,7 @@ impl Table {
 
 /// Parses one row of `SHOW FULL COLUMNS`. The `lines` of `SHOW CREATE TABLE` show whether the
 /// column is computed.
-fn column(row: &Row, lines: &[&str]) -> Option<Column> {
+fn column(row: &ResultRow, lines: &[&str]) -> Option<DorisColumn> {
     let name = row.get("Field")?;
     let flag = |key: &str| {
         row.get(key)
@@ -74,9 +78,9 @@ fn column(row: &Row, lines: &[&str]) -> Option<Column> {
     let start = format!("  `{name}` ");
     let line = only(lines.iter().filter_map(|line| line.strip_prefix(&start))).unwrap_or_default();
     let before_quotes = line.split(['"', '\'']).next().unwrap_or_default();
-    Some(Column {
+    Some(DorisColumn {
         name: name.clone(),
-        kind: Kind::parse(row.get("Type")?),
+        kind: DorisType::parse(row.get("Type")?),
         is_nullable: flag("Null"),
         is_key: flag("Key"),
         default: row.get("Default").cloned(),
@@ -91,7 +95,7 @@ fn column(row: &Row, lines: &[&str]) -> Option<Column> {
 
 /// Parses the storage clauses from the `lines` of `SHOW CREATE TABLE` that precede its
 /// `properties`.
-fn storage(lines: &[&str], properties: &str, columns: &[Column]) -> Option<Storage> {
+fn storage(lines: &[&str], properties: &str, columns: &[DorisColumn]) -> Option<StorageClauses> {
     // The table's comment ends with a quote, and no line of the later clauses does.
     let (head, rest) = lines.split_at(
         lines
@@ -121,7 +125,7 @@ fn storage(lines: &[&str], properties: &str, columns: &[Column]) -> Option<Stora
     let has_more = head.len() > columns.len() + 1
         || keys.len() > 1
         || head.iter().any(|line| line.contains(" ON UPDATE "));
-    Some(Storage {
+    Some(StorageClauses {
         clauses: format!(
             "{} PROPERTIES ({}",
             clauses.join(" "),

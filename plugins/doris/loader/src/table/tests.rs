@@ -5,9 +5,9 @@
 use serde_json::Value;
 
 use super::*;
-use crate::statement::{Row, rows_of};
+use crate::statement::{ResultRow, rows_of};
 
-fn recorded(statement: &str) -> Vec<Row> {
+fn recorded(statement: &str) -> Vec<ResultRow> {
     let lines = include_str!("../../../../../tests/doris-emulator/answers.jsonl").lines();
     let line = lines
         .map(|line| line.parse::<Value>().unwrap())
@@ -16,16 +16,16 @@ fn recorded(statement: &str) -> Vec<Row> {
     rows_of(&line["answer"]["data"])
 }
 
-fn edited(name: &str, edit: impl Fn(&str) -> String) -> Table {
+fn edited(name: &str, edit: impl Fn(&str) -> String) -> DorisTable {
     let definition = &recorded(&format!("SHOW CREATE TABLE `{name}`"))[0]["Create Table"];
-    Table::from_shown(
+    DorisTable::from_shown(
         &recorded(&format!("SHOW FULL COLUMNS FROM `{name}`")),
         &edit(definition),
     )
     .unwrap()
 }
 
-fn table(name: &str) -> Table {
+fn table(name: &str) -> DorisTable {
     edited(name, str::to_owned)
 }
 
@@ -52,33 +52,45 @@ fn types_and_defaults_are_read() {
 #[test]
 fn models_sequences_and_layouts_are_read() {
     for (name, model, sequence, placed_by, is_complete) in [
-        ("all_types", Model::Duplicate, Sequence::None, "", false),
+        (
+            "all_types",
+            KeyModel::Duplicate,
+            SequenceColumn::None,
+            "",
+            false,
+        ),
         (
             "sequence_column",
-            Model::Unique,
-            Sequence::Column("changed".into()),
+            KeyModel::Unique,
+            SequenceColumn::Column("changed".into()),
             "shop",
             false,
         ),
         (
             "sequence_type",
-            Model::Unique,
-            Sequence::ByLoad,
+            KeyModel::Unique,
+            SequenceColumn::ByLoad,
             "id",
             false,
         ),
-        ("sums", Model::Aggregate, Sequence::None, "id", true),
+        (
+            "sums",
+            KeyModel::Aggregate,
+            SequenceColumn::None,
+            "id",
+            true,
+        ),
         (
             "by_month",
-            Model::Duplicate,
-            Sequence::None,
+            KeyModel::Duplicate,
+            SequenceColumn::None,
             "created id",
             true,
         ),
         (
             "flexible",
-            Model::Unique,
-            Sequence::Column("ver".into()),
+            KeyModel::Unique,
+            SequenceColumn::Column("ver".into()),
             "id",
             true,
         ),

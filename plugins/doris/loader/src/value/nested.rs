@@ -6,15 +6,15 @@
 use weir_sdk::formats::{Number, Value, json};
 use weir_sdk::table::model::Scalar;
 
-use super::{Rigour, Speller, text_of};
-use crate::table::{Kind, Shape};
+use super::{Strictness, ValueWriter, text_of};
+use crate::table::{DorisType, TypeShape};
 
-impl Speller<'_> {
+impl ValueWriter<'_> {
     /// Appends the value of an ARRAY, MAP or STRUCT column, converted to Doris's syntax.
     pub(super) fn write_nested(
         &self,
         column: &str,
-        kind: &Kind,
+        kind: &DorisType,
         value: &Value<'_>,
         out: &mut Vec<u8>,
     ) -> Result<(), String> {
@@ -29,7 +29,7 @@ impl Speller<'_> {
                 json::write_text(&spelled, out)
             }
             Some(Ok(())) => out.extend_from_slice(spelled.as_bytes()),
-            Some(Err(reason)) if self.rigour != Rigour::None => return Err(reason),
+            Some(Err(reason)) if self.strictness != Strictness::None => return Err(reason),
             // Send the value unchanged. It may be text in Doris's own syntax, such as `[a,b]`.
             Some(Err(_)) | None => json::write(value, out),
         }
@@ -38,24 +38,36 @@ impl Speller<'_> {
 
     /// Converts the JSON text `written`, which is a nested value or a part of one, to Doris's
     /// syntax for the type `kind`.
-    fn part(&self, path: &str, kind: &Kind, written: &str, out: &mut String) -> Result<(), String> {
+    fn part(
+        &self,
+        path: &str,
+        kind: &DorisType,
+        written: &str,
+        out: &mut String,
+    ) -> Result<(), String> {
         let value = json::value(written)
             .ok_or_else(|| format!("column {path}: the string is not valid Unicode"))?;
         match (&kind.shape, written.bytes().next()) {
-            (Shape::Single(scalar), _) => self.item(path, kind, *scalar, &value, out),
-            (Shape::Array(item), Some(b'[')) => self.list(path, item, written, out),
-            (Shape::Map([key, item]), Some(b'{')) => self.map(path, [key, item], written, out),
-            (Shape::Struct(fields), Some(b'{')) => self.fields(path, fields, written, out),
-            (Shape::Nested, Some(b'[')) => self.list(path, kind, written, out),
-            (Shape::Nested, Some(b'{')) => self.map(path, [kind, kind], written, out),
-            (Shape::Nested, _) | (_, Some(b'n')) => {
+            (TypeShape::Single(scalar), _) => self.item(path, kind, *scalar, &value, out),
+            (TypeShape::Array(item), Some(b'[')) => self.list(path, item, written, out),
+            (TypeShape::Map([key, item]), Some(b'{')) => self.map(path, [key, item], written, out),
+            (TypeShape::Struct(fields), Some(b'{')) => self.fields(path, fields, written, out),
+            (TypeShape::Nested, Some(b'[')) => self.list(path, kind, written, out),
+            (TypeShape::Nested, Some(b'{')) => self.map(path, [kind, kind], written, out),
+            (TypeShape::Nested, _) | (_, Some(b'n')) => {
                 self.item(path, kind, Scalar::Other, &value, out)
             }
             _ => Err(format!("column {path}: the value is no {}", kind.base())),
         }
     }
 
-    fn list(&self, path: &str, item: &Kind, written: &str, out: &mut String) -> Result<(), String> {
+    fn list(
+        &self,
+        path: &str,
+        item: &DorisType,
+        written: &str,
+        out: &mut String,
+    ) -> Result<(), String> {
         enclose(
             ['[', ']'],
             json::items(written.as_bytes())?,
@@ -67,11 +79,11 @@ impl Speller<'_> {
     fn map(
         &self,
         path: &str,
-        [key, value]: [&Kind; 2],
+        [key, value]: [&DorisType; 2],
         written: &str,
         out: &mut String,
     ) -> Result<(), String> {
-        let scalar = if let Shape::Single(scalar) = key.shape {
+        let scalar = if let TypeShape::Single(scalar) = key.shape {
             scalar
         } else {
             Scalar::Other
@@ -93,7 +105,7 @@ impl Speller<'_> {
     fn fields(
         &self,
         path: &str,
-        fields: &[(String, Kind)],
+        fields: &[(String, DorisType)],
         written: &str,
         out: &mut String,
     ) -> Result<(), String> {
@@ -124,12 +136,12 @@ impl Speller<'_> {
     fn item(
         &self,
         path: &str,
-        kind: &Kind,
+        kind: &DorisType,
         scalar: Scalar,
         value: &Value<'_>,
         out: &mut String,
     ) -> Result<(), String> {
-        let other = self.single(path, kind, scalar, value, true)?;
+        let other = self.check_scalar(path, kind, scalar, value, true)?;
         match (other.as_deref().or(text_of(value)), value) {
             (None, _) => out.push_str("null"),
             (Some(word), Value::Boolean(_)) if kind.is_integer() => {
@@ -171,5 +183,5 @@ fn enclose<P>(
 }
 
 fn quote(text: &str, out: &mut String) {
-    out.push_str(&crate::statement::literal(text));
+    out.push_str(&crate::statement::quote_literal(text));
 }

@@ -5,15 +5,15 @@ use weir_sdk::formats::time::{Parts, TimeZone, Unit, iso_micros};
 use weir_sdk::schema::Clock;
 use weir_sdk::table::time::{Shape, infinity, without_zone_of_day};
 
-use super::Speller;
-use crate::table::Kind;
+use super::ValueWriter;
+use crate::table::DorisType;
 
-impl Speller<'_> {
+impl ValueWriter<'_> {
     /// Rewrites the value of a date or time column. Returns `None` if the text should be sent
     /// unchanged.
     pub(super) fn time(
         &self,
-        kind: &Kind,
+        kind: &DorisType,
         clock: Clock,
         decimals: usize,
         text: &[u8],
@@ -39,7 +39,7 @@ impl Speller<'_> {
     /// Rewrites a timestamp, or returns `None` if it should be sent unchanged. Before June 2025,
     /// Doris gave a named zone its offset of 1970, so the sink converts times to such a zone
     /// itself.
-    fn instant(&self, kind: &Kind, shape: Shape, text: &[u8]) -> Option<String> {
+    fn instant(&self, kind: &DorisType, shape: Shape, text: &[u8]) -> Option<String> {
         let own_zone = if kind.is_datetime() { self.zone } else { None };
         let step = 10_i64.pow(6_u32.saturating_sub(shape.decimals as u32));
         let drops_zone = self.is_local || own_zone.is_some();

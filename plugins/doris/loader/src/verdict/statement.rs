@@ -1,6 +1,6 @@
 //! Classifies Doris's replies to SQL statements and to `_schema`.
 
-use crate::reply::Reply;
+use crate::reply::DorisReply;
 
 /// The reason why a statement, or a request for `_schema`, has failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -8,7 +8,7 @@ pub(crate) enum StatementAnswer {
     /// The front end is already running two other statements, which is its limit.
     Busy,
     /// Another change of the table is under way, or the cluster is not ready.
-    Later,
+    Transient,
     /// The table needs more replicas than the cluster has live back ends.
     TooFewBackEnds,
     NoDatabase,
@@ -18,7 +18,7 @@ pub(crate) enum StatementAnswer {
     /// The cluster requires the ADMIN privilege for statements over HTTP.
     NoAdmin,
     /// The front end could not authenticate the user for its own SQL connection.
-    NoLogin,
+    LoginFailed,
     /// Doris does not accept the name of a column.
     BadName,
     /// Doris has parsed the statement, and refuses it for another reason.
@@ -38,25 +38,28 @@ const PHRASES: &[(&str, StatementAnswer)] = &[
     ("table not found", StatementAnswer::NoTable),
     ("does not exist", StatementAnswer::NoTable),
     ("incorrect column name", StatementAnswer::BadName),
-    ("no available be nodes", StatementAnswer::Later),
-    ("available backend num is 0", StatementAnswer::Later),
+    ("no available be nodes", StatementAnswer::Transient),
+    ("available backend num is 0", StatementAnswer::Transient),
     ("replication num", StatementAnswer::TooFewBackEnds),
     ("enough backend", StatementAnswer::TooFewBackEnds),
-    ("not normal", StatementAnswer::Later),
-    ("already exists", StatementAnswer::Later),
-    ("timeout", StatementAnswer::Later),
-    ("timed out", StatementAnswer::Later),
-    ("not master", StatementAnswer::Later),
+    ("not normal", StatementAnswer::Transient),
+    ("already exists", StatementAnswer::Transient),
+    ("timeout", StatementAnswer::Transient),
+    ("timed out", StatementAnswer::Transient),
+    ("not master", StatementAnswer::Transient),
 ];
 
-pub(crate) fn statement_answer(reply: &Reply) -> StatementAnswer {
-    if matches!(reply, Reply::Entity { code: 0, .. } | Reply::Other { .. }) {
+pub(crate) fn statement_answer(reply: &DorisReply) -> StatementAnswer {
+    if matches!(
+        reply,
+        DorisReply::Entity { code: 0, .. } | DorisReply::Other { .. }
+    ) {
         return StatementAnswer::Other;
     }
-    let words = reply.words().to_lowercase();
+    let message = reply.summary().to_lowercase();
     // Ignore the words in quotes or brackets. They are names, which could contain a phrase.
     let own = Vec::from_iter(
-        words
+        message
             .split(' ')
             .filter(|word| !word.contains(['\'', '`', '[', ']'])),
     )
@@ -66,11 +69,11 @@ pub(crate) fn statement_answer(reply: &Reply) -> StatementAnswer {
         reply,
     ) {
         (Some((_, answer)), _) => *answer,
-        (None, Reply::Entity { code: 401, .. }) if own.contains("admin") => {
+        (None, DorisReply::Entity { code: 401, .. }) if own.contains("admin") => {
             StatementAnswer::NoAdmin
         }
-        (None, Reply::Entity { code: 1, .. }) if own.contains("using password") => {
-            StatementAnswer::NoLogin
+        (None, DorisReply::Entity { code: 1, .. }) if own.contains("using password") => {
+            StatementAnswer::LoginFailed
         }
         (None, _) if own.contains("detailmessage") => StatementAnswer::Wrong,
         (None, _) => StatementAnswer::Other,

@@ -6,8 +6,8 @@ use weir_sdk::ErrorKind;
 
 use super::*;
 
-fn short(status: &str, msg: &str) -> Reply {
-    Reply::Short {
+fn short(status: &str, msg: &str) -> DorisReply {
+    DorisReply::Short {
         status: status.into(),
         msg: msg.into(),
     }
@@ -27,7 +27,7 @@ const FAILURES: [&str; 5] = [
     "INTERNAL_ERROR",
 ];
 
-fn in_all_versions(msg: &str) -> impl Iterator<Item = Reply> {
+fn in_all_versions(msg: &str) -> impl Iterator<Item = DorisReply> {
     PREFIXES.iter().flat_map(move |prefix| {
         FAILURES
             .iter()
@@ -48,7 +48,7 @@ fn success_is_the_literal_alone() {
         );
         for status in ["SUCCESS", "success", "OK", "FAILED", "", "Success "] {
             assert!(
-                matches!(commit_answer(&short(status, msg)), CommitAnswer::Again(_)),
+                matches!(commit_answer(&short(status, msg)), CommitAnswer::Retry(_)),
                 "{status}"
             );
         }
@@ -144,7 +144,7 @@ fn commit_that_is_to_be_tried_again() {
         ("INTERNAL_ERROR", ""),
     ] {
         assert!(
-            matches!(commit_answer(&short(status, msg)), CommitAnswer::Again(_)),
+            matches!(commit_answer(&short(status, msg)), CommitAnswer::Retry(_)),
             "{msg}"
         );
     }
@@ -242,7 +242,7 @@ fn abort_by_label() {
         ),
     ] {
         assert!(
-            matches!(abort_answer(&short(status, msg)), AbortAnswer::Again(_)),
+            matches!(abort_answer(&short(status, msg)), AbortAnswer::Retry(_)),
             "{msg}"
         );
     }
@@ -261,7 +261,7 @@ fn other_dialects_are_never_success() {
             false,
         ),
         (
-            Reply::Entity {
+            DorisReply::Entity {
                 code: 401,
                 msg: "Unauthorized".into(),
                 data: "Access denied for user".into(),
@@ -269,7 +269,7 @@ fn other_dialects_are_never_success() {
             true,
         ),
         (
-            Reply::Entity {
+            DorisReply::Entity {
                 code: 0,
                 msg: "success".into(),
                 data: "VISIBLE".into(),
@@ -277,7 +277,7 @@ fn other_dialects_are_never_success() {
             false,
         ),
         (
-            Reply::Entity {
+            DorisReply::Entity {
                 code: 1,
                 msg: "Success".into(),
                 data: "not master".into(),
@@ -285,27 +285,27 @@ fn other_dialects_are_never_success() {
             false,
         ),
         (
-            Reply::Other {
+            DorisReply::Other {
                 http_status: 404,
                 text: "Not Found".into(),
             },
             true,
         ),
         (
-            Reply::Other {
+            DorisReply::Other {
                 http_status: 503,
                 text: String::new(),
             },
             false,
         ),
         (
-            Reply::Other {
+            DorisReply::Other {
                 http_status: 200,
                 text: "<html>".into(),
             },
             false,
         ),
-        (Reply::Load(Box::new(load)), false),
+        (DorisReply::Load(Box::new(load)), false),
     ] {
         let commit = commit_answer(&reply);
         let abort = abort_answer(&reply);
@@ -320,11 +320,11 @@ fn other_dialects_are_never_success() {
             "{reply:?}"
         );
         assert!(
-            matches!(commit, CommitAnswer::Refused(_) | CommitAnswer::Again(_)),
+            matches!(commit, CommitAnswer::Refused(_) | CommitAnswer::Retry(_)),
             "{reply:?}"
         );
         assert!(
-            matches!(abort, AbortAnswer::Refused(_) | AbortAnswer::Again(_)),
+            matches!(abort, AbortAnswer::Refused(_) | AbortAnswer::Retry(_)),
             "{reply:?}"
         );
     }
@@ -547,7 +547,7 @@ fn refusals_of_a_front_end() {
             ErrorKind::Unavailable,
         ),
         (
-            Reply::Entity {
+            DorisReply::Entity {
                 code: 401,
                 msg: "Unauthorized".into(),
                 data: "Need auth information.".into(),
@@ -555,7 +555,7 @@ fn refusals_of_a_front_end() {
             ErrorKind::Refused,
         ),
         (
-            Reply::Entity {
+            DorisReply::Entity {
                 code: 1,
                 msg: "Internal Error".into(),
                 data: "Access denied for user".into(),
@@ -563,7 +563,7 @@ fn refusals_of_a_front_end() {
             ErrorKind::Refused,
         ),
         (
-            Reply::Entity {
+            DorisReply::Entity {
                 code: 1,
                 msg: "Error".into(),
                 data: "errCode = 7, detailMessage = table not found, tableName=t".into(),
@@ -571,7 +571,7 @@ fn refusals_of_a_front_end() {
             ErrorKind::Refused,
         ),
         (
-            Reply::Entity {
+            DorisReply::Entity {
                 code: 1,
                 msg: "Internal Error".into(),
                 data: "master is unknown".into(),
@@ -579,28 +579,28 @@ fn refusals_of_a_front_end() {
             ErrorKind::Unavailable,
         ),
         (
-            Reply::Other {
+            DorisReply::Other {
                 http_status: 404,
                 text: "Not Found".into(),
             },
             ErrorKind::Refused,
         ),
         (
-            Reply::Other {
+            DorisReply::Other {
                 http_status: 403,
                 text: String::new(),
             },
             ErrorKind::Refused,
         ),
         (
-            Reply::Other {
+            DorisReply::Other {
                 http_status: 502,
                 text: String::new(),
             },
             ErrorKind::Unavailable,
         ),
         (
-            Reply::Other {
+            DorisReply::Other {
                 http_status: 429,
                 text: String::new(),
             },
@@ -613,7 +613,7 @@ fn refusals_of_a_front_end() {
 
 #[test]
 fn a_bare_403_is_explained() {
-    let error = refusal(&Reply::Other {
+    let error = refusal(&DorisReply::Other {
         http_status: 403,
         text: String::new(),
     });
@@ -629,12 +629,12 @@ fn statements_are_judged_without_the_names_in_their_answers() {
     for (detail, expected) in [
         (
             "System has no available disk capacity or no available BE nodes",
-            Later,
+            Transient,
         ),
         (
             "replication num should be less than the number of available backends. replication \
              num is 1, available backend num is 0",
-            Later,
+            Transient,
         ),
         (
             "replication num should be less than the number of available backends. replication \
@@ -645,7 +645,7 @@ fn statements_are_judged_without_the_names_in_their_answers() {
             "ALTER TABLE command denied to user 'u'@'%' for table 'shop: timeouts'",
             Wrong,
         ),
-        ("Table[t]'s state(SCHEMA_CHANGE) is not NORMAL", Later),
+        ("Table[t]'s state(SCHEMA_CHANGE) is not NORMAL", Transient),
         ("Can not modify distribution column[timeout]", Wrong),
         ("Incorrect column name 'größe'", BadName),
         ("Unknown table 'timeouts'", NoTable),
@@ -656,7 +656,7 @@ fn statements_are_judged_without_the_names_in_their_answers() {
         )
         .into();
         assert_eq!(
-            statement_answer(&Reply::Entity {
+            statement_answer(&DorisReply::Entity {
                 code: 1,
                 msg: "Error".into(),
                 data

@@ -237,7 +237,7 @@ fn commit_into_a_dropped_table_says_how_to_get_it_back() {
 
 #[test]
 fn commit_that_stays_unclear_is_resolved_by_label_or_unavailable() {
-    let unclear = || {
+    let unknown_outcome = || {
         vec![
             state("PRECOMMITTED"),
             to_be_2pc(),
@@ -254,7 +254,7 @@ fn commit_that_stays_unclear_is_resolved_by_label_or_unavailable() {
         ("PRECOMMITTED", None),
         ("UNKNOWN", None),
     ] {
-        let steps = unclear().into_iter().chain([state(word)]).collect();
+        let steps = unknown_outcome().into_iter().chain([state(word)]).collect();
         let (mut sink, script) = open(Role::Committer, r#","request_timeout":600"#, steps);
         let answer = sink.commit(transaction(), &handle());
         assert!(
