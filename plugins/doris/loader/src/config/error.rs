@@ -1,7 +1,7 @@
 //! The errors for a configuration that is not valid.
 
-use super::LONGEST_PREPARED_LIFETIME;
-use crate::endpoint;
+use crate::config::endpoint;
+use crate::config::keys::LONGEST_PREPARED_LIFETIME;
 
 /// Configuration errors that the schema does not catch. Each names the key.
 #[derive(Debug, thiserror::Error)]

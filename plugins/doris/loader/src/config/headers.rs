@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use http::{HeaderName, HeaderValue};
 
-use super::{DorisConfig, DorisConfigError};
+use crate::config::error::DorisConfigError;
 
 /// Load headers that the user may not set, in lower case, each with the reason or the alternative.
 pub(super) const OWNED_HEADERS: &[(&str, &str)] = &[
@@ -44,7 +44,7 @@ pub(super) const OWNED_HEADERS: &[(&str, &str)] = &[
 ];
 
 /// Load headers that would undo `key`, `deleted` or `version`, each with the alternative.
-const NOT_FOR_CHANGES: &[(&[&str], &str)] = &[
+pub(super) const NOT_FOR_CHANGES: &[(&[&str], &str)] = &[
     (&["jsonpaths", "json_root"], "rename fields in a `map` step"),
     (
         &["column_separator", "enclose", "escape"],
@@ -67,62 +67,6 @@ const NOT_FOR_CHANGES: &[(&[&str], &str)] = &[
         "it could drop a delete; mark unwanted rows as deleted in a `map` step",
     ),
 ];
-
-impl DorisConfig {
-    /// Refuses `load_headers` that would interfere with the upserts and deletes of a change stream.
-    pub(super) fn check_headers_of_changes(&self) -> Result<(), DorisConfigError> {
-        if !self.takes_changes() {
-            return Ok(());
-        }
-        for &(names, instead) in NOT_FOR_CHANGES {
-            if let Some(name) = names.iter().find(|name| self.gives_header(name)) {
-                return Err(DorisConfigError::NotForChanges { name, instead });
-            }
-        }
-        Ok(())
-    }
-
-    /// Whether `load_headers` has a header that depends on CSV rows, or on their names in the
-    /// header `columns`. The sink must then not convert CSV rows to JSON.
-    pub(crate) fn keeps_csv(&self) -> bool {
-        NOT_FOR_CHANGES
-            .iter()
-            .flat_map(|(names, _)| *names)
-            .any(|name| self.gives_header(name))
-    }
-
-    /// Whether `load_headers` has a header of this name, ignoring case.
-    pub(crate) fn gives_header(&self, name: &str) -> bool {
-        self.header(name).is_some()
-    }
-
-    /// The value of a header in `load_headers`.
-    pub(crate) fn header(&self, name: &str) -> Option<&str> {
-        self.load_headers
-            .iter()
-            .find(|(given, _)| given.eq_ignore_ascii_case(name))
-            .map(|(_, value)| value.trim())
-    }
-
-    /// Whether `load_headers` sets the header `name` to `value`, ignoring case.
-    pub(crate) fn has_header(&self, name: &str, value: &str) -> bool {
-        self.header(name)
-            .is_some_and(|given| given.eq_ignore_ascii_case(value))
-    }
-
-    /// Whether Doris finds JSON values by paths, instead of by their keys.
-    pub(crate) fn maps_json(&self) -> bool {
-        self.gives_header("jsonpaths") || self.gives_header("json_root")
-    }
-
-    /// Whether loads are partial updates of the columns that the header `columns` names.
-    pub(crate) fn updates_fixed_columns(&self) -> bool {
-        match self.header("unique_key_update_mode") {
-            Some(mode) => mode.eq_ignore_ascii_case("UPDATE_FIXED_COLUMNS"),
-            None => self.has_header("partial_columns", "true"),
-        }
-    }
-}
 
 /// Checks that HTTP allows `value` as a header value. `name` is only used in the error.
 pub(crate) fn check_value(name: &str, value: &str) -> Result<(), DorisConfigError> {

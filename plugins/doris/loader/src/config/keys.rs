@@ -7,8 +7,13 @@ use serde::{Deserialize, Serialize};
 use weir_sdk::table::changes::Deleted;
 use weir_sdk::table::{DateOrder, DecimalMark, TimeUnit};
 
-use super::{LONGEST_LOAD_TIMEOUT, LONGEST_PREPARED_LIFETIME};
+/// The largest `load_timeout` in seconds. This is the default maximum of the front ends (FE
+/// `Config.java`, `max_stream_load_timeout_second`).
+pub(super) const LONGEST_LOAD_TIMEOUT: u32 = 259_200;
 
+/// The largest `prepared_lifetime` in seconds. A front end counts milliseconds in 32 bits (FE
+/// `TransactionState.java`). With one more second, it aborts every prepared transaction at once.
+pub(super) const LONGEST_PREPARED_LIFETIME: u32 = 2_147_483;
 const URL_START: &str = "^https?://";
 
 /// The JSON object as it is written. Users read the doc comments of its keys in the schema.

@@ -1,6 +1,6 @@
 //! Builds the names by which the host's ledger identifies the target table.
 
-use super::DorisConfig;
+use crate::config::checked::DorisConfig;
 
 /// The most front ends for which every subset of them counts as a name of the cluster. Six front
 /// ends give 2^6 - 1 names, and the host accepts 64.

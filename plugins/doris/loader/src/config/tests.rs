@@ -1,6 +1,8 @@
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
-use super::headers::OWNED_HEADERS;
-use super::*;
+use crate::config::checked::DorisConfig;
+use crate::config::error::DorisConfigError;
+use crate::config::headers::OWNED_HEADERS;
+use crate::config::keys::{Keys, LONGEST_PREPARED_LIFETIME};
 use serde_json::{Value, json};
 
 fn minimal() -> Value {

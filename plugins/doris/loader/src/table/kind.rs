@@ -4,6 +4,8 @@
 use weir_sdk::schema::Clock;
 use weir_sdk::table::model::{Column, Domain, Scalar};
 
+use crate::client::statement::quote_name;
+
 /// The number of digits of the largest LARGEINT.
 const LARGEINT_DIGITS: i64 = 39;
 
@@ -121,9 +123,7 @@ impl DorisType {
                     .collect::<Option<_>>()?;
                 let declared: Vec<_> = fields
                     .iter()
-                    .map(|(name, kind)| {
-                        format!("{}:{}", crate::statement::quote_name(name), kind.sql)
-                    })
+                    .map(|(name, kind)| format!("{}:{}", quote_name(name), kind.sql))
                     .collect();
                 (declared.join(","), TypeShape::Struct(fields))
             }

@@ -4,9 +4,10 @@
 
 use serde_json::Value;
 
-use super::{
-    DorisColumn, DorisTable, DorisType, HIDDEN_COLUMNS, KeyModel, SequenceColumn, is_hidden,
+use crate::table::definition::{
+    DorisColumn, DorisTable, HIDDEN_COLUMNS, KeyModel, SequenceColumn, is_hidden,
 };
+use crate::table::kind::DorisType;
 
 impl DorisTable {
     /// Parses the field `data` of a reply of `_schema`. Returns `None` if it has no list of

@@ -4,11 +4,12 @@
 //! escaping. All of them come before the partitions, so it reads the clauses from the end. An
 //! earlier line is only used if no second line looks like it.
 
-use super::{
-    DorisColumn, DorisTable, DorisType, KeyModel, SequenceColumn, StorageClauses, is_hidden,
+use crate::client::statement::ResultRow;
+use crate::config::column_list::field_names;
+use crate::table::definition::{
+    DorisColumn, DorisTable, KeyModel, SequenceColumn, StorageClauses, is_hidden,
 };
-use crate::headers::field_names;
-use crate::statement::ResultRow;
+use crate::table::kind::DorisType;
 
 const END_OF_COLUMNS: &str = "\n) ENGINE=OLAP\n";
 

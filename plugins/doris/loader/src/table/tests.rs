@@ -4,8 +4,8 @@
 
 use serde_json::Value;
 
-use super::*;
-use crate::statement::{ResultRow, rows_of};
+use crate::client::statement::{ResultRow, rows_of};
+use crate::table::definition::{DorisTable, KeyModel, SequenceColumn};
 
 fn recorded(statement: &str) -> Vec<ResultRow> {
     let lines = include_str!("../../../../../tests/doris-emulator/answers.jsonl").lines();

@@ -1,0 +1,261 @@
+//! The encoder, which checks each value of a record against its column, and writes the record as a
+//! JSON line.
+//!
+//! With the key `deleted`, each line has Doris's delete sign. A delete keeps only its key and its
+//! version. Doris validates it like any row, so its NOT NULL columns get the zero of their type.
+
+use weir_sdk::formats::time::TimeZone;
+use weir_sdk::formats::{Value, json};
+use weir_sdk::schema::{Clock, Schema, Type};
+use weir_sdk::table::changes::Part;
+use weir_sdk::{Batch, Error, Rejection, context};
+
+use crate::config::checked::DorisConfig;
+use crate::encode::record_reader::{ColumnSlot, ParsedRecord, RecordReader};
+use crate::encode::rows::{EncodedRows, NO_VALUE};
+use crate::encode::scalar::{Strictness, ValueWriter};
+use crate::encode::time::TimeWriter;
+use crate::table::definition::{DELETE_SIGN, DorisColumn, DorisTable};
+
+/// Converts JSON or CSV records into JSON lines for one definition of the table.
+pub(crate) struct JsonRowEncoder {
+    reader: RecordReader,
+    /// The id of the record schema whose types were last copied into the slots.
+    schema: Option<u64>,
+    /// The load's time zone, if it is a named zone, whose offset can change over the year.
+    zone: Option<TimeZone>,
+}
+
+impl JsonRowEncoder {
+    pub(crate) fn new(
+        table: &DorisTable,
+        config: &DorisConfig,
+        zone: Option<&str>,
+    ) -> Result<Self, Error> {
+        let reader = RecordReader::new(table, config)?;
+        let zone = zone
+            .filter(|name| name.contains('/'))
+            .and_then(|name| name.parse().ok());
+        Ok(Self {
+            reader,
+            schema: None,
+            zone,
+        })
+    }
+
+    /// Makes the encoder treat the following records as CSV rows with these column names.
+    pub(crate) fn set_header(&mut self, names: &[String]) -> Result<(), Error> {
+        self.reader.set_header(names)
+    }
+
+    /// Encodes a batch as JSON lines, and rejects the records that do not fit. `batch.ends` must be
+    /// filled in.
+    pub(crate) fn rows(
+        &mut self,
+        schema: Option<&Schema>,
+        batch: Batch<'_>,
+    ) -> Result<EncodedRows<'static>, Error> {
+        self.apply_schema(schema);
+        let value_writers: Vec<_> = self
+            .reader
+            .slots
+            .iter()
+            .map(|slot| self.value_writer(slot))
+            .collect();
+        let mut bytes = Vec::with_capacity(batch.bytes.len() + batch.bytes.len() / 4);
+        let mut rejections = Vec::new();
+        for (index, record) in batch.values()? {
+            let start = bytes.len();
+            let read = record
+                .ok_or_else(|| NO_VALUE.to_owned())
+                .and_then(|record| self.reader.read(record));
+            let Err(reason) =
+                read.and_then(|record| self.push_line(&record, &value_writers, &mut bytes))
+            else {
+                continue;
+            };
+            bytes.truncate(start);
+            // With `max_filter_ratio`, an invalid JSON record is sent unchanged, and Doris drops
+            // it.
+            let line = record.filter(|line| {
+                self.reader.config.lets_doris_filter()
+                    && self.reader.cells.is_none()
+                    && !line.is_empty()
+            });
+            match line.map(|line| json::write_line(line, &mut bytes)) {
+                Some(Ok(())) => bytes.push(b'\n'),
+                Some(Err(_)) | None => rejections.push(Rejection { index, reason }),
+            }
+        }
+        Ok(EncodedRows {
+            bytes: bytes.into(),
+            count: batch.count - rejections.len() as u32,
+            rejections,
+        })
+    }
+
+    /// Parses one record, and returns each column with its value. If `warns` is true, also logs a
+    /// warning for each value that Doris would round or cut.
+    pub(crate) fn sample<'a>(
+        &self,
+        record: &'a [u8],
+        warns: bool,
+    ) -> Vec<(&DorisColumn, Value<'a>)> {
+        let values = self
+            .reader
+            .read(record)
+            .map(|record| record.values)
+            .unwrap_or_default();
+        if warns {
+            for (slot, value) in self.reader.slots.iter().zip(&values) {
+                let value_writer = ValueWriter {
+                    strictness: Strictness::None,
+                    ..self.value_writer(slot)
+                };
+                value_writer
+                    .write(&slot.field, &slot.column.kind, value, &mut Vec::new())
+                    .ok();
+            }
+        }
+        self.reader
+            .slots
+            .iter()
+            .map(|slot| &slot.column)
+            .zip(values)
+            .collect()
+    }
+
+    /// Copies the field types of the record schema into the slots, if the schema has changed.
+    fn apply_schema(&mut self, schema: Option<&Schema>) {
+        let id = schema.map(Schema::id);
+        if self.schema == id {
+            return;
+        }
+        self.schema = id;
+        let fields = schema.map(Schema::columns).unwrap_or_default();
+        let has_key = fields.iter().any(|field| field.key);
+        for slot in &mut self.reader.slots {
+            slot.kind = None;
+            slot.is_newer_than_records =
+                has_key && slot.part == Part::Key && slot.column.default.is_some();
+        }
+        let indexes = self
+            .reader
+            .matcher
+            .pair(&Vec::from_iter(fields.iter().map(|field| &field.name)));
+        for (field, index) in fields.iter().zip(indexes) {
+            if let Some(slot) = index.and_then(|index| self.reader.slots.get_mut(index)) {
+                slot.kind.clone_from(&field.kind);
+                slot.is_newer_than_records = false;
+            }
+        }
+    }
+
+    /// The rules for checking and writing the values of one slot's column.
+    fn value_writer(&self, slot: &ColumnSlot) -> ValueWriter<'_> {
+        let config = &self.reader.config;
+        let strictness = if context::is_repair() || config.lets_doris_filter() {
+            // A repair replays records that are already decided, so it must reject none.
+            Strictness::None
+        } else if config.exact {
+            Strictness::All
+        } else if !config.strict && slot.part == Part::Value {
+            // `strict: false` applies only to plain values. An altered key or version would update
+            // the wrong row.
+            Strictness::None
+        } else if slot.kind.is_some() || config.has_spelling() {
+            Strictness::All
+        } else if config.takes_changes() {
+            Strictness::Changes
+        } else {
+            Strictness::Items
+        };
+        let has = |clock| {
+            slot.kind.as_ref().is_some_and(|kind| {
+                kind.contains(&|kind| matches!(kind, Type::Time(own, _) if *own == clock))
+            })
+        };
+        let is_local = has(Clock::Local) && !has(Clock::Utc);
+        ValueWriter {
+            spelling: config.spelling,
+            round: &config.round,
+            strictness,
+            times: TimeWriter {
+                zone: self.zone.as_ref(),
+                is_local,
+            },
+        }
+    }
+
+    /// Appends a parsed record as one JSON line. An error is the reason for rejecting the record.
+    fn push_line(
+        &self,
+        record: &ParsedRecord<'_>,
+        value_writers: &[ValueWriter<'_>],
+        out: &mut Vec<u8>,
+    ) -> Result<(), String> {
+        let flag = |is_set: bool| if is_set { "1" } else { "0" };
+        out.push(b'{');
+        for ((slot, value_writer), value) in self
+            .reader
+            .slots
+            .iter()
+            .zip(value_writers)
+            .zip(&record.values)
+        {
+            let ColumnSlot { field, column, .. } = slot;
+            let is_nullable = column
+                .is_nullable
+                .map(|is_nullable| is_nullable || column.is_computed);
+            match (slot.part, value) {
+                (Part::Mark, _) => push_member(field, flag(record.is_delete), out),
+                (Part::Value, _) if record.is_delete => {
+                    if is_nullable != Some(true)
+                        && let Some(zero) = column.kind.zero()
+                    {
+                        push_member(field, zero, out);
+                    }
+                }
+                // Leave out a key column that is newer than the record, so that Doris uses the
+                // column's default.
+                (_, Value::Missing) if slot.is_newer_than_records => {}
+                (part, Value::Missing) | (part @ (Part::Key | Part::Version), Value::Null) => {
+                    part.allow_none(field)?
+                }
+                (_, Value::Null) if is_nullable == Some(false) => {
+                    return Err(format!("column {field}: it is NOT NULL"));
+                }
+                _ => {
+                    json::write_name(field, out);
+                    value_writer.write(field, &column.kind, value, out)?;
+                }
+            }
+        }
+        if self.reader.config.deleted.is_some() {
+            push_member(
+                DELETE_SIGN,
+                flag(
+                    record.is_delete
+                        && self.reader.slots.iter().all(|slot| slot.part != Part::Mark),
+                ),
+                out,
+            );
+        }
+        // Keep the members without a column. The later check of JSON lines applies `unknown_fields`
+        // to them, as it does for records that are sent unchanged.
+        if !record.is_delete {
+            for (name, written) in &record.unknown {
+                push_member(name, written, out);
+            }
+        }
+        out.extend_from_slice(b"}\n");
+        Ok(())
+    }
+}
+
+/// Appends a JSON member whose value is already written as JSON.
+fn push_member(name: &str, written: &str, out: &mut Vec<u8>) {
+    json::write_name(name, out);
+    // Compact the value, because a nested one may contain line feeds.
+    json::write_compact(written.as_bytes(), out);
+}

@@ -1,0 +1,138 @@
+//! Checks that the table fits the keys `key`, `deleted` and `version`, which configure a change
+//! stream. If the table and these keys disagree, Doris silently ignores deletes.
+
+use weir_sdk::Error;
+use weir_sdk::error::refused;
+use weir_sdk::table::changes::{check_replay, warn_of_text_mark};
+
+use crate::client::messages::warn_once;
+use crate::client::verdict::NEEDS_SEQUENCE;
+use crate::config::checked::DorisConfig;
+use crate::table::definition::{DorisTable, KeyModel, SequenceColumn};
+
+/// Checks `key`, `version` and `deleted` against the table, and returns the columns of the table's
+/// unique key.
+pub(crate) fn check_table(table: &DorisTable, config: &DorisConfig) -> Result<Vec<String>, Error> {
+    let name = &config.table;
+    if table.model != KeyModel::Unique {
+        return Err(refused(format!(
+            "`key`, `deleted` and `version` need a table with a UNIQUE KEY, and {name} has none; \
+             remove these keys"
+        )));
+    }
+    if let Some(column) = config
+        .key
+        .iter()
+        .chain(&config.version)
+        .find(|column| table.column(column).is_none())
+    {
+        return Err(refused(format!(
+            "the table {name} has no column {column}; correct `key` or `version`"
+        )));
+    }
+    let reported = table.key();
+    let within = |some: &[String], all: &[String]| {
+        some.iter()
+            .all(|one| all.iter().any(|other| other.eq_ignore_ascii_case(one)))
+    };
+    let is_same = within(&config.key, &reported) && within(&reported, &config.key);
+    if !is_same && !config.key.is_empty() && !reported.is_empty() {
+        return Err(refused(format!(
+            "the table {name} has the key {}; correct or remove `key`",
+            reported.join(", ")
+        )));
+    }
+    if reported.is_empty() && config.key.is_empty() && config.deleted.is_some() {
+        return Err(refused(format!(
+            "this version of Doris does not report the key of the table {name}; list its columns \
+             in `key`"
+        )));
+    }
+    check_sequence(table, config).map_err(refused)?;
+    if let Some(mark) = &config.deleted {
+        check_replay(config.version.is_some(), table.column(mark).is_some())?;
+    }
+    Ok(if reported.is_empty() {
+        config.key.clone()
+    } else {
+        reported
+    })
+}
+
+/// Checks that `version` names the table's sequence column. A mismatch is an error if the stream
+/// has deletes, and otherwise a warning.
+fn check_sequence(table: &DorisTable, config: &DorisConfig) -> Result<(), String> {
+    let name = &config.table;
+    let Some(version) = &config.version else {
+        if config.deleted.is_none()
+            || matches!(
+                table.sequence,
+                SequenceColumn::None | SequenceColumn::Unknown
+            )
+        {
+            return Ok(());
+        }
+        return Err(format!(
+            "the table {name} has a sequence column, and Doris ignores a delete without a value \
+             in it; name that column in `version`"
+        ));
+    };
+    let other = match &table.sequence {
+        SequenceColumn::None => {
+            return Err(format!(
+                "the table {name} has no sequence column; {NEEDS_SEQUENCE}"
+            ));
+        }
+        SequenceColumn::Column(own) if !own.eq_ignore_ascii_case(version) => own.clone(),
+        SequenceColumn::OfKind(kind)
+            if table.column(version).is_some_and(|own| own.kind != *kind) =>
+        {
+            format!("one of the type {}", kind.sql)
+        }
+        _ => return Ok(()),
+    };
+    let why = format!(
+        "the sequence column of the table {name} is another column than {version}: {other}. Doris \
+         orders rows by it, and would ignore deletes; name that column in `version`, or create \
+         the table with `function_column.sequence_col` set to {version}"
+    );
+    if config.deleted.is_some() {
+        return Err(why);
+    }
+    warn_once(why);
+    Ok(())
+}
+
+/// Warns about each property of the table that can make Doris silently ignore or reorder a delete.
+pub(crate) fn warn(table: &DorisTable, config: &DorisConfig) {
+    let Some(mark) = &config.deleted else { return };
+    if table
+        .column(mark)
+        .is_some_and(|column| !column.is_non_text())
+    {
+        warn_of_text_mark(mark);
+    }
+    let is_unknown = matches!(
+        table.sequence,
+        SequenceColumn::Unknown | SequenceColumn::OfKind(_)
+    );
+    if config.version.is_none() {
+        let unknown = if is_unknown {
+            " If the table has one, deletes are lost unless `version` names it."
+        } else {
+            ""
+        };
+        weir_sdk::warn!(
+            "without a sequence column, Doris promises no order for the changes of a key within \
+             one load.{unknown} Set `version`, and give the table {} the property \
+             `function_column.sequence_col`",
+            config.table
+        );
+    } else if is_unknown {
+        weir_sdk::warn!(
+            "the sink cannot see the sequence column of {0}. Unless `version` names it, deletes \
+             are lost; compare it with `SHOW CREATE TABLE {0}`",
+            config.table
+        );
+    }
+}

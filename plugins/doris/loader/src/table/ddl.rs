@@ -1,0 +1,170 @@
+//! Connects Doris to the SDK's table model: chooses the column for each record type, and writes the
+//! DDL statements. `create` writes the statement for a new table, and `alter` writes those that
+//! Weir only prints for the user.
+
+mod alter;
+mod builder;
+mod create;
+
+use std::cell::RefCell;
+use std::rc::Rc;
+
+use weir_sdk::schema::{Clock, Type};
+use weir_sdk::table::Unknown;
+use weir_sdk::table::ddl::Rules;
+use weir_sdk::table::model::{self, Change, Keeper, Options, Scalar, Target};
+use weir_sdk::{Error, Setup};
+
+use crate::config::checked::DorisConfig;
+use crate::config::keys::UnknownFields;
+use crate::table::definition::{DorisColumn, DorisTable, KeyModel};
+use crate::table::kind::DorisType;
+use builder::{DdlBuilder, KEY_TEXT, declare, from_model};
+
+/// The longest column name in bytes. Doris treats a longer key in a JSON line as invalid.
+const MAX_NAME_BYTES: usize = 255;
+
+/// Creates the SDK's [`Keeper`], which compares the records' types with the table and plans the DDL
+/// statements.
+pub(crate) fn keeper(
+    config: &DorisConfig,
+    table: Rc<RefCell<DorisTable>>,
+    setup: &Setup,
+) -> Keeper {
+    let statements = DdlBuilder {
+        config: config.clone(),
+        table,
+    };
+    let rules = Rules {
+        relation: statements.relation(&config.table),
+        is_keyed: config.takes_changes(),
+        key: config.key.clone(),
+        deleted: config.deleted.clone(),
+        version: config.version.clone(),
+        round: config.round.clone(),
+        unknown_fields: if config.unknown_fields == UnknownFields::Reject {
+            Unknown::Reject
+        } else {
+            Unknown::Ignore
+        },
+        ..Rules::default()
+    };
+    let mut options = Options::new(config.ddl, model::Keys::default(), rules, setup);
+    options.keys.renamed.clone_from(&config.renamed);
+    options.spelling = config.spelling;
+    options.sends_records = true;
+    Keeper::new(options, statements, setup)
+}
+
+impl DdlBuilder {
+    /// The Doris type for a record type, or `None` if it needs a JSON or VARIANT column.
+    fn sql_type(&self, kind: &Type) -> Option<String> {
+        let is_plain = |name: &str| {
+            !name.is_empty()
+                && name
+                    .bytes()
+                    .all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
+        };
+        Some(match kind {
+            Type::Boolean => "BOOLEAN".into(),
+            Type::Int => "INT".into(),
+            Type::Long => "BIGINT".into(),
+            Type::Float => "FLOAT".into(),
+            Type::Double => "DOUBLE".into(),
+            Type::Decimal(digits @ ..=38, scale) => format!("DECIMAL({digits},{scale})"),
+            Type::Uuid => "VARCHAR(36)".into(),
+            Type::Time(Clock::Date, _) => "DATE".into(),
+            Type::Time(Clock::Utc | Clock::Local, _) => "DATETIME(6)".into(),
+            _ if kind.is_nested() && !self.config.layout.nested_columns => return None,
+            Type::List(item) => format!("ARRAY<{}>", self.sql_type(item)?),
+            Type::Map(value) => format!("MAP<STRING,{}>", self.sql_type(value)?),
+            Type::Struct(fields)
+                if !fields.is_empty() && fields.iter().all(|(name, _)| is_plain(name)) =>
+            {
+                let declared = fields
+                    .iter()
+                    .map(|(name, kind)| Some(format!("{name}:{}", self.sql_type(kind)?)));
+                format!(
+                    "STRUCT<{}>",
+                    declared.collect::<Option<Vec<_>>>()?.join(",")
+                )
+            }
+            Type::Json | Type::Struct(_) => return None,
+            _ => "STRING".into(),
+        })
+    }
+}
+
+impl Target for DdlBuilder {
+    fn column(&self, name: &str, kind: &Type, key: &[&Type]) -> model::Column {
+        let DorisConfig {
+            layout, version, ..
+        } = &self.config;
+        let document = if layout.variant_columns {
+            "VARIANT"
+        } else {
+            "JSON"
+        };
+        let own = DorisType::parse(self.sql_type(kind).as_deref().unwrap_or(document));
+        let is_key = !key.is_empty()
+            || layout
+                .sort_by
+                .iter()
+                .chain(&layout.distribute_by)
+                .any(|column| column == name);
+        let mut column = match kind {
+            // Doris can never widen a key column or a sequence column, so start with BIGINT.
+            Type::Int if is_key || version.as_deref() == Some(name) => DorisType::parse("BIGINT"),
+            _ if is_key && !own.can_be_key() => DorisType::parse(KEY_TEXT),
+            _ => own,
+        }
+        .to_model(name);
+        // Only a UUID outside the key is treated as a UUID. In a key it stays plain text, because
+        // it must be spelled exactly as in the stored rows.
+        if *kind == Type::Uuid && key.is_empty() {
+            column.domain = Scalar::UuidText.into();
+        }
+        column
+    }
+
+    fn create(&self, table: &model::Table) -> Result<String, Error> {
+        self.new_table(table)
+    }
+
+    /// Writes `ADD COLUMN`. In an aggregate table, each new column gets the aggregation `REPLACE`,
+    /// because a column without one would become part of the key.
+    fn add(&self, columns: &[Change]) -> String {
+        let aggregation =
+            (self.table.borrow().model == KeyModel::Aggregate).then(|| "REPLACE".to_owned());
+        let declared = columns.iter().map(|change| {
+            declare(
+                &DorisColumn {
+                    aggregation: aggregation.clone(),
+                    ..from_model(&change.new)
+                },
+                "",
+            )
+        });
+        format!(
+            "ALTER TABLE {} ADD COLUMN ({})",
+            self.relation(&self.config.table),
+            Vec::from_iter(declared).join(", ")
+        )
+    }
+
+    fn alter(&self, _: &model::Table, change: &Change) -> String {
+        self.change_column(change)
+    }
+
+    fn rekey(&self, _: &model::Table, key: &[Change]) -> Option<String> {
+        self.change_key(key)
+    }
+
+    fn enforces(&self, _: &Type) -> bool {
+        false
+    }
+
+    fn max_name_bytes(&self) -> usize {
+        MAX_NAME_BYTES
+    }
+}
