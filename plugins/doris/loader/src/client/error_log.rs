@@ -6,7 +6,7 @@ use weir_sdk::{Error, ErrorKind};
 use crate::client::cluster::DorisClient;
 use crate::client::deadline::CallDeadline;
 use crate::client::messages::sanitize;
-use crate::client::reply::LoadReply;
+use crate::client::reply::DorisLoadReply;
 use crate::config::endpoint;
 
 /// How many lines of Doris's list of rejected rows are quoted in an error message.
@@ -17,7 +17,7 @@ impl<T: Transport> DorisClient<T> {
     pub(crate) fn with_rejected_rows(
         &self,
         mut error: Error,
-        load: &LoadReply,
+        load: &DorisLoadReply,
         server: &Endpoint,
         deadline: CallDeadline,
     ) -> Error {

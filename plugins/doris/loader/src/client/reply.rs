@@ -19,7 +19,7 @@ use crate::client::messages::sanitize;
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum DorisReply {
     /// The result of a load, from a back end.
-    Load(Box<LoadReply>),
+    Load(Box<DorisLoadReply>),
     /// A reply with the fields `status` and `msg`: the result of a commit or an abort, or a front
     /// end's refusal.
     Short { status: String, msg: String },
@@ -34,7 +34,7 @@ pub(crate) enum DorisReply {
 /// never reads as success.
 #[derive(Debug, Clone, Default, PartialEq, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
-pub(crate) struct LoadReply {
+pub(crate) struct DorisLoadReply {
     /// The id of the load's transaction, or -1 if none began.
     pub(crate) txn_id: i64,
     pub(crate) label: String,
@@ -62,8 +62,8 @@ pub(crate) struct LoadReply {
 const ALL_HTTP_AUTH: &str = "a back end with `enable_all_http_auth = true` requires a user with \
                              the LOAD privilege on everything (`GRANT LOAD_PRIV ON *.*.*`)";
 
-/// The JSON key of [`LoadReply::first_error_msg`], with its quotes. This text cannot occur inside a
-/// JSON string, where the quotes would be escaped.
+/// The JSON key of [`DorisLoadReply::first_error_msg`], with its quotes. This text cannot occur
+/// inside a JSON string, where the quotes would be escaped.
 const FIRST_ERROR: &str = "\"FirstErrorMsg\"";
 
 impl DorisReply {

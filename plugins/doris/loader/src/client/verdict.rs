@@ -11,7 +11,7 @@ use weir_sdk::Error;
 use weir_sdk::error::{bad_data, conflict, refused, unavailable};
 
 use crate::client::messages::sanitize;
-use crate::client::reply::{DorisReply, LoadReply};
+use crate::client::reply::{DorisLoadReply, DorisReply};
 
 /// The advice for a user who has set `version` for a table without a sequence column.
 pub(crate) const NEEDS_SEQUENCE: &str =
@@ -19,7 +19,7 @@ pub(crate) const NEEDS_SEQUENCE: &str =
 
 /// The meaning of Doris's reply to a commit, by label or by transaction id.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum CommitAnswer {
+pub(crate) enum DorisCommitAnswer {
     Committed,
     /// The transaction was committed before. Even a first request can get this answer, because a
     /// back end repeats its call to the front end when the reply is late.
@@ -43,7 +43,7 @@ pub(crate) enum CommitAnswer {
 
 /// The meaning of Doris's reply to an abort by label.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum AbortAnswer {
+pub(crate) enum DorisAbortAnswer {
     /// The abort succeeded, or no running transaction has the label; the label's state shows which.
     /// Cloud mode always gives this answer.
     CheckState,
@@ -130,58 +130,58 @@ fn abort_reason(message: &str) -> String {
 }
 
 /// Classifies Doris's reply to a commit.
-pub(crate) fn commit_answer(reply: &DorisReply) -> CommitAnswer {
+pub(crate) fn commit_answer(reply: &DorisReply) -> DorisCommitAnswer {
     let message = reply.summary();
     let Some(msg) = short_message(reply) else {
         return if is_refusal(reply) {
-            CommitAnswer::Refused(message)
+            DorisCommitAnswer::Refused(message)
         } else {
-            CommitAnswer::Retry(message)
+            DorisCommitAnswer::Retry(message)
         };
     };
     if is_success(reply) {
-        return CommitAnswer::Committed;
+        return DorisCommitAnswer::Committed;
     }
     match meaning(msg) {
-        Some(PhraseMeaning::Finished) => CommitAnswer::AlreadyCommitted,
-        Some(PhraseMeaning::Aborted) => CommitAnswer::Aborted(abort_reason(&message)),
-        Some(PhraseMeaning::NothingRuns) => CommitAnswer::NothingPrepared(message),
+        Some(PhraseMeaning::Finished) => DorisCommitAnswer::AlreadyCommitted,
+        Some(PhraseMeaning::Aborted) => DorisCommitAnswer::Aborted(abort_reason(&message)),
+        Some(PhraseMeaning::NothingRuns) => DorisCommitAnswer::NothingPrepared(message),
         Some(PhraseMeaning::NoSuchTransaction | PhraseMeaning::NoSuchLabel) => {
-            CommitAnswer::Missing
+            DorisCommitAnswer::Missing
         }
-        Some(PhraseMeaning::NoTable) => CommitAnswer::TableGone(message),
-        Some(PhraseMeaning::Outdated) => CommitAnswer::Outdated(message),
-        Some(PhraseMeaning::Denied) => CommitAnswer::Refused(message),
+        Some(PhraseMeaning::NoTable) => DorisCommitAnswer::TableGone(message),
+        Some(PhraseMeaning::Outdated) => DorisCommitAnswer::Outdated(message),
+        Some(PhraseMeaning::Denied) => DorisCommitAnswer::Refused(message),
         Some(PhraseMeaning::NotPrepared | PhraseMeaning::Retry) | None => {
-            CommitAnswer::Retry(message)
+            DorisCommitAnswer::Retry(message)
         }
     }
 }
 
 /// Classifies Doris's reply to an abort by label.
-pub(crate) fn abort_answer(reply: &DorisReply) -> AbortAnswer {
+pub(crate) fn abort_answer(reply: &DorisReply) -> DorisAbortAnswer {
     let message = reply.summary();
     let Some(msg) = short_message(reply) else {
         return if is_refusal(reply) {
-            AbortAnswer::Refused(message)
+            DorisAbortAnswer::Refused(message)
         } else {
-            AbortAnswer::Retry(message)
+            DorisAbortAnswer::Retry(message)
         };
     };
     if is_success(reply) {
-        return AbortAnswer::CheckState;
+        return DorisAbortAnswer::CheckState;
     }
     match meaning(msg) {
-        Some(PhraseMeaning::Finished) => AbortAnswer::Committed(message),
+        Some(PhraseMeaning::Finished) => DorisAbortAnswer::Committed(message),
         Some(
             PhraseMeaning::Aborted | PhraseMeaning::NoSuchLabel | PhraseMeaning::NoSuchTransaction,
-        ) => AbortAnswer::Gone,
-        Some(PhraseMeaning::NothingRuns) => AbortAnswer::CheckState,
+        ) => DorisAbortAnswer::Gone,
+        Some(PhraseMeaning::NothingRuns) => DorisAbortAnswer::CheckState,
         Some(PhraseMeaning::Denied | PhraseMeaning::NoTable | PhraseMeaning::Outdated) => {
-            AbortAnswer::Refused(message)
+            DorisAbortAnswer::Refused(message)
         }
         Some(PhraseMeaning::NotPrepared | PhraseMeaning::Retry) | None => {
-            AbortAnswer::Retry(message)
+            DorisAbortAnswer::Retry(message)
         }
     }
 }
@@ -313,7 +313,7 @@ const USER_ERROR_PHRASES: &[&str] = &[
 /// Converts a failed load's reply into an error. Checks `Message` for bad data, then temporary
 /// conditions, then errors that the user must fix. Unknown messages are retried, because a needless
 /// stop is worse than a logged retry.
-pub(crate) fn load_failure(load: &LoadReply) -> Error {
+pub(crate) fn load_failure(load: &DorisLoadReply) -> Error {
     let message = sanitize(&format!("{} ({})", load.message, load.status));
     let error = match load.status.as_str() {
         "Label Already Exists" => conflict(format!(

@@ -15,7 +15,7 @@ use crate::table::definition::{DELETE_SIGN, DorisColumn, DorisTable};
 
 /// The encoding of a record in the body.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum RowFormat {
+pub(crate) enum BodyFormat {
     /// One JSON object per line.
     Json,
     /// One CSV row, parsed by the sink.
@@ -28,7 +28,7 @@ pub(crate) enum RowFormat {
 /// Doris.
 const CSV_HEADERS: [&str; 3] = ["column_separator", "enclose", "escape"];
 
-impl RowFormat {
+impl BodyFormat {
     /// Chooses the row format. Fails for input formats without fields.
     pub(crate) fn of(format: Format, config: &DorisConfig) -> Result<Self, Error> {
         match format {
@@ -57,7 +57,7 @@ impl RowFormat {
 /// added later. `header` has the column names of CSV input.
 pub(crate) fn load_headers(
     config: &DorisConfig,
-    format: RowFormat,
+    format: BodyFormat,
     header: &[String],
 ) -> Result<Vec<(String, String)>, Error> {
     let mut headers: Vec<(String, String)> = vec![
@@ -73,24 +73,24 @@ pub(crate) fn load_headers(
     ];
     // A change stream is always sent as JSON, whatever the input's format is.
     let format = if config.takes_changes() {
-        RowFormat::Json
+        BodyFormat::Json
     } else {
         format
     };
     let mut add = |name: &str, value: &str| headers.push((name.to_owned(), value.to_owned()));
     match format {
-        RowFormat::Json => {
+        BodyFormat::Json => {
             add("format", "json");
             // Always send both headers, because their defaults changed in Doris 4.0.
             add("read_json_by_line", "true");
             add("strip_outer_array", "false");
         }
-        RowFormat::Csv => {
+        BodyFormat::Csv => {
             add("format", "csv");
             add("column_separator", csv::COLUMN_SEPARATOR);
             add("line_delimiter", csv::LINE_DELIMITER);
         }
-        RowFormat::CsvAsGiven => {
+        BodyFormat::CsvAsGiven => {
             add("format", "csv");
             for (name, value) in [("column_separator", ","), ("enclose", "\"")] {
                 if !config.gives_header(name) {
@@ -192,7 +192,7 @@ pub(crate) fn fields(header: &[String], config: &DorisConfig, table: &DorisTable
 /// the CSV header `given`.
 fn columns(
     config: &DorisConfig,
-    format: RowFormat,
+    format: BodyFormat,
     given: &[String],
 ) -> Result<Option<String>, Error> {
     if config.columns.is_some() {
@@ -252,7 +252,7 @@ mod tests {
         let config = config(more);
         let headers = load_headers(
             &config,
-            RowFormat::of(format, &config).unwrap(),
+            BodyFormat::of(format, &config).unwrap(),
             &header(columns),
         )
         .unwrap();
@@ -343,15 +343,15 @@ mod tests {
             );
         }
         assert_eq!(
-            RowFormat::of(Format::Csv, &config(r#","load_headers":{"where":"a > 1"}"#)).unwrap(),
-            RowFormat::Csv
+            BodyFormat::of(Format::Csv, &config(r#","load_headers":{"where":"a > 1"}"#)).unwrap(),
+            BodyFormat::Csv
         );
     }
 
     #[test]
     fn columns_that_cannot_be_quoted_are_refused() {
         for names in [["ok", "a`b"], ["", "ok"], ["", ""]] {
-            let error = load_headers(&config(""), RowFormat::Csv, &header(&names)).unwrap_err();
+            let error = load_headers(&config(""), BodyFormat::Csv, &header(&names)).unwrap_err();
             assert_eq!(error.kind, ErrorKind::Refused);
         }
     }
@@ -359,16 +359,16 @@ mod tests {
     #[test]
     fn formats_without_fields_are_refused() {
         assert_eq!(
-            RowFormat::of(Format::Json, &config("")).unwrap(),
-            RowFormat::Json
+            BodyFormat::of(Format::Json, &config("")).unwrap(),
+            BodyFormat::Json
         );
         assert_eq!(
-            RowFormat::of(Format::Csv, &config("")).unwrap(),
-            RowFormat::Csv
+            BodyFormat::of(Format::Csv, &config("")).unwrap(),
+            BodyFormat::Csv
         );
         for format in [Format::Lines, Format::Opaque] {
             assert!(
-                RowFormat::of(format, &config(""))
+                BodyFormat::of(format, &config(""))
                     .unwrap_err()
                     .message
                     .contains("format")

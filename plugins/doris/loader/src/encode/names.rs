@@ -11,12 +11,12 @@ use weir_sdk::formats::names::Matcher;
 use crate::config::checked::DorisConfig;
 use crate::config::column_list::field_names;
 use crate::config::keys::UnknownFields;
-use crate::encode::headers::RowFormat;
+use crate::encode::headers::BodyFormat;
 use crate::table::definition::{DELETE_SIGN, DorisTable, HIDDEN_COLUMNS, KeyModel};
 
 impl DorisTable {
     /// The field names whose values Doris reads. The set is empty if the sink does not check names.
-    pub(crate) fn known_names(&self, format: RowFormat, config: &DorisConfig) -> BTreeSet<String> {
+    pub(crate) fn known_names(&self, format: BodyFormat, config: &DorisConfig) -> BTreeSet<String> {
         let is_mapped = if format.is_csv() {
             config.columns.is_some()
         } else {
@@ -76,7 +76,7 @@ impl DorisTable {
     /// SQL, so their case does not matter.
     pub(crate) fn check_names(
         &self,
-        format: RowFormat,
+        format: BodyFormat,
         given: &[String],
         config: &DorisConfig,
     ) -> Result<(), Error> {

@@ -16,7 +16,7 @@ use crate::config::column_list::field_names;
 use crate::config::error::DorisConfigError;
 use crate::encode::csv::CsvLayout;
 use crate::encode::encoder::JsonRowEncoder;
-use crate::encode::headers::{RowFormat, fields, load_headers, named};
+use crate::encode::headers::{BodyFormat, fields, load_headers, named};
 use crate::encode::objects::JsonLineChecker;
 use crate::encode::rows::{EncodedRows, ends_of, rows};
 use crate::encode::zone;
@@ -28,7 +28,7 @@ use crate::table::definition::{DorisTable, is_hidden};
 pub(crate) struct LoadPlan {
     pub(crate) headers: Vec<(String, String)>,
     pub(crate) line_checker: JsonLineChecker,
-    format: RowFormat,
+    format: BodyFormat,
     /// The encoder for the encoding path. It is `None` if only Doris knows which field fills which
     /// column.
     encoder: Option<JsonRowEncoder>,
@@ -43,7 +43,7 @@ pub(crate) struct LoadPlan {
 
 /// Whether the encoder can be used: the sink can tell which column each field fills, and the
 /// configuration allows sending the records as JSON.
-fn can_encode(format: RowFormat, config: &DorisConfig) -> bool {
+fn can_encode(format: BodyFormat, config: &DorisConfig) -> bool {
     match &config.columns {
         _ if config.takes_changes() => true,
         columns if format.is_csv() => columns.is_none() && !config.keeps_csv(),
@@ -53,7 +53,7 @@ fn can_encode(format: RowFormat, config: &DorisConfig) -> bool {
 
 /// Whether the configuration sends all records through the encoder, whatever the table's columns
 /// are.
-pub(crate) fn always_encodes(format: RowFormat, config: &DorisConfig) -> bool {
+pub(crate) fn always_encodes(format: BodyFormat, config: &DorisConfig) -> bool {
     let has_typed_cells =
         format.is_csv() && !config.lets_doris_filter() && !schema::table::declared().is_empty();
     can_encode(format, config)
@@ -62,7 +62,7 @@ pub(crate) fn always_encodes(format: RowFormat, config: &DorisConfig) -> bool {
 
 /// Checks the configuration against the input's format and CSV header, without the table's schema.
 pub(crate) fn check_config(
-    format: RowFormat,
+    format: BodyFormat,
     header: &[String],
     config: &DorisConfig,
 ) -> Result<(), Error> {
@@ -74,7 +74,7 @@ pub(crate) fn check_config(
 
 impl LoadPlan {
     pub(crate) fn new(
-        format: RowFormat,
+        format: BodyFormat,
         header: &[String],
         catalogue: &TableCatalogue,
         config: &DorisConfig,
@@ -99,7 +99,11 @@ impl LoadPlan {
                 || names.iter().any(|name| name.contains('.')));
         let mut headers = load_headers(
             config,
-            if encodes_all { RowFormat::Json } else { format },
+            if encodes_all {
+                BodyFormat::Json
+            } else {
+                format
+            },
             &names,
         )?;
         refuse_dots(&headers, table)?;

@@ -11,7 +11,7 @@ use weir_sdk::error::broken;
 use weir_sdk::{Batch, Error, Framing, Rejection};
 
 use crate::encode::csv::{self, CsvLayout};
-use crate::encode::headers::RowFormat;
+use crate::encode::headers::BodyFormat;
 
 /// The encoded rows of one batch, ready for a load's body, and the records that were rejected.
 #[derive(Debug, Default)]
@@ -73,7 +73,7 @@ const EMPTY: &str = "the record is empty, and Doris skips empty lines";
 /// Frames the records of a batch as rows of the given format. Borrows the batch's bytes if they
 /// need no change.
 pub(crate) fn rows<'a>(
-    format: RowFormat,
+    format: BodyFormat,
     fields: &CsvLayout,
     batch: Batch<'a>,
 ) -> Result<EncodedRows<'a>, Error> {
@@ -86,7 +86,7 @@ pub(crate) fn rows<'a>(
         ..
     } = batch;
     let lines = framing == Framing::LineFeed;
-    if lines && format != RowFormat::Csv && absent.is_empty() && !has_blank_line(records, ends)? {
+    if lines && format != BodyFormat::Csv && absent.is_empty() && !has_blank_line(records, ends)? {
         if count > 0 && records.last() != Some(&b'\n') {
             return Err(broken("a batch framed by line feeds does not end in one"));
         }
@@ -139,20 +139,20 @@ pub(crate) fn rows<'a>(
 /// Appends one record as one row, or returns the reason for rejecting it.
 fn push_row(
     bytes: &mut Vec<u8>,
-    format: RowFormat,
+    format: BodyFormat,
     fields: &CsvLayout,
     record: &[u8],
 ) -> Result<(), &'static str> {
     match format {
-        RowFormat::Csv => return csv::push_row(bytes, record, fields),
+        BodyFormat::Csv => return csv::push_row(bytes, record, fields),
         // Valid JSON has line feeds only as white space, so a space is equivalent.
-        RowFormat::Json if weir_formats::short::find(record, b'\n').is_some() => bytes.extend(
+        BodyFormat::Json if weir_formats::short::find(record, b'\n').is_some() => bytes.extend(
             record
                 .iter()
                 .map(|byte| if *byte == b'\n' { b' ' } else { *byte }),
         ),
         // In CSV, a line feed is inside quotes, where Doris treats it as part of the value.
-        RowFormat::Json | RowFormat::CsvAsGiven => bytes.extend_from_slice(record),
+        BodyFormat::Json | BodyFormat::CsvAsGiven => bytes.extend_from_slice(record),
     }
     bytes.push(b'\n');
     Ok(())
@@ -231,7 +231,7 @@ mod tests {
     }
 
     fn rows(
-        format: RowFormat,
+        format: BodyFormat,
         fields: &CsvLayout,
         batch: RecordBatch,
     ) -> Result<EncodedRows<'static>, Error> {
@@ -246,7 +246,7 @@ mod tests {
     fn lines_are_passed_on_in_their_own_buffer() {
         let batch = batch(Framing::LineFeed, &["{}\n", "\n", "[1]\r\n"], false, &[]);
         let before = batch.values.bytes.as_ptr();
-        let rows = rows(RowFormat::Json, &CsvLayout::default(), batch).unwrap();
+        let rows = rows(BodyFormat::Json, &CsvLayout::default(), batch).unwrap();
         assert_eq!((text(&rows), rows.count), ("{}\n\n[1]\r\n", 3));
         assert_eq!(rows.bytes.as_ptr(), before, "the buffer was copied");
     }
@@ -254,9 +254,9 @@ mod tests {
     #[test]
     fn blank_lines_are_rejected_where_ends_tell() {
         for (format, expected) in [
-            (RowFormat::Json, "a\nb\n"),
-            (RowFormat::Csv, "a\x1eb\x1e"),
-            (RowFormat::CsvAsGiven, "a\nb\n"),
+            (BodyFormat::Json, "a\nb\n"),
+            (BodyFormat::Csv, "a\x1eb\x1e"),
+            (BodyFormat::CsvAsGiven, "a\nb\n"),
         ] {
             let rows = rows(
                 format,
@@ -278,7 +278,7 @@ mod tests {
     #[test]
     fn bare_records_become_lines() {
         let rows = rows(
-            RowFormat::Json,
+            BodyFormat::Json,
             &CsvLayout::default(),
             batch(Framing::Bare, &["{\n \"a\": 1\n}", "", "2"], true, &[]),
         )
@@ -292,7 +292,7 @@ mod tests {
             [1]
         );
         let rows = self::rows(
-            RowFormat::CsvAsGiven,
+            BodyFormat::CsvAsGiven,
             &CsvLayout::default(),
             batch(Framing::Bare, &["1,\"two\nlines\"", "2,x"], true, &[]),
         )
@@ -306,7 +306,7 @@ mod tests {
             let records =
                 ["1,\"two\nlines\"", "2,a\x1fb", "3,x"].map(|record| format!("{record}{end}"));
             let rows = rows(
-                RowFormat::Csv,
+                BodyFormat::Csv,
                 &CsvLayout::default(),
                 batch(framing, &records.each_ref().map(String::as_str), true, &[]),
             )
@@ -333,7 +333,7 @@ mod tests {
         ] {
             for with_ends in [true, framing == Framing::Bare] {
                 let rows = rows(
-                    RowFormat::Json,
+                    BodyFormat::Json,
                     &CsvLayout::default(),
                     batch(framing, &records, with_ends, &[1]),
                 )
@@ -350,7 +350,7 @@ mod tests {
 
     #[test]
     fn no_records_are_no_bytes() {
-        for format in [RowFormat::Csv, RowFormat::CsvAsGiven] {
+        for format in [BodyFormat::Csv, BodyFormat::CsvAsGiven] {
             let rows = rows(
                 format,
                 &CsvLayout::default(),
@@ -372,7 +372,7 @@ mod tests {
         let open = batch(Framing::LineFeed, &["a"], false, &[]);
         for bad in [long, falling, short, open] {
             assert_eq!(
-                rows(RowFormat::Json, &CsvLayout::default(), bad)
+                rows(BodyFormat::Json, &CsvLayout::default(), bad)
                     .unwrap_err()
                     .kind,
                 ErrorKind::Broken

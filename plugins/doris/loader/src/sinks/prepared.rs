@@ -5,7 +5,7 @@ use weir_sdk::error::{bad_data, broken, conflict, refused};
 use weir_sdk::{Error, Prepared};
 
 use crate::client::messages::sanitize;
-use crate::client::reply::LoadReply;
+use crate::client::reply::DorisLoadReply;
 use crate::client::verdict::load_failure;
 use crate::config::checked::AllowedDrops;
 
@@ -52,7 +52,7 @@ impl Handle {
 
 /// Checks the reply to a two-phase load, and returns the handle with which it can be committed.
 pub(crate) fn prepared(
-    load: &LoadReply,
+    load: &DorisLoadReply,
     database: &str,
     label: &str,
     rows_sent: u64,
@@ -89,7 +89,7 @@ pub(crate) fn prepared(
 /// Checks the row counts of a successful load. Fails if Doris did not count `rows_sent` rows, or
 /// dropped rows that `may_drop` does not allow.
 pub(crate) fn check_counts(
-    load: &LoadReply,
+    load: &DorisLoadReply,
     rows_sent: u64,
     may_drop: AllowedDrops,
 ) -> Result<(), Error> {
@@ -116,7 +116,7 @@ pub(crate) fn check_counts(
         )));
     }
     if load.number_filtered_rows > 0 {
-        let LoadReply {
+        let DorisLoadReply {
             number_filtered_rows: lost,
             number_total_rows: total,
             label,
@@ -132,7 +132,7 @@ pub(crate) fn check_counts(
 }
 
 /// Doris's message about the first bad row, as a suffix for an error message. It may be empty.
-fn first_error(load: &LoadReply) -> String {
+fn first_error(load: &DorisLoadReply) -> String {
     if load.first_error_msg.is_empty() {
         String::new()
     } else {
@@ -146,15 +146,15 @@ mod tests {
     use super::*;
     use weir_sdk::ErrorKind;
 
-    fn good() -> LoadReply {
-        LoadReply {
+    fn good() -> DorisLoadReply {
+        DorisLoadReply {
             txn_id: 18_036,
             label: "l".into(),
             two_phase_commit: "true".into(),
             status: "Success".into(),
             message: "OK".into(),
             number_total_rows: 100,
-            ..LoadReply::default()
+            ..DorisLoadReply::default()
         }
     }
 
@@ -180,7 +180,7 @@ mod tests {
     #[test]
     fn every_condition_counts() {
         use ErrorKind::{BadData, Conflict, Refused, Unavailable};
-        type Change = fn(&mut LoadReply);
+        type Change = fn(&mut DorisLoadReply);
         let cases: [(&str, Change, ErrorKind); 12] = [
             ("status", |load| load.status = "OK".into(), Unavailable),
             ("fail", |load| load.status = "Fail".into(), Unavailable),
@@ -226,7 +226,7 @@ mod tests {
 
     #[test]
     fn filtered_rows_pass_only_where_allowed() {
-        let load = LoadReply {
+        let load = DorisLoadReply {
             number_filtered_rows: 3,
             ..good()
         };
@@ -240,7 +240,7 @@ mod tests {
 
     #[test]
     fn rows_that_fit_and_are_left_out_pass_only_where_a_filter_may_have_done_it() {
-        let load = LoadReply {
+        let load = DorisLoadReply {
             number_unselected_rows: 5,
             ..good()
         };

@@ -9,7 +9,7 @@ use crate::client::cluster::DorisClient;
 use crate::client::deadline::CallDeadline;
 use crate::client::operation::abort_headers;
 use crate::client::reply::DorisReply;
-use crate::client::verdict::{AbortAnswer, abort_answer, is_success};
+use crate::client::verdict::{DorisAbortAnswer, abort_answer, is_success};
 use crate::sinks::writer::TableWriter;
 
 /// A label for probing, which no real load has: the host's labels end in generation, epoch, lane
@@ -165,10 +165,10 @@ impl<T: Transport> DorisClient<T> {
         let reply = self.two_phase(&database, &headers, deadline)?;
         Ok(match abort_answer(&reply) {
             _ if is_success(&reply) => StorageMode::Decoupled,
-            AbortAnswer::Gone | AbortAnswer::CheckState => StorageMode::Integrated,
-            AbortAnswer::Committed(message)
-            | AbortAnswer::Retry(message)
-            | AbortAnswer::Refused(message) => StorageMode::Unclear(message),
+            DorisAbortAnswer::Gone | DorisAbortAnswer::CheckState => StorageMode::Integrated,
+            DorisAbortAnswer::Committed(message)
+            | DorisAbortAnswer::Retry(message)
+            | DorisAbortAnswer::Refused(message) => StorageMode::Unclear(message),
         })
     }
 }

@@ -10,7 +10,7 @@ use crate::client::deadline::CallDeadline;
 use crate::client::operation::{abort_headers, commit_by_label_headers, commit_headers};
 use crate::client::reply::LabelState;
 use crate::client::statement_answer::{StatementAnswer, statement_answer};
-use crate::client::verdict::{AbortAnswer, CommitAnswer, abort_answer, commit_answer};
+use crate::client::verdict::{DorisAbortAnswer, DorisCommitAnswer, abort_answer, commit_answer};
 use crate::sinks::prepared::Handle;
 
 impl<T: Transport> DorisClient<T> {
@@ -44,16 +44,16 @@ impl<T: Transport> DorisClient<T> {
             });
             let error = match self.two_phase(&handle.db, &headers, deadline) {
                 Ok(reply) => match commit_answer(&reply) {
-                    CommitAnswer::Committed => return Ok(Verdict::Committed),
-                    CommitAnswer::AlreadyCommitted => return Ok(Verdict::AlreadyCommitted),
-                    CommitAnswer::Aborted(reason) => return Ok(lost(handle, &reason)),
+                    DorisCommitAnswer::Committed => return Ok(Verdict::Committed),
+                    DorisCommitAnswer::AlreadyCommitted => return Ok(Verdict::AlreadyCommitted),
+                    DorisCommitAnswer::Aborted(reason) => return Ok(lost(handle, &reason)),
                     // Doris knows the label after all. A commit by id reports the outcome.
-                    CommitAnswer::NothingPrepared(_) if !by_id => {
+                    DorisCommitAnswer::NothingPrepared(_) if !by_id => {
                         by_id = true;
                         continue;
                     }
-                    CommitAnswer::Missing => return self.resolve_missing(handle, deadline),
-                    CommitAnswer::TableGone(message) => {
+                    DorisCommitAnswer::Missing => return self.resolve_missing(handle, deadline),
+                    DorisCommitAnswer::TableGone(message) => {
                         return Err(refused(format!(
                             "{message}. If the table was dropped, RECOVER TABLE brings it back, \
                              and the rows that are prepared for it can be committed then, as long \
@@ -61,13 +61,12 @@ impl<T: Transport> DorisClient<T> {
                             self.config.prepared_lifetime_s
                         )));
                     }
-                    CommitAnswer::Outdated(message) => {
+                    DorisCommitAnswer::Outdated(message) => {
                         return self.abort_as_lost(handle, &message, deadline);
                     }
-                    CommitAnswer::Refused(message) => return Err(refused(message)),
-                    CommitAnswer::NothingPrepared(message) | CommitAnswer::Retry(message) => {
-                        unavailable(message)
-                    }
+                    DorisCommitAnswer::Refused(message) => return Err(refused(message)),
+                    DorisCommitAnswer::NothingPrepared(message)
+                    | DorisCommitAnswer::Retry(message) => unavailable(message),
                 },
                 Err(error) if error.kind == ErrorKind::Unavailable => error,
                 Err(error) => return Err(error),
@@ -163,13 +162,13 @@ impl<T: Transport> DorisClient<T> {
                     return Ok(());
                 }
                 Ok(reply) => match abort_answer(&reply) {
-                    AbortAnswer::Gone => return Ok(()),
-                    AbortAnswer::Committed(message) => {
+                    DorisAbortAnswer::Gone => return Ok(()),
+                    DorisAbortAnswer::Committed(message) => {
                         return Err(conflict(format!("{label} is committed: {message}")));
                     }
-                    AbortAnswer::Refused(message) => return Err(refused(message)),
-                    AbortAnswer::CheckState => reply.summary(),
-                    AbortAnswer::Retry(message) => message,
+                    DorisAbortAnswer::Refused(message) => return Err(refused(message)),
+                    DorisAbortAnswer::CheckState => reply.summary(),
+                    DorisAbortAnswer::Retry(message) => message,
                 },
                 Err(error) if error.kind == ErrorKind::Unavailable => error.message,
                 Err(error) => return Err(error),

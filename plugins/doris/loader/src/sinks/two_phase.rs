@@ -15,7 +15,7 @@ use crate::client::deadline::CallDeadline;
 use crate::config::checked::DorisConfig;
 use crate::config::error::DorisConfigError;
 use crate::config::keys::Keys;
-use crate::encode::headers::RowFormat;
+use crate::encode::headers::BodyFormat;
 use crate::encode::plan::always_encodes;
 use crate::encode::rows::EncodedRows;
 use crate::sinks::load::StreamLoad;
@@ -65,7 +65,7 @@ impl<T: Transport> TwoPhase<T> {
         let config = DorisConfig::check(keys).map_err(refused)?;
         let writer = TableWriter::new(&config, setup);
         let parses = |TableWriter { format, .. }: &TableWriter| {
-            *format == RowFormat::Csv || config.ddl.are_set() || always_encodes(*format, &config)
+            *format == BodyFormat::Csv || config.ddl.are_set() || always_encodes(*format, &config)
         };
         let profile = profile(&config, writer.as_ref().is_ok_and(parses));
         let mut sink = Self {

@@ -16,7 +16,7 @@ use crate::client::deadline::CallDeadline;
 use crate::client::reply::DorisReply;
 use crate::client::statement::{SYSTEM_DATABASE, quote_name};
 use crate::config::checked::DorisConfig;
-use crate::encode::headers::RowFormat;
+use crate::encode::headers::BodyFormat;
 use crate::encode::plan::{self, LoadPlan};
 use crate::encode::rows::{EncodedRows, ends_of};
 use crate::table::catalogue::{MissingObject, TableCatalogue};
@@ -33,7 +33,7 @@ const SCHEMA_RECHECK_MS: u64 = 1_000;
 
 /// Keeps the target table in step with the records, and encodes batches for it.
 pub(crate) struct TableWriter {
-    pub(crate) format: RowFormat,
+    pub(crate) format: BodyFormat,
     input: Input,
     pub(crate) catalogue: TableCatalogue,
     /// The SDK's comparison of the records' types with the table. It is `None` if only Doris knows
@@ -51,11 +51,11 @@ impl TableWriter {
     /// Creates a writer, without sending a request. This also tells the host what the sink needs,
     /// so call it in every role.
     pub(crate) fn new(config: &DorisConfig, setup: &Setup) -> Result<Self, Error> {
-        let format = RowFormat::of(setup.input.format, config)?;
+        let format = BodyFormat::of(setup.input.format, config)?;
         let table = Rc::default();
         let is_mapped = config.columns.is_some()
             || config.maps_json()
-            || (format == RowFormat::CsvAsGiven && !config.ddl.are_set());
+            || (format == BodyFormat::CsvAsGiven && !config.ddl.are_set());
         let keeper = (!is_mapped).then(|| ddl::keeper(config, Rc::clone(&table), setup));
         if !is_mapped && plan::always_encodes(format, config) {
             schema::table::ask_for_headers();

@@ -45,11 +45,14 @@ fn success_is_the_literal_alone() {
     ] {
         assert_eq!(
             commit_answer(&short("Success", msg)),
-            CommitAnswer::Committed
+            DorisCommitAnswer::Committed
         );
         for status in ["SUCCESS", "success", "OK", "FAILED", "", "Success "] {
             assert!(
-                matches!(commit_answer(&short(status, msg)), CommitAnswer::Retry(_)),
+                matches!(
+                    commit_answer(&short(status, msg)),
+                    DorisCommitAnswer::Retry(_)
+                ),
                 "{status}"
             );
         }
@@ -67,7 +70,7 @@ fn commit_of_a_committed_transaction() {
         for reply in in_all_versions(msg) {
             assert_eq!(
                 commit_answer(&reply),
-                CommitAnswer::AlreadyCommitted,
+                DorisCommitAnswer::AlreadyCommitted,
                 "{reply:?}"
             );
         }
@@ -85,7 +88,7 @@ fn commit_of_an_aborted_transaction() {
         "transaction [18036] is already aborted. abort reason: transaction [5] not found",
     ] {
         for reply in in_all_versions(msg) {
-            let CommitAnswer::Aborted(reason) = commit_answer(&reply) else {
+            let DorisCommitAnswer::Aborted(reason) = commit_answer(&reply) else {
                 panic!("{reply:?}")
             };
             assert!(
@@ -100,7 +103,7 @@ fn commit_of_an_aborted_transaction() {
 fn commit_of_a_label_that_nothing_prepared_has() {
     for reply in in_all_versions("running transaction not found, label=L") {
         assert!(
-            matches!(commit_answer(&reply), CommitAnswer::NothingPrepared(_)),
+            matches!(commit_answer(&reply), DorisCommitAnswer::NothingPrepared(_)),
             "{reply:?}"
         );
     }
@@ -115,7 +118,11 @@ fn commit_of_an_unknown_transaction() {
         "transaction not found, label=L",
     ] {
         for reply in in_all_versions(msg) {
-            assert_eq!(commit_answer(&reply), CommitAnswer::Missing, "{reply:?}");
+            assert_eq!(
+                commit_answer(&reply),
+                DorisCommitAnswer::Missing,
+                "{reply:?}"
+            );
         }
     }
 }
@@ -145,7 +152,10 @@ fn commit_that_is_to_be_tried_again() {
         ("INTERNAL_ERROR", ""),
     ] {
         assert!(
-            matches!(commit_answer(&short(status, msg)), CommitAnswer::Retry(_)),
+            matches!(
+                commit_answer(&short(status, msg)),
+                DorisCommitAnswer::Retry(_)
+            ),
             "{msg}"
         );
     }
@@ -166,14 +176,14 @@ fn two_phase_calls_that_a_person_must_look_at() {
         assert!(
             matches!(
                 commit_answer(&short("ANALYSIS_ERROR", msg)),
-                CommitAnswer::Refused(_)
+                DorisCommitAnswer::Refused(_)
             ),
             "{msg}"
         );
         assert!(
             matches!(
                 abort_answer(&short("ANALYSIS_ERROR", msg)),
-                AbortAnswer::Refused(_)
+                DorisAbortAnswer::Refused(_)
             ),
             "{msg}"
         );
@@ -189,14 +199,14 @@ fn commit_into_a_table_that_is_gone() {
         assert!(
             matches!(
                 commit_answer(&short("ANALYSIS_ERROR", msg)),
-                CommitAnswer::TableGone(_)
+                DorisCommitAnswer::TableGone(_)
             ),
             "{msg}"
         );
         assert!(
             matches!(
                 abort_answer(&short("ANALYSIS_ERROR", msg)),
-                AbortAnswer::Refused(_)
+                DorisAbortAnswer::Refused(_)
             ),
             "{msg}"
         );
@@ -207,10 +217,14 @@ fn commit_into_a_table_that_is_gone() {
 fn abort_by_label() {
     assert_eq!(
         abort_answer(&short("Success", "label [L] abort successfully.")),
-        AbortAnswer::CheckState
+        DorisAbortAnswer::CheckState
     );
     for reply in in_all_versions("running transaction not found, label=L") {
-        assert_eq!(abort_answer(&reply), AbortAnswer::CheckState, "{reply:?}");
+        assert_eq!(
+            abort_answer(&reply),
+            DorisAbortAnswer::CheckState,
+            "{reply:?}"
+        );
     }
     for msg in [
         "transaction not found, label=L",
@@ -219,7 +233,7 @@ fn abort_by_label() {
         "transaction [18037] is already aborted, db_id=10006",
     ] {
         for reply in in_all_versions(msg) {
-            assert_eq!(abort_answer(&reply), AbortAnswer::Gone, "{reply:?}");
+            assert_eq!(abort_answer(&reply), DorisAbortAnswer::Gone, "{reply:?}");
         }
     }
     for msg in [
@@ -230,7 +244,7 @@ fn abort_by_label() {
     ] {
         for reply in in_all_versions(msg) {
             assert!(
-                matches!(abort_answer(&reply), AbortAnswer::Committed(_)),
+                matches!(abort_answer(&reply), DorisAbortAnswer::Committed(_)),
                 "{reply:?}"
             );
         }
@@ -243,7 +257,10 @@ fn abort_by_label() {
         ),
     ] {
         assert!(
-            matches!(abort_answer(&short(status, msg)), AbortAnswer::Retry(_)),
+            matches!(
+                abort_answer(&short(status, msg)),
+                DorisAbortAnswer::Retry(_)
+            ),
             "{msg}"
         );
     }
@@ -251,10 +268,10 @@ fn abort_by_label() {
 
 #[test]
 fn other_dialects_are_never_success() {
-    let load = LoadReply {
+    let load = DorisLoadReply {
         status: "Success".into(),
         txn_id: 5,
-        ..LoadReply::default()
+        ..DorisLoadReply::default()
     };
     for (reply, refused) in [
         (
@@ -311,21 +328,27 @@ fn other_dialects_are_never_success() {
         let commit = commit_answer(&reply);
         let abort = abort_answer(&reply);
         assert_eq!(
-            matches!(commit, CommitAnswer::Refused(_)),
+            matches!(commit, DorisCommitAnswer::Refused(_)),
             refused,
             "{reply:?}"
         );
         assert_eq!(
-            matches!(abort, AbortAnswer::Refused(_)),
+            matches!(abort, DorisAbortAnswer::Refused(_)),
             refused,
             "{reply:?}"
         );
         assert!(
-            matches!(commit, CommitAnswer::Refused(_) | CommitAnswer::Retry(_)),
+            matches!(
+                commit,
+                DorisCommitAnswer::Refused(_) | DorisCommitAnswer::Retry(_)
+            ),
             "{reply:?}"
         );
         assert!(
-            matches!(abort, AbortAnswer::Refused(_) | AbortAnswer::Retry(_)),
+            matches!(
+                abort,
+                DorisAbortAnswer::Refused(_) | DorisAbortAnswer::Retry(_)
+            ),
             "{reply:?}"
         );
     }
@@ -517,12 +540,12 @@ fn loads_that_failed() {
         ("Something Else", "OK", Unavailable),
         ("", "", Unavailable),
     ] {
-        let load = LoadReply {
+        let load = DorisLoadReply {
             txn_id: -1,
             label: "L".into(),
             status: status.into(),
             message: message.into(),
-            ..LoadReply::default()
+            ..DorisLoadReply::default()
         };
         let error = load_failure(&load);
         assert_eq!(error.kind, kind, "{message}");

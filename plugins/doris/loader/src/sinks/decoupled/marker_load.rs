@@ -16,7 +16,7 @@ use crate::client::messages::warn_once;
 use crate::client::reply::{DorisReply, LabelState};
 use crate::client::verdict::{load_failure, refusal};
 use crate::config::checked::DorisConfig;
-use crate::encode::headers::{RowFormat, load_headers};
+use crate::encode::headers::{BodyFormat, load_headers};
 use crate::sinks::decoupled::body::LoadBody;
 
 const SECOND: u64 = 1;
@@ -184,7 +184,7 @@ fn send_marker_load<T: Transport>(
                 .any(|needed| name.eq_ignore_ascii_case(needed))
         });
     }
-    let body = LoadBody::empty(load_headers(&config, RowFormat::Json, &[])?);
+    let body = LoadBody::empty(load_headers(&config, BodyFormat::Json, &[])?);
     let (_, reply) = body.send(client, label, deadline)?;
     match reply {
         DorisReply::Load(load) if load.status == "Fail" => Err(load_failure(&load)),
