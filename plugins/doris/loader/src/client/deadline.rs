@@ -13,7 +13,8 @@ const RESERVE_DIVISOR: u64 = 5;
 pub(crate) struct CallDeadline {
     /// The time by which all requests of the call must have ended, including state queries.
     pub(super) at_ms: u64,
-    /// `at_ms` minus the time reserved for resolving a label.
+    /// The time by which retries must have ended: `at_ms` minus the reserve for querying the
+    /// label's state.
     work_until_ms: u64,
 }
 

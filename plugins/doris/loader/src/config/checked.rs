@@ -192,7 +192,7 @@ impl DorisConfig {
     }
 }
 
-// The meaning of the key `load_headers` for the sink.
+// These methods say what the entries of the key `load_headers` mean for the sink.
 impl DorisConfig {
     /// Refuses `load_headers` that would interfere with the upserts and deletes of a change stream.
     fn check_headers_of_changes(&self) -> Result<(), DorisConfigError> {

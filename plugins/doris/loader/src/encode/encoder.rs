@@ -19,6 +19,7 @@ use crate::table::definition::{DELETE_SIGN, DorisColumn, DorisTable};
 
 /// Converts JSON or CSV records into JSON lines for one definition of the table.
 pub(crate) struct JsonRowEncoder {
+    /// Parses each record, and has the columns that the load fills.
     reader: RecordReader,
     /// The id of the record schema whose types were last copied into the slots.
     schema: Option<u64>,

@@ -159,10 +159,13 @@ impl DorisTable {
     }
 
     fn unknown_csv_columns(&self, unknown: &[String], given: usize, table: &str) -> Error {
-        let hint = match unknown.iter().any(|name| name.contains([';', '\t', '|'])) {
-            true => ". If the fields are not separated by commas, set `separator` at the source",
-            false if given == 1 => ". If that is a title above the header, remove it",
-            false => "",
+        let has_other_separator = unknown.iter().any(|name| name.contains([';', '\t', '|']));
+        let hint = if has_other_separator {
+            ". If the fields are not separated by commas, set `separator` at the source"
+        } else if given == 1 {
+            ". If that is a title above the header, remove it"
+        } else {
+            ""
         };
         refused(format!(
             "the table {table} has no column {}; it has {}{hint}. Rename the columns in the CSV's \

@@ -85,12 +85,13 @@ impl RecordReader {
                 Part::Value
             };
             // If the key `columns` lists names, Doris expects the JSON keys in that spelling.
-            let field = match listed.is_empty() {
-                true => Some(&*column.name),
-                false => listed
+            let field = if listed.is_empty() {
+                Some(&*column.name)
+            } else {
+                listed
                     .iter()
                     .copied()
-                    .find(|name| name.eq_ignore_ascii_case(&column.name)),
+                    .find(|name| name.eq_ignore_ascii_case(&column.name))
             };
             match field {
                 Some(field) => slots.push(ColumnSlot {

@@ -70,13 +70,14 @@ fn first_end<const IS_TEXT: bool>(bytes: &[u8]) -> Option<usize> {
 #[inline(always)]
 fn end_in<const IS_TEXT: bool>(bytes: &[u8; 8]) -> Option<usize> {
     let word = u64::from_le_bytes(*bytes);
-    let marks = match IS_TEXT {
+    let marks = if IS_TEXT {
         // Find a quote, a backslash or a control character. Flipping one bit maps the quote to the
         // code directly above the control characters, so that one comparison finds both.
-        true => below(word ^ every(b'"' ^ b' '), b'!') | below(word ^ every(b'\\'), 1),
+        below(word ^ every(b'"' ^ b' '), b'!') | below(word ^ every(b'\\'), 1)
+    } else {
         // Find white space, a comma, a quote, a brace or a bracket. Setting one bit turns brackets
         // into braces, so that one comparison finds both.
-        false => below(word, b'-') | (word | every(b'{' ^ b'[')).wrapping_add(every(0x80 - b'{')),
+        below(word, b'-') | (word | every(b'{' ^ b'[')).wrapping_add(every(0x80 - b'{'))
     };
     match marks & every(0x80) {
         0 => None,

@@ -137,12 +137,11 @@ impl TableCatalogue {
             return Err(error);
         }
         if self.statement_error.is_none() {
-            let unchecked = match outline.columns.is_empty() {
-                true => "names and values, unless the user gets SELECT",
-                false => {
-                    "lengths, the decimals of times, nested values, the sequence column and the \
-                     time zone"
-                }
+            let unchecked = if outline.columns.is_empty() {
+                "names and values, unless the user gets SELECT"
+            } else {
+                "lengths, the decimals of times, nested values, the sequence column and the time \
+                 zone"
             };
             weir_sdk::warn!(
                 "without `SHOW CREATE TABLE {}`, the sink cannot check {unchecked}: {:.400}",

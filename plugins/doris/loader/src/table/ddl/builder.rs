@@ -44,9 +44,10 @@ pub(super) fn from_model(column: &model::Column) -> DorisColumn {
 /// aggregation.
 pub(super) fn declare(column: &DorisColumn, role: &str) -> String {
     let default = column.default.as_ref().map(|value| {
-        match column.is_non_text() && value.starts_with("CURRENT_") {
-            true => format!("DEFAULT {value}"),
-            false => format!("DEFAULT {}", quote_literal(value)),
+        if column.is_non_text() && value.starts_with("CURRENT_") {
+            format!("DEFAULT {value}")
+        } else {
+            format!("DEFAULT {}", quote_literal(value))
         }
     });
     let comment =
