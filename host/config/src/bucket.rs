@@ -1,4 +1,4 @@
-//! The keys of `state.s3`.
+//! Defines the keys under `state.s3`, which put a window's state files into a bucket.
 
 use schemars::JsonSchema;
 use serde::Deserialize;

@@ -1,5 +1,5 @@
-//! Plugin descriptions. They are behind a trait, so that tests can check a configuration without
-//! compiling plugins.
+//! Describes the available plugins to the checks. The descriptions are behind traits, so that tests
+//! can check a configuration without compiling plugins.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,39 +8,40 @@ use weir_engine::{EngineError, Grants, MissingGrant, Plugin, StepPlugin};
 use weir_protocol::{Code, Hash};
 use weir_records::{Guarantee, codes};
 
-/// The available plugins.
+/// The plugins that a configuration can use as sinks and as steps.
 pub trait Catalog {
-    /// The names of the built-in plugins and of those in the folder, sorted.
+    /// The sorted names of the built-in sink plugins and of those in the plugin folder.
     fn names(&self) -> Vec<String>;
 
-    /// A plugin's description, or `None` if it does not exist. Called only for plugins that the
-    /// file names.
+    /// A sink plugin's description, or `None` if the plugin does not exist. This is called only for
+    /// plugins that the file names.
     fn facts(&self, plugin: &str) -> Option<Result<&dyn PluginFacts, Unusable>>;
 
     /// The names of the plugins that may be steps, sorted.
     fn step_names(&self) -> Vec<String>;
 
-    /// Like [`Catalog::facts`], for a plugin that a step names.
+    /// The step plugin with this name, or `None` if it does not exist. This is called only for
+    /// plugins that a step needs.
     fn step(&self, plugin: &str) -> Option<Result<&StepPlugin, Unusable>>;
 }
 
 /// The parts of a plugin's description that a configuration depends on.
 pub trait PluginFacts {
-    /// As it describes itself, whatever its file is called.
+    /// The name and the version that the plugin reports, whatever its file is called.
     fn name_and_version(&self) -> (&str, &str);
 
-    /// The SHA-256 of its file.
+    /// The SHA-256 of the plugin's file.
     fn digest(&self) -> Hash;
 
-    /// Whether its bytes are part of this program.
+    /// Whether the plugin is embedded in the `weir` program.
     fn is_built_in(&self) -> bool {
         false
     }
 
-    /// The JSON Schema of its config.
+    /// The JSON Schema of the plugin's config.
     fn config_schema(&self) -> &Json;
 
-    /// The best guarantee that it can give.
+    /// The strongest delivery guarantee that the plugin can give.
     fn guarantee(&self) -> Guarantee;
 
     /// The plugin's needs that these grants do not cover.
@@ -50,22 +51,21 @@ pub trait PluginFacts {
 /// A plugin that exists but cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unusable {
-    /// `weir explain <code>` describes it.
+    /// The error code, which `weir explain` describes.
     pub code: Code,
-    /// The cause.
+    /// Why the plugin cannot be used.
     pub message: String,
-    /// How to fix it.
+    /// What the user can do to fix the problem.
     pub remedy: String,
 }
 
 impl From<&EngineError> for Unusable {
     fn from(error: &EngineError) -> Self {
-        let remedy = match error.code() == codes::CONTRACT_MISSING {
-            true => {
-                "name a plugin that was built for this place; `weir plugins` lists the sinks and \
-                 the steps"
-            }
-            false => error.code().remedy,
+        let remedy = if error.code() == codes::CONTRACT_MISSING {
+            "name a plugin that was built for this place; `weir plugins` lists the sinks and the \
+             steps"
+        } else {
+            error.code().remedy
         };
         Self {
             code: error.code(),
@@ -75,21 +75,21 @@ impl From<&EngineError> for Unusable {
     }
 }
 
-/// Plugins that the engine has loaded, by name, and the names of the files that it was not asked to
-/// load.
+/// The [`Catalog`] of a real run. It holds the plugins that the engine has loaded, and the names of
+/// the others, for suggestions in error messages.
 #[derive(Default)]
 pub struct LoadedPlugins {
-    /// Those for sinks.
+    /// The plugins that can be sinks.
     pub sinks: Loaded<Plugin>,
-    /// Those for steps.
+    /// The plugins that can be steps.
     pub steps: Loaded<StepPlugin>,
 }
 
-/// The plugins for one purpose.
+/// The plugins of one kind: either sinks or steps.
 pub struct Loaded<P> {
-    /// The names of all that may serve it.
+    /// The names of all plugins that may be of this kind, whether or not they are loaded.
     pub names: BTreeSet<String>,
-    /// The results of loading the used ones.
+    /// The result of loading each plugin that the configuration uses, by name.
     pub used: BTreeMap<String, Result<P, EngineError>>,
 }
 
@@ -134,14 +134,11 @@ impl Catalog for LoadedPlugins {
     }
 
     fn facts(&self, plugin: &str) -> Option<Result<&dyn PluginFacts, Unusable>> {
-        Some(
-            self.sinks
-                .used
-                .get(plugin)?
-                .as_ref()
-                .map(|plugin| plugin as &dyn PluginFacts)
-                .map_err(Unusable::from),
-        )
+        let loaded = self.sinks.used.get(plugin)?;
+        Some(match loaded {
+            Ok(plugin) => Ok(plugin),
+            Err(error) => Err(Unusable::from(error)),
+        })
     }
 
     fn step_names(&self) -> Vec<String> {
@@ -149,13 +146,8 @@ impl Catalog for LoadedPlugins {
     }
 
     fn step(&self, plugin: &str) -> Option<Result<&StepPlugin, Unusable>> {
-        Some(
-            self.steps
-                .used
-                .get(plugin)?
-                .as_ref()
-                .map_err(Unusable::from),
-        )
+        let loaded = self.steps.used.get(plugin)?;
+        Some(loaded.as_ref().map_err(Unusable::from))
     }
 }
 

@@ -1,4 +1,4 @@
-//! Refuses a pipeline that would lose the deletes of its change stream without a word.
+//! Refuses a pipeline that would silently lose the deletes of its change stream.
 
 use weir_sources::{DELETED, SourceConfig};
 
@@ -7,13 +7,18 @@ use super::check::{Draft, keys, under};
 use super::node::{Node, Segment};
 use crate::codes;
 
+/// Checks that the steps and the sinks of a pipeline can handle changes, if its source is a change
+/// stream.
 pub(super) fn check(
     draft: &mut Draft,
     at_pipeline: &[Segment],
     source: Option<&SourceConfig>,
     catalog: &dyn Catalog,
 ) {
-    if !source.is_some_and(|source| source.kind().gives_changes()) {
+    let Some(source) = source else {
+        return;
+    };
+    if !source.kind().gives_changes() {
         return;
     }
     let steps = draft.items(&under(at_pipeline, "steps"));
@@ -29,63 +34,64 @@ pub(super) fn check(
     }
     let at_sinks = under(at_pipeline, "sinks");
     for name in keys(draft.node(&at_sinks)) {
-        let at = under(&under(&at_sinks, &name), "config");
-        let plugin = draft
-            .node(&under(&under(&at_sinks, &name), "plugin"))
-            .and_then(Node::text);
-        if !plugin
-            .and_then(|plugin| catalog.facts(&plugin.text)?.ok())
-            .is_some_and(|facts| has_key(facts, "deleted"))
-        {
+        let at_sink = under(&at_sinks, &name);
+        let can_delete = draft
+            .plugin_facts(&at_sink, catalog)
+            .is_some_and(|facts| has_key(facts, "deleted"));
+        if !can_delete {
             continue;
         }
-        let setting = |key: &str| {
-            draft
-                .node(&under(&at, key))
-                .and_then(Node::text)
-                .map(|value| value.text.as_str())
-        };
-        let keeps_missing =
-            setting("deleted").is_none() || setting("missing_fields") == Some("default");
-        if source.is_some_and(|source| source.kind().omits_unchanged()) && !keeps_missing {
-            let help = "write `missing_fields: default` in its config. If it has no such key, \
-                        remove `unchanged`, and use `REPLICA IDENTITY FULL`";
-            draft.refuse::<()>(
-                &at,
-                codes::CONFIG_CHANGES,
-                format!("sink {name} would not keep the values that `unchanged: omit` leaves out"),
-                help,
-            );
+        let at_config = under(&at_sink, "config");
+        if source.kind().omits_unchanged() {
+            check_keeps_omitted_values(draft, &at_config, &name);
         }
-        let help = format!(
-            "write `deleted: {DELETED}` in its config, or `deleted: false` to keep every change \
-             as a row"
-        );
-        match draft.node(&under(&at, "deleted")) {
-            None => draft.refuse(
-                &at,
-                codes::CONFIG_CHANGES,
-                format!("sink {name} would ignore the deletes of the change stream"),
-                &help,
-            ),
-            Some(field)
-                if steps.is_empty()
-                    && !field.unresolved()
-                    && field.text().is_some_and(|field| field.text != DELETED) =>
-            {
-                draft.refuse(
-                    &under(&at, "deleted"),
-                    codes::CONFIG_CHANGES,
-                    "the changes have no such field".to_owned(),
-                    &help,
-                )
-            }
-            Some(_) => Some(()),
-        };
+        check_deleted_field(draft, &at_config, &name, !steps.is_empty());
     }
 }
 
-/// Whether a plugin's config can have a key.
+/// Refuses a sink that would overwrite the values which a source with `unchanged: omit` leaves out.
+fn check_keeps_omitted_values(draft: &mut Draft, at_config: &[Segment], name: &str) {
+    let setting = |key: &str| {
+        draft
+            .node(&under(at_config, key))
+            .and_then(Node::text)
+            .map(|value| value.text.as_str())
+    };
+    if setting("deleted").is_none() || setting("missing_fields") == Some("default") {
+        return;
+    }
+    let help = "write `missing_fields: default` in its config. If it has no such key, remove \
+                `unchanged`, and use `REPLICA IDENTITY FULL`";
+    draft.refuse::<()>(
+        at_config,
+        codes::CONFIG_CHANGES,
+        format!("sink {name} would not keep the values that `unchanged: omit` leaves out"),
+        help,
+    );
+}
+
+/// Refuses a sink whose key `deleted` is missing, or names a field that the changes do not have.
+/// Steps can add any field, so the name is checked only in a pipeline without steps.
+fn check_deleted_field(draft: &mut Draft, at_config: &[Segment], name: &str, has_steps: bool) {
+    let help = format!(
+        "write `deleted: {DELETED}` in its config, or `deleted: false` to keep every change as a \
+         row"
+    );
+    let at_deleted = under(at_config, "deleted");
+    let Some(field) = draft.node(&at_deleted) else {
+        let message = format!("sink {name} would ignore the deletes of the change stream");
+        draft.refuse::<()>(at_config, codes::CONFIG_CHANGES, message, &help);
+        return;
+    };
+    let names_another_field =
+        !field.unresolved() && field.text().is_some_and(|field| field.text != DELETED);
+    if names_another_field && !has_steps {
+        let message = "the changes have no such field".to_owned();
+        draft.refuse::<()>(&at_deleted, codes::CONFIG_CHANGES, message, &help);
+    }
+}
+
+/// Whether a plugin's config schema declares `key` at its top level.
 pub fn has_key(plugin: &dyn PluginFacts, key: &str) -> bool {
     plugin
         .config_schema()

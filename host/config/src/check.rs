@@ -9,11 +9,11 @@ use serde::de::DeserializeOwned;
 use weir_ledger::PostgresUrl;
 use weir_pipeline::Settings;
 use weir_pipeline::lease::SHORTEST_LEASE_PERIOD;
-use weir_pipeline::settings::{CheckpointConfig, RestartConfig};
+use weir_pipeline::settings::{CheckpointConfig, DEAD_LETTER_SINK, RestartConfig};
 use weir_protocol::{Abandoned, Code, Delivery, Epoch, Hash, PipelineId, SinkId};
 use weir_sources::Contradiction;
 
-use super::catalog::Catalog;
+use super::catalog::{Catalog, PluginFacts};
 use super::node::{Node, Place, Segment, descend, path_text};
 use super::raw;
 use super::report::{ConfigError, Report};
@@ -21,19 +21,27 @@ use super::schema::{Owner, Schema, file_schema};
 use super::steps::{self, StepsReader};
 use super::variables::{Variables, resolve, secret_files};
 use super::{
-    Config, LeaseConfig, LedgerConfig, MAX_FILE_BYTES, PipelineConfig, SourceConfig, passwords,
-    sinks, yaml,
+    Config, LeaseConfig, LedgerConfig, PipelineConfig, SinkConfig, SourceConfig, changes, each,
+    own_output, passwords, short_source, sinks, yaml,
 };
 use crate::codes;
 
-/// A parsed file, with the errors found so far.
+/// The maximum size of a configuration file.
+const MAX_FILE_BYTES: u64 = 1024 * 1024;
+
+/// A configuration file that is parsed but not yet fully checked, with the errors found so far.
 #[derive(Clone, Debug)]
 pub struct Draft {
+    /// The path of the file, as error messages show it.
     file: PathBuf,
+    /// The absolute path of the folder at which relative paths start.
     pub(super) folder: PathBuf,
+    /// The file's text, from which error messages quote.
     pub(super) text: String,
+    /// The parsed file, with `each` and variables expanded.
     pub(super) root: Node,
     pub(super) errors: Vec<ConfigError>,
+    /// The files that the configuration reads with `${file:PATH}`.
     secret_files: Vec<PathBuf>,
 }
 
@@ -46,7 +54,7 @@ impl Draft {
     }
 
     /// Parses the text of a file. Relative paths start at `folder`.
-    pub fn from_text(
+    pub(crate) fn from_text(
         file: &Path,
         folder: PathBuf,
         text: String,
@@ -55,7 +63,8 @@ impl Draft {
         Self::by_schema(file, folder, text, variables, &file_schema())
     }
 
-    /// Like [`Self::from_text`], with another schema.
+    /// Parses a text, expands it, and validates it against `schema`. The file of `weir verify` and
+    /// a worker's options have their own schemas.
     pub(super) fn by_schema(
         file: &Path,
         folder: PathBuf,
@@ -67,8 +76,8 @@ impl Draft {
         let Some(mut root) = yaml::parse(&text, &mut errors) else {
             return Err(Report::new(file, &text, errors));
         };
-        super::short_source::expand(&mut root);
-        super::each::expand(&mut root, &mut errors);
+        short_source::expand(&mut root);
+        each::expand(&mut root, &mut errors);
         let secret_files = secret_files(&root)
             .into_iter()
             .map(|path| folder.join(path))
@@ -95,24 +104,22 @@ impl Draft {
         })
     }
 
-    /// The plugin folder, absolute. `None` if the value of `plugins` is invalid.
+    /// The absolute path of the plugin folder. `None` if the value of `plugins` is invalid.
     pub fn plugins_folder(&self) -> Option<PathBuf> {
         match self.root.get("plugins") {
-            Some(node) => node
-                .text()
-                .filter(|_| !node.unresolved())
-                .map(|text| self.absolute(&text.text)),
+            Some(node) if node.unresolved() => None,
+            Some(node) => node.text().map(|text| self.absolute(&text.text)),
             None => Some(self.absolute(raw::DEFAULT_PLUGINS)),
         }
     }
 
-    /// Whether the file names a folder of plugins. Then the folder must exist: a built-in sink must
-    /// not silently take the place of the user's own.
+    /// Whether the file has the key `plugins`. If so, that folder must exist, because a built-in
+    /// sink must not silently replace the user's own.
     pub fn names_plugins_folder(&self) -> bool {
         self.root.get("plugins").is_some()
     }
 
-    /// The plugins that the sinks name.
+    /// The names of the plugins that the sinks and dead-letter sinks of all pipelines use.
     pub fn plugins_used(&self) -> BTreeSet<String> {
         let pipelines = self
             .root
@@ -124,18 +131,18 @@ impl Draft {
             .filter_map(|pipeline| pipeline.node.get("sinks"))
             .flat_map(Node::entries)
             .map(|sink| &sink.node);
-        let letters = pipelines
+        let dead_letter_sinks = pipelines
             .iter()
             .filter_map(|pipeline| pipeline.node.get("dead_letter"));
         sinks
-            .chain(letters)
+            .chain(dead_letter_sinks)
             .filter_map(|sink| sink.get("plugin"))
             .filter_map(|node| node.text())
             .map(|text| text.text.clone())
             .collect()
     }
 
-    /// The plugins that the steps need.
+    /// The names of the plugins that the steps of all pipelines need.
     pub fn step_plugins_used(&self) -> BTreeSet<String> {
         self.pipeline_names()
             .iter()
@@ -143,7 +150,7 @@ impl Draft {
             .collect()
     }
 
-    /// The plugins that one pipeline's steps need.
+    /// The names of the plugins that one pipeline's steps need.
     pub fn step_plugins_of(&self, pipeline: &str) -> BTreeSet<String> {
         let all = self
             .root
@@ -156,8 +163,9 @@ impl Draft {
             .collect()
     }
 
-    /// The other files that decide what runs: its secrets, and its plugins' places in the plugin
-    /// folder. A place may be empty, because the plugin is built in or missing.
+    /// The other files on which the configuration depends: its secret files, and the path of each
+    /// used plugin in the plugin folder. Such a path need not exist, because the plugin may be
+    /// built in or missing.
     pub fn files_used(&self) -> Vec<PathBuf> {
         let mut files = self.secret_files.clone();
         if let Some(folder) = self.plugins_folder() {
@@ -170,9 +178,10 @@ impl Draft {
         files
     }
 
-    /// The ledger alone, for commands that need nothing else.
+    /// Reads only the key `ledger`, for commands that need nothing else.
     pub fn ledger(mut self) -> Result<LedgerConfig, Report> {
-        let (ledger, is_written) = (self.read_ledger(), self.root.get("ledger").is_some());
+        let ledger = self.read_ledger();
+        let is_written = self.root.get("ledger").is_some();
         let Self {
             file, text, errors, ..
         } = self;
@@ -185,7 +194,7 @@ impl Draft {
         })
     }
 
-    /// The address of the admin server alone; `None` if there is none.
+    /// Reads only the address of the admin server. Returns `Ok(None)` if the server is off.
     pub fn admin(mut self) -> Result<Option<SocketAddr>, Report> {
         let admin = self.read_admin();
         let Self {
@@ -202,12 +211,13 @@ impl Draft {
         }
     }
 
-    /// The errors found so far.
+    /// Turns the errors found so far into a report.
     pub fn report(self) -> Report {
         Report::new(&self.file, &self.text, self.errors)
     }
 
-    /// Checks the file against the plugins. Opens only the steps, which have no grants.
+    /// Checks the whole file against the plugins in `catalog`. Of the plugins, only the steps are
+    /// opened, and these have no grants.
     pub async fn check(mut self, catalog: &dyn Catalog) -> Result<Config, Report> {
         let ledger = self.read_ledger();
         let lease = self.read_lease();
@@ -234,7 +244,8 @@ impl Draft {
 
     fn read_ledger(&mut self) -> Option<LedgerConfig> {
         let at = [Segment::Key("ledger".to_owned())];
-        // An unknown key may be a misspelt `ledger`.
+        // The default does not apply if the top level has an error, because an unknown key there
+        // may be a misspelt `ledger`.
         let has_default =
             self.node(&at).is_none() && self.errors.iter().all(|error| error.path.contains('.'));
         let url = if has_default {
@@ -242,10 +253,7 @@ impl Draft {
         } else {
             self.section(&at)?
         };
-        let shown = self
-            .node(&at)
-            .map(|node| node.shown(&self.text))
-            .unwrap_or_default();
+        let shown = self.shown(&at);
         if url.starts_with("postgres://") || url.starts_with("postgresql://") {
             return match PostgresUrl::parse(&url) {
                 Ok(url) => Some(LedgerConfig::Postgres { url }),
@@ -261,6 +269,16 @@ impl Draft {
                 }
             };
         }
+        self.read_sqlite_ledger(&at, &url, &shown)
+    }
+
+    /// Reads a ledger URL that does not name PostgreSQL. `shown` is the URL as messages quote it.
+    fn read_sqlite_ledger(
+        &mut self,
+        at: &[Segment],
+        url: &str,
+        shown: &str,
+    ) -> Option<LedgerConfig> {
         let Some(path) = url
             .strip_prefix("sqlite://")
             .filter(|path| !path.is_empty() && *path != ":memory:" && !path.contains('?'))
@@ -269,10 +287,10 @@ impl Draft {
             let shown = if url.contains('@') || url.contains("password") {
                 "this URL"
             } else {
-                &shown
+                shown
             };
             return self.refuse(
-                &at,
+                at,
                 codes::CONFIG_BAD_VALUE,
                 format!("{shown} is not a ledger"),
                 "write `sqlite://` and the path of a file, without options, such as \
@@ -282,7 +300,7 @@ impl Draft {
         let path = self.absolute(path);
         if path.is_dir() {
             return self.refuse(
-                &at,
+                at,
                 codes::CONFIG_BAD_VALUE,
                 format!("{shown} is a folder"),
                 "name a file, such as `sqlite://weir.db`",
@@ -292,10 +310,10 @@ impl Draft {
         if !folder.is_dir() {
             let message = format!(
                 "the folder of the ledger, {}, does not exist",
-                self.shown_path(&at, folder)
+                self.shown_path(at, folder)
             );
             return self.refuse(
-                &at,
+                at,
                 codes::CONFIG_PATH_MISSING,
                 message,
                 "create the folder; the first run creates the file",
@@ -346,10 +364,7 @@ impl Draft {
             ),
             raw::Admin::Full(access) => (under(&at, "listen"), access),
         };
-        let shown = self
-            .node(&at)
-            .map(|node| node.shown(&self.text))
-            .unwrap_or_default();
+        let shown = self.shown(&at);
         let Ok(address) = access.listen.parse::<SocketAddr>() else {
             let message = format!("{shown} is not an IP address with a port");
             return self.refuse(
@@ -378,7 +393,7 @@ impl Draft {
         let mut pipelines = BTreeMap::new();
         for name in keys(self.root.get("pipelines")) {
             let pipeline = self.read_pipeline(&name, ledger, catalog).await;
-            // A name that is not allowed was reported by the schema.
+            // The schema check has already reported an invalid name.
             if let (Some(pipeline), Ok(id)) = (pipeline, PipelineId::try_from(name)) {
                 pipelines.insert(id, pipeline);
             }
@@ -386,6 +401,7 @@ impl Draft {
         pipelines
     }
 
+    /// Reads one pipeline. All keys are read before any `?`, so that every error is reported.
     async fn read_pipeline(
         &mut self,
         name: &str,
@@ -397,7 +413,7 @@ impl Draft {
             Segment::Key(name.to_owned()),
         ];
         let mut source = self.read_source(&under(at, "source"));
-        super::own_output::check(self, at, source.as_mut(), catalog);
+        own_output::check(self, at, source.as_mut(), catalog);
         let lanes = self.field(at, "lanes", 1);
         let checkpoint = self.read_checkpoint(&under(at, "checkpoint"));
         let restart = self.read_restart(&under(at, "restart"));
@@ -405,7 +421,8 @@ impl Draft {
             .field(at, "delivery", raw::DeliveryName::default())
             .map(Delivery::from);
         let input = source.as_ref().map(|source| source.kind().input());
-        // Before the sinks, whose advice on `delivery` would be wrong for a window.
+        // The steps are read before the sinks, because a sink's advice on `delivery` would be wrong
+        // for a pipeline with a window.
         let (steps, step_plugins) = StepsReader {
             draft: self,
             catalog,
@@ -415,19 +432,13 @@ impl Draft {
         }
         .read()
         .await;
-        let state = ledger
-            .filter(|_| steps.window.is_some())
-            .and_then(|ledger| self.read_state_place(at, ledger));
+        let state = match ledger {
+            Some(ledger) if steps.window.is_some() => self.read_state_place(at, ledger),
+            _ => None,
+        };
         let spool = ledger.and_then(|ledger| self.read_spool(at, ledger, catalog));
         let tests = self.field(at, "tests", Vec::new());
-        let at_sinks = under(at, "sinks");
-        let mut sinks = BTreeMap::new();
-        for name in keys(self.node(&at_sinks)) {
-            let sink = sinks::read(self, &under(&at_sinks, &name), delivery, catalog);
-            if let (Some(sink), Ok(id)) = (sink, SinkId::try_from(name)) {
-                sinks.insert(id, sink);
-            }
-        }
+        let sinks = self.read_sinks(&under(at, "sinks"), delivery, catalog);
         if let Some(file) = source.as_mut().and_then(SourceConfig::files_mut)
             && steps.before.is_empty()
             && steps.window.is_none()
@@ -440,7 +451,7 @@ impl Draft {
         let same_target: Option<Vec<raw::SameTarget>> = self.field(at, "same_target", Vec::new());
         let abandon: Option<Vec<raw::Abandoned>> = self.field(at, "abandon", Vec::new());
         sinks::refuse_twins(self, at);
-        super::changes::check(self, at, source.as_ref(), catalog);
+        changes::check(self, at, source.as_ref(), catalog);
         let (dead_letter, dead_letters) = dead_letter?.unzip();
         Some(PipelineConfig {
             source: source?,
@@ -470,6 +481,24 @@ impl Draft {
         })
     }
 
+    /// Reads the mapping of sinks at `at`, and returns the valid ones.
+    fn read_sinks(
+        &mut self,
+        at: &[Segment],
+        delivery: Option<Delivery>,
+        catalog: &dyn Catalog,
+    ) -> BTreeMap<SinkId, SinkConfig> {
+        let mut sinks = BTreeMap::new();
+        for name in keys(self.node(at)) {
+            let sink = sinks::read(self, &under(at, &name), delivery, catalog);
+            if let (Some(sink), Ok(id)) = (sink, SinkId::try_from(name)) {
+                sinks.insert(id, sink);
+            }
+        }
+        sinks
+    }
+
+    /// Hashes the mapping at `at`, without its key `tests`, together with the digests of `plugins`.
     fn digest(&self, at: &[Segment], plugins: &[Hash]) -> Option<Hash> {
         let mut values = self.node(at)?.to_json();
         values.as_object_mut()?.shift_remove("tests");
@@ -491,11 +520,10 @@ impl Draft {
             return Some(source);
         };
         let at = under(&under(at, source.name()), key);
-        let shown = self
-            .node(&at)
-            .filter(|_| is_about_value)
-            .map(|node| node.shown(&self.text) + " ")
-            .unwrap_or_default();
+        let shown = match self.node(&at) {
+            Some(node) if is_about_value => node.shown(&self.text) + " ",
+            _ => String::new(),
+        };
         self.refuse(
             &at,
             code.unwrap_or(codes::CONFIG_BAD_VALUE),
@@ -531,7 +559,8 @@ impl Draft {
         let backoff = self.field(at, "backoff", default.backoff);
         let max_backoff = self.field(at, "max_backoff", default.max_backoff);
         let attempts = self.field(at, "attempts", default.attempts);
-        let (backoff, max_backoff) = (backoff?.0, max_backoff?.0);
+        let backoff = backoff?.0;
+        let max_backoff = max_backoff?.0;
         if backoff.is_zero() {
             let help = "write at least `1ms`";
             return self.refuse(
@@ -562,8 +591,8 @@ impl Draft {
         })
     }
 
-    /// The absolute path, which identifies the file across starts.
-    pub fn identity(&self) -> String {
+    /// The absolute path of the configuration file, which identifies the file across starts.
+    pub(crate) fn identity(&self) -> String {
         self.file
             .file_name()
             .map_or_else(|| self.folder.clone(), |name| self.folder.join(name))
@@ -576,18 +605,51 @@ impl Draft {
         keys(self.root.get("pipelines"))
     }
 
+    /// The node at a path, whether or not it has errors.
     pub(super) fn node(&self, at: &[Segment]) -> Option<&Node> {
         descend(&self.root, at).map(|(node, _)| node)
     }
 
-    /// The path of each item of a list.
+    /// The value at a path as an error message quotes it, or an empty string if there is none.
+    pub(super) fn shown(&self, at: &[Segment]) -> String {
+        self.node(at)
+            .map(|node| node.shown(&self.text))
+            .unwrap_or_default()
+    }
+
+    /// The path and the name of each sink of a pipeline. The dead-letter sink comes last, and is
+    /// listed even if the pipeline has none.
+    pub(super) fn all_sinks(&self, at_pipeline: &[Segment]) -> Vec<(Vec<Segment>, String)> {
+        let at_sinks = under(at_pipeline, "sinks");
+        let mut sinks: Vec<_> = keys(self.node(&at_sinks))
+            .into_iter()
+            .map(|name| (under(&at_sinks, &name), name))
+            .collect();
+        sinks.push((
+            under(at_pipeline, DEAD_LETTER_SINK),
+            DEAD_LETTER_SINK.to_owned(),
+        ));
+        sinks
+    }
+
+    /// The description of the plugin that the sink at `at_sink` names, if that plugin is usable.
+    pub(super) fn plugin_facts<'c>(
+        &self,
+        at_sink: &[Segment],
+        catalog: &'c dyn Catalog,
+    ) -> Option<&'c dyn PluginFacts> {
+        let plugin = self.node(&under(at_sink, "plugin"))?.text()?;
+        catalog.facts(&plugin.text)?.ok()
+    }
+
+    /// The path of each item of the list at `at`.
     pub(super) fn items(&self, at: &[Segment]) -> Vec<Vec<Segment>> {
         (0..self.node(at).map_or(0, Node::items))
             .map(|index| [at, &[Segment::Item(index)]].concat())
             .collect()
     }
 
-    /// The value at a path. `None` if it is absent or has an error.
+    /// Deserializes the value at a path. Returns `None` if the value is absent or has an error.
     pub(super) fn section<T: DeserializeOwned>(&mut self, at: &[Segment]) -> Option<T> {
         let node = self.node(at)?;
         if !self.clean(at) {
@@ -595,7 +657,8 @@ impl Draft {
         }
         match serde_json::from_value(node.to_json()) {
             Ok(value) => Some(value),
-            // The type has a rule that the schema cannot express.
+            // The value passed the schema, so its Rust type has a rule that the schema cannot
+            // express.
             Err(error) => self.refuse_quoting(
                 at,
                 codes::CONFIG_BAD_VALUE,
@@ -605,7 +668,8 @@ impl Draft {
         }
     }
 
-    /// The value of a key, or its default where the key is not there.
+    /// Deserializes the value of `key` in the mapping at `at`. Returns `default` if the key is
+    /// absent, and `None` if its value has an error.
     pub(super) fn field<T: DeserializeOwned>(
         &mut self,
         at: &[Segment],
@@ -620,12 +684,13 @@ impl Draft {
         }
     }
 
-    /// A path of the file as an absolute one, without `./` in it.
+    /// Makes a path from the configuration absolute, and removes its `.` components.
     pub(super) fn absolute(&self, path: &str) -> PathBuf {
         self.folder.join(path).components().collect()
     }
 
-    /// A path for an error message. If it contains a variable, it is shown unexpanded.
+    /// Formats the file system path from the value at `at` for an error message. If that value
+    /// contains a variable, it is shown unexpanded.
     pub(super) fn shown_path(&self, at: &[Segment], path: &Path) -> String {
         match self.node(at).filter(|node| node.holds_variables()) {
             Some(node) => node.shown(&self.text),
@@ -633,7 +698,7 @@ impl Draft {
         }
     }
 
-    /// Whether a path and everything below it are free of errors.
+    /// Whether no error has been reported at a path or below it.
     pub(super) fn clean(&self, at: &[Segment]) -> bool {
         let path = path_text(at);
         !self.errors.iter().any(|error| {
@@ -644,7 +709,8 @@ impl Draft {
         })
     }
 
-    /// Adds an error at a path, or at its nearest existing ancestor.
+    /// Adds an error at a path, or at its nearest existing ancestor. Always returns `None`, so that
+    /// a function which reads a value can return the result directly.
     pub(super) fn refuse<T>(
         &mut self,
         at: &[Segment],
@@ -663,8 +729,8 @@ impl Draft {
         None
     }
 
-    /// Like [`Self::refuse`], for a message that may quote the value. It hides the values of
-    /// variables.
+    /// Adds an error whose message may quote the value at `at`. If that value contains a variable,
+    /// a general message is used instead, because the value may be a secret.
     pub(super) fn refuse_quoting<T>(
         &mut self,
         at: &[Segment],
@@ -672,17 +738,12 @@ impl Draft {
         message: String,
         help: &str,
     ) -> Option<T> {
-        let secret = self.node(at).is_some_and(Node::holds_variables);
-        self.refuse(
-            at,
-            code,
-            if secret {
-                "this value is not allowed here".to_owned()
-            } else {
-                message
-            },
-            help,
-        )
+        let message = if self.node(at).is_some_and(Node::holds_variables) {
+            "this value is not allowed here".to_owned()
+        } else {
+            message
+        };
+        self.refuse(at, code, message, help)
     }
 
     pub(super) fn refuse_missing_folder<T>(&mut self, at: &[Segment], folder: &Path) -> Option<T> {
@@ -696,28 +757,29 @@ impl Draft {
         )
     }
 
+    /// Finds the text to underline for an error at a path. That is the value itself, unless it is a
+    /// mapping with entries, in which case it is the key. For a path that does not exist, it is the
+    /// key of the nearest existing ancestor.
     pub(super) fn place(&self, at: &[Segment]) -> Option<Place> {
         (0..=at.len()).rev().find_map(|length| {
             let (node, entry) = descend(&self.root, at.get(..length)?)?;
-            let scalar = node.entries().is_empty() && length == at.len();
-            Some(if scalar {
-                node.place
-            } else {
-                entry.map_or(
-                    Place {
-                        length: 0,
-                        ..node.place
-                    },
-                    |entry| entry.key_place,
-                )
+            if node.entries().is_empty() && length == at.len() {
+                return Some(node.place);
+            }
+            Some(match entry {
+                Some(entry) => entry.key_place,
+                None => Place {
+                    length: 0,
+                    ..node.place
+                },
             })
         })
     }
 }
 
-/// Whether the sink has no use for a record that it cannot divide into fields. Another sink may
-/// copy such records, so its pipeline must get them unchanged.
-fn needs_fields(sink: &super::SinkConfig, catalog: &dyn Catalog) -> bool {
+/// Whether a sink declares, with the hint `x-weir-needs-fields`, that it cannot use a record
+/// without fields. Any other sink may copy such records, so its pipeline must get them unchanged.
+fn needs_fields(sink: &SinkConfig, catalog: &dyn Catalog) -> bool {
     let Some(Ok(facts)) = catalog.facts(&sink.plugin) else {
         return false;
     };
@@ -733,7 +795,8 @@ fn needs_fields(sink: &super::SinkConfig, catalog: &dyn Catalog) -> bool {
         })
 }
 
-/// The schema has already reported an invalid name.
+/// Converts one entry of `abandon`. Returns `None` for an invalid sink name, which the schema check
+/// has already reported.
 fn abandoned(gone: raw::Abandoned) -> Option<Abandoned> {
     let sink = SinkId::try_from(gone.sink).ok()?;
     Some(Abandoned {
@@ -750,6 +813,7 @@ pub(super) fn under(at: &[Segment], key: &str) -> Vec<Segment> {
     path
 }
 
+/// The keys of a mapping in file order. Empty if the node is absent or not a mapping.
 pub(super) fn keys(node: Option<&Node>) -> Vec<String> {
     node.map(Node::entries)
         .unwrap_or_default()
@@ -758,21 +822,22 @@ pub(super) fn keys(node: Option<&Node>) -> Vec<String> {
         .collect()
 }
 
-/// A file's folder and its text. `example` says where the user gets such a file.
+/// Reads a configuration file, and returns its absolute folder and its text. `example` completes
+/// the advice "… one to begin with", which tells the user where to get such a file.
 pub(super) fn read_text(file: &Path, example: &str) -> Result<(PathBuf, String), Report> {
+    let report = |message: String, help: String| {
+        let error = ConfigError {
+            code: codes::CONFIG_UNREADABLE,
+            message,
+            help,
+            place: None,
+            path: String::new(),
+        };
+        Report::new(file, "", vec![error])
+    };
     let unreadable = |message: String| {
         let help = format!("name the file with `--config FILE`; {example} one to begin with");
-        Report::new(
-            file,
-            "",
-            vec![ConfigError {
-                code: codes::CONFIG_UNREADABLE,
-                message,
-                help,
-                place: None,
-                path: String::new(),
-            }],
-        )
+        report(message, help)
     };
     let bytes = read_at_most(file, MAX_FILE_BYTES)
         .map_err(|error| unreadable(format!("the file cannot be read: {error}")))?;
@@ -784,24 +849,14 @@ pub(super) fn read_text(file: &Path, example: &str) -> Result<(PathBuf, String),
     let text = String::from_utf8(bytes).map_err(|error| {
         let help = "save it as UTF-8: editors on Windows ask for the encoding under \"Save as\""
             .to_owned();
-        let wide =
+        let is_utf16 =
             error.as_bytes().starts_with(b"\xff\xfe") || error.as_bytes().starts_with(b"\xfe\xff");
-        let message = if wide {
+        let message = if is_utf16 {
             "the file is UTF-16, not UTF-8".to_owned()
         } else {
             format!("the file is not UTF-8: {error}")
         };
-        Report::new(
-            file,
-            "",
-            vec![ConfigError {
-                code: codes::CONFIG_UNREADABLE,
-                message,
-                help,
-                place: None,
-                path: String::new(),
-            }],
-        )
+        report(message, help)
     })?;
     let folder = std::path::absolute(file)
         .ok()
@@ -809,6 +864,7 @@ pub(super) fn read_text(file: &Path, example: &str) -> Result<(PathBuf, String),
     Ok((folder.unwrap_or_else(|| PathBuf::from("/")), text))
 }
 
+/// Reads up to `limit + 1` bytes of a file, so that the caller can tell whether it exceeds `limit`.
 pub(super) fn read_at_most(file: &Path, limit: u64) -> std::io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     std::fs::File::open(file)?

@@ -1,18 +1,18 @@
-//! The keys that deferred sinks add: a pipeline's `spool`, and a sink's `set_aside`.
+//! Reads the keys that only deferred sinks need: a pipeline's `spool`, and a sink's `set_aside`.
 
 use std::path::PathBuf;
 
 use weir_records::Guarantee;
 
 use super::catalog::{Catalog, PluginFacts};
-use super::check::{Draft, keys, under};
-use super::node::{Node, Segment};
-use super::{DEAD_LETTER_SINK, LedgerConfig, SetAsideConfig, raw};
+use super::check::{Draft, under};
+use super::node::Segment;
+use super::{LedgerConfig, SetAsideConfig, raw};
 use crate::codes;
 
 impl Draft {
-    /// The folder below which a pipeline's spools are. Beside a SQLite ledger there always is one,
-    /// so that a start also removes the spools of a sink that is gone.
+    /// Returns the folder that holds a pipeline's spools. With a SQLite ledger there always is one,
+    /// so that a start also removes the spools of a sink that is no longer configured.
     pub(super) fn read_spool(
         &mut self,
         at_pipeline: &[Segment],
@@ -43,31 +43,22 @@ impl Draft {
         }
     }
 
+    /// The name of the pipeline's first deferred sink, which may be the dead-letter sink.
     fn first_deferred_sink(
         &self,
         at_pipeline: &[Segment],
         catalog: &dyn Catalog,
     ) -> Option<String> {
-        let at_sinks = under(at_pipeline, "sinks");
-        let sinks = keys(self.node(&at_sinks))
+        self.all_sinks(at_pipeline)
             .into_iter()
-            .map(|name| (under(&at_sinks, &name), name));
-        let is_deferred = |at: &[Segment]| {
-            let plugin = self.node(&under(at, "plugin")).and_then(Node::text);
-            plugin
-                .and_then(|plugin| catalog.facts(&plugin.text)?.ok())
-                .is_some_and(|facts| facts.guarantee() == Guarantee::Deferred)
-        };
-        sinks
-            .chain([(
-                under(at_pipeline, DEAD_LETTER_SINK),
-                DEAD_LETTER_SINK.to_owned(),
-            )])
-            .find(|(at, _)| is_deferred(at))
+            .find(|(at_sink, _)| {
+                self.plugin_facts(at_sink, catalog)
+                    .is_some_and(|facts| facts.guarantee() == Guarantee::Deferred)
+            })
             .map(|(_, name)| name)
     }
 
-    /// `None` if the sink has no `set_aside`, or the key has an error.
+    /// Reads a sink's `set_aside`. Returns `None` if the key is absent or has an error.
     pub(super) fn read_set_aside(
         &mut self,
         at_sink: &[Segment],

@@ -1,5 +1,7 @@
-//! Expands a pipeline with `each` into one pipeline for each name. This comes before the variables,
-//! and the copies lose the key. So a longer list changes no other pipeline in a reload.
+//! Expands a pipeline with the key `each` into one pipeline for each name in its list.
+//!
+//! The expansion runs before variables are resolved, and removes `each` from the copies. Adding a
+//! name to the list therefore does not change the other copies, and a reload leaves them running.
 
 use std::collections::BTreeSet;
 
@@ -10,9 +12,10 @@ use super::report::ConfigError;
 use crate::codes;
 
 const KEY: &str = "each";
-/// For all lists of a file together.
+/// The maximum number of names in all `each` lists of a file together.
 const MAX_NAMES: usize = 1000;
 
+/// Replaces each pipeline that has the key `each` with its copies.
 pub(super) fn expand(root: &mut Node, errors: &mut Vec<ConfigError>) {
     let Some(Node {
         value: Value::Map(pipelines),
@@ -35,14 +38,17 @@ pub(super) fn expand(root: &mut Node, errors: &mut Vec<ConfigError>) {
         .collect();
 }
 
+/// The state of the expansion across all pipelines of a file.
 struct Expansion<'a> {
-    /// The names of the pipelines so far.
+    /// The pipeline names that are in use so far. A copy must not repeat one.
     taken: BTreeSet<String>,
+    /// The number of names in the `each` lists so far, which [`MAX_NAMES`] limits.
     names: usize,
     errors: &'a mut Vec<ConfigError>,
 }
 
 impl Expansion<'_> {
+    /// Returns the pipelines that replace `template`. A pipeline without `each` stays as it is.
     fn copies(&mut self, mut template: Entry) -> Vec<Entry> {
         let Value::Map(keys) = &mut template.node.value else {
             return vec![template];
@@ -54,7 +60,8 @@ impl Expansion<'_> {
         else {
             return vec![template];
         };
-        // The other keys are checked also if the list is of no use.
+        // If the list is invalid, one sample copy remains, so that the other keys are still
+        // checked.
         let mut sample = template.clone();
         let is_used = substitute(&mut sample.node, KEY);
         self.names += list.node.items();
@@ -96,8 +103,10 @@ impl Expansion<'_> {
         }
     }
 
+    /// Builds the copy for one item of the list. An item is a name, or a mapping from one name to
+    /// keys that override those of the template.
     fn copy(&mut self, template: &Entry, item: &Node) -> Option<Entry> {
-        let (name, own) = match item.entries() {
+        let (name, overrides) = match item.entries() {
             [] => (item.text().map(|text| text.text.as_str()), None),
             [Entry { key, node, .. }] if node.is_map() && node.get(KEY).is_none() => {
                 (Some(key.as_str()), Some(node))
@@ -115,7 +124,8 @@ impl Expansion<'_> {
                 return None;
             }
         };
-        // These are the characters of a topic's name. None of them can end a string in a program.
+        // A name is limited to the characters of a Kafka topic's name. None of these can end a
+        // string in a VRL program, into which the name may be substituted.
         let Some(name) = name.filter(|name| weir_sources::kafka::is_topic_name(name)) else {
             let help = "write letters, digits, `.`, `_` and `-`, without variables; put a number \
                         in quotes";
@@ -145,7 +155,9 @@ impl Expansion<'_> {
             return None;
         }
         let mut node = template.node.clone();
-        own.into_iter().for_each(|own| merge(&mut node, own));
+        if let Some(overrides) = overrides {
+            merge(&mut node, overrides);
+        }
         substitute(&mut node, name);
         Some(Entry {
             key,
@@ -166,10 +178,11 @@ impl Expansion<'_> {
     }
 }
 
-/// Mappings merge key by key, and null removes a key. Any other value replaces the old one.
-fn merge(node: &mut Node, own: &Node) {
-    let (Value::Map(entries), Value::Map(others)) = (&mut node.value, &own.value) else {
-        return node.clone_from(own);
+/// Applies `overrides` to `node`. Mappings merge key by key, and null removes a key. Any other
+/// value replaces the old one.
+fn merge(node: &mut Node, overrides: &Node) {
+    let (Value::Map(entries), Value::Map(others)) = (&mut node.value, &overrides.value) else {
+        return node.clone_from(overrides);
     };
     for other in others {
         match entries.iter_mut().find(|entry| entry.key == other.key) {
@@ -180,7 +193,8 @@ fn merge(node: &mut Node, own: &Node) {
     }
 }
 
-/// Replaces the variables in every string value, except after a `$`. Returns true if it found one.
+/// Replaces `${each}` and `${each.lower}` in every string value, unless they are escaped as `$${`.
+/// Returns whether any string changed.
 fn substitute(node: &mut Node, name: &str) -> bool {
     match &mut node.value {
         Value::Text(text) => {
@@ -197,18 +211,18 @@ fn substitute(node: &mut Node, name: &str) -> bool {
             std::mem::replace(&mut text.text, replaced) != text.text
         }
         Value::List(items) => {
-            items
-                .iter_mut()
-                .map(|item| usize::from(substitute(item, name)))
-                .sum::<usize>()
-                > 0
+            let mut changed = false;
+            for item in items {
+                changed |= substitute(item, name);
+            }
+            changed
         }
         Value::Map(entries) => {
-            entries
-                .iter_mut()
-                .map(|entry| usize::from(substitute(&mut entry.node, name)))
-                .sum::<usize>()
-                > 0
+            let mut changed = false;
+            for entry in entries {
+                changed |= substitute(&mut entry.node, name);
+            }
+            changed
         }
         Value::Null | Value::Bool(_) | Value::Number(_) => false,
     }

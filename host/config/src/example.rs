@@ -1,13 +1,15 @@
-//! Example values in YAML, for error messages and the reference page.
+//! Builds example values in YAML from a JSON Schema, for error messages and the reference page.
 
 use serde_json::Value as Json;
 
-/// Keeps examples short, and ends the descent into a recursive schema.
+/// The deepest nesting in an example. The limit keeps examples short, and ends the descent into a
+/// recursive schema.
 const MAX_DEPTH: usize = 3;
-/// Marks a part that the user has to fill in.
+/// The placeholder for a value that the user has to fill in.
 const BLANK: &str = "...";
 
-/// An example for `schema`, whose references point into `document`.
+/// Builds an example value for `schema`, as one line of YAML. The `$ref`s of `schema` point into
+/// `document`.
 pub fn example(document: &Json, schema: &Json) -> Option<String> {
     build(document, schema, 0)
 }
@@ -89,7 +91,7 @@ pub(super) fn is_empty(value: &Json) -> bool {
     }
 }
 
-/// A value as one line of YAML.
+/// Formats a value as one line of YAML, in flow style.
 pub fn flow(value: &Json) -> String {
     match value {
         Json::Object(all) => {

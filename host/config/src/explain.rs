@@ -13,16 +13,17 @@ use super::schema::segments;
 use super::spelling::{list, nearest};
 use crate::codes;
 
-/// A message, its help, and its path from the root of the checked value.
+/// A schema error in words for the user, before it is located in the file.
 pub(crate) struct Explained {
     pub code: Code,
     pub message: String,
     pub help: String,
+    /// The path from the root of the validated value to the value with the error.
     pub(crate) segments: Vec<Segment>,
     /// Whether the error points at the key instead of the value.
     pub(crate) at_key: bool,
-    /// Whether the error depends on the value. If so, a missing variable in the value suppresses
-    /// it.
+    /// Whether the error depends on the value. Such an error is suppressed if the value has a
+    /// missing variable.
     pub(crate) about_value: bool,
 }
 
@@ -37,7 +38,7 @@ pub(crate) fn explain(
     let Some((node, _)) = descend(root, &at) else {
         return Vec::new();
     };
-    let place = Site {
+    let violation = Site {
         document: schema,
         schema: enclosing(schema, error),
         node,
@@ -48,20 +49,20 @@ pub(crate) fn explain(
         Kind::AdditionalProperties { unexpected } | Kind::UnevaluatedProperties { unexpected } => {
             unexpected
                 .iter()
-                .map(|key| place.unknown_key(key))
+                .map(|key| violation.unknown_key(key))
                 .collect()
         }
         Kind::Required { property } => {
-            vec![place.missing_key(property.as_str().unwrap_or_default())]
+            vec![violation.missing_key(property.as_str().unwrap_or_default())]
         }
         Kind::PropertyNames { error } => {
-            vec![place.bad_name(error.instance().as_str().unwrap_or_default())]
+            vec![violation.bad_name(error.instance().as_str().unwrap_or_default())]
         }
         Kind::AnyOf { context } | Kind::OneOfNotValid { context } => {
-            place.branches(schema, context, root)
+            violation.branches(schema, context, root)
         }
-        Kind::Type { kind } => vec![place.wrong_type(kind)],
-        kind => vec![place.bad_value(kind, error)],
+        Kind::Type { kind } => vec![violation.wrong_type(kind)],
+        kind => vec![violation.bad_value(kind, error)],
     }
 }
 
@@ -87,17 +88,20 @@ fn enclosing<'s>(schema: &'s Json, error: &ValidationError<'_>) -> &'s Json {
     at
 }
 
-/// Where a schema refuses a value.
+/// A value that a schema refuses, with the context that is needed to word the error.
 struct Site<'a> {
     /// The whole schema, which references point into.
     document: &'a Json,
+    /// The subschema that holds the failed keyword.
     schema: &'a Json,
     node: &'a Node,
     at: Vec<Segment>,
+    /// The text of the configuration file, from which messages quote the value.
     file: &'a str,
 }
 
 impl Site<'_> {
+    /// Builds an error about the value itself. For a mapping, a list or null, it points at the key.
     fn said(&self, code: Code, message: String, help: String) -> Explained {
         let at_key = matches!(
             self.node.value,
@@ -117,7 +121,7 @@ impl Site<'_> {
         self.schema.get(name).and_then(Json::as_str)
     }
 
-    /// The keys that the schema knows here.
+    /// The keys that the failed subschema allows.
     fn keys(&self) -> Vec<&str> {
         self.schema
             .get("properties")
@@ -217,7 +221,8 @@ impl Site<'_> {
         self.said(codes::CONFIG_WRONG_TYPE, message, help)
     }
 
-    /// Names the key and its type, with an example if the schema gives one.
+    /// Words the advice for a wrong type: the key, the type that it takes, and an example if the
+    /// schema gives one.
     fn takes(&self, types: &str) -> String {
         let (advice, prefix) = match self.at.as_slice() {
             [.., Segment::Key(key)] => (format!("`{key}` takes {types}"), format!("{key}: ")),
@@ -237,7 +242,8 @@ impl Site<'_> {
         self.node.shown(self.file)
     }
 
-    /// Advice for the user, in the schema's words if it has any.
+    /// Words the advice from the schema's `x-weir-write` or `description`, and its `examples`. If
+    /// the schema has none of these, the advice is to write `fallback`.
     fn how_to(&self, fallback: &str) -> String {
         let about = self
             .keyword("x-weir-write")
@@ -259,8 +265,8 @@ impl Site<'_> {
         }
     }
 
-    /// Explains a value that fits no branch. Reports the errors of a branch with the right type, or
-    /// else lists the allowed types.
+    /// Explains a value that fits no branch of an `anyOf` or a `oneOf`. Reports the errors of the
+    /// closest branch with the right type, or else lists the allowed types.
     fn branches(
         &self,
         schema: &Json,
@@ -308,6 +314,7 @@ impl Site<'_> {
         )]
     }
 
+    /// Explains a failed keyword that restricts the value, such as `pattern` or `minimum`.
     fn bad_value(&self, kind: &Kind, error: &ValidationError<'_>) -> Explained {
         let shown = self.shown();
         let (message, help) = match kind {
@@ -369,25 +376,13 @@ impl Site<'_> {
                 "the list has a duplicate item".to_owned(),
                 "remove one of the two".to_owned(),
             ),
-            Kind::MinProperties { limit } => match self.keys() {
-                keys if keys.is_empty() => (
-                    "the value is empty".to_owned(),
-                    self.how_to(&format!("at least {limit}")),
-                ),
-                keys => (
-                    "the value is empty".to_owned(),
-                    format!("add {} of {}", number(*limit), list(keys)),
-                ),
-            },
-            Kind::MaxProperties { limit } => match self.keys() {
-                keys if keys.is_empty() => {
-                    ("too many keys".to_owned(), format!("keep at most {limit}"))
-                }
-                keys => (
-                    "too many keys".to_owned(),
-                    format!("keep {} of {}", number(*limit), list(keys)),
-                ),
-            },
+            Kind::MinProperties { limit } => (
+                "the value is empty".to_owned(),
+                self.advise_more_keys(*limit),
+            ),
+            Kind::MaxProperties { limit } => {
+                ("too many keys".to_owned(), self.advise_fewer_keys(*limit))
+            }
             Kind::OneOfMultipleValid { .. } => (
                 "the value matches several forms, but only one is allowed".to_owned(),
                 self.how_to("one of them"),
@@ -396,13 +391,31 @@ impl Site<'_> {
                 format!("{shown} does not have the format {format}"),
                 self.how_to(format),
             ),
-            // Without the value, which may come from a variable.
+            // The library's own message would quote the value, which may come from a variable.
             _ => (
                 error.masked_with(shown.as_str()).to_string(),
                 self.how_to("another value"),
             ),
         };
         self.said(codes::CONFIG_BAD_VALUE, message, help)
+    }
+
+    fn advise_more_keys(&self, minimum: u64) -> String {
+        let keys = self.keys();
+        if keys.is_empty() {
+            self.how_to(&format!("at least {minimum}"))
+        } else {
+            format!("add {} of {}", number(minimum), list(keys))
+        }
+    }
+
+    fn advise_fewer_keys(&self, maximum: u64) -> String {
+        let keys = self.keys();
+        if keys.is_empty() {
+            format!("keep at most {maximum}")
+        } else {
+            format!("keep {} of {}", number(maximum), list(keys))
+        }
     }
 
     fn not_an_option(&self, options: &[Json]) -> Explained {
@@ -428,7 +441,8 @@ impl Site<'_> {
     }
 }
 
-/// The allowed words, if the branches are constants, as schemars generates them for an enum.
+/// Returns the allowed values if every failed branch is a constant or an `enum`. That is how
+/// schemars describes a Rust enum.
 fn options(context: &[Vec<ValidationError<'static>>]) -> Option<Vec<Json>> {
     let word = |error: &ValidationError<'static>| match error.kind() {
         Kind::Constant { expected_value } => Some(vec![expected_value.as_ref().clone()]),
@@ -444,7 +458,7 @@ fn options(context: &[Vec<ValidationError<'static>>]) -> Option<Vec<Json>> {
         .filter(|words| !words.is_empty())
 }
 
-/// A string without quotes, or any other value as JSON.
+/// Formats a value for a message: a string without quotes, and any other value as JSON.
 pub(crate) fn written(value: &Json) -> String {
     match value {
         Json::String(text) => text.clone(),

@@ -1,7 +1,7 @@
-//! What of a pipeline can run on Flink, and the options that its workers get.
+//! Decides whether a pipeline can run on Flink, and builds the options for the job's workers.
 //!
-//! The lists name the keys that are known to work there. Every other key is refused, also one that
-//! a later version adds.
+//! The constants list the keys that are known to work on Flink. Every other key is refused,
+//! including any that a later version adds.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,11 +11,13 @@ use weir_records::Guarantee;
 
 use super::catalog::Catalog;
 use super::check::{Draft, keys, under};
-use super::node::{Node, Segment, descend};
-use super::yaml;
+use super::node::{Node, Segment, Text, descend};
+use super::spelling::list;
+use super::{each, passwords, short_source, yaml};
 use crate::codes;
 
-/// `time` and `state` need a window, which gets the error. A worker has no spools.
+/// The keys of a pipeline that are accepted for Flink. `time` and `state` are listed because they
+/// need a window, and the error is reported at the window. `spool` has no effect in a worker.
 const PIPELINE: &[&str] = &[
     "source",
     "steps",
@@ -38,10 +40,10 @@ const PIPELINE: &[&str] = &[
 const DECODING: &str = "brokers format columns validate tombstones schema_prefix metadata \
                         registry changes key_field key_format whole_key unchanged omit names \
                         bytes timeout abandon";
-/// Those that Flink's client needs.
+/// The keys of a Kafka source that Flink's Kafka client needs to connect.
 const CONNECTING: &str =
     "brokers group client_id tls ca_file cert_file key_file sasl discover_every timeout";
-/// Those that the job's description covers.
+/// The keys of a Kafka source that say what to read. They become arguments of the Flink job.
 const READING: &str = "topics pattern start follow";
 const CHECKPOINT: &[&str] = &["interval"];
 const SOURCE: &[&str] = &["kafka"];
@@ -51,26 +53,27 @@ const STEP: &[&str] = &[
 ];
 const SINK: &[&str] = &["plugin", "sha256", "config", "grant", "limits"];
 const LETTER_LIMITS: &[&str] = &["stop_after", "stop_at_share", "window"];
-/// Where Flink's Kafka connector keeps Kafka's classes.
+/// The Java package into which Flink's Kafka connector relocates Kafka's classes.
 const KAFKA_PACKAGE: &str = "org.apache.flink.kafka.shaded.org.apache.kafka.common";
 
-/// Why a deferred sink is at-least-once on Flink.
+/// The reason why a deferred sink is only at-least-once on Flink, for use in error messages.
 pub const WHY_NOT_DEFERRED: &str = "a checkpoint does not hold its records, and a replay after a \
                                     failure cuts other parts, which have other keys";
 
 const REMOVE: &str = "remove it, or keep this pipeline on a host";
 
-/// The parts of a job that come from the file's text. Variables in them are not expanded, so that
-/// the job holds no secret.
+/// The options of a Flink job that come from the configuration's text. Variables for the sinks and
+/// for authentication stay unexpanded, so that the job does not contain their secrets.
 #[derive(Debug, Default)]
 pub struct JobOptions {
     /// The option `yaml` of each sink's workers.
     pub sinks: BTreeMap<SinkId, String>,
-    /// The Kafka properties for the source's login.
+    /// The Kafka client properties with which the source authenticates.
     pub login: Vec<(&'static str, String)>,
-    /// The source's keys for a `LOGIN` frame, if those properties cannot say it all.
+    /// The source's connection keys as JSON, if Kafka properties cannot express them all. The
+    /// connector sends them to a worker in a `LOGIN` frame.
     pub connection: Option<String>,
-    /// The keys whose secret is in the file itself, and so in the job.
+    /// The keys whose secret is written in the file itself, and therefore ends up in the job.
     pub literal_secrets: BTreeSet<String>,
 }
 
@@ -100,7 +103,7 @@ impl Draft {
         self.refuse_for_worker(at);
     }
 
-    /// Refuses the deferred sink at `at_sink`. The caller has found that the delivery is
+    /// Refuses the sink at `at_sink` if it is deferred. Call this only if the delivery is
     /// exactly-once.
     pub(super) fn refuse_deferred_for_flink(&mut self, at_sink: &[Segment], catalog: &dyn Catalog) {
         let at = under(at_sink, "plugin");
@@ -140,6 +143,7 @@ impl Draft {
         self.refuse_other_values(at, "delivery", DELIVERIES);
     }
 
+    /// Refuses each key of the mapping at `at` that is in none of the `known` lists.
     fn refuse_other_keys(&mut self, at: &[Segment], known: &[&[&str]], help: &str) {
         for key in keys(self.node(at))
             .into_iter()
@@ -158,17 +162,18 @@ impl Draft {
         }
     }
 
+    /// Refuses the value of `key` unless it is one of the `known` words.
     fn refuse_other_values(&mut self, at: &[Segment], key: &str, known: &[&str]) {
         let at = under(at, key);
-        let Some(node) = self.node(&at).filter(|node| {
-            self.clean(&at) && node.text().is_none_or(|text| !known.contains(&&*text.text))
-        }) else {
+        let Some(node) = self.node(&at) else {
             return;
         };
-        let (message, known) = (
-            format!("{} as `{key}` cannot run on Flink", node.shown(&self.text)),
-            super::list(known.iter().copied()),
-        );
+        let is_known = node.text().is_some_and(|text| known.contains(&&*text.text));
+        if is_known || !self.clean(&at) {
+            return;
+        }
+        let message = format!("{} as `{key}` cannot run on Flink", node.shown(&self.text));
+        let known = list(known.iter().copied());
         self.refuse::<()>(
             &at,
             codes::CONFIG_NOT_ON_FLINK,
@@ -177,25 +182,29 @@ impl Draft {
         );
     }
 
-    /// Meaningful only if the file has no errors. Without `keeps_variables`, those of the source
-    /// are expanded, except in its logins.
+    /// Builds the options of a pipeline's Flink job. The result is meaningful only if the file has
+    /// no errors.
+    ///
+    /// Unless `keeps_variables` is set, the source's variables are expanded, except under `sasl`
+    /// and `registry`. The variables of steps and sinks are never expanded.
     pub fn job_options(&self, pipeline: &PipelineId, keeps_variables: bool) -> Option<JobOptions> {
-        let (at, mut written) = (
-            pipeline_path(pipeline),
-            yaml::parse(&self.text, &mut Vec::new())?,
-        );
-        super::short_source::expand(&mut written);
-        super::each::expand(&mut written, &mut Vec::new());
-        let (written, source) = (
-            descend(&written, &at)?.0,
-            self.node(&at)?.get("source")?.get("kafka")?,
-        );
+        let at = pipeline_path(pipeline);
+        // The file is parsed again, because the draft's own tree has its variables expanded.
+        let mut unexpanded_root = yaml::parse(&self.text, &mut Vec::new())?;
+        short_source::expand(&mut unexpanded_root);
+        each::expand(&mut unexpanded_root, &mut Vec::new());
+        let (written, _) = descend(&unexpanded_root, &at)?;
+        let source = self.node(&at)?.get("source")?.get("kafka")?;
+        // A worker resolves variables again, so a `${` in an expanded value must be escaped.
         let escaped = |expanded: Json| {
             serde_json::from_str::<Json>(&expanded.to_string().replace("${", "$${")).ok()
         };
-        let value = |key: &str| match keeps_variables || ["sasl", "registry"].contains(&key) {
-            true => Some(written.get("source")?.get("kafka")?.get(key)?.to_json()),
-            false => escaped(source.get(key)?.to_json()),
+        let value = |key: &str| {
+            if keeps_variables || ["sasl", "registry"].contains(&key) {
+                Some(written.get("source")?.get("kafka")?.get(key)?.to_json())
+            } else {
+                escaped(source.get(key)?.to_json())
+            }
         };
         let of_source = |keys: &str| {
             Json::Object(
@@ -222,13 +231,16 @@ impl Draft {
                     .iter()
                     .map(|entry| (entry.key.clone(), entry.node.to_json())),
             );
+            // Every sink's workers decode the same records. Only those of the first sink write the
+            // dead letters of decoding and steps.
             options.insert("drop_unreadable".to_owned(), (index > 0).into());
             sinks.insert(sink.key.parse().ok()?, Json::Object(options).to_string());
         }
-        let login = source
-            .get("sasl")
-            .map_or(Some(Vec::new()), login)
-            .filter(|_| !keeps_variables);
+        let login = match source.get("sasl") {
+            _ if keeps_variables => None,
+            Some(sasl) => sasl_properties(sasl),
+            None => Some(Vec::new()),
+        };
         let connection = login
             .is_none()
             .then(|| format!("{:#}", of_source(CONNECTING)));
@@ -236,7 +248,7 @@ impl Draft {
             sinks,
             login: login.unwrap_or_default(),
             connection,
-            literal_secrets: super::passwords::literals("", written),
+            literal_secrets: passwords::literals("", written),
         })
     }
 }
@@ -252,8 +264,8 @@ fn pipeline_path(pipeline: &PipelineId) -> Vec<Segment> {
     under(&under(&[], "pipelines"), pipeline.as_str())
 }
 
-/// The name of the environment variable that makes up the whole text.
-fn sole_variable(text: &super::node::Text) -> Option<&str> {
+/// Returns the name of the environment variable if the text consists of exactly one `${NAME}`.
+fn sole_variable(text: &Text) -> Option<&str> {
     let [only] = text.replaced.as_slice() else {
         return None;
     };
@@ -263,9 +275,10 @@ fn sole_variable(text: &super::node::Text) -> Option<&str> {
         .filter(|name| !name.contains(':') && only.value.len() == text.text.len())
 }
 
-/// Kafka's client reads a password's variable itself, through a config provider. The JobManager
-/// then needs no `weir`.
-fn login(sasl: &Node) -> Option<Vec<(&'static str, String)>> {
+/// Translates a source's `sasl` into properties of Kafka's client, if they can express it. The
+/// client reads a password's variable itself, through a config provider, so the JobManager needs no
+/// `weir` program.
+fn sasl_properties(sasl: &Node) -> Option<Vec<(&'static str, String)>> {
     let quoted = |text: &str| {
         format!(
             "\"{}\"",
@@ -274,18 +287,16 @@ fn login(sasl: &Node) -> Option<Vec<(&'static str, String)>> {
                 .replace('\n', "\\n")
         )
     };
-    let (mechanism, user, password) = (
-        sasl.get("mechanism")?.text()?,
-        sasl.get("user")?.text()?,
-        sasl.get("password")?.text()?,
-    );
-    let password = match password.variables().next() {
-        None => password.text.clone(),
-        // The client pastes the value into a quoted string.
-        Some(_) => format!(
-            "${{env:{}}}",
-            sole_variable(password).filter(|_| !password.text.contains(['"', '\\', '\n']))?
-        ),
+    let mechanism = sasl.get("mechanism")?.text()?;
+    let user = sasl.get("user")?.text()?;
+    let password = sasl.get("password")?.text()?;
+    let password = if password.variables().next().is_none() {
+        password.text.clone()
+    } else if password.text.contains(['"', '\\', '\n']) {
+        // The client pastes the variable's value into a quoted string without escaping it.
+        return None;
+    } else {
+        format!("${{env:{}}}", sole_variable(password)?)
     };
     let module = if mechanism.text == "PLAIN" {
         "plain.PlainLoginModule"
@@ -314,7 +325,8 @@ mod tests {
 
     use super::*;
 
-    /// A schema, with all that it refers to or holds many of.
+    /// Returns `schema` and, recursively, its alternatives, its `$ref`, and the schemas of its list
+    /// items and mapping values.
     fn forms<'a>(root: &'a Json, schema: &'a Json) -> Vec<&'a Json> {
         let choices = ["anyOf", "oneOf", "allOf"]
             .into_iter()
@@ -374,10 +386,9 @@ mod tests {
                 "{path}: {names:?}"
             );
             names.retain(|name| !known.contains(name));
-            table.extend(
-                (!names.is_empty())
-                    .then(|| format!("| `{path}` | `{}` |\n", Vec::from_iter(names).join("`, `"))),
-            );
+            if !names.is_empty() {
+                table += &format!("| `{path}` | `{}` |\n", Vec::from_iter(names).join("`, `"));
+            }
         }
         let manual = std::fs::read_to_string("../../docs/flink.md").unwrap();
         assert!(manual.contains(&format!("{table}\n")), "{table}");

@@ -1,5 +1,6 @@
-//! What a sink's schema says about the meaning of its keys, for checks that span a pipeline. So the
-//! host knows no sink by name. wit/README.md describes each hint.
+//! Reads hints: the `x-weir-*` keywords with which a sink's config schema says what its keys mean.
+//! Checks that span a pipeline use hints, so the host needs to know no sink by name. wit/README.md
+//! describes each hint.
 
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -12,33 +13,34 @@ use super::node::Node;
 const RELEASED: &str = include_str!("hints/released.json");
 const RELEASED_VERSIONS: [&str; 3] = ["0.1.0", "0.2.0", "0.3.0"];
 
-/// A keyword at the top of a config schema. The host ignores one that it cannot read.
+/// A keyword at the top level of a plugin's config schema, read into a Rust type. The host ignores
+/// a hint that it cannot deserialize.
 pub trait Hint: DeserializeOwned {
+    /// The hint's keyword in the schema, such as `x-weir-reach`.
     const KEYWORD: &str;
 
+    /// Reads this hint from a plugin's config schema. For a sink that was released before hints
+    /// existed, it falls back to a built-in list.
     fn of(plugin: &dyn PluginFacts) -> Option<Self> {
-        let released = || {
-            let (name, _) = Some(plugin.name_and_version())
-                .filter(|(_, version)| RELEASED_VERSIONS.contains(version))?;
-            RELEASED
-                .parse::<Value>()
-                .ok()?
-                .get(name)?
-                .get(Self::KEYWORD)
-                .cloned()
+        let value = match plugin.config_schema().get(Self::KEYWORD) {
+            Some(value) => value.clone(),
+            None => released_hint(plugin, Self::KEYWORD)?,
         };
-        serde_json::from_value(
-            plugin
-                .config_schema()
-                .get(Self::KEYWORD)
-                .cloned()
-                .or_else(released)?,
-        )
-        .ok()
+        serde_json::from_value(value).ok()
     }
 }
 
-/// The hint of the plugin that a sink's entry names.
+/// Looks up a hint in [`RELEASED`], if the plugin has one of the [`RELEASED_VERSIONS`].
+fn released_hint(plugin: &dyn PluginFacts, keyword: &str) -> Option<Value> {
+    let (name, version) = plugin.name_and_version();
+    if !RELEASED_VERSIONS.contains(&version) {
+        return None;
+    }
+    let hints: Value = RELEASED.parse().ok()?;
+    hints.get(name)?.get(keyword).cloned()
+}
+
+/// Reads a hint of the plugin that a sink's mapping names in its key `plugin`.
 pub(super) fn of_sink<H: Hint>(sink: &Node, catalog: &dyn Catalog) -> Option<H> {
     H::of(catalog.facts(&sink.get("plugin")?.text()?.text)?.ok()?)
 }
@@ -51,6 +53,7 @@ mod tests {
 
     use super::*;
 
+    /// A fake plugin with a name, a version and a config schema.
     struct Sink(&'static str, &'static str, Value);
 
     impl PluginFacts for Sink {

@@ -7,12 +7,14 @@ use super::yaml;
 /// Why a pipeline was not added.
 #[derive(Debug, PartialEq, Eq)]
 pub enum NotAdded {
+    /// The configuration already has a pipeline with this name.
     NameIsTaken,
     /// The text is invalid, or does not list its pipelines on lines below `pipelines:`.
     NoPlace,
 }
 
-/// `block` begins with the pipeline's name, without an indent.
+/// Returns `text` with the pipeline `name` added after the last pipeline. `block` is the new
+/// pipeline's YAML, which begins with its name and is not indented.
 pub fn add_pipeline(text: &str, name: &str, block: &str) -> Result<String, NotAdded> {
     let root = yaml::parse(text, &mut Vec::new()).ok_or(NotAdded::NoPlace)?;
     let pipelines = root.get("pipelines").ok_or(NotAdded::NoPlace)?;
@@ -27,7 +29,7 @@ pub fn add_pipeline(text: &str, name: &str, block: &str) -> Result<String, NotAd
     let lines = Vec::from_iter(text.split_inclusive('\n'));
     let is_inside = |line: &&&str| line.starts_with([' ', '#']) || line.trim().is_empty();
     let mut end = last.line + lines.iter().skip(last.line).take_while(is_inside).count();
-    // Comments at the margin belong to the next key.
+    // Unindented comments after the last pipeline belong to the next top-level key.
     while end > last.line
         && lines
             .get(end - 1)
@@ -49,6 +51,7 @@ pub fn add_pipeline(text: &str, name: &str, block: &str) -> Result<String, NotAd
     );
     new += &after.concat();
 
+    // Parse the result, to verify that the new pipeline is the only change.
     let mut now = yaml::parse(&new, &mut Vec::new())
         .ok_or(NotAdded::NoPlace)?
         .to_json();

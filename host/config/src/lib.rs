@@ -1,30 +1,61 @@
-//! The configuration file: raw YAML to checked values, before anything is opened.
+//! Reads and checks Weir's configuration before anything is opened. This crate keeps out the
+//! command line and the admin server: it returns values and errors, and its callers print them.
 //!
-//! There are two steps. [`Draft::read`] parses the file and checks its syntax, keys, types,
-//! variables and names. The caller loads the plugins of [`Draft::plugins_used`] into a [`Catalog`].
-//! [`Draft::check`] then checks the file against them, and returns a [`Config`] or a [`Report`] of
-//! all errors.
+//! A file is read in two steps. [`Draft::read`] parses the file and checks its syntax, keys, types,
+//! variables and names. The caller then loads the plugins that [`Draft::plugins_used`] and
+//! [`Draft::step_plugins_used`] name into a [`Catalog`]. [`Draft::check`] checks the file against
+//! these plugins, and returns a [`Config`] or a [`Report`] of all errors.
 //!
 //! A [`Config`] needs no further checks. Its names are valid, its paths are absolute, its plugin
 //! configs match their schemas, and its granted folders existed at the time of the check.
 //!
-//! Modules in reading order: [`report`] formats errors. `yaml` parses the file into a `node` tree,
-//! `each` and `variables` expand it, and `passwords` finds its secrets. `raw` and `bucket` define
-//! the keys. `schema` validates a tree, and `explain` words the errors with `example` and
-//! `spelling`. [`catalog`] describes the plugins. `check`, `sinks`, `reach`, `steps`, `changes`,
-//! `state` and `deferred` hold the rules that a schema cannot express. [`verify`] reads the file of
-//! `weir verify`, and [`mod@reference`] generates the documentation. `worker` reads the options of
-//! a worker, and `flink` refuses what cannot move to a cluster.
+//! # Conventions
+//!
+//! One run reports all errors of a file. A function that finds an error therefore adds it to the
+//! [`Draft`] and returns `None`, and its caller continues with the next key. A parameter named `at`
+//! or `at_something` is a path of keys and list indexes from the root of the file.
+//!
+//! # Modules, in the order of their work
+//!
+//! | module | job |
+//! | --- | --- |
+//! | `draft` | holds the parsed file and its errors while the other modules read it |
+//! | `yaml`, `node` | parse the file into a tree that knows the location of each value |
+//! | [`short_source`], `each`, `variables` | expand `kafka://` URLs, `each` and `${…}` |
+//! | [`passwords`] | finds the text that no message may show |
+//! | `raw`, `bucket` | define the keys, from which the file's JSON Schema is generated |
+//! | `schema`, `schema_errors` | validate the tree against a schema, and word the errors |
+//! | [`example`], `spelling` | suggest example values and spellings for those errors |
+//! | [`catalog`], [`hints`], [`reach`] | describe the plugins, and what their keys mean |
+//! | `check`, `pipeline` | read the top-level keys and each pipeline into a [`Config`] |
+//! | `steps`, `sinks`, [`pin`] | check steps and sinks against their plugins |
+//! | `state`, `state_place`, `deferred` | find where state files and spools are stored |
+//! | `changes`, `own_output` | refuse pipelines that would lose deletes or read their own output |
+//! | `report`, [`codes`] | format the errors, and define their codes |
+//!
+//! The remaining modules serve single commands, or the manual:
+//!
+//! | module | job |
+//! | --- | --- |
+//! | [`flink`] | refuses keys that cannot run on Flink, and builds a job's options |
+//! | [`worker`] | reads the options of `weir worker` |
+//! | [`verify`] | reads the file of `weir verify` |
+//! | [`insert`] | adds a pipeline to an existing file, for `weir init` |
+//! | `manifest` | describes a configured sink for the ledger's manifest |
+//! | [`mod@reference`] | generates `docs/configuration.md` |
 
 #![warn(clippy::indexing_slicing, clippy::string_slice, clippy::unreachable)]
 
 mod bucket;
+pub mod catalog;
 mod changes;
 mod check;
+pub mod codes;
 mod deferred;
 mod each;
 pub mod example;
 mod explain;
+pub mod flink;
 pub mod hints;
 pub mod insert;
 mod manifest;
@@ -34,6 +65,8 @@ pub mod passwords;
 pub mod pin;
 mod raw;
 pub mod reach;
+pub mod reference;
+mod report;
 mod schema;
 pub mod short_source;
 mod sinks;
@@ -42,15 +75,9 @@ mod state;
 mod state_place;
 mod steps;
 mod variables;
-mod yaml;
-
-pub mod catalog;
-pub mod codes;
-pub mod flink;
-pub mod reference;
-pub mod report;
 pub mod verify;
 pub mod worker;
+mod yaml;
 
 #[cfg(test)]
 mod tests;
@@ -66,13 +93,12 @@ use weir_ledger::PostgresUrl;
 use weir_pipeline::Settings;
 use weir_protocol::{Hash, PipelineId, SinkId};
 
-pub use catalog::{Catalog, PluginFacts};
+pub use catalog::Catalog;
 pub use changes::has_key;
 pub use check::Draft;
 pub use manifest::sink_manifest;
 pub use raw::DEFAULT_PLUGINS;
 pub use report::{ConfigError, Report};
-pub use schema::file_schema;
 pub use short_source::editor_schema;
 pub use spelling::{list, nearest};
 pub use state::state_folder_beside;
@@ -82,41 +108,40 @@ pub use variables::{ProcessVariables, Variables};
 pub use weir_pipeline::settings::DEAD_LETTER_SINK;
 pub use weir_sources::SourceConfig;
 
-/// Largest configuration file, in bytes.
-pub const MAX_FILE_BYTES: u64 = 1024 * 1024;
-
 /// A fully checked configuration.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// The file, as it was named on the command line.
+    /// The path of the configuration file, as it was given on the command line.
     pub file: PathBuf,
-    /// The file's folder, absolute. Relative paths and file patterns start here.
+    /// The absolute path of the configuration file's folder. Relative paths and file patterns start
+    /// here.
     pub folder: PathBuf,
-    /// The database that stores the durable facts.
+    /// The database that stores the progress of all pipelines.
     pub ledger: LedgerConfig,
-    /// Whether the file leaves out `ledger`.
+    /// Whether the file omits the key `ledger`, so that the default SQLite file is used.
     pub has_default_ledger: bool,
-    /// How the ledger's lease is held.
+    /// The settings of the lease, which lets one host at a time run the pipelines.
     pub lease: LeaseConfig,
-    /// The folder of plugins, absolute.
+    /// The absolute path of the plugin folder.
     pub plugins: PathBuf,
     /// The address of the admin server, or `None` if it is off.
     pub admin: Option<SocketAddr>,
-    /// The pipelines; at least one.
+    /// The pipelines by name. There is at least one.
     pub pipelines: BTreeMap<PipelineId, PipelineConfig>,
 }
 
-/// The database that stores the durable facts.
+/// The location of the ledger, the database that stores the progress of all pipelines.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LedgerConfig {
     /// A SQLite file.
     Sqlite {
-        /// Its path, absolute. The folder exists; the file is created by the first run.
+        /// The absolute path of the SQLite file. Its folder exists, and the first run creates the
+        /// file.
         path: PathBuf,
     },
     /// A schema in a PostgreSQL database; the first run creates it.
     Postgres {
-        /// The connection URL. It is displayed without its password.
+        /// The connection URL, which is displayed without its password.
         url: PostgresUrl,
     },
 }
@@ -130,7 +155,7 @@ impl fmt::Display for LedgerConfig {
     }
 }
 
-/// How the ledger's lease is held.
+/// The settings of the ledger's lease, which lets one host at a time run the pipelines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LeaseConfig {
     /// How long this host may be silent before another one takes its place; at least
@@ -143,67 +168,72 @@ pub struct LeaseConfig {
 pub struct PipelineConfig {
     /// The source of the records.
     pub source: SourceConfig,
-    /// The settings that are independent of the source and the plugins.
+    /// The pipeline's settings that depend on neither the source nor the sink plugins.
     pub settings: Settings,
-    /// Where the records go; at least one sink.
+    /// The sinks by name, without the dead-letter sink. There is at least one.
     pub sinks: BTreeMap<SinkId, SinkConfig>,
     /// The sink for undecodable or rejected records. Without it, such a record stops the pipeline.
     pub dead_letter: Option<SinkConfig>,
-    /// The place of its window's files; `None` without a window.
+    /// Where the window's state files are stored. `None` if the pipeline has no window.
     pub state: Option<StatePlace>,
-    /// The folder below which its spools are, absolute. Present if it has a deferred sink.
+    /// The absolute path of the folder that holds the pipeline's spools. It is always present if
+    /// the pipeline has a deferred sink.
     pub spool: Option<PathBuf>,
-    /// The cases of `weir test`.
+    /// The test cases that `weir test` runs against the pipeline's steps.
     pub tests: Vec<Test>,
-    /// The hash of its step plugins, and of its values other than `tests`. A reload compares it.
+    /// A hash of the pipeline's step plugins and of all its keys except `tests`. A reload compares
+    /// it to find out whether the pipeline has changed.
     pub digest: Hash,
-    /// The same for the source alone.
+    /// A hash of the keys under `source`, which tells a reload whether the source has changed.
     pub source_digest: Hash,
 }
 
 impl PipelineConfig {
     /// Every sink with its name, including the dead-letter sink.
     pub fn all_sinks(&self) -> impl Iterator<Item = (SinkId, &SinkConfig)> {
-        let of_letters = self
+        let dead_letter_sink = self
             .dead_letter
             .as_ref()
             .and_then(|config| Some((SinkId::try_from(DEAD_LETTER_SINK.to_owned()).ok()?, config)));
         self.sinks
             .iter()
             .map(|(id, sink)| (id.clone(), sink))
-            .chain(of_letters)
+            .chain(dead_letter_sink)
     }
 }
 
 /// A plugin and its settings for one target.
 #[derive(Clone)]
 pub struct SinkConfig {
-    /// The plugin's name.
+    /// The name under which the plugin is built in, or stored in the plugin folder.
     pub plugin: String,
     /// The plugin's own config: one JSON object that its schema accepts. It may hold passwords, so
     /// it is never logged.
     pub config_json: String,
     /// The resources that the plugin may access.
     pub grants: Grants,
-    /// Those as a line of YAML, if they come from the config and not from `grant`.
+    /// The grants as a line of YAML, if Weir derived them from the plugin's config because the sink
+    /// has no `grant` key.
     pub implied_grant: Option<String>,
     /// The plugin's memory and time limits.
     pub limits: Limits,
-    /// Where the refused parts of a deferred sink go. Without it, they wait.
+    /// Where a deferred sink stores the parts that its target refuses. If this is `None`, a refused
+    /// part is retried for ever.
     pub set_aside: Option<SetAsideConfig>,
 }
 
-/// The folder for a sink's refused parts.
+/// The folder in which a deferred sink stores the parts that its target refuses.
 #[derive(Clone, Debug)]
 pub struct SetAsideConfig {
-    /// Its path, absolute.
+    /// The absolute path of the folder.
     pub folder: PathBuf,
-    /// With so many files there, a refused part waits.
+    /// The maximum number of files in the folder. Once it is reached, a refused part is retried
+    /// instead of being set aside.
     pub at_most: u64,
 }
 
 impl fmt::Debug for SinkConfig {
-    /// Without the config and the values of granted environment variables, which may be secrets.
+    /// Omits the config and the values of granted environment variables, which may be secrets.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("SinkConfig")
             .field("plugin", &self.plugin)

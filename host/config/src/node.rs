@@ -8,20 +8,20 @@ use serde_json::{Map, Number, Value as Json};
 
 use super::passwords;
 
-/// A span of the file.
+/// The location of a key or a value in the text of a configuration file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-pub struct Place {
-    /// The line, from 1.
+pub(crate) struct Place {
+    /// The line on which the text begins, counted from 1.
     pub line: usize,
-    /// The column in characters, from 1.
+    /// The column at which the text begins, in characters and counted from 1.
     pub column: usize,
-    /// The byte in the file, from 0.
+    /// The byte offset of the text in the file, counted from 0.
     pub offset: usize,
-    /// The length in bytes.
+    /// The length of the text in bytes.
     pub length: usize,
 }
 
-/// A value and its place.
+/// A YAML value and its location in the file.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Node {
     pub place: Place,
@@ -38,36 +38,39 @@ pub(crate) enum Value {
     Map(Vec<Entry>),
 }
 
-/// A string, and whether it may be shown.
+/// A string value, with a record of which parts came from variables and so must not be shown.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Text {
     pub text: String,
     pub origin: Origin,
-    /// The parts that differ from the file, in order.
+    /// The variables and escapes that were replaced in `text`, in order.
     pub replaced: Vec<Replaced>,
 }
 
-/// A variable, or the escape for a literal `${`.
+/// One replacement in a string: a variable, or the escape `$${` for a literal `${`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Replaced {
-    /// As the file has it.
+    /// The variable or the escape as it is written in the file.
     pub written: String,
-    /// The bytes that it became.
+    /// The byte range of the replacement in the expanded string.
     pub value: Range<usize>,
 }
 
 impl Text {
-    /// The number or boolean that a text from variables spells.
+    /// Parses a string that came from variables as a number or a boolean. Returns `None` for a
+    /// string that is written in the file itself.
     pub(crate) fn as_scalar(&self) -> Option<Value> {
+        if self.origin != Origin::Variables {
+            return None;
+        }
         match self.text.trim().to_ascii_lowercase().as_str() {
-            _ if self.origin != Origin::Variables => None,
             "true" => Some(Value::Bool(true)),
             "false" => Some(Value::Bool(false)),
             number => number.replace('_', "").parse().ok().map(Value::Number),
         }
     }
 
-    /// The bytes that came from variables.
+    /// The byte ranges of the string that came from variables.
     pub(crate) fn variables(&self) -> impl Iterator<Item = Range<usize>> {
         self.replaced
             .iter()
@@ -79,9 +82,10 @@ impl Text {
 /// Where a string comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Origin {
-    /// The file.
+    /// The whole string is written in the file.
     File,
-    /// Variables, at least in part: it may be a secret, so it is never shown.
+    /// At least a part of the string comes from a variable. It may be a secret, so it is never
+    /// shown.
     Variables,
     /// A variable is missing, so the value cannot be checked.
     Unresolved,
@@ -95,7 +99,7 @@ pub(crate) struct Entry {
     pub(crate) node: Node,
 }
 
-/// One part of a path.
+/// One step of a path through the tree: a key of a mapping, or an index into a list.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Segment {
     Key(String),
@@ -108,16 +112,15 @@ impl Node {
         match (&mut self.value, at) {
             (Value::Text(text), []) => new.clone_into(&mut text.text),
             (Value::Map(entries), [Segment::Key(key), rest @ ..]) => {
-                entries
-                    .iter_mut()
-                    .filter(|entry| entry.key == *key)
-                    .for_each(|entry| entry.node.set_text(rest, new));
+                for entry in entries.iter_mut().filter(|entry| entry.key == *key) {
+                    entry.node.set_text(rest, new);
+                }
             }
             _ => {}
         }
     }
 
-    /// The entries, if it is a mapping.
+    /// The entries of a mapping. Empty for any other value.
     pub(crate) fn entries(&self) -> &[Entry] {
         match &self.value {
             Value::Map(entries) => entries,
@@ -129,7 +132,7 @@ impl Node {
         matches!(self.value, Value::Map(_))
     }
 
-    /// The items, if it is a list.
+    /// The items of a list. Empty for any other value.
     pub(crate) fn list(&self) -> &[Node] {
         match &self.value {
             Value::List(items) => items,
@@ -137,12 +140,12 @@ impl Node {
         }
     }
 
-    /// How many items, if it is a list.
+    /// The number of items in a list, or 0 for any other value.
     pub(crate) fn items(&self) -> usize {
         self.list().len()
     }
 
-    /// Follows a JSON Pointer.
+    /// Finds the node that a JSON Pointer names, starting at this node.
     pub(crate) fn pointer(&self, pointer: &str) -> Option<&Node> {
         pointer.split('/').skip(1).try_fold(self, |node, part| {
             node.get(&part.replace("~1", "/").replace("~0", "~"))
@@ -150,17 +153,17 @@ impl Node {
         })
     }
 
-    /// The entry of a key.
+    /// Finds a key in a mapping, and returns its entry, which also has the key's location.
     pub(crate) fn entry(&self, key: &str) -> Option<&Entry> {
         self.entries().iter().find(|entry| entry.key == key)
     }
 
-    /// The value of a key.
+    /// Finds a key in a mapping, and returns its value.
     pub(crate) fn get(&self, key: &str) -> Option<&Node> {
         self.entry(key).map(|entry| &entry.node)
     }
 
-    /// The string, if it is one.
+    /// The node's string, or `None` for any other value.
     pub(crate) fn text(&self) -> Option<&Text> {
         match &self.value {
             Value::Text(text) => Some(text),
@@ -168,7 +171,7 @@ impl Node {
         }
     }
 
-    /// Whether a variable in it is missing.
+    /// Whether any string in this value uses a variable that could not be resolved.
     pub(crate) fn unresolved(&self) -> bool {
         match &self.value {
             Value::Text(text) => text.origin == Origin::Unresolved,
@@ -178,7 +181,7 @@ impl Node {
         }
     }
 
-    /// Whether any part comes from a variable. Such a value must not be shown.
+    /// Whether any string in this value comes from a variable. Such a value must not be shown.
     pub(crate) fn holds_variables(&self) -> bool {
         match &self.value {
             Value::Text(text) => text.origin != Origin::File,
@@ -188,7 +191,7 @@ impl Node {
         }
     }
 
-    /// Whether a message contains the value of one of its variables.
+    /// Whether `message` contains the value of a variable that is used in this node or below it.
     pub(crate) fn is_revealed_by(&self, message: &str) -> bool {
         match self.text() {
             Some(text) => text
@@ -203,7 +206,7 @@ impl Node {
         }
     }
 
-    /// As JSON, for schemas and plugins.
+    /// Converts the value to JSON, which schemas validate and plugins receive.
     pub(crate) fn to_json(&self) -> Json {
         match &self.value {
             Value::Null => Json::Null,
@@ -232,14 +235,14 @@ impl Node {
         }
     }
 
-    /// The value for an error message, shortened, without passwords and with its variables
-    /// unexpanded.
+    /// Quotes the value for an error message: shortened, with passwords masked and with variables
+    /// unexpanded. `file` is the text of the configuration.
     pub(crate) fn shown(&self, file: &str) -> String {
         const MAX_SHOWN_CHARS: usize = 60;
         if matches!(self.value, Value::Map(_) | Value::List(_) | Value::Null) {
             return self.kind().to_owned();
         }
-        // The key before the value says whether it is a password.
+        // Mask from the start of the line, because the key tells whether the value is a password.
         let Place { offset, length, .. } = self.place;
         let start = file
             .get(..offset)
@@ -259,28 +262,30 @@ impl Node {
     }
 }
 
-/// Follows a path. Also returns the entry if the last segment is a key.
+/// Finds the node at a path. Also returns its mapping entry if the last segment is a key.
 pub(crate) fn descend<'a>(
     root: &'a Node,
     segments: &[Segment],
 ) -> Option<(&'a Node, Option<&'a Entry>)> {
-    let mut at = (root, None);
+    let mut node = root;
+    let mut last_entry = None;
     for segment in segments {
-        at = match segment {
+        match segment {
             Segment::Key(key) => {
-                let entry = at.0.entry(key)?;
-                (&entry.node, Some(entry))
+                let entry = node.entry(key)?;
+                node = &entry.node;
+                last_entry = Some(entry);
             }
-            Segment::Item(index) => match &at.0.value {
-                Value::List(items) => (items.get(*index)?, None),
-                _ => return None,
-            },
-        };
+            Segment::Item(index) => {
+                node = node.list().get(*index)?;
+                last_entry = None;
+            }
+        }
     }
-    Some(at)
+    Some((node, last_entry))
 }
 
-/// Follows a path, to change its value.
+/// Finds the node at a path, for a caller that changes it.
 pub(crate) fn descend_mut<'a>(root: &'a mut Node, segments: &[Segment]) -> Option<&'a mut Node> {
     segments
         .iter()
@@ -294,7 +299,7 @@ pub(crate) fn descend_mut<'a>(root: &'a mut Node, segments: &[Segment]) -> Optio
         })
 }
 
-/// A path for people: `pipelines.orders.sinks.doris.config.fe[0]`.
+/// Formats a path for messages, such as `pipelines.orders.sinks.doris.config.fe[0]`.
 pub(crate) fn path_text(segments: &[Segment]) -> String {
     let mut out = String::new();
     for segment in segments {

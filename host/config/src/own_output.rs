@@ -12,7 +12,7 @@ use super::hints::{self, Hint};
 use super::node::Segment;
 use super::reach::Reach;
 
-/// The keys of a sink that writes to Kafka.
+/// The hint of a sink that writes to Kafka. Each field names a key of the sink's config.
 #[derive(Deserialize)]
 struct KafkaOutput {
     brokers: String,
@@ -24,6 +24,7 @@ impl Hint for KafkaOutput {
     const KEYWORD: &str = "x-weir-kafka-output";
 }
 
+/// Refuses each sink of a pipeline whose output the pipeline's own source would read.
 pub(super) fn check(
     draft: &mut Draft,
     at_pipeline: &[Segment],
@@ -31,13 +32,15 @@ pub(super) fn check(
     catalog: &dyn Catalog,
 ) {
     let at_sinks = under(at_pipeline, "sinks");
-    let sinks = keys(draft.node(&at_sinks))
+    // The path of each sink, and the words with which a message names it.
+    let mut sinks: Vec<_> = keys(draft.node(&at_sinks))
         .into_iter()
-        .map(|name| (under(&at_sinks, &name), format!("sink {name}")));
-    let sinks = Vec::from_iter(sinks.chain([(
+        .map(|name| (under(&at_sinks, &name), format!("sink {name}")))
+        .collect();
+    sinks.push((
         under(at_pipeline, "dead_letter"),
         "the dead-letter sink".to_owned(),
-    )]));
+    ));
     let has_steps = !draft.items(&under(at_pipeline, "steps")).is_empty();
     match source {
         Some(SourceConfig::Kafka(source)) => check_topics(draft, sinks, source, has_steps, catalog),
@@ -46,7 +49,8 @@ pub(super) fn check(
     }
 }
 
-/// A sink for files or objects makes its names from the keys of the SDK's file sinks.
+/// Refuses each sink whose files or objects the source would read. The check assumes that the sink
+/// names its files from the same config keys as the SDK's file sinks.
 fn check_files(
     draft: &mut Draft,
     sinks: Vec<(Vec<Segment>, String)>,
@@ -101,42 +105,38 @@ fn check_files(
     }
 }
 
-/// A name that the sink could give. Each date or field in its prefix becomes `0`.
+/// Builds a file name that a sink with this config could write. Each date or field placeholder in
+/// its `prefix` becomes `0`.
 fn sample_name(config: &Value, usual_extension: &str) -> String {
     let text = |key: &str| config.get(key).and_then(Value::as_str);
-    let (mut stem, mut letters) = (String::new(), text("prefix").unwrap_or("part").chars());
-    while let Some(letter) = letters.next() {
-        let last_of_placeholder = if letter == '%' {
-            letters.next()
-        } else {
-            (letter == '{')
-                .then(|| letters.find(|next| *next == '}'))
-                .flatten()
+    let mut stem = String::new();
+    let mut prefix = text("prefix").unwrap_or("part").chars();
+    while let Some(character) = prefix.next() {
+        let is_placeholder = match character {
+            '%' => prefix.next().is_some(),
+            '{' => prefix.any(|next| next == '}'),
+            _ => false,
         };
-        stem.push(if last_of_placeholder.is_some() {
-            '0'
-        } else {
-            letter
-        });
+        stem.push(if is_placeholder { '0' } else { character });
     }
     let is_parquet = text("format") == Some("parquet");
-    let compression = match text("compression").filter(|_| !is_parquet) {
+    let compression = match text("compression") {
+        _ if is_parquet => "",
         Some("gzip") => ".gz",
         Some("zstd") => ".zst",
         _ => "",
     };
-    format!(
-        "{stem}-LABEL.{}{compression}",
-        text("extension").unwrap_or(if is_parquet {
-            "parquet"
-        } else {
-            usual_extension
-        })
-    )
+    let default_extension = if is_parquet {
+        "parquet"
+    } else {
+        usual_extension
+    };
+    let extension = text("extension").unwrap_or(default_extension);
+    format!("{stem}-LABEL.{extension}{compression}")
 }
 
-/// Tells the source of each Kafka sink, so that it can also compare the addresses that its brokers
-/// advertise.
+/// Refuses each Kafka sink whose topic the source would read. It also registers these sinks with
+/// the source, which can later compare them with the addresses that its brokers advertise.
 fn check_topics(
     draft: &mut Draft,
     sinks: Vec<(Vec<Segment>, String)>,
@@ -162,13 +162,16 @@ fn check_topics(
         let lists = [config(brokers), sink.pointer("/grant/tcp")]
             .into_iter()
             .filter_map(|list| list?.as_array());
+        // A step can change the field that holds the topic, so the field then proves nothing.
+        let topic_field = if has_steps {
+            None
+        } else {
+            topic_field.and_then(config).and_then(text)
+        };
         let output = Output {
             sink: name,
             topic: config(topic).and_then(text),
-            topic_field: topic_field
-                .and_then(config)
-                .and_then(text)
-                .filter(|_| !has_steps),
+            topic_field,
             brokers: lists.flatten().filter_map(text).collect(),
         };
         if let Some(found) = source.add_output(output) {

@@ -9,38 +9,41 @@ use weir_records::secrets::{self, is_secret_name};
 
 use super::node::{Node, Origin, Value};
 
-/// The keys of these mappings are names of fields, and their values are no passwords.
+/// The mappings whose keys are names of record fields. A key such as `token` in them does not hold
+/// a password.
 const FIELD_MAPS: [&str; 5] = ["columns", "metadata", "rows", "tests", "types"];
-/// A shorter text is hidden only inside a connection string. Elsewhere it would match ordinary
-/// words, ports and counts.
+/// The minimum length of a password that is hidden everywhere. A shorter one is hidden only inside
+/// a connection string, because elsewhere it would match ordinary words, ports and counts.
 const MIN_BYTES: usize = 6;
 
-/// Hides all passwords of a file from now on.
+/// Registers all passwords of a file, so that this process hides them in every later message.
 pub(super) fn register(root: &Node) {
     let mut found = Found::default();
     found.visit("", root);
-    // With `user: postgres` and `password: postgres`, a mask for the user would reveal the
-    // password.
+    // A password that equals a public word is not hidden. With `user: postgres` and
+    // `password: postgres`, masking the user's name would reveal the password.
     let is_public = |secret: &str| {
         secret.bytes().all(|byte| byte.is_ascii_alphabetic()) && found.public.contains(secret)
     };
-    found
-        .secrets
-        .iter()
-        .filter(|secret| !is_public(secret))
-        .for_each(|secret| add(secret));
+    for secret in &found.secrets {
+        if !is_public(secret) {
+            add(secret);
+        }
+    }
 }
 
-/// Hides one password from now on. A plugin's log shows a text of several lines line by line.
+/// Registers one password, so that this process hides it in every later message. Each line is
+/// registered separately, because a plugin's log prints a multi-line text line by line.
 pub(super) fn add(secret: &str) {
-    secret
-        .lines()
-        .map(str::trim)
-        .filter(|line| line.len() >= MIN_BYTES)
-        .for_each(|line| secrets::add("", line, ""));
+    for line in secret.lines().map(str::trim) {
+        if line.len() >= MIN_BYTES {
+            secrets::add("", line, "");
+        }
+    }
 }
 
-/// The keys below a node that hold a password itself. The node's variables are not replaced yet.
+/// Finds the keys below `node` whose password is written in the file itself. `key` is the node's
+/// own key, and the node's variables must not be expanded yet.
 pub(super) fn literals(key: &str, node: &Node) -> BTreeSet<String> {
     match &node.value {
         _ if FIELD_MAPS.contains(&key) || ["filter", "map"].contains(&key) => BTreeSet::new(),
@@ -54,7 +57,7 @@ pub(super) fn literals(key: &str, node: &Node) -> BTreeSet<String> {
     }
 }
 
-/// Whether a key's text holds a password, and not a variable in its place.
+/// Whether `text`, the value of `key`, contains a literal password rather than a variable for one.
 pub fn is_literal(key: &str, text: &str) -> bool {
     let mut places = in_urls(text)
         .into_iter()
@@ -66,10 +69,11 @@ pub fn is_literal(key: &str, text: &str) -> bool {
     })
 }
 
+/// Collects the passwords of a tree, and the words that are certainly not secret.
 #[derive(Default)]
 struct Found {
     secrets: BTreeSet<String>,
-    /// The names that the file shows openly.
+    /// The keys and values that the file shows openly, such as user names.
     public: BTreeSet<String>,
 }
 
@@ -79,17 +83,19 @@ impl Found {
             Value::Map(entries) => {
                 for entry in entries {
                     self.public.insert(entry.key.clone());
-                    self.visit(
-                        if FIELD_MAPS.contains(&key) {
-                            key
-                        } else {
-                            &entry.key
-                        },
-                        &entry.node,
-                    );
+                    let inner_key = if FIELD_MAPS.contains(&key) {
+                        key
+                    } else {
+                        &entry.key
+                    };
+                    self.visit(inner_key, &entry.node);
                 }
             }
-            Value::List(items) => items.iter().for_each(|item| self.visit(key, item)),
+            Value::List(items) => {
+                for item in items {
+                    self.visit(key, item);
+                }
+            }
             Value::Text(text) => {
                 let is_secret = is_secret_name(key);
                 self.text(&text.text, is_secret);
@@ -116,6 +122,7 @@ impl Found {
         }
     }
 
+    /// Collects the passwords inside a connection string, and the whole text if `is_secret` is set.
     fn text(&mut self, text: &str, is_secret: bool) {
         if is_secret {
             self.secrets.insert(text.to_owned());
@@ -125,21 +132,21 @@ impl Found {
             else {
                 continue;
             };
-            let is_url = before.ends_with(':');
-            secrets::add(
-                if is_url { ":" } else { "=" },
-                password,
-                if is_url { "@" } else { "" },
-            );
-            // The scheme, the user, or the name of the parameter.
+            if before.ends_with(':') {
+                secrets::add(":", password, "@");
+            } else {
+                secrets::add("=", password, "");
+            }
+            // The words just before a password are public: the scheme, the user, or the name of the
+            // parameter.
             self.public.extend(
                 before
                     .rsplit([':', '/', '=', ' ', '&', '?', ';'])
                     .take(5)
                     .map(str::to_owned),
             );
-            // A parser of URLs ends the password at these marks, and may quote a piece as a host or
-            // a path.
+            // A URL parser ends the password at these characters, and its error may quote a piece
+            // of the password as a host or a path.
             let pieces = password.split(['/', '?', '#', '@', ':']).chain([password]);
             self.secrets.extend(pieces.flat_map(|piece| {
                 [
@@ -152,7 +159,7 @@ impl Found {
 }
 
 /// Masks the passwords and the values of `headers` in the text of a file byte for byte, so that
-/// offsets stay valid. It needs no valid YAML. Variables stay as they are written.
+/// offsets stay valid. The text need not be valid YAML. Variables stay as they are written.
 pub(super) fn masked(file: &str) -> String {
     let mut masked = file.to_owned();
     for place in in_urls(file)
@@ -171,8 +178,9 @@ pub(super) fn masked(file: &str) -> String {
     masked
 }
 
-/// The password of each `scheme://user:password@host`, and of a `user:password@host` without a
-/// scheme. People forget to encode a password, so it reaches up to the last `@`.
+/// Finds the byte range of the password in each `scheme://user:password@host`, and in each
+/// `user:password@host` without a scheme. People forget to percent-encode a password, so the range
+/// extends to the last `@`.
 fn in_urls(text: &str) -> Vec<Range<usize>> {
     let mut places = Vec::new();
     let mut from = 0;
@@ -201,20 +209,19 @@ fn in_urls(text: &str) -> Vec<Range<usize>> {
                 .next()
                 .and_then(|host| host.rfind('@'))
                 .unwrap_or_default();
-        // An `@` in the query belongs to a URL whose password is found already.
-        places.extend(
-            text.get(start..end)
-                .filter(|_| start >= from)
-                .and_then(|login| login.find(':'))
-                .map(|colon| start + colon + 1..end),
-        );
+        // If the URL starts before `from`, this `@` is in its query, and its password is known.
+        if start >= from
+            && let Some(colon) = text.get(start..end).and_then(|login| login.find(':'))
+        {
+            places.push(start + colon + 1..end);
+        }
         from = end + 1;
     }
     places
 }
 
-/// The path and the query of each key `url` with HTTP. The address of a webhook is often its
-/// secret.
+/// Finds the byte range of the path and the query in each HTTP URL under a key `url`. The URL of a
+/// webhook is often its secret.
 fn url_paths(file: &str) -> impl Iterator<Item = Range<usize>> {
     file.match_indices("url").filter_map(|(at, key)| {
         let value = file
@@ -225,15 +232,15 @@ fn url_paths(file: &str) -> impl Iterator<Item = Range<usize>> {
         let rest = value
             .strip_prefix("https://")
             .or_else(|| value.strip_prefix("http://"))?;
-        let (start, url) = (
-            file.len() - rest.len(),
-            rest.get(..url_length(rest))?
-                .trim_end_matches([' ', '}', '\'']),
-        );
+        let start = file.len() - rest.len();
+        let url = rest
+            .get(..url_length(rest))?
+            .trim_end_matches([' ', '}', '\'']);
         Some(start + url.find(['/', '?'])? + 1..start + url.len())
     })
 }
 
+/// The length of the URL at the start of `text`, up to the YAML syntax that ends a value.
 fn url_length(text: &str) -> usize {
     ["\"", "\n", ", ", " #"]
         .iter()
@@ -242,12 +249,16 @@ fn url_length(text: &str) -> usize {
         .unwrap_or(text.len())
 }
 
-/// The mapping after each key `headers`: up to its closing brace, or else the lines that are
-/// indented further.
+/// Finds the byte range of the mapping after each key `headers`. The mapping ends at its closing
+/// brace, or else with the last line that is indented further than the key.
 fn header_maps(file: &str) -> Vec<Range<usize>> {
     let map = |(at, key): (usize, &str)| {
-        let (before, start) = (file.get(..at)?, at + key.len());
-        let rest = file.get(start..).filter(|_| !before.ends_with('_'))?;
+        let before = file.get(..at)?;
+        if before.ends_with('_') {
+            return None;
+        }
+        let start = at + key.len();
+        let rest = file.get(start..)?;
         let length = if rest.trim_start().starts_with('{') {
             let mut depth = 0;
             let closes = |letter: char| {
@@ -271,8 +282,9 @@ fn header_maps(file: &str) -> Vec<Range<usize>> {
     file.match_indices("headers:").filter_map(map).collect()
 }
 
-/// The value after each secret name and one of the `marks`, as in `password=x` or `token: "x"`. In
-/// `secret_maps`, every key is a secret name.
+/// Finds the byte range of each value that follows a secret name and one of the separators in
+/// `marks`, as in `password=x` or `token: "x"`. Inside the ranges of `secret_maps`, every key
+/// counts as a secret name.
 fn after_names(text: &str, marks: &str, secret_maps: &[Range<usize>]) -> Vec<Range<usize>> {
     let value = |(at, mark): (usize, &str)| {
         let name = text.get(..at)?.trim_end_matches([' ', '"', '\'']);
@@ -308,7 +320,7 @@ fn after_names(text: &str, marks: &str, secret_maps: &[Range<usize>]) -> Vec<Ran
                     .unwrap_or(value.len()),
             ),
         };
-        // curl takes a login as `user:password`.
+        // The value of `user` can be `name:password`, as in curl. Only the password is secret.
         let user = if name == "user" {
             text.get(start..start + length)
                 .filter(|login| !login.contains("${"))?

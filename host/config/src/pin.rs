@@ -1,4 +1,4 @@
-//! `sha256` pins a plugin to one file.
+//! Checks the key `sha256`, which pins a sink or a step to one exact plugin file.
 
 use weir_protocol::Hash;
 
@@ -6,7 +6,7 @@ use super::check::{Draft, under};
 use super::node::Segment;
 use crate::codes;
 
-/// Reads a digest as registries and checksum tools print it.
+/// Parses a SHA-256 digest as registries and checksum tools print it, with or without `sha256:`.
 pub fn parse(text: &str) -> Result<Hash, &'static str> {
     text.trim()
         .trim_start_matches("sha256:")
@@ -15,7 +15,8 @@ pub fn parse(text: &str) -> Result<Hash, &'static str> {
         .map_err(|_| "a SHA-256 has 64 hexadecimal digits")
 }
 
-/// `None` if the entry at `at` pins another file.
+/// Compares the `sha256` of the sink or step at `at` with `found`, the digest of the plugin's file.
+/// Reports an error and returns `None` if the key is invalid or pins another file.
 pub(super) fn check(draft: &mut Draft, at: &[Segment], plugin: &str, found: Hash) -> Option<()> {
     let Some(text) = draft.field::<Option<String>>(at, "sha256", None)? else {
         return Some(());

@@ -1,5 +1,6 @@
-//! The keys of the file. These types generate its JSON Schema, which drives validation and the
-//! reference page. Add a new key here, then copy it into the checked config in `check` or `sinks`.
+//! Defines the keys of the configuration file. These types generate the file's JSON Schema, which
+//! drives validation and the reference page, so their doc comments are text for users. Add a new
+//! key here, then copy it into the checked config in `check`, `pipeline` or `sinks`.
 //!
 //! Types with `Deserialize` are read whole. The others only supply a schema. They are read key by
 //! key, so that an error in one key does not hide an error in the next.
@@ -223,7 +224,7 @@ pub(crate) struct Checkpoint {
 
 impl Default for Checkpoint {
     fn default() -> Self {
-        // Doris before version 4 ends a load at 10 GiB, so a larger epoch could never pass.
+        // Doris before version 4 limits a load to 10 GiB, so a larger epoch could never be loaded.
         Self {
             interval: Time(std::time::Duration::from_secs(5)),
             records: None,
@@ -494,7 +495,7 @@ pub(crate) struct SinkLimits {
     pub call: Option<Time>,
 }
 
-/// The plugin folder if the file names none.
+/// The plugin folder that is used if the configuration has no key `plugins`.
 pub const DEFAULT_PLUGINS: &str = "./plugins";
 
 pub(super) fn default_ledger() -> String {
@@ -529,7 +530,8 @@ fn yes() -> bool {
     true
 }
 
-/// Must match the checks of `PipelineId` and `SinkId` in weir-protocol.
+/// The pattern for the name of a pipeline or a sink. It must match the checks of `PipelineId` and
+/// `SinkId` in weir-protocol.
 const NAME: &str = "^[a-z0-9][a-z0-9_-]{0,62}$";
 
 fn name_schema() -> serde_json::Value {

@@ -1,6 +1,8 @@
-//! The servers and the folder that a sink's config names. A built-in sink without `grant` gets
-//! exactly those. For any other sink they only improve messages, because its schema could name
-//! anything.
+//! Finds the servers, the secret files and the folder that a sink's config names, with the help of
+//! the hint `x-weir-reach`.
+//!
+//! A built-in sink without a `grant` key is granted exactly these resources. For any other sink
+//! they only improve error messages, because its schema could name anything.
 
 use std::path::{Component, Path, PathBuf};
 
@@ -12,15 +14,22 @@ use weir_engine::{Grants, HostPort};
 use super::example::flow;
 use super::hints::Hint;
 
-/// The lists hold JSON pointers into the config. wit/README.md describes each field.
+/// The hint `x-weir-reach`, which says where a sink's config names the resources that the sink
+/// needs. wit/README.md describes each field.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub struct Reach {
+    /// JSON Pointers to the URLs of HTTP servers in the config.
     http: Vec<String>,
+    /// JSON Pointers to the addresses of TCP servers in the config.
     tcp: Vec<String>,
+    /// JSON Pointers to the paths of secret files in the config.
     files: Vec<String>,
+    /// The config key that holds the sink's folder.
     pub folder: Option<String>,
+    /// The default port of a sink whose config names a database with `url`, `host` and `port`.
     database_port: Option<u16>,
+    /// Whether the config names an S3 bucket.
     bucket: bool,
 }
 
@@ -28,32 +37,40 @@ impl Hint for Reach {
     const KEYWORD: &str = "x-weir-reach";
 }
 
-/// An address that is no exact host and port is left out. The sink refuses it.
+/// The servers, secret files and folder that one sink's config names. An address that is not an
+/// exact host and port is left out, and the sink itself refuses it.
 #[derive(Default)]
 pub struct Named {
     http: Vec<HostPort>,
     tcp: Vec<HostPort>,
-    /// Files with secrets.
+    /// The paths of the files from which the sink reads secrets.
     pub(super) files: Vec<String>,
-    /// The plugin's path, and the written one.
+    /// The sink's folder: first its path inside the plugin, then its path as written in the config.
     pub folder: Option<(String, String)>,
 }
 
 impl Reach {
-    /// The HTTP servers of the target itself, without those of a login.
+    /// The HTTP servers of the target itself, without those that only serve authentication.
     pub fn http_servers(&self, config: &Value) -> Vec<HostPort> {
-        let Named { http, tcp, .. } = self.named(config);
-        http.into_iter()
-            .filter(|_| tcp.is_empty())
-            .take(if self.bucket { 1 } else { usize::MAX })
-            .collect()
+        let Named { mut http, tcp, .. } = self.named(config);
+        // A sink that reaches its target over TCP uses HTTP only to authenticate.
+        if !tcp.is_empty() {
+            return Vec::new();
+        }
+        // A bucket's own server comes first, and the others provide credentials.
+        if self.bucket {
+            http.truncate(1);
+        }
+        http
     }
 
+    /// The S3 bucket that a sink's config names, if the hint declares one and its keys are valid.
     pub(super) fn bucket_of(&self, config: &Value) -> Option<weir_s3::Bucket> {
-        let keys = ["url", "region", "endpoint", "bucket_in_host", "credentials"]
+        if !self.bucket {
+            return None;
+        }
+        let keys: Value = ["url", "region", "endpoint", "bucket_in_host", "credentials"]
             .into_iter()
-            .filter(|_| self.bucket);
-        let keys: Value = keys
             .filter_map(|key| Some((key, config.get(key)?.clone())))
             .collect();
         serde_json::from_value::<weir_s3::Config>(keys)
@@ -62,6 +79,7 @@ impl Reach {
             .ok()
     }
 
+    /// Collects the resources that a sink's config names at the keys of this hint.
     pub fn named(&self, config: &Value) -> Named {
         let at = |pointers: &[String]| {
             pointers
@@ -101,7 +119,8 @@ impl Reach {
 }
 
 impl Named {
-    /// Without the folder. Relative paths start at `base`.
+    /// The grants for these servers and files. The caller adds the folder, once it has checked that
+    /// the folder exists. Relative paths start at `base`.
     pub(super) fn implied(&self, base: &Path) -> Grants {
         let files = self
             .files
@@ -121,8 +140,8 @@ impl Named {
         }
     }
 
-    /// Whether the grants surely admit none of its servers. A grant for TCP can be a pattern, so
-    /// only its port counts.
+    /// Whether `grants` certainly admit none of the named HTTP servers, or none of the named TCP
+    /// servers. A TCP grant can be a pattern, so only its port is compared.
     pub fn is_outside(&self, grants: &Grants) -> bool {
         let has_port = |address: &HostPort| {
             grants
@@ -130,15 +149,14 @@ impl Named {
                 .iter()
                 .any(|grant| grant.covers_port(address.port))
         };
-        !(self.http.is_empty()
-            || self
-                .http
-                .iter()
-                .any(|address| grants.http.contains(address)))
-            || !(self.tcp.is_empty() || self.tcp.iter().any(has_port))
+        let has_http_grant = |address: &HostPort| grants.http.contains(address);
+        let misses_http = !self.http.is_empty() && !self.http.iter().any(has_http_grant);
+        let misses_tcp = !self.tcp.is_empty() && !self.tcp.iter().any(has_port);
+        misses_http || misses_tcp
     }
 
-    /// What [`Named::implied`] gives, for people.
+    /// Describes the implied grants for the user: a `grant:` line, followed by a YAML comment for
+    /// each secret file.
     pub(super) fn shown(mut self) -> Option<String> {
         let files: String = std::mem::take(&mut self.files)
             .iter()
@@ -147,7 +165,7 @@ impl Named {
         Some(self.line()? + &files)
     }
 
-    /// The line that grants all of it.
+    /// Builds the line `grant: { … }` that grants all these resources. `None` if there are none.
     pub fn line(&self) -> Option<String> {
         let list = |addresses: &[HostPort]| {
             addresses
@@ -178,13 +196,15 @@ impl Named {
         let mut parts: Vec<_> = servers
             .map(|(key, addresses)| format!("{key}: [{}]", list(addresses)))
             .collect();
-        parts.extend((!folders.is_empty()).then(|| format!("folders: {}", flow(&folders.into()))));
+        if !folders.is_empty() {
+            parts.push(format!("folders: {}", flow(&folders.into())));
+        }
         (!parts.is_empty()).then(|| format!("grant: {{ {} }}", parts.join(", ")))
     }
 }
 
-/// `./out` becomes `/out`. That is the target's name, so it must not depend on where the project
-/// lies.
+/// Derives a folder's path inside the plugin from its path in the config: `./out` becomes `/out`.
+/// The result is also the target's name, so it must not depend on where the project is stored.
 fn guest_path(written: &str) -> String {
     let names = Path::new(written)
         .components()
@@ -199,6 +219,7 @@ fn server_of(url: &str) -> Option<HostPort> {
         .ok()
 }
 
+/// The strings in a value that is one string, or a list or a mapping of strings.
 fn texts(value: &Value) -> Vec<&str> {
     match value {
         Value::Array(all) => all.iter().filter_map(Value::as_str).collect(),
@@ -207,31 +228,21 @@ fn texts(value: &Value) -> Vec<&str> {
     }
 }
 
-/// A key wins over a parameter of `url`, and that over its authority.
+/// Finds a database's `host:port` in a sink's config. The keys `host` and `port` take precedence
+/// over the query parameters of `url`, and those take precedence over the URL's own host and port.
 fn database_address(config: &Value, usual_port: u16) -> Option<String> {
     let url = config
         .get("url")
         .and_then(Value::as_str)
         .and_then(|url| Url::parse(url.trim().trim_start_matches("jdbc:")).ok());
-    let given = |key: &str| {
-        let own = config
-            .get(key)
-            .filter(|value| !value.is_null())
-            .map(|value| {
-                value
-                    .as_str()
-                    .map_or_else(|| value.to_string(), str::to_owned)
-            });
-        own.or_else(|| {
-            Some(
-                url.as_ref()?
-                    .query_pairs()
-                    .filter(|(name, _)| name == key)
-                    .last()?
-                    .1
-                    .into_owned(),
-            )
-        })
+    let given = |key: &str| match config.get(key) {
+        Some(Value::String(text)) => Some(text.clone()),
+        Some(Value::Null) | None => {
+            let parameters = url.as_ref()?.query_pairs();
+            let (_, value) = parameters.filter(|(name, _)| name == key).last()?;
+            Some(value.into_owned())
+        }
+        Some(other) => Some(other.to_string()),
     };
     let host = given("host").or_else(|| Some(url.as_ref()?.host_str()?.to_owned()))?;
     let port = given("port").unwrap_or_else(|| {

@@ -14,7 +14,7 @@ use super::schema::file_schema;
 const BEGINNING: &str = include_str!("reference.md");
 const WIDTH: usize = 100;
 
-/// The whole page.
+/// Generates the whole text of `docs/configuration.md`.
 pub fn markdown() -> String {
     let schema = file_schema();
     let mut page = Page {
@@ -31,10 +31,11 @@ pub fn markdown() -> String {
     page.out
 }
 
+/// The reference page while it is being written.
 struct Page<'s> {
     schema: &'s Json,
     out: String,
-    /// The mappings that have a section, with its title.
+    /// The schemas of the mappings that already have a section, each with that section's title.
     sections: Vec<(&'s Json, String)>,
 }
 
@@ -66,14 +67,10 @@ impl<'s> Page<'s> {
             .flatten()
             .filter_map(Json::as_str)
             .collect();
-        let mut inner = Vec::new();
+        let mut nested = Vec::new();
         let mut explanations = String::new();
-        for (key, property) in object
-            .get("properties")
-            .and_then(Json::as_object)
-            .into_iter()
-            .flatten()
-        {
+        let properties = object.get("properties").and_then(Json::as_object);
+        for (key, property) in properties.into_iter().flatten() {
             let resolved = self.resolve(property);
             let default = match property.get("default").or_else(|| resolved.get("default")) {
                 // A nested mapping lists its defaults in its own table.
@@ -94,53 +91,60 @@ impl<'s> Page<'s> {
             );
             let item = format!("* `{key}`: {about} {}", self.examples(property));
             let _ = writeln!(explanations, "{}", wrap(&item, "  "));
-            let below = if path.is_empty() {
-                key.clone()
-            } else {
-                format!("{path}.{key}")
-            };
-            let entries = [("additionalProperties", ".<name>"), ("items", "[]")];
-            let entries = entries.iter().filter_map(|(key, each)| {
-                Some((format!("{below}{each}"), self.resolve(resolved.get(key)?)))
-            });
-            inner.extend(
-                [(below.clone(), resolved)]
-                    .into_iter()
-                    .chain(entries)
-                    .filter(|(_, object)| object.get("properties").is_some()),
-            );
+            nested.extend(self.nested_mappings(path, key, resolved));
         }
         let _ = write!(self.out, "\n{explanations}");
-        for (path, object) in inner {
+        for (path, object) in nested {
             self.object(&path, object);
         }
     }
 
-    /// The type of a value, short enough for a table cell.
+    /// The mappings below one key that need their own section, each with its path: the key's value
+    /// itself, its values by name, or its list items.
+    fn nested_mappings(
+        &self,
+        parent: &str,
+        key: &str,
+        schema: &'s Json,
+    ) -> Vec<(String, &'s Json)> {
+        let path = if parent.is_empty() {
+            key.to_owned()
+        } else {
+            format!("{parent}.{key}")
+        };
+        let mut mappings = vec![(path.clone(), schema)];
+        for (keyword, suffix) in [("additionalProperties", ".<name>"), ("items", "[]")] {
+            if let Some(inner) = schema.get(keyword) {
+                mappings.push((format!("{path}{suffix}"), self.resolve(inner)));
+            }
+        }
+        mappings.retain(|(_, mapping)| mapping.get("properties").is_some());
+        mappings
+    }
+
+    /// Describes the type of a key's value, briefly enough for a table cell.
     fn value(&self, property: &'s Json) -> String {
         let resolved = self.resolve(property);
         if let Some(options) = self.options(resolved) {
             return options.join(", ");
         }
-        match resolved
-            .get("title")
-            .and_then(Json::as_str)
-            .filter(|_| resolved.get("properties").is_none())
-        {
-            Some(title) => title.to_owned(),
-            None => self.kind(resolved),
+        match resolved.get("title").and_then(Json::as_str) {
+            Some(title) if resolved.get("properties").is_none() => title.to_owned(),
+            _ => self.kind(resolved),
         }
     }
 
     /// A sentence with a key's examples, or an empty string.
     fn examples(&self, property: &'s Json) -> String {
-        // The page's beginning shows how to write these types. Their examples do not fit the range
-        // of every key.
+        // The general examples of times, sizes and counts are omitted, because they do not fit the
+        // range of every key. The page's introduction shows how to write these types.
         let common = [schema_for!(Time), schema_for!(Size), schema_for!(Count)];
         let all = property
             .get("examples")
             .or_else(|| self.resolve(property).get("examples"));
-        let all = all.filter(|_| common.iter().all(|schema| schema.get("examples") != all));
+        if common.iter().any(|schema| schema.get("examples") == all) {
+            return String::new();
+        }
         let all: Vec<String> = all
             .and_then(Json::as_array)
             .into_iter()
@@ -154,7 +158,7 @@ impl<'s> Page<'s> {
         }
     }
 
-    /// The allowed words of an enum.
+    /// The allowed words of an enum's schema, each in backticks. `None` for any other schema.
     fn options(&self, schema: &Json) -> Option<Vec<String>> {
         if let Some(all) = schema.get("enum").and_then(Json::as_array) {
             return Some(
@@ -225,7 +229,8 @@ fn code(value: &Json) -> String {
     format!("`{}`", flow(value))
 }
 
-/// Wraps at [`WIDTH`] columns, but never inside a code span. Later lines begin with `indent`.
+/// Wraps Markdown at 100 columns, but never inside a code span. Every line after the first begins
+/// with `indent`.
 pub fn wrap(text: &str, indent: &str) -> String {
     let mut in_code = false;
     let words = text.split(|letter: char| {

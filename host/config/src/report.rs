@@ -1,4 +1,5 @@
-//! Configuration errors, each with its location and a fix.
+//! Collects the errors of a configuration, each with its location and a fix, and formats them for a
+//! log, a terminal or JSON.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -14,20 +15,21 @@ use super::passwords::masked;
 /// One error in a configuration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ConfigError {
-    /// `weir explain <code>` describes it.
+    /// The error code, which `weir explain` describes.
     pub code: Code,
     /// The problem, in one sentence.
     pub message: String,
-    /// How to fix it.
+    /// What the user can do to fix the problem.
     pub help: String,
-    /// Where in the file; absent where the file itself could not be read.
+    /// Where in the file the error is. `None` for an error without a location, such as an
+    /// unreadable file.
     #[serde(flatten)]
-    pub place: Option<Place>,
+    pub(crate) place: Option<Place>,
     /// The path of keys to the value, such as `pipelines.orders.lanes`; empty for the file itself.
     pub path: String,
 }
 
-/// All errors of a file, in file order. Never empty.
+/// All errors of a configuration file, in file order. There is at least one.
 #[derive(Clone, Debug)]
 pub struct Report {
     file: PathBuf,
@@ -36,16 +38,15 @@ pub struct Report {
 }
 
 impl Report {
-    pub fn new(file: &Path, text: &str, mut errors: Vec<ConfigError>) -> Self {
+    /// Sorts the errors, removes duplicates, and masks the passwords in `text`, the file's
+    /// contents.
+    pub(crate) fn new(file: &Path, text: &str, mut errors: Vec<ConfigError>) -> Self {
         errors.sort_by(|a, b| {
-            (a.place, &a.path, a.code.text, &a.message).cmp(&(
-                b.place,
-                &b.path,
-                b.code.text,
-                &b.message,
-            ))
+            let a_key = (a.place, &a.path, a.code.text, &a.message);
+            let b_key = (b.place, &b.path, b.code.text, &b.message);
+            a_key.cmp(&b_key)
         });
-        // The copies of a pipeline with `each` have the same mistakes at the same places.
+        // The copies of a pipeline with `each` have the same errors at the same locations.
         let mut seen = BTreeSet::new();
         errors.retain(|error| {
             seen.insert((
@@ -55,9 +56,9 @@ impl Report {
                 error.help.clone(),
             ))
         });
-        errors
-            .iter_mut()
-            .for_each(|error| error.path = masked(&error.path));
+        for error in &mut errors {
+            error.path = masked(&error.path);
+        }
         Self {
             file: file.to_owned(),
             text: masked(text),
@@ -99,16 +100,11 @@ impl Report {
             .with_language("yaml");
         let mut out = String::new();
         for error in &self.errors {
-            if handler
-                .render_report(
-                    &mut out,
-                    &Shown {
-                        error,
-                        source: &source,
-                    },
-                )
-                .is_err()
-            {
+            let diagnostic = Shown {
+                error,
+                source: &source,
+            };
+            if handler.render_report(&mut out, &diagnostic).is_err() {
                 // Rendering into a string fails only if a span lies outside the text; the plain
                 // form needs no span.
                 return self.plain();
@@ -135,7 +131,7 @@ impl Report {
     }
 }
 
-/// An error beside its file, as miette wants it.
+/// An error together with the text of its file, in the form that miette renders.
 #[derive(Debug)]
 struct Shown<'a> {
     error: &'a ConfigError,

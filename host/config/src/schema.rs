@@ -12,19 +12,20 @@ use super::report::ConfigError;
 use crate::codes;
 
 /// The JSON Schema of the whole file, draft 2020-12.
-pub fn file_schema() -> Json {
+pub(crate) fn file_schema() -> Json {
     schemars::schema_for!(raw::File).to_value()
 }
 
+/// Whose schema a value is validated against. This decides the code and the wording of errors.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Owner<'a> {
-    /// The file's own.
+    /// The schema is Weir's own, for the whole file.
     File,
-    /// A plugin's, for a sink's config.
+    /// The schema belongs to the plugin with this name, and describes its `config`.
     Plugin(&'a str),
 }
 
-/// A schema ready to be used.
+/// A JSON Schema together with its compiled validator.
 pub(crate) struct Schema<'a> {
     schema: &'a Json,
     validator: Validator,
@@ -52,7 +53,8 @@ impl<'a> Schema<'a> {
             .collect()
     }
 
-    /// Weighs the errors of the value at a JSON Pointer. A wrong type outweighs the others.
+    /// Scores how badly the value at a JSON Pointer below `root` violates this schema. A valid
+    /// value scores 0, and a wrong type scores far more than any other error.
     pub(crate) fn objections(&self, root: &Json, pointer: &str) -> usize {
         self.validator
             .iter_errors(root)
@@ -60,8 +62,9 @@ impl<'a> Schema<'a> {
             .sum()
     }
 
-    /// Validates the node at the path `at` below `root`, the root of the file. A variable's text
-    /// first becomes a number or a boolean, where the schema takes that and no string.
+    /// Validates the node at the path `at` below `root`, and returns its errors. `file` is the
+    /// configuration's text. Where the schema takes a number or a boolean but no string, a string
+    /// from a variable is first converted in the tree.
     pub(crate) fn check(
         &self,
         owner: Owner<'_>,
@@ -70,9 +73,10 @@ impl<'a> Schema<'a> {
         at: &[Segment],
     ) -> Vec<ConfigError> {
         if let Some(node) = descend_mut(root, at).filter(|node| node.holds_variables()) {
-            self.validator
-                .iter_errors(&node.to_json())
-                .for_each(|error| convert_variables(node, &error));
+            let json = node.to_json();
+            for error in self.validator.iter_errors(&json) {
+                convert_variables(node, &error);
+            }
         }
         let Some((node, _)) = descend(root, at) else {
             return Vec::new();
@@ -81,13 +85,15 @@ impl<'a> Schema<'a> {
         let mut found = Vec::new();
         for error in self.validator.iter_errors(&json) {
             for explained in explain(self.schema, &error, node, file) {
-                found.extend(place(explained, owner, root, at));
+                found.extend(locate_error(explained, owner, root, at));
             }
         }
         found
     }
 }
 
+/// Scores one error for the value at `pointer`: 1000 if that value has the wrong type, 1 for any
+/// other error in it or below it, and 0 for an error elsewhere.
 fn weigh(error: &ValidationError<'_>, pointer: &str) -> usize {
     match (
         error.kind(),
@@ -105,13 +111,14 @@ fn weigh(error: &ValidationError<'_>, pointer: &str) -> usize {
     }
 }
 
-/// Converts the variables that an error refuses for being text.
+/// If `error` refuses a string from a variable, and the schema wants the number or the boolean that
+/// the string spells, replaces the string with that value.
 fn convert_variables(root: &mut Node, error: &ValidationError<'_>) {
     if let Kind::AnyOf { context } | Kind::OneOfNotValid { context } = error.kind() {
-        return context
-            .iter()
-            .flatten()
-            .for_each(|error| convert_variables(root, error));
+        for error in context.iter().flatten() {
+            convert_variables(root, error);
+        }
+        return;
     }
     let Some(node) = descend_mut(root, &segments(error.instance_path())) else {
         return;
@@ -149,7 +156,7 @@ fn convert_variables(root: &mut Node, error: &ValidationError<'_>) {
     }
 }
 
-/// The segments of a location in a JSON document.
+/// Converts a path that the validator reports into a path through the YAML tree.
 pub(crate) fn segments(location: &jsonschema::paths::Location) -> Vec<Segment> {
     location
         .segments()
@@ -162,7 +169,7 @@ pub(crate) fn segments(location: &jsonschema::paths::Location) -> Vec<Segment> {
 
 /// Locates an error in the file. `None` if the value has a missing variable, which is already
 /// reported.
-fn place(
+fn locate_error(
     explained: Explained,
     owner: Owner<'_>,
     root: &Node,

@@ -1,11 +1,14 @@
-//! `source: kafka://BROKER,BROKER/TOPIC?KEY=VALUE`, the short form of a Kafka source.
+//! Expands `source: kafka://BROKER,BROKER/TOPIC?KEY=VALUE`, the short form of a Kafka source.
 
 use serde_json::{Value as Json, json};
 
 use super::node::{Entry, Node, Origin, Text, Value};
+use super::schema::file_schema;
+use super::yaml;
 
-/// Runs before variables are resolved, so their values cannot add a key. The schema refuses any
-/// other text.
+/// Replaces each pipeline's short source with its long form. This runs before variables are
+/// resolved, so that their values cannot add a key. Any other string stays, and the schema refuses
+/// it.
 pub(super) fn expand(root: &mut Node) {
     for pipeline in entries(root)
         .filter(|entry| entry.key == "pipelines")
@@ -19,15 +22,12 @@ pub(super) fn expand(root: &mut Node) {
     }
 }
 
-/// The long form of a source, as JSON.
+/// Converts a `kafka://` URL into the long form of its source, as JSON. Returns `None` for any
+/// other text.
 pub fn parse(short: &str) -> Option<Json> {
-    Some(
-        long_form(&super::yaml::parse(
-            &Json::from(short).to_string(),
-            &mut Vec::new(),
-        )?)?
-        .to_json(),
-    )
+    let quoted = Json::from(short).to_string();
+    let node = yaml::parse(&quoted, &mut Vec::new())?;
+    Some(long_form(&node)?.to_json())
 }
 
 fn entries(node: &mut Node) -> std::slice::IterMut<'_, Entry> {
@@ -39,7 +39,8 @@ fn entries(node: &mut Node) -> std::slice::IterMut<'_, Entry> {
 }
 
 fn long_form(short: &Node) -> Option<Node> {
-    let (url, place) = (short.text()?.text.strip_prefix("kafka://")?, short.place);
+    let url = short.text()?.text.strip_prefix("kafka://")?;
+    let place = short.place;
     let (path, query) = url.split_once('?').unwrap_or((url, ""));
     let (brokers, topics) = path.rsplit_once('/')?;
     let text = |text: &str| {
@@ -83,9 +84,10 @@ fn long_form(short: &Node) -> Option<Node> {
     })
 }
 
-/// The file's schema for an editor, which sees the short form.
+/// The JSON Schema of the configuration file for editors. Unlike the schema that Weir validates
+/// with, it also allows the short form of a source, which an editor sees unexpanded.
 pub fn editor_schema() -> Json {
-    let mut schema = super::file_schema();
+    let mut schema = file_schema();
     if let Some(source) = schema.pointer_mut("/$defs/Pipeline/properties/source") {
         *source = json!({ "anyOf": [source, { "type": "string", "pattern": "^kafka://.+/.+" }] });
     }

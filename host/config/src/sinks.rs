@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 use weir_engine::{Folder, Grants, Limits, Remedy};
-use weir_pipeline::letter_limits as dead_letters;
+use weir_pipeline::letter_limits;
 use weir_protocol::Delivery;
 use weir_records::Guarantee;
 use weir_sources::values::{Share, Size, Time};
@@ -20,12 +20,13 @@ use super::spelling::{list, nearest};
 use super::{DEAD_LETTER_SINK, SinkConfig, passwords, pin, raw};
 use crate::codes;
 
-/// Smallest `limits.memory`, in bytes: below it not even an empty plugin starts.
-pub(crate) const MIN_MEMORY_BYTES: u64 = 1024 * 1024;
+/// The smallest allowed `limits.memory`. With less, not even an empty plugin starts.
+const MIN_MEMORY_BYTES: u64 = 1024 * 1024;
 /// The longest `limits.call` that fits the contract's `call-limit-ms`.
 const MAX_CALL_MS: u128 = u32::MAX as u128;
 
-/// Reads one sink. `delivery` is `None` if it was invalid.
+/// Reads the sink at `at`, and checks it against its plugin. `delivery` is the pipeline's delivery
+/// guarantee, or `None` if that key has an error.
 pub(super) fn read(
     draft: &mut Draft,
     at: &[Segment],
@@ -50,8 +51,8 @@ pub(super) fn read(
     read_entry(draft, at, plugin.as_deref().zip(facts))
 }
 
-/// Reads a sink's keys other than `plugin`. Checks the grants and limits even if the plugin was
-/// invalid (`None`).
+/// Reads a sink's keys other than `plugin`. The argument `plugin` is the plugin's name and
+/// description, or `None` if it is unusable. The grants and the limits are checked even then.
 pub(super) fn read_entry(
     draft: &mut Draft,
     at: &[Segment],
@@ -60,45 +61,42 @@ pub(super) fn read_entry(
     let limits = read_limits(draft, &under(at, "limits"));
     let grants = read_grants(draft, &under(at, "grant"));
     let (plugin, facts) = plugin?;
-    let (at_config, reach) = (under(at, "config"), Reach::of(facts).unwrap_or_default());
-    let named = reach.named(
-        &draft
-            .node(&at_config)
-            .map(Node::to_json)
-            .unwrap_or_default(),
-    );
+    let at_config = under(at, "config");
+    let reach = Reach::of(facts).unwrap_or_default();
+    let config = draft.node(&at_config).map(Node::to_json);
+    let named = reach.named(&config.unwrap_or_default());
+    // A built-in sink without `grant` is granted the resources that its config names.
     let is_implied = facts.is_built_in() && draft.node(&under(at, "grant")).is_none();
     let mut grants = if is_implied {
         Some(named.implied(&draft.folder))
     } else {
         grants
     };
-    if let Some(grants) = grants.as_ref().filter(|_| !is_implied) {
-        refuse_missing_grants(draft, at, (plugin, facts), grants, &named);
+    if !is_implied && let Some(grants) = &grants {
+        refuse_missing_grants(draft, at, plugin, facts, grants, &named);
     }
-    let config_json = match reach
-        .folder
-        .zip(named.folder.clone())
-        .filter(|_| is_implied)
+    let config_json = if is_implied
+        && let Some(key) = reach.folder
+        && let Some((guest, written)) = named.folder.clone()
     {
-        None => read_config(draft, &at_config, plugin, facts.config_schema()),
-        Some((key, (guest, written))) => {
-            // The plugin gets its own path, while reloads compare the written one.
-            let at_folder = under(&at_config, &key);
-            draft.root.set_text(&at_folder, &guest);
-            let config_json = read_config(draft, &at_config, plugin, facts.config_schema());
-            draft.root.set_text(&at_folder, &written);
-            let folder = draft
-                .clean(&at_folder)
-                .then(|| read_folder(draft, &at_folder, guest, raw::FolderGrant::Path(written)));
-            grants.as_mut()?.folders.extend(folder.flatten());
-            config_json
-        }
+        // The plugin's config gets the folder's path inside the plugin. The tree gets the written
+        // path back afterwards, because a reload compares it.
+        let at_folder = under(&at_config, &key);
+        draft.root.set_text(&at_folder, &guest);
+        let config_json = read_config(draft, &at_config, plugin, facts.config_schema());
+        draft.root.set_text(&at_folder, &written);
+        let folder = if draft.clean(&at_folder) {
+            read_folder(draft, &at_folder, guest, raw::FolderGrant::Path(written))
+        } else {
+            None
+        };
+        grants.as_mut()?.folders.extend(folder);
+        config_json
+    } else {
+        read_config(draft, &at_config, plugin, facts.config_schema())
     };
-    let (set_aside, implied_grant) = (
-        draft.read_set_aside(at, plugin, facts),
-        named.shown().filter(|_| is_implied),
-    );
+    let set_aside = draft.read_set_aside(at, plugin, facts);
+    let implied_grant = if is_implied { named.shown() } else { None };
     Some(SinkConfig {
         plugin: plugin.to_owned(),
         config_json: config_json?,
@@ -109,13 +107,14 @@ pub(super) fn read_entry(
     })
 }
 
-/// Reads the optional dead-letter sink and its limits. The outer `None` means an error.
+/// Reads a pipeline's dead-letter sink and its limits. Returns `Some(None)` if the pipeline has
+/// none, and `None` after an error.
 pub(super) fn read_dead_letter(
     draft: &mut Draft,
     at_pipeline: &[Segment],
     delivery: Option<Delivery>,
     catalog: &dyn Catalog,
-) -> Option<Option<(SinkConfig, dead_letters::Limits)>> {
+) -> Option<Option<(SinkConfig, letter_limits::Limits)>> {
     let at_taken = under(&under(at_pipeline, "sinks"), DEAD_LETTER_SINK);
     if draft.node(&at_taken).is_some() {
         let message =
@@ -142,17 +141,18 @@ pub(super) fn read_dead_letter(
         );
     }
     let sink = read(draft, &at, delivery, catalog);
-    let limits = dead_letters::Limits {
+    let limits = letter_limits::Limits {
         stop_after: stop_after?.0,
         stop_at_share: share?.map(|share| share.0),
         window: window?.0,
         narrow_at_most: narrow_at_most?.0,
-        recent: dead_letters::Recent::default(),
+        recent: letter_limits::Recent::default(),
     };
     Some(Some((sink?, limits)))
 }
 
-/// Reports a plugin that the catalog lacks or could not load. `names` are the alternatives.
+/// Returns the plugin from the catalog's answer `found`, or reports that it is missing or could not
+/// be loaded. The error for a missing plugin suggests the available `names`.
 pub(super) fn usable<P>(
     draft: &mut Draft,
     at: &[Segment],
@@ -169,10 +169,7 @@ pub(super) fn usable<P>(
             &unusable.remedy,
         ),
         None => {
-            let shown = draft
-                .node(at)
-                .map(|node| node.shown(&draft.text))
-                .unwrap_or_default();
+            let shown = draft.shown(at);
             let help = match nearest(plugin, names.iter().map(String::as_str)) {
                 Some(near) => format!("write `{near}`"),
                 None if names.is_empty() => {
@@ -193,7 +190,7 @@ pub(super) fn usable<P>(
     }
 }
 
-/// The plugin's config as JSON, if its schema accepts it.
+/// Validates the `config` at `at` against its plugin's schema, and returns it as JSON text.
 pub(super) fn read_config(
     draft: &mut Draft,
     at: &[Segment],
@@ -201,8 +198,10 @@ pub(super) fn read_config(
     schema: &serde_json::Value,
 ) -> Option<String> {
     if !draft.node(at).is_none_or(Node::is_map) {
-        return None; // reported by the file's own schema
+        // The check against the file's own schema has reported the wrong type.
+        return None;
     }
+    // A plugin marks a secret key with `writeOnly`. Keys with a secret name are registered already.
     for entry in draft.node(at).map(Node::entries).unwrap_or_default() {
         let is_secret = schema
             .pointer(&format!("/properties/{}/writeOnly", entry.key))
@@ -250,23 +249,21 @@ pub(super) fn read_config(
     }
     let found = schema.check(Owner::Plugin(plugin), &draft.text, &mut draft.root, at);
     draft.errors.extend(found);
-    draft
-        .node(at)
-        .filter(|_| draft.clean(at))
-        .map(|node| node.to_json().to_string())
+    if !draft.clean(at) {
+        return None;
+    }
+    Some(draft.node(at)?.to_json().to_string())
 }
 
+/// Reads the memory and time limits of a sink's or a step's plugin.
 pub(super) fn read_limits(draft: &mut Draft, at: &[Segment]) -> Option<Limits> {
     let mut limits = Limits::default();
     let memory: Option<Option<Size>> = draft.field(at, "memory", None);
     let call: Option<Option<Time>> = draft.field(at, "call", None);
     if let Some(Some(Size(bytes))) = memory {
-        match usize::try_from(bytes)
-            .ok()
-            .filter(|_| bytes >= MIN_MEMORY_BYTES)
-        {
-            Some(bytes) => limits.memory_bytes = bytes,
-            None => {
+        match usize::try_from(bytes) {
+            Ok(memory_bytes) if bytes >= MIN_MEMORY_BYTES => limits.memory_bytes = memory_bytes,
+            _ => {
                 let message = "`memory` is too small for a plugin".to_owned();
                 draft.refuse::<()>(
                     &under(at, "memory"),
@@ -293,7 +290,8 @@ pub(super) fn read_limits(draft: &mut Draft, at: &[Segment]) -> Option<Limits> {
     draft.clean(at).then_some(limits)
 }
 
-fn read_grants(draft: &mut Draft, at: &[Segment]) -> Option<Grants> {
+/// Reads the mapping `grant` at `at`. Returns `None` if any of its keys has an error.
+pub(super) fn read_grants(draft: &mut Draft, at: &[Segment]) -> Option<Grants> {
     let grants = Grants {
         http: read_hosts(draft, &under(at, "http"), "`127.0.0.1:8030`"),
         tcp: read_hosts(
@@ -320,10 +318,7 @@ fn read_hosts<T: FromStr>(draft: &mut Draft, at: &[Segment], examples: &str) -> 
         match text.parse() {
             Ok(host) => hosts.push(host),
             Err(_) => {
-                let shown = draft
-                    .node(&at)
-                    .map(|node| node.shown(&draft.text))
-                    .unwrap_or_default();
+                let shown = draft.shown(&at);
                 let message = format!("{shown} is not a host and a port");
                 let help = format!("write `host:port` without scheme and path, such as {examples}");
                 draft.refuse::<()>(&at, codes::CONFIG_BAD_GRANT, message, &help);
@@ -362,6 +357,8 @@ fn read_env(draft: &mut Draft, at: &[Segment]) -> BTreeMap<String, String> {
     env
 }
 
+/// Reads the path of a PEM file, and checks that the file exists. `holds` names its expected
+/// contents in the error's advice.
 fn read_pem_file(draft: &mut Draft, at: &[Segment], key: &str, holds: &str) -> Option<PathBuf> {
     let path = draft.field::<Option<String>>(at, key, None)??;
     let path = draft.absolute(&path);
@@ -378,8 +375,9 @@ fn read_pem_file(draft: &mut Draft, at: &[Segment], key: &str, holds: &str) -> O
     Some(path)
 }
 
-/// Checks that the folder exists and that the guest path is valid.
-fn read_folder(
+/// Reads one granted folder. The local folder must exist, and `guest`, its path inside the plugin,
+/// must be absolute.
+pub(super) fn read_folder(
     draft: &mut Draft,
     at: &[Segment],
     guest: String,
@@ -405,11 +403,13 @@ fn read_folder(
     Some(Folder { guest, host, write })
 }
 
-/// Reports one error per missing line, even if that line grants several interfaces.
-fn refuse_missing_grants(
+/// Reports the interfaces that a plugin declares and the sink does not grant. Interfaces that the
+/// same `grant` line would fix share one error.
+pub(super) fn refuse_missing_grants(
     draft: &mut Draft,
     at: &[Segment],
-    (plugin, facts): (&str, &dyn PluginFacts),
+    plugin: &str,
+    facts: &dyn PluginFacts,
     grants: &Grants,
     named: &Named,
 ) {
@@ -497,17 +497,8 @@ pub(super) fn refuse_twins(draft: &mut Draft, at_pipeline: &[Segment]) {
     let identity = |sink: &Node| {
         ["plugin", "config", "grant"].map(|key| sink.get(key).map_or_else(nothing, Node::to_json))
     };
-    let at_sinks = under(at_pipeline, "sinks");
-    let sinks = keys(draft.node(&at_sinks))
-        .into_iter()
-        .map(|name| (under(&at_sinks, &name), name));
-    let letters = (
-        under(at_pipeline, DEAD_LETTER_SINK),
-        DEAD_LETTER_SINK.to_owned(),
-    );
-    let all: Vec<_> = sinks.chain([letters]).collect();
     let mut seen: Vec<([serde_json::Value; 3], String)> = Vec::new();
-    for (at_sink, name) in all {
+    for (at_sink, name) in draft.all_sinks(at_pipeline) {
         let Some(identity) = draft
             .node(&at_sink)
             .filter(|sink| sink.get("plugin").is_some())

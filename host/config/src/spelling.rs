@@ -1,8 +1,8 @@
-//! Spelling suggestions.
+//! Suggests the valid spelling of a mistyped word, and lists words in error messages.
 
 use strsim::damerau_levenshtein;
 
-/// The closest valid word, if the difference is a likely typo.
+/// Finds the valid word that is closest to `word`, if the difference is small enough to be a typo.
 pub fn nearest<'a>(word: &str, valid: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let written = word.to_lowercase();
     let most = (written.chars().count() / 3).clamp(1, 3);
@@ -19,7 +19,8 @@ pub fn nearest<'a>(word: &str, valid: impl IntoIterator<Item = &'a str>) -> Opti
         .map(|(_, candidate)| candidate)
 }
 
-/// Words in backticks, with commas, for a sentence.
+/// Joins words for a sentence, each in backticks, with commas and a final "and". Gives "none" if
+/// there are no words.
 pub fn list<'a>(words: impl IntoIterator<Item = &'a str>) -> String {
     let quoted: Vec<String> = words.into_iter().map(|word| format!("`{word}`")).collect();
     match quoted.split_last() {

@@ -1,4 +1,4 @@
-//! Finds the place for the files of a pipeline's window.
+//! Reads a pipeline's key `state`, which says where the state files of its window are stored.
 
 use std::path::{Path, PathBuf};
 
@@ -11,7 +11,7 @@ use super::node::Segment;
 use super::{LedgerConfig, Report, StateBucket, StatePlace};
 use crate::codes;
 
-/// The default state folder of a SQLite ledger.
+/// The default folder for state files with the SQLite ledger at `ledger`, such as `weir.db.state`.
 pub fn state_folder_beside(ledger: &Path) -> PathBuf {
     let mut name = ledger.as_os_str().to_owned();
     name.push(".state");
@@ -19,7 +19,7 @@ pub fn state_folder_beside(ledger: &Path) -> PathBuf {
 }
 
 impl Draft {
-    /// The place of a pipeline's state alone, for commands that load no plugins.
+    /// Reads only where a pipeline's state files are stored, for commands that load no plugins.
     pub fn state_place(
         mut self,
         pipeline: &PipelineId,
@@ -33,7 +33,8 @@ impl Draft {
             .ok_or_else(|| self.report())
     }
 
-    /// `None` means an error.
+    /// Reads where a pipeline's state files are stored: in `state.s3`, in `state.folder`, or by
+    /// default beside or in the ledger. Returns `None` after an error.
     pub(super) fn read_state_place(
         &mut self,
         at_pipeline: &[Segment],

@@ -8,14 +8,14 @@ use weir_http::S3Transport;
 use weir_ledger::PostgresUrl;
 use weir_s3::{Bucket, Client};
 
-/// Where a pipeline keeps the files of its window.
+/// Where a pipeline stores the state files of its window.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StatePlace {
-    /// Below this folder, which is absolute.
+    /// The state files are below this folder, whose path is absolute.
     Folder(PathBuf),
-    /// In the PostgreSQL ledger.
+    /// The state files are in a table of the PostgreSQL ledger.
     Ledger(PostgresUrl),
-    /// Below the path of this bucket.
+    /// The state files are below a path in an S3 bucket.
     Bucket(StateBucket),
 }
 
@@ -31,17 +31,17 @@ struct BucketAccess {
 
 /// Lets a host log each warning about a bucket only once.
 pub struct BucketWarnings {
-    /// A lifecycle rule will delete the state files.
+    /// Guards the warning that a lifecycle rule will delete the state files.
     pub expiry: Once,
-    /// The bucket keeps old versions of deleted state files.
+    /// Guards the warning that the bucket keeps old versions of deleted state files.
     pub version: Once,
-    /// The S3 client has a warning about the server; see [`Client::store_warning`].
+    /// Guards the S3 client's warning about the server; see [`Client::store_warning`].
     pub store: Once,
 }
 
 impl StateBucket {
     /// Prepares a client for the bucket, without sending a request.
-    pub fn new(bucket: Bucket, transport: S3Transport) -> Self {
+    pub(crate) fn new(bucket: Bucket, transport: S3Transport) -> Self {
         Self(Arc::new(BucketAccess {
             client: Client::terse(bucket),
             transport,

@@ -1,7 +1,8 @@
-//! Reads a pipeline's `steps`, and opens each with the format that the step before it gives.
+//! Reads a pipeline's `steps`. Each step is opened with the output format of the step before it, so
+//! that its mistakes are found before the pipeline runs.
 
 mod plugin;
-pub(super) mod raw;
+pub(crate) mod raw;
 mod span;
 mod warnings;
 mod window;
@@ -23,24 +24,28 @@ use crate::codes;
 
 pub(super) use plugin::{PROGRAMS, name as plugin_name};
 
-/// The keys of which a step has exactly one.
+/// The keys that decide what a step does. A step must have exactly one of them.
 const KINDS: [&str; 5] = ["filter", "map", "window", "format", "plugin"];
 
-/// Reads the steps of one pipeline. Its errors go to the draft.
+/// Reads the steps of one pipeline, and adds their errors to the draft.
 pub(super) struct StepsReader<'a> {
     pub(super) draft: &'a mut Draft,
     pub(super) catalog: &'a dyn Catalog,
+    /// The pipeline's name.
     pub(super) pipeline: &'a str,
-    /// The path of the pipeline.
+    /// The path of keys to the pipeline's mapping.
     pub(super) at: &'a [Segment],
-    /// The input of the next step; `None` if an earlier error hides it.
+    /// The format and columns that the next step receives. `None` if they are unknown because of an
+    /// earlier error.
     pub(super) input: Option<Input>,
 }
 
 impl StepsReader<'_> {
     /// Returns the valid steps, and the digests of their plugins.
     pub(super) async fn read(mut self) -> (Steps, Vec<Hash>) {
-        let (mut steps, mut digests, mut has_window) = (Steps::default(), Vec::new(), false);
+        let mut steps = Steps::default();
+        let mut digests = Vec::new();
+        let mut has_window = false;
         for (number, at) in (1..).zip(self.draft.items(&under(self.at, "steps"))) {
             let input = self.input.take();
             let step = match self.kind(&at) {
@@ -60,21 +65,21 @@ impl StepsReader<'_> {
                     None
                 }
                 Some("format") => self.format(&under(&at, "format"), number, input).await,
-                Some(kind) => self
-                    .plugin(&at, kind, number, input)
-                    .await
-                    .map(|(step, digest)| {
+                Some(kind) => match self.plugin(&at, kind, number, input).await {
+                    Some((step, digest)) => {
                         digests.push(digest);
-                        step
-                    }),
+                        Some(step)
+                    }
+                    None => None,
+                },
             };
-            steps
-                .window
-                .as_mut()
-                .map_or(&mut steps.before, |window| &mut window.after)
-                .extend(step);
+            match &mut steps.window {
+                Some(window) => window.after.extend(step),
+                None => steps.before.extend(step),
+            }
         }
-        // A step with an error may be a misspelled window.
+        // A step with an error may be a misspelt window, so `time` and `state` are refused only if
+        // all steps are valid.
         if !has_window && self.draft.clean(&under(self.at, "steps")) {
             for key in ["time", "state"] {
                 self.refuse_unused(self.at, key, "without a window");
@@ -87,6 +92,8 @@ impl StepsReader<'_> {
         (steps, digests)
     }
 
+    /// Finds which of [`KINDS`] the step at `at` has, and refuses keys that do not go with that
+    /// kind.
     fn kind(&mut self, at: &[Segment]) -> Option<&'static str> {
         let written = keys(self.draft.node(at));
         let kinds: Vec<_> = KINDS
@@ -123,19 +130,21 @@ impl StepsReader<'_> {
         }
     }
 
-    fn refuse_unused(&mut self, at: &[Segment], key: &str, place: &str) {
+    /// Refuses `key` if the mapping at `at` has it. `context` ends the message "… has no effect".
+    fn refuse_unused(&mut self, at: &[Segment], key: &str, context: &str) {
         let at = under(at, key);
         if self.draft.node(&at).is_some() {
             self.draft.refuse::<()>(
                 &at,
                 codes::CONFIG_UNKNOWN_KEY,
-                format!("`{key}` has no effect {place}"),
+                format!("`{key}` has no effect {context}"),
                 "remove it",
             );
         }
     }
 
-    /// Reports an error of `weir-steps`. Advice after its first sentence takes the place of `help`.
+    /// Reports an error text from `weir-steps`. Whatever follows its first sentence is advice and
+    /// replaces `help`, unless the value has a variable that the advice could reveal.
     fn refuse_with_advice<T>(
         &mut self,
         at: &[Segment],
@@ -144,10 +153,10 @@ impl StepsReader<'_> {
         help: &str,
     ) -> Option<T> {
         let is_secret = self.draft.node(at).is_some_and(Node::holds_variables);
-        let (message, help) = text
-            .split_once(". ")
-            .filter(|_| !is_secret)
-            .unwrap_or((text, help));
+        let (message, help) = match text.split_once(". ") {
+            Some(message_and_advice) if !is_secret => message_and_advice,
+            _ => (text, help),
+        };
         self.draft
             .refuse_quoting(at, code, message.to_owned(), help)
     }
@@ -183,7 +192,8 @@ fn json_records() -> Input {
 }
 
 impl Draft {
-    /// The key `types` of a mapping.
+    /// Reads the key `types` of the mapping at `at` into a schema. Columns with an error are left
+    /// out.
     pub(super) fn types(&mut self, at: &[Segment]) -> Schema {
         let at = under(at, "types");
         keys(self.node(&at))
@@ -192,18 +202,16 @@ impl Draft {
             .collect()
     }
 
+    /// Reads the type that `types` declares for the column `name`.
     fn declared(&mut self, at: &[Segment], name: &str) -> Option<Column> {
-        let declared = Column::declare(name, &self.section::<String>(at)?);
-        declared.map_or_else(
-            |help| {
-                self.refuse(
-                    at,
-                    codes::CONFIG_BAD_VALUE,
-                    "this is not a type".to_owned(),
-                    &help,
-                )
-            },
-            Some,
-        )
+        match Column::declare(name, &self.section::<String>(at)?) {
+            Ok(column) => Some(column),
+            Err(help) => self.refuse(
+                at,
+                codes::CONFIG_BAD_VALUE,
+                "this is not a type".to_owned(),
+                &help,
+            ),
+        }
     }
 }

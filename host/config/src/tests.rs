@@ -1,4 +1,5 @@
-//! Reading any file terminates, and every error points inside the file.
+//! Tests that any text can be read without a panic, that every error points inside the file, and
+//! that no error shows a secret.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::collections::BTreeMap;
@@ -9,11 +10,11 @@ use proptest::prelude::*;
 use proptest::sample::Index;
 
 use super::catalog::LoadedPlugins;
-use super::{Draft, Report};
+use super::{Draft, ProcessVariables, Report};
 
 const WHOLE: &str = include_str!("../../../tests/golden/config/every-key/weir.yaml");
 
-/// Pieces that mean something to YAML or to the configuration.
+/// Fragments that have a meaning in YAML or in the configuration. The test inserts them at random.
 const PIECES: &[&str] = &[
     "\n",
     "  ",
@@ -55,14 +56,15 @@ const PIECES: &[&str] = &[
     "999999999999999999999999",
 ];
 
-/// A position, the number of characters to delete there, and the piece to insert.
+/// A random edit: a position, the number of characters to delete there, and the index of the
+/// fragment to insert.
 type Edit = (Index, usize, Index);
 
 fn edited(edits: &[Edit]) -> String {
     let mut text: Vec<char> = WHOLE.chars().collect();
-    for (place, gone, piece) in edits {
-        let start = place.index(text.len() + 1);
-        let end = (start + gone).min(text.len());
+    for (position, deleted, piece) in edits {
+        let start = position.index(text.len() + 1);
+        let end = (start + deleted).min(text.len());
         text.splice(start..end, PIECES[piece.index(PIECES.len())].chars());
     }
     text.into_iter().collect()
@@ -87,9 +89,12 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(2000))]
     #[test]
     fn whatever_a_file_holds_its_errors_have_places_in_it(edits in prop::collection::vec(any::<Edit>(), 1..8), cut in 0_usize..12) {
-        let edits: Vec<Edit> = edits.into_iter().map(|(place, gone, piece)| (place, gone % (cut + 1), piece)).collect();
+        let edits: Vec<Edit> = edits
+            .into_iter()
+            .map(|(position, deleted, piece)| (position, deleted % (cut + 1), piece))
+            .collect();
         let text = edited(&edits);
-        // No plugin is there, so no file passes.
+        // The catalog has no plugins, so every file fails the check.
         let report = check(&text).unwrap_err();
         prop_assert!(!report.errors().is_empty());
         for error in report.errors() {
@@ -110,7 +115,7 @@ fn a_mistyped_ledger_url_is_not_repeated_with_its_password() {
         Path::new("weir.yaml"),
         PathBuf::from("/"),
         text,
-        &super::ProcessVariables,
+        &ProcessVariables,
     )
     .unwrap();
     let report = draft.ledger().unwrap_err().plain();

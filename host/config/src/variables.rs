@@ -1,27 +1,28 @@
-//! `${NAME}` and `${file:PATH}` in strings. The result is a string, unless the schema takes only a
-//! number or a boolean there. A variable's value is never shown.
+//! Expands `${NAME}` and `${file:PATH}` in the strings of a configuration. The result is a string,
+//! unless the schema takes only a number or a boolean there. No error shows a variable's value.
 
 mod secret;
 
 use std::path::{Path, PathBuf};
 
+use weir_records::secrets::is_secret_name;
+
 use super::node::{Node, Origin, Replaced, Segment, Value, path_text};
 use super::report::ConfigError;
 use super::spelling::nearest;
 use crate::codes;
-use weir_records::secrets::is_secret_name;
 
 const FILE_PREFIX: &str = "file:";
 
-/// Where variables come from.
+/// A source of environment variables. Tests supply their own, instead of the process's.
 pub trait Variables {
-    /// The value of one; `None` if there is none, or if it is not UTF-8.
+    /// The value of the variable `name`. `None` if it is not set, or is not UTF-8.
     fn get(&self, name: &str) -> Option<String>;
-    /// The names of all, for the nearest spelling.
+    /// The names of all variables, from which an error suggests the nearest spelling.
     fn names(&self) -> Vec<String>;
 }
 
-/// The variables of this process.
+/// The environment variables of this process.
 #[derive(Clone, Copy, Debug)]
 pub struct ProcessVariables;
 
@@ -53,7 +54,8 @@ pub(crate) fn resolve(
                 errors.push(problem.at(node, path));
             }
             if let Value::Text(text) = &mut node.value {
-                (text.text, text.replaced) = (found.text, found.replaced);
+                text.text = found.text;
+                text.replaced = found.replaced;
                 let has_variables = text.variables().next().is_some();
                 text.origin = match (found.problems.is_empty(), has_variables) {
                     (false, _) => Origin::Unresolved,
@@ -102,6 +104,7 @@ pub(crate) fn secret_files(node: &Node) -> Vec<&str> {
     }
 }
 
+/// A string after the expansion of its variables. A variable with an error adds no text.
 struct Expanded {
     text: String,
     replaced: Vec<Replaced>,
@@ -118,6 +121,7 @@ impl Expanded {
     }
 }
 
+/// Why a `${…}` could not be expanded.
 enum Problem {
     Missing {
         name: String,
@@ -133,7 +137,9 @@ enum Problem {
 }
 
 impl Problem {
+    /// Words the error for the string `node`, which is at `path`.
     fn at(&self, node: &Node, path: &[Segment]) -> ConfigError {
+        let is_password = matches!(path.last(), Some(Segment::Key(key)) if is_secret_name(key));
         let (code, message, help) = match self {
             Self::Missing { name, near } => (
                 codes::CONFIG_MISSING_VARIABLE,
@@ -153,15 +159,13 @@ impl Problem {
                 format!("{} {why}", file.display()),
                 why.help().to_owned(),
             ),
-            Self::Malformed { .. } if matches!(path.last(), Some(Segment::Key(key)) if is_secret_name(key)) => {
-                (
-                    codes::CONFIG_BAD_VARIABLE,
-                    "a `${` in this password begins no variable".to_owned(),
-                    "write `${NAME}` or `${file:PATH}`; there are no defaults. Write `$${` for a \
-                     literal `${`"
-                        .to_owned(),
-                )
-            }
+            Self::Malformed { .. } if is_password => (
+                codes::CONFIG_BAD_VARIABLE,
+                "a `${` in this password begins no variable".to_owned(),
+                "write `${NAME}` or `${file:PATH}`; there are no defaults. Write `$${` for a \
+                 literal `${`"
+                    .to_owned(),
+            ),
             Self::Malformed { written } if written.contains(FILE_PREFIX) => (
                 codes::CONFIG_BAD_VARIABLE,
                 format!("`{written}` does not name a file"),

@@ -1,5 +1,5 @@
-//! The file of `weir verify`: a plugin's settings, the records to write, and the commands that
-//! show the target's records. It is checked like `weir.yaml`.
+//! Reads the file of `weir verify`, which holds a plugin's settings, the records to write, and the
+//! commands that show the target's records. The file is checked like `weir.yaml`.
 
 mod table;
 
@@ -22,13 +22,13 @@ use super::variables::Variables;
 use super::{SinkConfig, raw, sinks};
 use crate::codes;
 
-/// Largest file of sample records, in bytes.
-pub const MAX_SAMPLES_BYTES: u64 = 16 * 1024 * 1024;
+/// The maximum size of a file of sample records.
+const MAX_SAMPLES_BYTES: u64 = 16 * 1024 * 1024;
 
 /// The checked configuration of `weir verify`.
 #[derive(Debug)]
 pub struct VerifyConfig {
-    /// The sink, as a pipeline would have it.
+    /// The sink under test, configured as it would be in a pipeline.
     pub sink: SinkConfig,
     /// The format of the records.
     pub format: Format,
@@ -36,7 +36,7 @@ pub struct VerifyConfig {
     pub columns: Vec<String>,
     /// The records to write, repeated as needed. If empty, the suite generates records.
     pub samples: Vec<Bytes>,
-    /// `None` without `types`.
+    /// The types and the key of the records. `None` if the file has no key `types`.
     pub table: Option<TableConfig>,
     /// A record that the target refuses.
     pub refused: Option<Refused>,
@@ -46,36 +46,38 @@ pub struct VerifyConfig {
     /// A command, with arguments, that prints the visible records, one on each line. If empty, the
     /// suite does not compare contents.
     pub read: Vec<String>,
-    /// The file's folder, absolute. Relative paths start here, and the commands run here.
+    /// The absolute path of the file's folder. Relative paths start here, and the commands run
+    /// here.
     pub folder: PathBuf,
 }
 
-/// The records of a verification with `types`.
+/// Describes the records of a `weir verify` run whose file has the key `types`.
 #[derive(Clone, Debug)]
 pub struct TableConfig {
-    /// With a key, the records are changes.
+    /// The columns and their types. If a column is a key, the suite writes changes to a table.
     pub types: Schema,
-    /// Whether the changes have the mark of deletes.
+    /// Whether the changes have a field that marks deletes, which the sink must apply.
     pub has_deletes: bool,
     /// The field that gets the version of each change.
     pub version: Option<String>,
 }
 
-/// The key `refused`.
+/// The value of the key `refused`, which describes a record that the target refuses.
 #[derive(Clone, Debug)]
 pub enum Refused {
-    /// A whole record.
+    /// The complete record that the target refuses.
     Record(Bytes),
-    /// A JSON object, whose fields replace those of an ordinary record.
+    /// A JSON object whose fields replace those of an ordinary record, so that the target refuses
+    /// it.
     Fields(Bytes),
 }
 
 /// The checked configuration of `weir verify` for a step.
 #[derive(Debug)]
 pub struct VerifyStepConfig {
-    /// The plugin's own config.
+    /// The step plugin's own config, as one JSON object.
     pub config_json: String,
-    /// The limits of each instance.
+    /// The memory and time limits of each instance of the plugin.
     pub limits: Limits,
     /// The format of the samples.
     pub input: Input,
@@ -185,7 +187,7 @@ impl From<FormatName> for Format {
     }
 }
 
-/// Reads the file for one plugin. Opens nothing but the file of sample records.
+/// Reads and checks the file of `weir verify` for a sink plugin. The plugin is not opened.
 pub fn read(
     file: &Path,
     variables: &dyn Variables,
@@ -223,7 +225,7 @@ pub fn read(
     }
 }
 
-/// Like [`read`], for a step.
+/// Reads and checks the file of `weir verify` for a step plugin.
 pub fn read_step(
     file: &Path,
     variables: &dyn Variables,
@@ -250,7 +252,7 @@ pub fn read_step(
     }
 }
 
-/// The file's folder, and its contents checked against the schema of `F`.
+/// Reads a file and validates it against the schema of `F`. Returns its folder and its draft.
 fn draft<F: JsonSchema>(
     file: &Path,
     variables: &dyn Variables,
@@ -289,7 +291,8 @@ fn read_refused(draft: &mut Draft, format: Format) -> Option<Refused> {
     }
 }
 
-/// The sample records. Empty if the suite should generate them.
+/// Reads the sample records from `input.records` or `input.file`. The result is empty if the suite
+/// should generate them.
 fn read_samples(draft: &mut Draft, input: &InputKeys) -> Option<Vec<Bytes>> {
     let at = [Segment::Key("input".to_owned())];
     let (samples, at_samples) = match (&input.records, &input.file) {
@@ -366,6 +369,7 @@ fn read_file(draft: &mut Draft, at: &[Segment], path: &str) -> Option<Vec<Bytes>
     Some(lines.map(|line| text.slice_ref(line)).collect())
 }
 
+/// Checks that CSV records have column names, and that other formats have none.
 pub(super) fn check_columns(
     draft: &mut Draft,
     at: &[Segment],
@@ -396,7 +400,7 @@ pub(super) fn check_columns(
     }
 }
 
-/// Whether each sample is a record of its format.
+/// Checks that each sample is a valid record of `format`, and reports the first that is not.
 fn check_records(
     draft: &mut Draft,
     at: &[Segment],

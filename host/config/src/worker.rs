@@ -1,5 +1,5 @@
-//! The options of `weir worker`: one sink, its dead-letter sink and its steps. They are checked
-//! like `weir.yaml`.
+//! Reads the options of `weir worker`, which configure one sink, its dead-letter sink and its steps
+//! on Flink. The options are checked like `weir.yaml`.
 
 mod options;
 
@@ -21,7 +21,7 @@ use super::report::Report;
 use super::steps::StepsReader;
 use super::steps::raw::Step;
 use super::variables::Variables;
-use super::verify::FormatName;
+use super::verify::{FormatName, check_columns};
 use super::{SinkConfig, raw, sinks};
 use crate::codes;
 
@@ -29,15 +29,21 @@ pub use options::Options;
 
 /// A worker's checked options.
 pub struct WorkerConfig {
+    /// The sink that the worker writes to.
     pub sink: SinkConfig,
+    /// The dead-letter sink and its limits, if the options have one.
     pub dead_letter: Option<(SinkConfig, Limits)>,
-    /// The source whose records it decodes, and the folder of its files.
+    /// The Kafka source whose records the worker decodes, and the folder at which that source's
+    /// relative paths start.
     pub source: Option<(KafkaSourceConfig, PathBuf)>,
+    /// The stateless steps that run before the sink.
     pub steps: Steps,
-    /// The formats before and after them.
+    /// The format and the columns of the records before and after the steps.
     pub inputs: Inputs,
+    /// Whether the worker drops the records that decoding or a step rejects, because another worker
+    /// writes their dead letters.
     pub drops_unreadable: bool,
-    /// Whether a record replaces the earlier one of its key.
+    /// Whether a record replaces the earlier record with the same key.
     pub updates: bool,
 }
 
@@ -102,8 +108,8 @@ fn schema() -> Json {
     schemars::schema_for!(Keys).to_value()
 }
 
-/// Checks the options against their plugins. `has_ids`: the caller's split and number name a record for
-/// ever.
+/// Checks a worker's options against their plugins. `has_ids` says whether the caller gives each
+/// record a split and a number that stay the same in a replay, which an idempotent sink needs.
 pub async fn check(
     mut options: Options,
     (pipeline, has_ids): (&PipelineId, bool),
@@ -144,24 +150,27 @@ pub async fn check(
         draft.refuse_deferred_for_flink(&[], catalog);
         draft.refuse_deferred_for_flink(&under(&[], "dead_letter"), catalog);
     }
-    let unstable = match (steps.before.is_empty(), has_ids) {
-        (false, _) => Some(("steps renumber the records", "remove the steps")),
-        (true, false) if delivery == Some(Delivery::ExactlyOnce) => Some((
+    if !steps.before.is_empty() {
+        refuse_idempotent(
+            &mut draft,
+            catalog,
+            "steps renumber the records",
+            "remove the steps",
+        );
+    } else if !has_ids && delivery == Some(Delivery::ExactlyOnce) {
+        refuse_idempotent(
+            &mut draft,
+            catalog,
             "a replay gives them new ids",
             "let the serializer supply split and number, or set `delivery` to `at-least-once`",
-        )),
-        (true, _) => None,
-    };
-    if let Some((why, help)) = unstable {
-        refuse_idempotent(&mut draft, catalog, why, help);
+        );
     }
-    let (Some(sink), Some(dead_letter), Some(input), Some(drops_unreadable), true) = (
-        sink,
-        dead_letter,
-        input,
-        drops_unreadable,
-        draft.errors.is_empty(),
-    ) else {
+    if !draft.errors.is_empty() {
+        return Err(draft.report());
+    }
+    let (Some(sink), Some(dead_letter), Some(input), Some(drops_unreadable)) =
+        (sink, dead_letter, input, drops_unreadable)
+    else {
         return Err(draft.report());
     };
     match steps.inputs(&input).await {
@@ -186,15 +195,19 @@ pub async fn check(
     }
 }
 
-/// The source of a `LOGIN` frame, with this machine's variables.
+/// The connection settings of a Kafka source, which Flink's connector sends in a `LOGIN` frame.
+/// Their variables are resolved on the worker's machine.
 pub struct Connection {
+    /// The source's keys, with their variables resolved.
     pub source: KafkaSourceConfig,
+    /// The folder at which the source's relative paths start.
     pub folder: PathBuf,
-    /// What the connector needs of `sasl`, besides the secret.
+    /// The SASL mechanism, user and extensions as properties for the connector, without the secret.
     pub login: Vec<(String, String)>,
 }
 
 impl Connection {
+    /// Reads and checks the YAML of a `LOGIN` frame.
     pub fn read(folder: PathBuf, yaml: String, variables: &dyn Variables) -> Result<Self, Report> {
         let schema = schemars::schema_for!(KafkaSourceConfig).to_value();
         let mut draft = Draft::by_schema(
@@ -204,12 +217,12 @@ impl Connection {
             variables,
             &schema,
         )?;
-        let Some(source) = draft.section(&[]).filter(|_| draft.errors.is_empty()) else {
-            return Err(draft.report());
+        let source = match draft.section(&[]) {
+            Some(source) if draft.errors.is_empty() => source,
+            _ => return Err(draft.report()),
         };
-        let (at, text) = (under(&[], "sasl"), |node: &Node| {
-            Some(node.text()?.text.clone())
-        });
+        let at = under(&[], "sasl");
+        let text = |node: &Node| Some(node.text()?.text.clone());
         let own = ["mechanism", "user"]
             .into_iter()
             .filter_map(|key| Some((format!("weir.{key}"), text(draft.node(&under(&at, key))?)?)));
@@ -231,18 +244,19 @@ impl Connection {
 }
 
 fn read_input(draft: &mut Draft) -> Option<Input> {
-    let (format, columns) = (
-        draft.field(&[], "format", FormatName::Opaque),
-        draft.field(&[], "columns", Vec::new()),
-    );
-    let (format, columns) = (format?, columns?);
-    super::verify::check_columns(draft, &[], format, &columns)?;
+    let format = draft.field(&[], "format", FormatName::Opaque);
+    let columns = draft.field(&[], "columns", Vec::new());
+    let format = format?;
+    let columns = columns?;
+    check_columns(draft, &[], format, &columns)?;
     Some(Input {
         format: format.into(),
         columns,
     })
 }
 
+/// Refuses the sink and the dead-letter sink if they are idempotent, and so rely on stable record
+/// ids. `why` says why the ids are not stable.
 fn refuse_idempotent(draft: &mut Draft, catalog: &dyn Catalog, why: &str, help: &str) {
     for at in [
         under(&[], "plugin"),

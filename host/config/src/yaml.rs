@@ -1,6 +1,7 @@
-//! YAML text to a tree of values. YAML 1.2 with its core schema, plus underscores in whole numbers
-//! (`500_000`). Anchors and aliases are followed; merge keys (`<<`) and tags other than `!!str` are
-//! not part of it.
+//! Parses YAML text into a tree of values with their locations.
+//!
+//! The syntax is YAML 1.2 with its core schema, plus underscores in whole numbers (`500_000`).
+//! Anchors and aliases are supported. Merge keys (`<<`) and tags other than `!!str` are not.
 
 use std::collections::HashMap;
 
@@ -13,14 +14,15 @@ use super::steps::PROGRAMS;
 use crate::codes;
 
 /// The maximum number of values in a file, with aliases expanded.
-pub(crate) const MAX_VALUES: usize = 100_000;
-/// Deepest nesting of mappings and lists.
-pub(crate) const MAX_DEPTH: usize = 64;
+const MAX_VALUES: usize = 100_000;
+/// The maximum nesting depth of mappings and lists.
+const MAX_DEPTH: usize = 64;
 
 const QUOTE_PROGRAM: &str =
     "put the program in single quotes, or write `|` here and the program on the next lines";
 
-/// Reads one document. `None` where the text is not YAML, or empty; then `errors` says why.
+/// Parses one YAML document, and adds its errors to `errors`. Returns `None` if the text is empty
+/// or cannot be parsed to its end.
 pub(crate) fn parse(text: &str, errors: &mut Vec<ConfigError>) -> Option<Node> {
     let mut reader = Reader {
         parser: Parser::new_from_str(text),
@@ -41,10 +43,13 @@ pub(crate) fn parse(text: &str, errors: &mut Vec<ConfigError>) -> Option<Node> {
 /// An error that ends parsing.
 struct Stop(Box<ConfigError>);
 
+/// Builds the tree from the events of the YAML parser.
 struct Reader<'t, 'e> {
     parser: Parser<'t, granit_parser::StrInput<'t>>,
     text: &'t str,
+    /// The value of each anchor so far, by the parser's id for the anchor.
     anchors: HashMap<usize, Node>,
+    /// The number of values so far, which [`MAX_VALUES`] limits.
     values: usize,
     errors: &'e mut Vec<ConfigError>,
 }
@@ -82,7 +87,7 @@ impl<'t> Reader<'t, '_> {
         Ok(root)
     }
 
-    /// The next event that is data.
+    /// Returns the parser's next event, and skips those that only declare an anchor.
     fn next(&mut self) -> Result<(Event<'t>, Span), Stop> {
         loop {
             match self.parser.next_event() {
@@ -202,7 +207,7 @@ impl<'t> Reader<'t, '_> {
         }
     }
 
-    /// The anchor's value, with the location of the alias.
+    /// Resolves an alias to a copy of its anchor's value, with the location of the alias.
     fn alias(&mut self, id: usize, span: &Span) -> Result<Node, Stop> {
         let Some(named) = self.anchors.get(&id) else {
             return Err(stop(
@@ -286,15 +291,15 @@ impl<'t> Reader<'t, '_> {
             .nth(mark.line().saturating_sub(1))
             .unwrap_or_default();
         let entry = line.trim_start_matches([' ', '-', '{']).split_once(": ");
-        // YAML takes `!`, `: ` and a leading quote in a program for its own syntax.
+        // YAML mistakes a leading `!`, a leading quote or a `: ` in an unquoted program for its own
+        // syntax.
         let confuses = |program: &str| program.starts_with(['!', '"']) || program.contains(": ");
-        let help = match entry
-            .is_some_and(|(key, value)| PROGRAMS.contains(&key) && confuses(value))
-        {
-            true => QUOTE_PROGRAM,
-            false => {
-                "check the indentation, quotes and brackets of this line and of the one before it"
-            }
+        let is_unquoted_program =
+            entry.is_some_and(|(key, value)| PROGRAMS.contains(&key) && confuses(value));
+        let help = if is_unquoted_program {
+            QUOTE_PROGRAM
+        } else {
+            "check the indentation, quotes and brackets of this line and of the one before it"
         };
         stop(place, format!("this is not YAML: {}", error.info()), help)
     }
@@ -321,7 +326,7 @@ fn place(span: &Span) -> Place {
     }
 }
 
-/// Without the white space at its end, which block values carry.
+/// Shortens a location so that it excludes trailing white space, which block scalars include.
 fn trimmed(place: Place, text: &str) -> Place {
     let written = text
         .get(place.offset..place.offset.saturating_add(place.length))
@@ -332,6 +337,7 @@ fn trimmed(place: Place, text: &str) -> Place {
     }
 }
 
+/// The number of values in a tree, including its root.
 fn count(node: &Node) -> usize {
     1 + match &node.value {
         Value::List(items) => items.iter().map(count).sum(),
@@ -340,8 +346,8 @@ fn count(node: &Node) -> usize {
     }
 }
 
-/// The value of an unquoted word, or `None` for a string. Follows YAML 1.2.2, 10.3.2, and allows
-/// underscores between digits.
+/// Interprets an unquoted word as null, a boolean or a number. Returns `None` if it is a string.
+/// This follows YAML 1.2.2, 10.3.2, and also allows underscores between digits.
 pub(super) fn plain(word: &str) -> Option<Value> {
     match word {
         "" | "~" | "null" | "Null" | "NULL" => return Some(Value::Null),

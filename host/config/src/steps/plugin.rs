@@ -14,9 +14,9 @@ use crate::codes;
 use crate::node::{Node, Segment, path_text};
 use crate::{ConfigError, pin, sinks};
 
-/// The keys whose value is a program.
+/// The keys of a step whose value is a VRL program.
 pub(crate) const PROGRAMS: [&str; 2] = ["filter", "map"];
-/// The plugin that runs those programs.
+/// The name of the plugin that runs `filter` and `map` programs.
 const VRL: &str = "vrl";
 
 /// The plugin that a step needs, if any.
@@ -29,7 +29,8 @@ pub(crate) fn name(step: &Node) -> Option<&str> {
 }
 
 impl StepsReader<'_> {
-    /// `kind` is `plugin`, or one of [`PROGRAMS`]. Also returns the plugin's digest.
+    /// Reads a step that a plugin runs, and returns it with the plugin's digest. `kind` is `plugin`
+    /// or one of [`PROGRAMS`], and `number` is the step's position, counted from 1.
     pub(super) async fn plugin(
         &mut self,
         at: &[Segment],
@@ -38,7 +39,8 @@ impl StepsReader<'_> {
         input: Option<Input>,
     ) -> Option<(Arc<dyn Step>, Hash)> {
         let limits = sinks::read_limits(self.draft, &under(at, "limits"));
-        let (at_kind, is_program) = (under(at, kind), PROGRAMS.contains(&kind));
+        let at_kind = under(at, kind);
+        let is_program = PROGRAMS.contains(&kind);
         let value: String = self.draft.section(&at_kind)?;
         let (name, label, at_config) = if is_program {
             (VRL, kind, at.to_vec())
@@ -56,14 +58,15 @@ impl StepsReader<'_> {
             )?,
         };
         pin::check(self.draft, at, name, plugin.digest())?;
-        let config_json = match is_program {
-            true => json!({ kind: value }).to_string(),
-            false => sinks::read_config(
+        let config_json = if is_program {
+            json!({ kind: value }).to_string()
+        } else {
+            sinks::read_config(
                 self.draft,
                 &at_config,
                 name,
                 &plugin.description().config_schema,
-            )?,
+            )?
         };
         let is_filter = name == VRL && self.draft.node(&under(&at_config, "filter")).is_some();
         let setup = StepSetup {
@@ -73,21 +76,21 @@ impl StepsReader<'_> {
             config_json,
             limits: limits?,
         };
-        // A program has the same mistakes with any input, so an earlier error need not hide them.
-        match plugin
-            .check(
-                &setup,
-                &input.clone().or_else(|| (name == VRL).then(json_records))?,
-            )
-            .await
-        {
+        // A VRL program has the same mistakes with any input. If an earlier error has left the
+        // input unknown, the program is therefore checked against JSON records.
+        let checked_input = match &input {
+            Some(input) => input.clone(),
+            None if name == VRL => json_records(),
+            None => return None,
+        };
+        match plugin.check(&setup, &checked_input).await {
             Ok(output) => self.input = input.and(Some(output)),
             Err(error) => self.refuse_config(&at_kind, &at_config, &setup.name, &error),
         }
         Some((plugin.step(setup), plugin.digest()))
     }
 
-    /// Reports it once for the whole file.
+    /// Reports that the VRL plugin is not installed, unless the file already has this error.
     fn refuse_missing_vrl<T>(&mut self, at: &[Segment]) -> Option<T> {
         let message = "`filter` and `map` need the plugin vrl.wasm, which is not installed";
         if self
@@ -104,7 +107,8 @@ impl StepsReader<'_> {
             .refuse(at, codes::CONFIG_PLUGIN_MISSING, message.to_owned(), help)
     }
 
-    /// Reports a plugin's error at the place in its config that the plugin names.
+    /// Reports the error that a step's plugin found in its config, at the text that the plugin
+    /// points to. The plugin's message is withheld if it could reveal the value of a variable.
     fn refuse_config(
         &mut self,
         at_kind: &[Segment],
@@ -119,31 +123,32 @@ impl StepsReader<'_> {
         let place = marked
             .map(|(node, range)| span::locate(&self.draft.text, node, range))
             .or_else(|| self.draft.place(at_kind));
-        let words = error.message();
+        let plugin_message = error.message();
         let marks_variable = marked.is_some_and(|(node, range)| {
             node.text().is_some_and(|text| {
                 text.variables()
                     .any(|value| value.start < range.end && range.start < value.end)
             })
         });
-        let (message, help) =
-            if marks_variable || config.is_some_and(|config| config.is_revealed_by(words)) {
-                (
-                    "the plugin finds a mistake here, and its message may show a variable's value",
-                    "to see the message, write a value in place of the variable",
-                )
-            } else {
-                let help = if error.code() == weir_records::codes::PLUGIN_REFUSED {
-                    "correct the step; docs/steps.md has examples"
-                } else {
-                    error.code().remedy
-                };
-                words.split_once('\n').unwrap_or((words, help))
-            };
-        let code = if error.code() == weir_records::codes::PLUGIN_REFUSED {
-            codes::CONFIG_STEP
+        let may_reveal_variable =
+            marks_variable || config.is_some_and(|config| config.is_revealed_by(plugin_message));
+        let (code, default_help) = if error.code() == weir_records::codes::PLUGIN_REFUSED {
+            (
+                codes::CONFIG_STEP,
+                "correct the step; docs/steps.md has examples",
+            )
         } else {
-            error.code()
+            (error.code(), error.code().remedy)
+        };
+        let (message, help) = if may_reveal_variable {
+            (
+                "the plugin finds a mistake here, and its message may show a variable's value",
+                "to see the message, write a value in place of the variable",
+            )
+        } else {
+            plugin_message
+                .split_once('\n')
+                .unwrap_or((plugin_message, default_help))
         };
         self.draft.errors.push(ConfigError {
             code,

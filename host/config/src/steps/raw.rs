@@ -1,4 +1,5 @@
-//! The keys of `steps`, `time`, `state` and `tests`. They follow the rules in `config/raw.rs`.
+//! Defines the keys under a pipeline's `steps`, `time`, `state` and `tests`. As in [`crate::raw`],
+//! these types generate the JSON Schema, and their doc comments are text for users.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -219,7 +220,7 @@ pub struct Test {
 }
 
 impl std::fmt::Debug for Test {
-    /// Without its values, which may come from variables.
+    /// Omits the test's values, which may come from variables.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Test").finish_non_exhaustive()
     }

@@ -1,13 +1,16 @@
-//! Finds a part of a string in the YAML that the string came from.
+//! Maps a byte range of a parsed string back to its location in the YAML file, so that an error can
+//! point at a mistake inside a program.
 //!
-//! Indentation and folding change only white space. So the string's n-th letter, which here means
-//! any other character, is the n-th letter in the file, once escapes and variables are allowed for.
+//! YAML's indentation and folding change only white space. This module therefore counts the visible
+//! characters, which are all characters except white space. The n-th visible character of the
+//! string is the n-th one in the file, once escapes and variables are accounted for.
 
 use std::ops::Range;
 
 use crate::node::{Node, Place, Text};
 
-/// The place of some bytes of a string. For an alias, it is the place of the whole node.
+/// Finds where the bytes `range` of a node's string are written in `file`. If they cannot be found,
+/// as with an alias, returns the location of the whole node.
 pub(super) fn locate(file: &str, node: &Node, range: &Range<usize>) -> Place {
     find(file, node, range).unwrap_or(node.place)
 }
@@ -16,7 +19,8 @@ fn find(file: &str, node: &Node, range: &Range<usize>) -> Option<Place> {
     let text = node.text()?;
     let written = file.get(node.place.offset..)?.get(..node.place.length)?;
     let all = letters_before(text, text.text.len())?;
-    // A block may begin with a quote too, so the number of letters tells the style.
+    // A block scalar may begin with a quote too, so the number of visible characters decides
+    // whether the string is quoted.
     let letters = [Some(plain_letters(written)), quoted_letters(written)]
         .into_iter()
         .flatten()
@@ -42,11 +46,12 @@ fn find(file: &str, node: &Node, range: &Range<usize>) -> Option<Place> {
     })
 }
 
-/// How many letters the file has before a byte of the string. A byte in a variable's value counts
-/// as the start of the variable.
+/// Counts the visible characters that the file has before the byte `offset` of the expanded string.
+/// A byte inside a variable's value counts as the start of the variable.
 fn letters_before(text: &Text, offset: usize) -> Option<usize> {
     let count = |range: Range<usize>| Some(plain_letters(text.text.get(range)?).len());
-    let (mut letters, mut from) = (0, 0);
+    let mut letters = 0;
+    let mut from = 0;
     for replaced in text
         .replaced
         .iter()
@@ -62,6 +67,7 @@ fn letters_before(text: &Text, offset: usize) -> Option<usize> {
     Some(letters + count(from..offset)?)
 }
 
+/// The byte range of each visible character of an unquoted string.
 fn plain_letters(written: &str) -> Vec<Range<usize>> {
     written
         .char_indices()
@@ -70,7 +76,8 @@ fn plain_letters(written: &str) -> Vec<Range<usize>> {
         .collect()
 }
 
-/// An escape counts as the character that it stands for (YAML 1.2.2, 5.7).
+/// The byte range of each visible character of a quoted string, or `None` if the string is not
+/// quoted. An escape counts as the character that it stands for (YAML 1.2.2, 5.7).
 fn quoted_letters(written: &str) -> Option<Vec<Range<usize>>> {
     let mut rest = written.char_indices();
     let (_, quote) = rest

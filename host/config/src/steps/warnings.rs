@@ -1,4 +1,4 @@
-//! Finds windows that are valid, and whose rows will probably surprise.
+//! Warns about windows that are valid, but whose rows will probably surprise the user.
 
 use std::time::Duration;
 
@@ -13,7 +13,8 @@ use crate::node::Node;
 
 const WEEK: Duration = Duration::from_hours(7 * 24);
 
-/// The keys of a sink that puts dates into its names.
+/// The hint of a sink that puts dates into its file names. Each field names a key of the sink's
+/// config.
 #[derive(Deserialize)]
 struct DatedNames {
     template: String,
@@ -26,46 +27,46 @@ impl Hint for DatedNames {
 }
 
 impl StepsReader<'_> {
-    /// One sentence for each warning. `weir check` and `weir run` show them.
+    /// Returns the warnings about a window, which `weir check` and `weir run` show.
     pub(super) fn warnings(&self, step: &WindowStep) -> Vec<String> {
         let window = &step.window;
-        let thursday = (window.every == Every::Fixed(WEEK)).then(|| {
-            "windows of `every: 7d` start on a Thursday. For weeks that start on a Monday, write \
-             `1w`"
-                .to_owned()
-        });
-        let nested = window
-            .by
-            .iter()
-            .filter_map(|field| self.nested_key(window, field));
-        let sinks = keys(self.draft.node(&under(self.at, "sinks")));
-        let of_rows = sinks
-            .iter()
-            .filter(|sink| step.late.as_ref().is_none_or(|late| late.as_str() != *sink));
-        thursday
-            .into_iter()
-            .chain(nested)
-            .chain(of_rows.filter_map(|sink| self.dated_files(window, sink)))
-            .collect()
+        let mut warnings = Vec::new();
+        if window.every == Every::Fixed(WEEK) {
+            warnings.push(
+                "windows of `every: 7d` start on a Thursday. For weeks that start on a Monday, \
+                 write `1w`"
+                    .to_owned(),
+            );
+        }
+        for field in &window.by {
+            warnings.extend(self.nested_key(window, field));
+        }
+        for sink in keys(self.draft.node(&under(self.at, "sinks"))) {
+            let gets_rows = step.late.as_ref().is_none_or(|late| late.as_str() != sink);
+            if gets_rows {
+                warnings.extend(self.dated_files(window, &sink));
+            }
+        }
+        warnings
     }
 
-    /// A row has `a.b` as one key, in which a program finds no object `a`.
+    /// Warns if a program after the window reads a nested `by` field as an object. A row has `a.b`
+    /// as one flat key, so the program finds no object `a` in it.
     fn nested_key(&self, window: &Window, field: &Field) -> Option<String> {
         let name = field.name();
         let (outer, _) = name
             .split_once('.')
             .filter(|(outer, _)| window.rows.iter().all(|(row, _)| row != outer))?;
-        let (quoted, steps) = (
-            format!("\"{name}\""),
-            self.draft.items(&under(self.at, "steps")),
-        );
+        let quoted = format!("\"{name}\"");
+        let steps = self.draft.items(&under(self.at, "steps"));
         let after = (1..)
             .zip(steps.iter().filter_map(|at| self.draft.node(at)))
             .skip_while(|(_, step)| step.get("window").is_none());
         let programs = after.filter_map(|(number, step)| {
             Some((number, PROGRAMS.iter().find_map(|key| text(step, key))?))
         });
-        // A program that reads the flat key may build the object for the next ones.
+        // The search ends at a program that reads the flat key, because it may build the object for
+        // the later programs.
         let (number, _) = programs
             .take_while(|(_, program)| !program.contains(&quoted))
             .find(|(_, program)| mentions(program, &['.'], outer))?;
@@ -75,7 +76,8 @@ impl StepsReader<'_> {
         ))
     }
 
-    /// A sink knows neither the pipeline's time nor the window's zone.
+    /// Warns if a sink dates its files by the clock or in UTC, although it gets a window's rows. A
+    /// sink knows neither the pipeline's event time nor the window's time zone.
     fn dated_files(&self, window: &Window, sink: &str) -> Option<String> {
         let node = self.draft.node(&under(&under(self.at, "sinks"), sink))?;
         let DatedNames {
@@ -87,7 +89,8 @@ impl StepsReader<'_> {
             .get("config")
             .filter(|config| text(config, &template).is_some_and(|names| names.contains('%')))?;
         if config.get(&time).is_none() {
-            let (template, time) = (template.escape_debug(), time.escape_debug());
+            let template = template.escape_debug();
+            let time = time.escape_debug();
             return Some(format!(
                 "sink {sink} takes the date in its `{template}` from the clock, and not from the \
                  rows. Give it `{time}: window_start`"

@@ -11,19 +11,19 @@ use weir_steps::window::{Adder, Aggregate, EventTime, Every, TimeZone, Window};
 use weir_steps::{AtEnd, BeforeEnd, WindowStep};
 
 use super::{StepsReader, json_records, raw};
-use crate::DEAD_LETTER_SINK;
 use crate::check::{keys, under};
 use crate::codes;
 use crate::node::Segment;
 use crate::raw::DeliveryName;
 use crate::spelling::{list, nearest};
 
-/// The value of `late` that names no sink.
+/// The value of `late` that drops late records, instead of naming a sink for them.
 const DROP: &str = "drop";
 const FIELD_HELP: &str = "write a field such as `created` or `order.product`";
 const ZONE_HELP: &str = "write a name such as `Asia/Shanghai`, or an offset such as `\"+01:00\"`";
 
 impl StepsReader<'_> {
+    /// Reads the window step at `at`. `input` describes the records that reach the window.
     pub(super) fn window(&mut self, at: &[Segment], input: Option<Input>) -> Option<WindowStep> {
         self.input = Some(json_records());
         let window = self.definition(at, input);
@@ -44,17 +44,13 @@ impl StepsReader<'_> {
             window: window?,
             wait: wait?.0,
             silence: silence?.0,
-            before_end: if before_end? == raw::Closing::Keep {
-                BeforeEnd::Keep
-            } else {
-                BeforeEnd::Close
+            before_end: match before_end? {
+                raw::Closing::Keep => BeforeEnd::Keep,
+                raw::Closing::Close => BeforeEnd::Close,
             },
-            at_end: at_end.map(|at_end| {
-                if at_end == raw::Closing::Keep {
-                    AtEnd::Keep
-                } else {
-                    AtEnd::Close
-                }
+            at_end: at_end.map(|at_end| match at_end {
+                raw::Closing::Keep => AtEnd::Keep,
+                raw::Closing::Close => AtEnd::Close,
             }),
             late: late?,
             after: Vec::new(),
@@ -66,6 +62,7 @@ impl StepsReader<'_> {
         })
     }
 
+    /// Reads the keys that define a window's rows, and checks them against the window's input.
     fn definition(&mut self, at: &[Segment], input: Option<Input>) -> Option<Arc<Window>> {
         let zone: TimeZone = self
             .parse(&under(at, "zone"), ZONE_HELP)
@@ -86,13 +83,16 @@ impl StepsReader<'_> {
                     .map(|aggregate| (name, aggregate))
             })
             .collect();
-        let window = self.draft.clean(at).then_some(Arc::new(Window {
+        if !self.draft.clean(at) {
+            return None;
+        }
+        let window = Arc::new(Window {
             time: time?,
             every: every?,
             zone,
             by,
             rows,
-        }))?;
+        });
         if let Err(message) = window.check() {
             return self.refuse_with_advice(
                 at,
@@ -101,7 +101,8 @@ impl StepsReader<'_> {
                 "correct the window; docs/windows.md has its rules",
             );
         }
-        // The time may be read before a filter, from a column that is gone by now.
+        // The input need not have the time column. The event time may be read before an earlier
+        // step, which then removes that column.
         if let Some(Err(error)) = input.map(|input| Adder::new(window.clone(), &input, true)) {
             return self.refuse_with_advice(at, error.code, &error.message, error.code.remedy);
         }
@@ -111,27 +112,26 @@ impl StepsReader<'_> {
     fn every(&mut self, at: &[Segment]) -> Option<Every> {
         let text: String = self.draft.section(at)?;
         let count = |unit| text.strip_suffix(unit)?.trim_end().parse().ok();
-        match count("w")
-            .map(Every::Weeks)
-            .or_else(|| count("mo").map(Every::Months))
-        {
-            Some(every) => Some(every),
-            None => match self.draft.section(at)? {
-                Time(length) if length.is_zero() => {
-                    let help = "write the length of a window, such as `1m`";
-                    self.draft.refuse(
-                        at,
-                        codes::CONFIG_BAD_VALUE,
-                        "`every` must be more than zero".to_owned(),
-                        help,
-                    )
-                }
-                Time(length) => Some(Every::Fixed(length)),
-            },
+        if let Some(weeks) = count("w") {
+            return Some(Every::Weeks(weeks));
         }
+        if let Some(months) = count("mo") {
+            return Some(Every::Months(months));
+        }
+        let Time(length) = self.draft.section(at)?;
+        if length.is_zero() {
+            return self.draft.refuse(
+                at,
+                codes::CONFIG_BAD_VALUE,
+                "`every` must be more than zero".to_owned(),
+                "write the length of a window, such as `1m`",
+            );
+        }
+        Some(Every::Fixed(length))
     }
 
-    /// `zone` is the window's.
+    /// Reads the pipeline's key `time`. `zone` is the window's time zone, which applies if `time`
+    /// has none of its own.
     fn time(&mut self, zone: &TimeZone) -> Option<EventTime> {
         let at = under(self.at, "time");
         let Some(node) = self.draft.node(&at) else {
@@ -181,16 +181,17 @@ impl StepsReader<'_> {
         }
     }
 
-    /// `None` if the value is absent or has an error.
+    /// Parses the string at `at`. Returns `None` if the value is absent or has an error.
     fn parse<T: FromStr<Err = String>>(&mut self, at: &[Segment], help: &str) -> Option<T> {
         let text: String = self.draft.section(at)?;
-        text.parse().map_or_else(
-            |message: String| self.refuse_with_advice(at, codes::CONFIG_BAD_VALUE, &message, help),
-            Some,
-        )
+        match text.parse::<T>() {
+            Ok(value) => Some(value),
+            Err(message) => self.refuse_with_advice(at, codes::CONFIG_BAD_VALUE, &message, help),
+        }
     }
 
-    /// The outer `None` means an error.
+    /// Reads a window's key `late`, and returns the sink for late records. Returns `Some(None)` for
+    /// `drop`, and `None` after an error.
     fn late(&mut self, at: &[Segment]) -> Option<Option<SinkId>> {
         let late: String = self.draft.section(at)?;
         let shown = self.draft.node(at)?.shown(&self.draft.text);
@@ -226,6 +227,7 @@ impl StepsReader<'_> {
             .refuse(at, codes::CONFIG_BAD_VALUE, message, &help)
     }
 
+    /// Reads `state.abandon`, which must be the name of a state file.
     fn abandon(&mut self, at: &[Segment]) -> Option<String> {
         let name: String = self.draft.section(at)?;
         if FileName::parse(&name).is_some_and(|file| file.kind == FileKind::State) {
@@ -241,8 +243,9 @@ impl StepsReader<'_> {
         )
     }
 
-    /// After a crash, epochs are cut at other records. Output that a target showed before its
-    /// decision could then come again with other values.
+    /// Refuses a delivery other than exactly-once, and sinks that show records before the commit.
+    /// After a crash, epochs end at different records, so a row that a target has already shown
+    /// could be written again with other values.
     fn require_exactly_once(&mut self) {
         let at = under(self.at, "delivery");
         if let Some(delivery) = self
@@ -258,14 +261,8 @@ impl StepsReader<'_> {
             self.draft
                 .refuse::<()>(&at, codes::CONFIG_GUARANTEE, message, "remove `delivery`");
         }
-        let at_sinks = under(self.at, "sinks");
-        let sinks = keys(self.draft.node(&at_sinks))
-            .into_iter()
-            .map(|name| under(&at_sinks, &name));
-        for at in sinks
-            .chain([under(self.at, DEAD_LETTER_SINK)])
-            .map(|at| under(&at, "plugin"))
-        {
+        for (at_sink, _) in self.draft.all_sinks(self.at) {
+            let at = under(&at_sink, "plugin");
             let Some(plugin) = self.draft.section::<String>(&at) else {
                 continue;
             };

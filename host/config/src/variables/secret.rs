@@ -1,14 +1,14 @@
-//! Reads the file of a `${file:PATH}`. No error holds any of its contents.
+//! Reads the secret file that a `${file:PATH}` names. No error includes any of the file's contents.
 
 use std::io;
 use std::path::Path;
 
 use crate::check::read_at_most;
 
-/// Enough for a chain of certificates.
+/// The maximum size of a secret file, which is enough for a chain of certificates.
 const MAX_SECRET_BYTES: u64 = 64 * 1024;
 
-/// Why a file gives no secret. The message follows the file's name.
+/// Why a secret cannot be read from a file. Each message is printed after the file's name.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Unusable {
     #[error("cannot be read: {0}")]
@@ -34,7 +34,8 @@ impl Unusable {
     }
 }
 
-/// The file's text, without the byte order mark and the last line end that editors add.
+/// Reads a secret file's text, without the byte order mark and the final line ending that editors
+/// add.
 pub(super) fn read(file: &Path) -> Result<String, Unusable> {
     // Opening a pipe could block a running host, and a reload could not read it again.
     if !file.metadata()?.is_file() {

@@ -1,4 +1,4 @@
-//! The keys `types`, `deletes` and `version` of `weir verify`.
+//! Reads the keys `types`, `deletes` and `version` in the file of `weir verify`.
 
 use bytes::Bytes;
 use weir_formats::json;
@@ -9,7 +9,8 @@ use super::TableConfig;
 use crate::check::{Draft, under};
 use crate::codes;
 
-/// `None` without `types`, and after an error.
+/// Reads the description of typed records. Returns `None` if the file has no `types`, or if
+/// `deletes` or `version` has an error.
 pub(super) fn read(draft: &mut Draft, format: Format, samples: &[Bytes]) -> Option<TableConfig> {
     let types = draft.types(&[]);
     let key: Vec<_> = types
@@ -18,6 +19,7 @@ pub(super) fn read(draft: &mut Draft, format: Format, samples: &[Bytes]) -> Opti
         .filter(|column| column.key)
         .filter_map(|column| column.kind.as_ref())
         .collect();
+    // Refuses a top-level key, but only if the file has it.
     let mut refuse = |key: &str, message: &str, help: &str| {
         draft.node(&under(&[], key))?;
         draft.refuse::<()>(

@@ -13,22 +13,24 @@ use crate::report::{ConfigError, Report};
 use crate::schema::Schema;
 use crate::{steps, yaml};
 
-/// The option that holds a mapping of further options.
+/// The name of the option whose value is a YAML mapping of further options.
 const YAML: &str = "yaml";
-/// The keys in these mappings may have dots.
+/// The paths of the mappings whose keys may contain dots, because they are folders or names of
+/// variables.
 const NAMED: [[&str; 2]; 2] = [["grant", "folders"], ["grant", "env"]];
 /// The mappings that describe a sink, as JSON Pointers.
 const SINKS: [&str; 2] = ["", "/dead_letter"];
 
-/// A worker's options. They may hold passwords.
+/// A worker's options, arranged as a tree. They may hold passwords.
 pub struct Options {
     tree: Json,
-    /// Each option's JSON Pointer and text.
+    /// The JSON Pointer and the original text of each option, except for the option `yaml`.
     texts: Vec<(String, String)>,
 }
 
 impl Options {
-    /// Fails only if the options do not form a tree.
+    /// Builds the tree from options with dotted keys, such as `limits.call`. Fails only if the
+    /// options do not form a tree.
     pub fn new(options: &[(String, String)]) -> Result<Self, Report> {
         let mut tree = Json::Object(Map::new());
         if let Some((_, text)) = options.iter().find(|(key, _)| key == YAML) {
@@ -41,47 +43,46 @@ impl Options {
             .filter(|(key, _)| key != YAML)
             .map(|(key, text)| (path(key), key, text))
             .collect();
-        // A mapping's own option comes before the options in it, which then find no mapping.
+        // Sorting puts an option such as `config.a` before `config.a.b`. The longer key then finds
+        // a string instead of a mapping, and is refused.
         others.sort();
         let mut texts = Vec::new();
         for (path, key, text) in others {
-            let place = path.iter().try_fold(&mut tree, |node, part| {
-                Some(
-                    node.as_object_mut()?
-                        .entry(part)
-                        .or_insert(Map::new().into()),
-                )
+            let slot = path.iter().try_fold(&mut tree, |node, part| {
+                let mapping = node.as_object_mut()?;
+                Some(mapping.entry(part).or_insert(Map::new().into()))
             });
-            *place.ok_or_else(|| {
-                refuse(
+            let Some(slot) = slot else {
+                return Err(refuse(
                     key,
                     "another option sets a beginning of this key",
                     "remove one of them",
-                )
-            })? = text.as_str().into();
-            texts.push((
-                path.iter()
-                    .map(|part| format!("/{}", part.replace('~', "~0").replace('/', "~1")))
-                    .collect(),
-                text.clone(),
-            ));
+                ));
+            };
+            *slot = text.as_str().into();
+            let pointer = path
+                .iter()
+                .map(|part| format!("/{}", part.replace('~', "~0").replace('/', "~1")))
+                .collect();
+            texts.push((pointer, text.clone()));
         }
         let mut options = Self { tree, texts };
         options.convert("", &super::schema());
         Ok(options)
     }
 
-    /// Where relative paths start.
+    /// The folder at which relative paths start: the option `folder`, or else the current folder.
     pub(super) fn folder(&self) -> PathBuf {
         let folder = Path::new(self.string("/folder").unwrap_or("."));
         std::path::absolute(folder).unwrap_or_else(|_| folder.to_owned())
     }
 
+    /// The plugin folder, if the option `plugins` names one.
     pub fn plugins_folder(&self) -> Option<PathBuf> {
         Some(self.folder().join(self.string("/plugins")?))
     }
 
-    /// The plugins of the sinks, and those of the steps.
+    /// The names of the plugins that the sinks use, and the names of those that the steps use.
     pub fn plugins_used(&self) -> (BTreeSet<String>, BTreeSet<String>) {
         let sinks = SINKS
             .iter()
@@ -92,23 +93,22 @@ impl Options {
             .tree
             .get("steps")
             .and_then(|steps| yaml::parse(&steps.to_string(), &mut Vec::new()));
-        (
-            sinks,
-            steps
-                .iter()
-                .flat_map(Node::list)
-                .filter_map(steps::plugin_name)
-                .map(str::to_owned)
-                .collect(),
-        )
+        let step_plugins = steps
+            .iter()
+            .flat_map(Node::list)
+            .filter_map(steps::plugin_name)
+            .map(str::to_owned)
+            .collect();
+        (sinks, step_plugins)
     }
 
-    /// The tree as YAML. A key has a line of its own, which is how messages find its password.
+    /// Formats the tree as indented JSON, which is also YAML. Each key gets its own line, because
+    /// error messages find the passwords to mask line by line.
     pub(super) fn text(&self) -> String {
         format!("{:#}", self.tree)
     }
 
-    /// Gives the sinks' `config` the types of their plugins' schemas.
+    /// Converts the options under each sink's `config` to the types that its plugin's schema wants.
     pub(super) fn convert_configs(&mut self, catalog: &dyn Catalog) {
         for sink in SINKS {
             if let Some(Ok(facts)) = self
@@ -120,7 +120,8 @@ impl Options {
         }
     }
 
-    /// Gives each option below `root` the reading to which the schema of `root` objects least.
+    /// Converts each option below the JSON Pointer `root` to the interpretation that violates
+    /// `schema` least.
     fn convert(&mut self, root: &str, schema: &Json) {
         let (Ok(schema), Some(tree)) = (Schema::new(schema), self.tree.pointer_mut(root)) else {
             return;
@@ -132,14 +133,16 @@ impl Options {
             else {
                 continue;
             };
-            let mut objections = |reading: &Json| {
-                tree.pointer_mut(pointer)
-                    .into_iter()
-                    .for_each(|place| *place = reading.clone());
+            let mut score = |candidate: &Json| {
+                if let Some(slot) = tree.pointer_mut(pointer) {
+                    *slot = candidate.clone();
+                }
                 schema.objections(tree, pointer)
             };
-            if let Some(best) = readings(text).min_by_key(&mut objections) {
-                objections(&best);
+            if let Some(best) = readings(text).min_by_key(&mut score)
+                && let Some(slot) = tree.pointer_mut(pointer)
+            {
+                *slot = best;
             }
         }
     }
@@ -149,7 +152,8 @@ impl Options {
     }
 }
 
-/// What a text may stand for, the likeliest first.
+/// The values that an option's text may stand for, the likeliest first: YAML in brackets, a string,
+/// a number or a boolean, and a comma-separated list.
 fn readings(text: &str) -> impl Iterator<Item = Json> {
     let scalar = |word: &str| {
         yaml::plain(word)
@@ -190,43 +194,46 @@ fn parse(text: &str) -> Option<Json> {
         .map(|node| node.to_json())
 }
 
-/// The keys that lead to an option. Flink spells with `-` what Weir's own keys spell with `_`.
+/// Splits an option's name into the keys that lead to it. Flink's options use `-` where Weir's own
+/// keys use `_`, so those keys are translated.
 fn path(option: &str) -> Vec<String> {
-    let (mut path, mut rest) = (Vec::<String>::new(), Some(option));
+    let mut path = Vec::<String>::new();
+    let mut rest = Some(option);
     while let Some(text) = rest {
-        let in_sink = path
-            .get(usize::from(path.first().is_some_and(|first| first == "dead_letter"))..)
-            .unwrap_or_default();
-        let split = text
-            .split_once('.')
-            .filter(|_| !NAMED.iter().any(|named| in_sink == named));
-        let (key, is_own) = (
-            split.map_or(text, |(key, _)| key),
-            in_sink.is_empty() || in_sink == ["grant"],
-        );
-        path.push(if is_own {
+        let in_sink = match path.split_first() {
+            Some((first, below)) if first == "dead_letter" => below,
+            _ => path.as_slice(),
+        };
+        let keeps_dots = NAMED.iter().any(|named| in_sink == named);
+        let is_weir_key = in_sink.is_empty() || in_sink == ["grant"];
+        let key = match text.split_once('.') {
+            Some((key, after)) if !keeps_dots => {
+                rest = Some(after);
+                key
+            }
+            _ => {
+                rest = None;
+                text
+            }
+        };
+        path.push(if is_weir_key {
             key.replace('-', "_")
         } else {
             key.to_owned()
         });
-        rest = split.map(|(_, rest)| rest);
     }
     path
 }
 
 fn refuse(option: &str, message: &str, help: &str) -> Report {
-    let (message, help, path) = (message.to_owned(), help.to_owned(), option.to_owned());
-    Report::new(
-        Path::new("options"),
-        "",
-        vec![ConfigError {
-            code: codes::CONFIG_SYNTAX,
-            message,
-            help,
-            place: None,
-            path,
-        }],
-    )
+    let error = ConfigError {
+        code: codes::CONFIG_SYNTAX,
+        message: message.to_owned(),
+        help: help.to_owned(),
+        place: None,
+        path: option.to_owned(),
+    };
+    Report::new(Path::new("options"), "", vec![error])
 }
 
 #[cfg(test)]
