@@ -3,7 +3,7 @@
 use weir_sources::{DELETED, SourceConfig};
 
 use super::catalog::{Catalog, PluginFacts};
-use super::check::{Draft, keys, under};
+use super::draft::{Draft, keys, under};
 use super::node::{Node, Segment};
 use crate::codes;
 

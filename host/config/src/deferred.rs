@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use weir_records::Guarantee;
 
 use super::catalog::{Catalog, PluginFacts};
-use super::check::{Draft, under};
+use super::draft::{Draft, under};
 use super::node::Segment;
 use super::{LedgerConfig, SetAsideConfig, raw};
 use crate::codes;

@@ -10,7 +10,7 @@ use weir_protocol::{PipelineId, SinkId};
 use weir_records::Guarantee;
 
 use super::catalog::Catalog;
-use super::check::{Draft, keys, under};
+use super::draft::{Draft, keys, under};
 use super::node::{Node, Segment, Text, descend};
 use super::spelling::list;
 use super::{each, passwords, short_source, yaml};

@@ -7,7 +7,7 @@ use weir_sources::SourceConfig;
 use weir_sources::kafka::{KafkaSourceConfig, Output, codes};
 
 use super::Catalog;
-use super::check::{Draft, keys, under};
+use super::draft::{Draft, keys, under};
 use super::hints::{self, Hint};
 use super::node::Segment;
 use super::reach::Reach;

@@ -2,7 +2,7 @@
 
 use weir_protocol::Hash;
 
-use super::check::{Draft, under};
+use super::draft::{Draft, under};
 use super::node::Segment;
 use crate::codes;
 

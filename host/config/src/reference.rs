@@ -8,8 +8,8 @@ use serde_json::Value as Json;
 use weir_sources::values::{Count, Size, Time};
 
 use super::example::{flow, is_empty, resolve};
-use super::explain::written;
 use super::schema::file_schema;
+use super::schema_errors::written;
 
 const BEGINNING: &str = include_str!("reference.md");
 const WIDTH: usize = 100;

@@ -5,10 +5,10 @@ use jsonschema::paths::LocationSegment;
 use jsonschema::{JsonType, ValidationError, Validator};
 use serde_json::Value as Json;
 
-use super::explain::{Explained, explain};
 use super::node::{Node, Place, Segment, Text, Value, descend, descend_mut, path_text};
 use super::raw;
 use super::report::ConfigError;
+use super::schema_errors::{Explained, explain};
 use crate::codes;
 
 /// The JSON Schema of the whole file, draft 2020-12.

@@ -1,20 +1,19 @@
 //! Checks a sink's config, grants and guarantee against its plugin.
 
-use std::collections::BTreeMap;
-use std::path::PathBuf;
-use std::str::FromStr;
+mod grants;
 
-use weir_engine::{Folder, Grants, Limits, Remedy};
+use weir_engine::Limits;
 use weir_pipeline::letter_limits;
 use weir_protocol::Delivery;
 use weir_records::Guarantee;
 use weir_sources::values::{Share, Size, Time};
 
+use self::grants::{read_folder, read_grants, refuse_missing_grants};
 use super::catalog::{Catalog, PluginFacts, Unusable};
-use super::check::{Draft, keys, under};
+use super::draft::{Draft, under};
 use super::hints::Hint as _;
 use super::node::{Node, Segment};
-use super::reach::{Named, Reach};
+use super::reach::Reach;
 use super::schema::{Owner, Schema};
 use super::spelling::{list, nearest};
 use super::{DEAD_LETTER_SINK, SinkConfig, passwords, pin, raw};
@@ -288,165 +287,6 @@ pub(super) fn read_limits(draft: &mut Draft, at: &[Segment]) -> Option<Limits> {
         }
     }
     draft.clean(at).then_some(limits)
-}
-
-/// Reads the mapping `grant` at `at`. Returns `None` if any of its keys has an error.
-pub(super) fn read_grants(draft: &mut Draft, at: &[Segment]) -> Option<Grants> {
-    let grants = Grants {
-        http: read_hosts(draft, &under(at, "http"), "`127.0.0.1:8030`"),
-        tcp: read_hosts(
-            draft,
-            &under(at, "tcp"),
-            "`kafka1:9092`, `*.kafka.example:9092` or `10.0.3.0/24:9092`",
-        ),
-        folders: read_folders(draft, &under(at, "folders")),
-        env: read_env(draft, &under(at, "env")),
-        ca_file: read_pem_file(draft, at, "ca_file", "certificates"),
-        cert_file: read_pem_file(draft, at, "cert_file", "certificates"),
-        key_file: read_pem_file(draft, at, "key_file", "a key"),
-        ..Grants::default()
-    };
-    draft.clean(at).then_some(grants)
-}
-
-fn read_hosts<T: FromStr>(draft: &mut Draft, at: &[Segment], examples: &str) -> Vec<T> {
-    let mut hosts = Vec::new();
-    for at in draft.items(at) {
-        let Some(text) = draft.section::<String>(&at) else {
-            continue;
-        };
-        match text.parse() {
-            Ok(host) => hosts.push(host),
-            Err(_) => {
-                let shown = draft.shown(&at);
-                let message = format!("{shown} is not a host and a port");
-                let help = format!("write `host:port` without scheme and path, such as {examples}");
-                draft.refuse::<()>(&at, codes::CONFIG_BAD_GRANT, message, &help);
-            }
-        }
-    }
-    hosts
-}
-
-fn read_folders(draft: &mut Draft, at: &[Segment]) -> Vec<Folder> {
-    let mut folders = Vec::new();
-    for guest in keys(draft.node(at)) {
-        let at = under(at, &guest);
-        if let Some(folder) = draft.section(&at) {
-            folders.extend(read_folder(draft, &at, guest, folder));
-        }
-    }
-    folders
-}
-
-fn read_env(draft: &mut Draft, at: &[Segment]) -> BTreeMap<String, String> {
-    let mut env = BTreeMap::new();
-    for name in keys(draft.node(at)) {
-        let at = under(at, &name);
-        if name.is_empty() || name.contains(['=', '\0']) {
-            draft.refuse::<()>(
-                &at,
-                codes::CONFIG_BAD_GRANT,
-                format!("`{name}` is not a valid variable name"),
-                "write `NAME: value`",
-            );
-        } else if let Some(value) = draft.section(&at) {
-            env.insert(name, value);
-        }
-    }
-    env
-}
-
-/// Reads the path of a PEM file, and checks that the file exists. `holds` names its expected
-/// contents in the error's advice.
-fn read_pem_file(draft: &mut Draft, at: &[Segment], key: &str, holds: &str) -> Option<PathBuf> {
-    let path = draft.field::<Option<String>>(at, key, None)??;
-    let path = draft.absolute(&path);
-    if !path.is_file() {
-        let at = under(at, key);
-        let message = format!("the file {} does not exist", draft.shown_path(&at, &path));
-        return draft.refuse(
-            &at,
-            codes::CONFIG_PATH_MISSING,
-            message,
-            &format!("name a file of {holds} in PEM form"),
-        );
-    }
-    Some(path)
-}
-
-/// Reads one granted folder. The local folder must exist, and `guest`, its path inside the plugin,
-/// must be absolute.
-pub(super) fn read_folder(
-    draft: &mut Draft,
-    at: &[Segment],
-    guest: String,
-    folder: raw::FolderGrant,
-) -> Option<Folder> {
-    let (path, write, at_path) = match folder {
-        raw::FolderGrant::Path(path) => (path, true, at.to_vec()),
-        raw::FolderGrant::Full(access) => (access.path, access.write, under(at, "path")),
-    };
-    if !guest.starts_with('/') || guest.split('/').any(|part| part == ".." || part == ".") {
-        let message = format!("`{guest}` must be an absolute path without `.` or `..`");
-        return draft.refuse(
-            at,
-            codes::CONFIG_BAD_GRANT,
-            message,
-            "write the path inside the plugin, then the local folder, for example `/out: ./out`",
-        );
-    }
-    let host = draft.absolute(&path);
-    if !host.is_dir() {
-        return draft.refuse_missing_folder(&at_path, &host);
-    }
-    Some(Folder { guest, host, write })
-}
-
-/// Reports the interfaces that a plugin declares and the sink does not grant. Interfaces that the
-/// same `grant` line would fix share one error.
-pub(super) fn refuse_missing_grants(
-    draft: &mut Draft,
-    at: &[Segment],
-    plugin: &str,
-    facts: &dyn PluginFacts,
-    grants: &Grants,
-    named: &Named,
-) {
-    let mut by_remedy: BTreeMap<String, Vec<String>> = BTreeMap::new();
-    for missing in facts
-        .missing_grants(grants)
-        .into_iter()
-        .filter(|missing| missing.declared)
-    {
-        let why = missing
-            .why
-            .filter(|why| !why.is_empty())
-            .map(|why| format!(" ({why})"))
-            .unwrap_or_default();
-        let help = match missing.remedy {
-            Remedy::Add(line) => format!("add `{}`", named.line().unwrap_or(line)),
-            Remedy::NotSupported => {
-                "this version cannot grant it; use another version of the plugin".to_owned()
-            }
-        };
-        by_remedy
-            .entry(help)
-            .or_default()
-            .push(format!("{}{why}", missing.interface));
-    }
-    let at = if draft.node(&under(at, "grant")).is_some() {
-        under(at, "grant")
-    } else {
-        at.to_vec()
-    };
-    for (help, interfaces) in by_remedy {
-        let message = format!(
-            "plugin {plugin} needs {}, which this sink does not grant",
-            interfaces.join(" and ")
-        );
-        draft.refuse::<()>(&at, codes::CONFIG_GRANT_MISSING, message, &help);
-    }
 }
 
 /// Refuses a delivery that the plugin does not support. A target that shows records before the

@@ -6,7 +6,7 @@ use weir_http::S3Transport;
 use weir_protocol::PipelineId;
 
 use super::bucket::StateS3;
-use super::check::{Draft, under};
+use super::draft::{Draft, under};
 use super::node::Segment;
 use super::{LedgerConfig, Report, StateBucket, StatePlace};
 use crate::codes;

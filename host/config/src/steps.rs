@@ -17,7 +17,7 @@ use weir_steps::Steps;
 use weir_steps::format::Convert;
 
 use super::catalog::Catalog;
-use super::check::{Draft, keys, under};
+use super::draft::{Draft, keys, under};
 use super::node::{Node, Segment};
 use super::spelling::list;
 use crate::codes;

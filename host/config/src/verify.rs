@@ -15,7 +15,7 @@ use weir_records::schema::Schema;
 use weir_records::{Format, Input};
 
 use super::catalog::PluginFacts;
-use super::check::{Draft, read_at_most, read_text, under};
+use super::draft::{Draft, read_at_most, read_text, under};
 use super::node::Segment;
 use super::report::Report;
 use super::variables::Variables;

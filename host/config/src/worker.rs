@@ -15,7 +15,7 @@ use weir_sources::kafka::KafkaSourceConfig;
 use weir_steps::{Inputs, Steps};
 
 use super::catalog::Catalog;
-use super::check::{Draft, under};
+use super::draft::{Draft, under};
 use super::node::Node;
 use super::report::Report;
 use super::steps::StepsReader;

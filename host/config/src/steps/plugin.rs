@@ -9,8 +9,8 @@ use weir_records::Input;
 use weir_records::step::Step;
 
 use super::{StepsReader, json_records, span};
-use crate::check::under;
 use crate::codes;
+use crate::draft::under;
 use crate::node::{Node, Segment, path_text};
 use crate::{ConfigError, pin, sinks};
 

@@ -7,7 +7,7 @@ use weir_steps::window::{Every, Field, TimeZone, Window};
 use weir_steps::{WindowStep, mentions};
 
 use super::{PROGRAMS, StepsReader};
-use crate::check::{keys, under};
+use crate::draft::{keys, under};
 use crate::hints::{self, Hint};
 use crate::node::Node;
 

@@ -11,8 +11,8 @@ use weir_steps::window::{Adder, Aggregate, EventTime, Every, TimeZone, Window};
 use weir_steps::{AtEnd, BeforeEnd, WindowStep};
 
 use super::{StepsReader, json_records, raw};
-use crate::check::{keys, under};
 use crate::codes;
+use crate::draft::{keys, under};
 use crate::node::Segment;
 use crate::raw::DeliveryName;
 use crate::spelling::{list, nearest};

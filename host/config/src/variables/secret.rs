@@ -3,7 +3,7 @@
 use std::io;
 use std::path::Path;
 
-use crate::check::read_at_most;
+use crate::draft::read_at_most;
 
 /// The maximum size of a secret file, which is enough for a chain of certificates.
 const MAX_SECRET_BYTES: u64 = 64 * 1024;

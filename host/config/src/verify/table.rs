@@ -6,8 +6,8 @@ use weir_records::Format;
 use weir_records::schema::Type;
 
 use super::TableConfig;
-use crate::check::{Draft, under};
 use crate::codes;
+use crate::draft::{Draft, under};
 
 /// Reads the description of typed records. Returns `None` if the file has no `types`, or if
 /// `deletes` or `version` has an error.

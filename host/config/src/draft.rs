@@ -1,0 +1,427 @@
+//! Defines [`Draft`], a parsed configuration file with the errors found so far. Its methods read
+//! the value at a path and record errors, and the other modules build their checks on them.
+
+use std::collections::BTreeSet;
+use std::io::Read as _;
+use std::path::{Path, PathBuf};
+
+use serde::de::DeserializeOwned;
+use weir_pipeline::settings::DEAD_LETTER_SINK;
+use weir_protocol::Code;
+
+use crate::catalog::{Catalog, PluginFacts};
+use crate::node::{Node, Place, Segment, descend, path_text};
+use crate::report::{ConfigError, Report};
+use crate::schema::{Owner, Schema, file_schema};
+use crate::variables::{Variables, resolve, secret_files};
+use crate::{codes, each, passwords, raw, short_source, steps, yaml};
+
+/// The maximum size of a configuration file.
+const MAX_FILE_BYTES: u64 = 1024 * 1024;
+
+/// A configuration file that is parsed but not yet fully checked, with the errors found so far.
+#[derive(Clone, Debug)]
+pub struct Draft {
+    /// The path of the file, as error messages show it.
+    pub(super) file: PathBuf,
+    /// The absolute path of the folder at which relative paths start.
+    pub(super) folder: PathBuf,
+    /// The file's text, from which error messages quote.
+    pub(super) text: String,
+    /// The parsed file, with `each` and variables expanded.
+    pub(super) root: Node,
+    pub(super) errors: Vec<ConfigError>,
+    /// The files that the configuration reads with `${file:PATH}`.
+    secret_files: Vec<PathBuf>,
+}
+
+impl Draft {
+    /// Reads a file. Fails only if it cannot be read or parsed; [`Draft::check`] reports invalid
+    /// values.
+    pub fn read(file: &Path, variables: &dyn Variables) -> Result<Self, Report> {
+        let (folder, text) = read_text(file, "`weir init` writes")?;
+        Self::from_text(file, folder, text, variables)
+    }
+
+    /// Parses the text of a file. Relative paths start at `folder`.
+    pub(crate) fn from_text(
+        file: &Path,
+        folder: PathBuf,
+        text: String,
+        variables: &dyn Variables,
+    ) -> Result<Self, Report> {
+        Self::by_schema(file, folder, text, variables, &file_schema())
+    }
+
+    /// Parses a text, expands it, and validates it against `schema`. The file of `weir verify` and
+    /// a worker's options have their own schemas.
+    pub(super) fn by_schema(
+        file: &Path,
+        folder: PathBuf,
+        text: String,
+        variables: &dyn Variables,
+        schema: &serde_json::Value,
+    ) -> Result<Self, Report> {
+        let mut errors = Vec::new();
+        let Some(mut root) = yaml::parse(&text, &mut errors) else {
+            return Err(Report::new(file, &text, errors));
+        };
+        short_source::expand(&mut root);
+        each::expand(&mut root, &mut errors);
+        let secret_files = secret_files(&root)
+            .into_iter()
+            .map(|path| folder.join(path))
+            .collect();
+        resolve(&mut root, variables, &folder, &mut Vec::new(), &mut errors);
+        passwords::register(&root);
+        match Schema::new(schema) {
+            Ok(schema) => errors.extend(schema.check(Owner::File, &text, &mut root, &[])),
+            Err(error) => errors.push(ConfigError {
+                code: codes::INTERNAL,
+                message: format!("the schema of the configuration is broken: {error}"),
+                help: "report it; this is a bug".to_owned(),
+                place: None,
+                path: String::new(),
+            }),
+        }
+        Ok(Self {
+            file: file.to_owned(),
+            folder,
+            text,
+            root,
+            errors,
+            secret_files,
+        })
+    }
+
+    /// The absolute path of the plugin folder. `None` if the value of `plugins` is invalid.
+    pub fn plugins_folder(&self) -> Option<PathBuf> {
+        match self.root.get("plugins") {
+            Some(node) if node.unresolved() => None,
+            Some(node) => node.text().map(|text| self.absolute(&text.text)),
+            None => Some(self.absolute(raw::DEFAULT_PLUGINS)),
+        }
+    }
+
+    /// Whether the file has the key `plugins`. If so, that folder must exist, because a built-in
+    /// sink must not silently replace the user's own.
+    pub fn names_plugins_folder(&self) -> bool {
+        self.root.get("plugins").is_some()
+    }
+
+    /// The names of the plugins that the sinks and dead-letter sinks of all pipelines use.
+    pub fn plugins_used(&self) -> BTreeSet<String> {
+        let pipelines = self
+            .root
+            .get("pipelines")
+            .map(Node::entries)
+            .unwrap_or_default();
+        let sinks = pipelines
+            .iter()
+            .filter_map(|pipeline| pipeline.node.get("sinks"))
+            .flat_map(Node::entries)
+            .map(|sink| &sink.node);
+        let dead_letter_sinks = pipelines
+            .iter()
+            .filter_map(|pipeline| pipeline.node.get("dead_letter"));
+        sinks
+            .chain(dead_letter_sinks)
+            .filter_map(|sink| sink.get("plugin"))
+            .filter_map(|node| node.text())
+            .map(|text| text.text.clone())
+            .collect()
+    }
+
+    /// The names of the plugins that the steps of all pipelines need.
+    pub fn step_plugins_used(&self) -> BTreeSet<String> {
+        self.pipeline_names()
+            .iter()
+            .flat_map(|pipeline| self.step_plugins_of(pipeline))
+            .collect()
+    }
+
+    /// The names of the plugins that one pipeline's steps need.
+    pub fn step_plugins_of(&self, pipeline: &str) -> BTreeSet<String> {
+        let all = self
+            .root
+            .get("pipelines")
+            .and_then(|pipelines| pipelines.get(pipeline)?.get("steps"))
+            .into_iter()
+            .flat_map(Node::list);
+        all.filter_map(steps::plugin_name)
+            .map(str::to_owned)
+            .collect()
+    }
+
+    /// The other files on which the configuration depends: its secret files, and the path of each
+    /// used plugin in the plugin folder. Such a path need not exist, because the plugin may be
+    /// built in or missing.
+    pub fn files_used(&self) -> Vec<PathBuf> {
+        let mut files = self.secret_files.clone();
+        if let Some(folder) = self.plugins_folder() {
+            files.extend(
+                (&self.plugins_used() | &self.step_plugins_used())
+                    .iter()
+                    .map(|name| folder.join(format!("{name}.wasm"))),
+            );
+        }
+        files
+    }
+
+    /// Turns the errors found so far into a report.
+    pub fn report(self) -> Report {
+        Report::new(&self.file, &self.text, self.errors)
+    }
+
+    /// The absolute path of the configuration file, which identifies the file across starts.
+    pub(crate) fn identity(&self) -> String {
+        self.file
+            .file_name()
+            .map_or_else(|| self.folder.clone(), |name| self.folder.join(name))
+            .display()
+            .to_string()
+    }
+
+    /// The names of all pipelines, including invalid ones.
+    pub fn pipeline_names(&self) -> Vec<String> {
+        keys(self.root.get("pipelines"))
+    }
+
+    /// The node at a path, whether or not it has errors.
+    pub(super) fn node(&self, at: &[Segment]) -> Option<&Node> {
+        descend(&self.root, at).map(|(node, _)| node)
+    }
+
+    /// The value at a path as an error message quotes it, or an empty string if there is none.
+    pub(super) fn shown(&self, at: &[Segment]) -> String {
+        self.node(at)
+            .map(|node| node.shown(&self.text))
+            .unwrap_or_default()
+    }
+
+    /// The path and the name of each sink of a pipeline. The dead-letter sink comes last, and is
+    /// listed even if the pipeline has none.
+    pub(super) fn all_sinks(&self, at_pipeline: &[Segment]) -> Vec<(Vec<Segment>, String)> {
+        let at_sinks = under(at_pipeline, "sinks");
+        let mut sinks: Vec<_> = keys(self.node(&at_sinks))
+            .into_iter()
+            .map(|name| (under(&at_sinks, &name), name))
+            .collect();
+        sinks.push((
+            under(at_pipeline, DEAD_LETTER_SINK),
+            DEAD_LETTER_SINK.to_owned(),
+        ));
+        sinks
+    }
+
+    /// The description of the plugin that the sink at `at_sink` names, if that plugin is usable.
+    pub(super) fn plugin_facts<'c>(
+        &self,
+        at_sink: &[Segment],
+        catalog: &'c dyn Catalog,
+    ) -> Option<&'c dyn PluginFacts> {
+        let plugin = self.node(&under(at_sink, "plugin"))?.text()?;
+        catalog.facts(&plugin.text)?.ok()
+    }
+
+    /// The path of each item of the list at `at`.
+    pub(super) fn items(&self, at: &[Segment]) -> Vec<Vec<Segment>> {
+        (0..self.node(at).map_or(0, Node::items))
+            .map(|index| [at, &[Segment::Item(index)]].concat())
+            .collect()
+    }
+
+    /// Deserializes the value at a path. Returns `None` if the value is absent or has an error.
+    pub(super) fn section<T: DeserializeOwned>(&mut self, at: &[Segment]) -> Option<T> {
+        let node = self.node(at)?;
+        if !self.clean(at) {
+            return None;
+        }
+        match serde_json::from_value(node.to_json()) {
+            Ok(value) => Some(value),
+            // The value passed the schema, so its Rust type has a rule that the schema cannot
+            // express.
+            Err(error) => self.refuse_quoting(
+                at,
+                codes::CONFIG_BAD_VALUE,
+                error.to_string(),
+                "see docs/configuration.md for the allowed values",
+            ),
+        }
+    }
+
+    /// Deserializes the value of `key` in the mapping at `at`. Returns `default` if the key is
+    /// absent, and `None` if its value has an error.
+    pub(super) fn field<T: DeserializeOwned>(
+        &mut self,
+        at: &[Segment],
+        key: &str,
+        default: T,
+    ) -> Option<T> {
+        let at = under(at, key);
+        if self.node(&at).is_some() {
+            self.section(&at)
+        } else {
+            Some(default)
+        }
+    }
+
+    /// Makes a path from the configuration absolute, and removes its `.` components.
+    pub(super) fn absolute(&self, path: &str) -> PathBuf {
+        self.folder.join(path).components().collect()
+    }
+
+    /// Formats the file system path from the value at `at` for an error message. If that value
+    /// contains a variable, it is shown unexpanded.
+    pub(super) fn shown_path(&self, at: &[Segment], path: &Path) -> String {
+        match self.node(at).filter(|node| node.holds_variables()) {
+            Some(node) => node.shown(&self.text),
+            None => path.display().to_string(),
+        }
+    }
+
+    /// Whether no error has been reported at a path or below it.
+    pub(super) fn clean(&self, at: &[Segment]) -> bool {
+        let path = path_text(at);
+        !self.errors.iter().any(|error| {
+            error
+                .path
+                .strip_prefix(&path)
+                .is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
+        })
+    }
+
+    /// Adds an error at a path, or at its nearest existing ancestor. Always returns `None`, so that
+    /// a function which reads a value can return the result directly.
+    pub(super) fn refuse<T>(
+        &mut self,
+        at: &[Segment],
+        code: Code,
+        message: String,
+        help: &str,
+    ) -> Option<T> {
+        let place = self.place(at);
+        self.errors.push(ConfigError {
+            code,
+            message,
+            help: help.to_owned(),
+            place,
+            path: path_text(at),
+        });
+        None
+    }
+
+    /// Adds an error whose message may quote the value at `at`. If that value contains a variable,
+    /// a general message is used instead, because the value may be a secret.
+    pub(super) fn refuse_quoting<T>(
+        &mut self,
+        at: &[Segment],
+        code: Code,
+        message: String,
+        help: &str,
+    ) -> Option<T> {
+        let message = if self.node(at).is_some_and(Node::holds_variables) {
+            "this value is not allowed here".to_owned()
+        } else {
+            message
+        };
+        self.refuse(at, code, message, help)
+    }
+
+    pub(super) fn refuse_missing_folder<T>(&mut self, at: &[Segment], folder: &Path) -> Option<T> {
+        let message = format!("the folder {} does not exist", self.shown_path(at, folder));
+        self.refuse(
+            at,
+            codes::CONFIG_PATH_MISSING,
+            message,
+            "create the folder; Weir does not, because a missing folder often means a missing \
+             mount",
+        )
+    }
+
+    /// Finds the text to underline for an error at a path. That is the value itself, unless it is a
+    /// mapping with entries, in which case it is the key. For a path that does not exist, it is the
+    /// key of the nearest existing ancestor.
+    pub(super) fn place(&self, at: &[Segment]) -> Option<Place> {
+        (0..=at.len()).rev().find_map(|length| {
+            let (node, entry) = descend(&self.root, at.get(..length)?)?;
+            if node.entries().is_empty() && length == at.len() {
+                return Some(node.place);
+            }
+            Some(match entry {
+                Some(entry) => entry.key_place,
+                None => Place {
+                    length: 0,
+                    ..node.place
+                },
+            })
+        })
+    }
+}
+
+/// Appends a key to a path.
+pub(super) fn under(at: &[Segment], key: &str) -> Vec<Segment> {
+    let mut path = at.to_vec();
+    path.push(Segment::Key(key.to_owned()));
+    path
+}
+
+/// The keys of a mapping in file order. Empty if the node is absent or not a mapping.
+pub(super) fn keys(node: Option<&Node>) -> Vec<String> {
+    node.map(Node::entries)
+        .unwrap_or_default()
+        .iter()
+        .map(|entry| entry.key.clone())
+        .collect()
+}
+
+/// Reads a configuration file, and returns its absolute folder and its text. `example` completes
+/// the advice "… one to begin with", which tells the user where to get such a file.
+pub(super) fn read_text(file: &Path, example: &str) -> Result<(PathBuf, String), Report> {
+    let report = |message: String, help: String| {
+        let error = ConfigError {
+            code: codes::CONFIG_UNREADABLE,
+            message,
+            help,
+            place: None,
+            path: String::new(),
+        };
+        Report::new(file, "", vec![error])
+    };
+    let unreadable = |message: String| {
+        let help = format!("name the file with `--config FILE`; {example} one to begin with");
+        report(message, help)
+    };
+    let bytes = read_at_most(file, MAX_FILE_BYTES)
+        .map_err(|error| unreadable(format!("the file cannot be read: {error}")))?;
+    if bytes.len() as u64 > MAX_FILE_BYTES {
+        return Err(unreadable(format!(
+            "the file has more than {MAX_FILE_BYTES} bytes"
+        )));
+    }
+    let text = String::from_utf8(bytes).map_err(|error| {
+        let help = "save it as UTF-8: editors on Windows ask for the encoding under \"Save as\""
+            .to_owned();
+        let is_utf16 =
+            error.as_bytes().starts_with(b"\xff\xfe") || error.as_bytes().starts_with(b"\xfe\xff");
+        let message = if is_utf16 {
+            "the file is UTF-16, not UTF-8".to_owned()
+        } else {
+            format!("the file is not UTF-8: {error}")
+        };
+        report(message, help)
+    })?;
+    let folder = std::path::absolute(file)
+        .ok()
+        .and_then(|path| path.parent().map(Path::to_owned));
+    Ok((folder.unwrap_or_else(|| PathBuf::from("/")), text))
+}
+
+/// Reads up to `limit + 1` bytes of a file, so that the caller can tell whether it exceeds `limit`.
+pub(super) fn read_at_most(file: &Path, limit: u64) -> std::io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    std::fs::File::open(file)?
+        .take(limit.saturating_add(1))
+        .read_to_end(&mut bytes)?;
+    Ok(bytes)
+}

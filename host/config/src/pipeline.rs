@@ -1,0 +1,254 @@
+//! Reads each pipeline of a configuration into a [`PipelineConfig`]. This module reads the source
+//! and the pipeline's own settings, and calls the checks for steps, sinks and state.
+
+use std::collections::BTreeMap;
+
+use weir_pipeline::Settings;
+use weir_pipeline::settings::{CheckpointConfig, RestartConfig};
+use weir_protocol::{Abandoned, Delivery, Epoch, Hash, PipelineId, SinkId};
+use weir_sources::{Contradiction, SourceConfig};
+
+use crate::catalog::Catalog;
+use crate::draft::{Draft, keys, under};
+use crate::node::Segment;
+use crate::steps::StepsReader;
+use crate::{LedgerConfig, PipelineConfig, SinkConfig, changes, codes, own_output, raw, sinks};
+
+impl Draft {
+    /// Reads all pipelines, and returns the valid ones. `ledger` is `None` if that key has an
+    /// error.
+    pub(super) async fn read_pipelines(
+        &mut self,
+        ledger: Option<&LedgerConfig>,
+        catalog: &dyn Catalog,
+    ) -> BTreeMap<PipelineId, PipelineConfig> {
+        let mut pipelines = BTreeMap::new();
+        for name in keys(self.root.get("pipelines")) {
+            let pipeline = self.read_pipeline(&name, ledger, catalog).await;
+            // The schema check has already reported an invalid name.
+            if let (Some(pipeline), Ok(id)) = (pipeline, PipelineId::try_from(name)) {
+                pipelines.insert(id, pipeline);
+            }
+        }
+        pipelines
+    }
+
+    /// Reads one pipeline. All keys are read before any `?`, so that every error is reported.
+    async fn read_pipeline(
+        &mut self,
+        name: &str,
+        ledger: Option<&LedgerConfig>,
+        catalog: &dyn Catalog,
+    ) -> Option<PipelineConfig> {
+        let at = &[
+            Segment::Key("pipelines".to_owned()),
+            Segment::Key(name.to_owned()),
+        ];
+        let mut source = self.read_source(&under(at, "source"));
+        own_output::check(self, at, source.as_mut(), catalog);
+        let lanes = self.field(at, "lanes", 1);
+        let checkpoint = self.read_checkpoint(&under(at, "checkpoint"));
+        let restart = self.read_restart(&under(at, "restart"));
+        let delivery = self
+            .field(at, "delivery", raw::DeliveryName::default())
+            .map(Delivery::from);
+        let input = source.as_ref().map(|source| source.kind().input());
+        // The steps are read before the sinks, because a sink's advice on `delivery` would be wrong
+        // for a pipeline with a window.
+        let (steps, step_plugins) = StepsReader {
+            draft: self,
+            catalog,
+            pipeline: name,
+            at,
+            input,
+        }
+        .read()
+        .await;
+        let state = match ledger {
+            Some(ledger) if steps.window.is_some() => self.read_state_place(at, ledger),
+            _ => None,
+        };
+        let spool = ledger.and_then(|ledger| self.read_spool(at, ledger, catalog));
+        let tests = self.field(at, "tests", Vec::new());
+        let sinks = self.read_sinks(&under(at, "sinks"), delivery, catalog);
+        if let Some(file) = source.as_mut().and_then(SourceConfig::files_mut)
+            && steps.before.is_empty()
+            && steps.window.is_none()
+            && sinks.values().all(|sink| needs_fields(sink, catalog))
+        {
+            file.detect_by_default();
+        }
+        let dead_letter = sinks::read_dead_letter(self, at, delivery, catalog);
+        let record_ids = self.field(at, "record_ids", raw::RecordIdsName::default());
+        let same_target: Option<Vec<raw::SameTarget>> = self.field(at, "same_target", Vec::new());
+        let abandon: Option<Vec<raw::Abandoned>> = self.field(at, "abandon", Vec::new());
+        sinks::refuse_twins(self, at);
+        changes::check(self, at, source.as_ref(), catalog);
+        let (dead_letter, dead_letters) = dead_letter?.unzip();
+        Some(PipelineConfig {
+            source: source?,
+            settings: Settings {
+                lanes: lanes?,
+                steps,
+                checkpoint: checkpoint?,
+                delivery: delivery?,
+                restart: restart?,
+                dead_letters,
+                same_target: same_target?
+                    .into_iter()
+                    .map(|same| (same.was, same.now))
+                    .collect(),
+                abandon: abandon?.into_iter().filter_map(abandoned).collect(),
+                file: self.identity(),
+                record_ids: record_ids?.into(),
+                settles_only: false,
+            },
+            sinks,
+            dead_letter,
+            state,
+            spool,
+            tests: tests?,
+            digest: self.digest(at, &step_plugins)?,
+            source_digest: self.digest(&under(at, "source"), &[])?,
+        })
+    }
+
+    /// Reads the mapping of sinks at `at`, and returns the valid ones.
+    fn read_sinks(
+        &mut self,
+        at: &[Segment],
+        delivery: Option<Delivery>,
+        catalog: &dyn Catalog,
+    ) -> BTreeMap<SinkId, SinkConfig> {
+        let mut sinks = BTreeMap::new();
+        for name in keys(self.node(at)) {
+            let sink = sinks::read(self, &under(at, &name), delivery, catalog);
+            if let (Some(sink), Ok(id)) = (sink, SinkId::try_from(name)) {
+                sinks.insert(id, sink);
+            }
+        }
+        sinks
+    }
+
+    /// Hashes the mapping at `at`, without its key `tests`, together with the digests of `plugins`.
+    fn digest(&self, at: &[Segment], plugins: &[Hash]) -> Option<Hash> {
+        let mut values = self.node(at)?.to_json();
+        values.as_object_mut()?.shift_remove("tests");
+        Some(Hash::of(
+            serde_json::json!([values, plugins]).to_string().as_bytes(),
+        ))
+    }
+
+    fn read_source(&mut self, at: &[Segment]) -> Option<SourceConfig> {
+        let source: SourceConfig = self.section(at)?;
+        let Some(Contradiction {
+            key,
+            code,
+            message,
+            help,
+            is_about_value,
+        }) = source.kind().contradiction(&self.folder)
+        else {
+            return Some(source);
+        };
+        let at = under(&under(at, source.name()), key);
+        let shown = match self.node(&at) {
+            Some(node) if is_about_value => node.shown(&self.text) + " ",
+            _ => String::new(),
+        };
+        self.refuse(
+            &at,
+            code.unwrap_or(codes::CONFIG_BAD_VALUE),
+            format!("{shown}{message}"),
+            &help,
+        )
+    }
+
+    fn read_checkpoint(&mut self, at: &[Segment]) -> Option<CheckpointConfig> {
+        let default = raw::Checkpoint::default();
+        let interval = self.field(at, "interval", default.interval);
+        let records = self.field(at, "records", default.records);
+        let bytes = self.field(at, "bytes", default.bytes);
+        let interval = interval?.0;
+        if interval.is_zero() {
+            let help = "write how long an epoch may last, such as `5s`";
+            return self.refuse(
+                &under(at, "interval"),
+                codes::CONFIG_BAD_VALUE,
+                "`interval` must be more than zero".to_owned(),
+                help,
+            );
+        }
+        Some(CheckpointConfig {
+            interval,
+            records: records?.map(|count| count.0),
+            bytes: bytes?.map(|size| size.0),
+        })
+    }
+
+    fn read_restart(&mut self, at: &[Segment]) -> Option<RestartConfig> {
+        let default = raw::Restart::default();
+        let backoff = self.field(at, "backoff", default.backoff);
+        let max_backoff = self.field(at, "max_backoff", default.max_backoff);
+        let attempts = self.field(at, "attempts", default.attempts);
+        let backoff = backoff?.0;
+        let max_backoff = max_backoff?.0;
+        if backoff.is_zero() {
+            let help = "write at least `1ms`";
+            return self.refuse(
+                &under(at, "backoff"),
+                codes::CONFIG_BAD_VALUE,
+                "`backoff` must be more than zero".to_owned(),
+                help,
+            );
+        }
+        if backoff > max_backoff {
+            let key = if self.node(&under(at, "max_backoff")).is_some() {
+                "max_backoff"
+            } else {
+                "backoff"
+            };
+            let help = "raise `max_backoff` (default: 1m), or lower `backoff`";
+            return self.refuse(
+                &under(at, key),
+                codes::CONFIG_BAD_VALUE,
+                "`backoff` is longer than `max_backoff`".to_owned(),
+                help,
+            );
+        }
+        Some(RestartConfig {
+            backoff,
+            max_backoff,
+            attempts: attempts?.0,
+        })
+    }
+}
+
+/// Whether a sink declares, with the hint `x-weir-needs-fields`, that it cannot use a record
+/// without fields. Any other sink may copy such records, so its pipeline must get them unchanged.
+fn needs_fields(sink: &SinkConfig, catalog: &dyn Catalog) -> bool {
+    let Some(Ok(facts)) = catalog.facts(&sink.plugin) else {
+        return false;
+    };
+    let config: serde_json::Value = serde_json::from_str(&sink.config_json).unwrap_or_default();
+    facts
+        .config_schema()
+        .get("x-weir-needs-fields")
+        .is_some_and(|need| match need.as_object() {
+            Some(keys) => keys
+                .iter()
+                .all(|(key, value)| config.get(key) == Some(value)),
+            None => need.as_bool() == Some(true),
+        })
+}
+
+/// Converts one entry of `abandon`. Returns `None` for an invalid sink name, which the schema check
+/// has already reported.
+fn abandoned(gone: raw::Abandoned) -> Option<Abandoned> {
+    let sink = SinkId::try_from(gone.sink).ok()?;
+    Some(Abandoned {
+        sink,
+        target: gone.target,
+        up_to: gone.up_to.map(|epoch| Epoch(epoch.0)),
+    })
+}
