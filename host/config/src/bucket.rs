@@ -8,9 +8,9 @@ use serde::Deserialize;
 #[serde(deny_unknown_fields)]
 pub(crate) struct StateS3 {
     #[serde(flatten)]
-    pub shared: weir_s3::Config,
+    pub(crate) shared: weir_s3::Config,
     /// A PEM file of certificate authorities to trust in addition to the public ones.
     #[serde(default, skip_serializing)]
     #[schemars(with = "String")]
-    pub ca_file: Option<String>,
+    pub(crate) ca_file: Option<String>,
 }

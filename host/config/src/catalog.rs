@@ -80,20 +80,20 @@ impl From<&EngineError> for Unusable {
 #[derive(Default)]
 pub struct LoadedPlugins {
     /// The plugins that can be sinks.
-    pub sinks: Loaded<Plugin>,
+    pub sinks: PluginSet<Plugin>,
     /// The plugins that can be steps.
-    pub steps: Loaded<StepPlugin>,
+    pub steps: PluginSet<StepPlugin>,
 }
 
 /// The plugins of one kind: either sinks or steps.
-pub struct Loaded<P> {
+pub struct PluginSet<P> {
     /// The names of all plugins that may be of this kind, whether or not they are loaded.
     pub names: BTreeSet<String>,
     /// The result of loading each plugin that the configuration uses, by name.
     pub used: BTreeMap<String, Result<P, EngineError>>,
 }
 
-impl<P> Default for Loaded<P> {
+impl<P> Default for PluginSet<P> {
     fn default() -> Self {
         Self {
             names: BTreeSet::new(),

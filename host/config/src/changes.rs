@@ -2,16 +2,16 @@
 
 use weir_sources::{DELETED, SourceConfig};
 
-use super::catalog::{Catalog, PluginFacts};
-use super::draft::{Draft, keys, under};
-use super::node::{Node, Segment};
+use crate::catalog::{Catalog, PluginFacts};
 use crate::codes;
+use crate::draft::{Draft, keys, under};
+use crate::node::{PathSegment, YamlNode};
 
 /// Checks that the steps and the sinks of a pipeline can handle changes, if its source is a change
 /// stream.
-pub(super) fn check(
+pub(crate) fn check(
     draft: &mut Draft,
-    at_pipeline: &[Segment],
+    at_pipeline: &[PathSegment],
     source: Option<&SourceConfig>,
     catalog: &dyn Catalog,
 ) {
@@ -21,7 +21,7 @@ pub(super) fn check(
     if !source.kind().gives_changes() {
         return;
     }
-    let steps = draft.items(&under(at_pipeline, "steps"));
+    let steps = draft.item_paths(&under(at_pipeline, "steps"));
     if let Some(at) = steps
         .iter()
         .map(|step| under(step, "window"))
@@ -50,11 +50,11 @@ pub(super) fn check(
 }
 
 /// Refuses a sink that would overwrite the values which a source with `unchanged: omit` leaves out.
-fn check_keeps_omitted_values(draft: &mut Draft, at_config: &[Segment], name: &str) {
+fn check_keeps_omitted_values(draft: &mut Draft, at_config: &[PathSegment], name: &str) {
     let setting = |key: &str| {
         draft
             .node(&under(at_config, key))
-            .and_then(Node::text)
+            .and_then(YamlNode::text)
             .map(|value| value.text.as_str())
     };
     if setting("deleted").is_none() || setting("missing_fields") == Some("default") {
@@ -72,7 +72,7 @@ fn check_keeps_omitted_values(draft: &mut Draft, at_config: &[Segment], name: &s
 
 /// Refuses a sink whose key `deleted` is missing, or names a field that the changes do not have.
 /// Steps can add any field, so the name is checked only in a pipeline without steps.
-fn check_deleted_field(draft: &mut Draft, at_config: &[Segment], name: &str, has_steps: bool) {
+fn check_deleted_field(draft: &mut Draft, at_config: &[PathSegment], name: &str, has_steps: bool) {
     let help = format!(
         "write `deleted: {DELETED}` in its config, or `deleted: false` to keep every change as a \
          row"
@@ -84,7 +84,7 @@ fn check_deleted_field(draft: &mut Draft, at_config: &[Segment], name: &str, has
         return;
     };
     let names_another_field =
-        !field.unresolved() && field.text().is_some_and(|field| field.text != DELETED);
+        !field.has_missing_variable() && field.text().is_some_and(|field| field.text != DELETED);
     if names_another_field && !has_steps {
         let message = "the changes have no such field".to_owned();
         draft.refuse::<()>(&at_deleted, codes::CONFIG_CHANGES, message, &help);

@@ -9,7 +9,7 @@ use weir_pipeline::lease::SHORTEST_LEASE_PERIOD;
 
 use crate::catalog::Catalog;
 use crate::draft::{Draft, under};
-use crate::node::Segment;
+use crate::node::PathSegment;
 use crate::report::Report;
 use crate::{Config, LeaseConfig, LedgerConfig, codes, raw};
 
@@ -74,7 +74,7 @@ impl Draft {
     }
 
     fn read_ledger(&mut self) -> Option<LedgerConfig> {
-        let at = [Segment::Key("ledger".to_owned())];
+        let at = [PathSegment::Key("ledger".to_owned())];
         // The default does not apply if the top level has an error, because an unknown key there
         // may be a misspelt `ledger`.
         let has_default =
@@ -82,7 +82,7 @@ impl Draft {
         let url = if has_default {
             raw::default_ledger()
         } else {
-            self.section(&at)?
+            self.value_at(&at)?
         };
         let shown = self.shown(&at);
         if url.starts_with("postgres://") || url.starts_with("postgresql://") {
@@ -106,7 +106,7 @@ impl Draft {
     /// Reads a ledger URL that does not name PostgreSQL. `shown` is the URL as messages quote it.
     fn read_sqlite_ledger(
         &mut self,
-        at: &[Segment],
+        at: &[PathSegment],
         url: &str,
         shown: &str,
     ) -> Option<LedgerConfig> {
@@ -154,8 +154,10 @@ impl Draft {
     }
 
     fn read_lease(&mut self) -> Option<LeaseConfig> {
-        let at = [Segment::Key("lease".to_owned())];
-        let period = self.field(&at, "period", raw::Lease::default().period)?.0;
+        let at = [PathSegment::Key("lease".to_owned())];
+        let period = self
+            .value_or(&at, "period", raw::Lease::default().period)?
+            .0;
         if period < SHORTEST_LEASE_PERIOD {
             let message = "`period` is too short: a busy host would seem dead".to_owned();
             return self.refuse(
@@ -171,7 +173,7 @@ impl Draft {
     fn read_plugins_folder(&mut self) -> Option<PathBuf> {
         let folder = self.plugins_folder()?;
         if self.names_plugins_folder() && !folder.is_dir() {
-            let at = [Segment::Key("plugins".to_owned())];
+            let at = [PathSegment::Key("plugins".to_owned())];
             let message = format!(
                 "the folder of plugins, {}, does not exist",
                 self.shown_path(&at, &folder)
@@ -184,8 +186,8 @@ impl Draft {
     }
 
     fn read_admin(&mut self) -> Option<SocketAddr> {
-        let at = [Segment::Key("admin".to_owned())];
-        let (at, access) = match self.section(&at)? {
+        let at = [PathSegment::Key("admin".to_owned())];
+        let (at, access) = match self.value_at(&at)? {
             raw::Admin::Address(listen) => (
                 at.to_vec(),
                 raw::AdminAccess {

@@ -4,24 +4,23 @@ use std::path::PathBuf;
 
 use weir_records::Guarantee;
 
-use super::catalog::{Catalog, PluginFacts};
-use super::draft::{Draft, under};
-use super::node::Segment;
-use super::{LedgerConfig, SetAsideConfig, raw};
-use crate::codes;
+use crate::catalog::{Catalog, PluginFacts};
+use crate::draft::{Draft, under};
+use crate::node::PathSegment;
+use crate::{LedgerConfig, SetAsideConfig, codes, raw};
 
 impl Draft {
     /// Returns the folder that holds a pipeline's spools. With a SQLite ledger there always is one,
     /// so that a start also removes the spools of a sink that is no longer configured.
-    pub(super) fn read_spool(
+    pub(crate) fn read_spool(
         &mut self,
-        at_pipeline: &[Segment],
+        at_pipeline: &[PathSegment],
         ledger: &LedgerConfig,
         catalog: &dyn Catalog,
     ) -> Option<PathBuf> {
         let at_spool = under(at_pipeline, "spool");
         let named = self
-            .field::<Option<String>>(&at_spool, "folder", None)?
+            .value_or::<Option<String>>(&at_spool, "folder", None)?
             .map(|path| self.absolute(&path));
         match (named, ledger) {
             (Some(folder), _) if folder.is_dir() => Some(folder),
@@ -46,7 +45,7 @@ impl Draft {
     /// The name of the pipeline's first deferred sink, which may be the dead-letter sink.
     fn first_deferred_sink(
         &self,
-        at_pipeline: &[Segment],
+        at_pipeline: &[PathSegment],
         catalog: &dyn Catalog,
     ) -> Option<String> {
         self.all_sinks(at_pipeline)
@@ -59,14 +58,14 @@ impl Draft {
     }
 
     /// Reads a sink's `set_aside`. Returns `None` if the key is absent or has an error.
-    pub(super) fn read_set_aside(
+    pub(crate) fn read_set_aside(
         &mut self,
-        at_sink: &[Segment],
+        at_sink: &[PathSegment],
         plugin: &str,
         facts: &dyn PluginFacts,
     ) -> Option<SetAsideConfig> {
         let at = under(at_sink, "set_aside");
-        let raw::SetAside { folder, at_most } = self.section::<raw::SetAside>(&at)?;
+        let raw::SetAside { folder, at_most } = self.value_at::<raw::SetAside>(&at)?;
         if facts.guarantee() != Guarantee::Deferred {
             let message =
                 format!("plugin {plugin} is not deferred, so it has no parts to set aside");

@@ -10,9 +10,9 @@ use weir_pipeline::settings::DEAD_LETTER_SINK;
 use weir_protocol::Code;
 
 use crate::catalog::{Catalog, PluginFacts};
-use crate::node::{Node, Place, Segment, descend, path_text};
+use crate::node::{FileLocation, PathSegment, YamlNode, descend, path_text};
 use crate::report::{ConfigError, Report};
-use crate::schema::{Owner, Schema, file_schema};
+use crate::schema::{CompiledSchema, SchemaOwner, file_schema};
 use crate::variables::{Variables, resolve, secret_files};
 use crate::{codes, each, passwords, raw, short_source, steps, yaml};
 
@@ -23,21 +23,21 @@ const MAX_FILE_BYTES: u64 = 1024 * 1024;
 #[derive(Clone, Debug)]
 pub struct Draft {
     /// The path of the file, as error messages show it.
-    pub(super) file: PathBuf,
+    pub(crate) file: PathBuf,
     /// The absolute path of the folder at which relative paths start.
-    pub(super) folder: PathBuf,
+    pub(crate) folder: PathBuf,
     /// The file's text, from which error messages quote.
-    pub(super) text: String,
+    pub(crate) text: String,
     /// The parsed file, with `each` and variables expanded.
-    pub(super) root: Node,
-    pub(super) errors: Vec<ConfigError>,
+    pub(crate) root: YamlNode,
+    pub(crate) errors: Vec<ConfigError>,
     /// The files that the configuration reads with `${file:PATH}`.
     secret_files: Vec<PathBuf>,
 }
 
 impl Draft {
-    /// Reads a file. Fails only if it cannot be read or parsed; [`Draft::check`] reports invalid
-    /// values.
+    /// Reads a configuration file. Fails only if the file cannot be read or parsed.
+    /// [`Draft::check`] reports invalid values.
     pub fn read(file: &Path, variables: &dyn Variables) -> Result<Self, Report> {
         let (folder, text) = read_text(file, "`weir init` writes")?;
         Self::from_text(file, folder, text, variables)
@@ -50,12 +50,12 @@ impl Draft {
         text: String,
         variables: &dyn Variables,
     ) -> Result<Self, Report> {
-        Self::by_schema(file, folder, text, variables, &file_schema())
+        Self::from_text_with_schema(file, folder, text, variables, &file_schema())
     }
 
     /// Parses a text, expands it, and validates it against `schema`. The file of `weir verify` and
     /// a worker's options have their own schemas.
-    pub(super) fn by_schema(
+    pub(crate) fn from_text_with_schema(
         file: &Path,
         folder: PathBuf,
         text: String,
@@ -74,13 +74,13 @@ impl Draft {
             .collect();
         resolve(&mut root, variables, &folder, &mut Vec::new(), &mut errors);
         passwords::register(&root);
-        match Schema::new(schema) {
-            Ok(schema) => errors.extend(schema.check(Owner::File, &text, &mut root, &[])),
+        match CompiledSchema::new(schema) {
+            Ok(schema) => errors.extend(schema.check(SchemaOwner::File, &text, &mut root, &[])),
             Err(error) => errors.push(ConfigError {
                 code: codes::INTERNAL,
                 message: format!("the schema of the configuration is broken: {error}"),
                 help: "report it; this is a bug".to_owned(),
-                place: None,
+                location: None,
                 path: String::new(),
             }),
         }
@@ -97,7 +97,7 @@ impl Draft {
     /// The absolute path of the plugin folder. `None` if the value of `plugins` is invalid.
     pub fn plugins_folder(&self) -> Option<PathBuf> {
         match self.root.get("plugins") {
-            Some(node) if node.unresolved() => None,
+            Some(node) if node.has_missing_variable() => None,
             Some(node) => node.text().map(|text| self.absolute(&text.text)),
             None => Some(self.absolute(raw::DEFAULT_PLUGINS)),
         }
@@ -114,12 +114,12 @@ impl Draft {
         let pipelines = self
             .root
             .get("pipelines")
-            .map(Node::entries)
+            .map(YamlNode::entries)
             .unwrap_or_default();
         let sinks = pipelines
             .iter()
             .filter_map(|pipeline| pipeline.node.get("sinks"))
-            .flat_map(Node::entries)
+            .flat_map(YamlNode::entries)
             .map(|sink| &sink.node);
         let dead_letter_sinks = pipelines
             .iter()
@@ -147,7 +147,7 @@ impl Draft {
             .get("pipelines")
             .and_then(|pipelines| pipelines.get(pipeline)?.get("steps"))
             .into_iter()
-            .flat_map(Node::list);
+            .flat_map(YamlNode::list);
         all.filter_map(steps::plugin_name)
             .map(str::to_owned)
             .collect()
@@ -188,12 +188,12 @@ impl Draft {
     }
 
     /// The node at a path, whether or not it has errors.
-    pub(super) fn node(&self, at: &[Segment]) -> Option<&Node> {
+    pub(crate) fn node(&self, at: &[PathSegment]) -> Option<&YamlNode> {
         descend(&self.root, at).map(|(node, _)| node)
     }
 
     /// The value at a path as an error message quotes it, or an empty string if there is none.
-    pub(super) fn shown(&self, at: &[Segment]) -> String {
+    pub(crate) fn shown(&self, at: &[PathSegment]) -> String {
         self.node(at)
             .map(|node| node.shown(&self.text))
             .unwrap_or_default()
@@ -201,7 +201,7 @@ impl Draft {
 
     /// The path and the name of each sink of a pipeline. The dead-letter sink comes last, and is
     /// listed even if the pipeline has none.
-    pub(super) fn all_sinks(&self, at_pipeline: &[Segment]) -> Vec<(Vec<Segment>, String)> {
+    pub(crate) fn all_sinks(&self, at_pipeline: &[PathSegment]) -> Vec<(Vec<PathSegment>, String)> {
         let at_sinks = under(at_pipeline, "sinks");
         let mut sinks: Vec<_> = keys(self.node(&at_sinks))
             .into_iter()
@@ -215,9 +215,9 @@ impl Draft {
     }
 
     /// The description of the plugin that the sink at `at_sink` names, if that plugin is usable.
-    pub(super) fn plugin_facts<'c>(
+    pub(crate) fn plugin_facts<'c>(
         &self,
-        at_sink: &[Segment],
+        at_sink: &[PathSegment],
         catalog: &'c dyn Catalog,
     ) -> Option<&'c dyn PluginFacts> {
         let plugin = self.node(&under(at_sink, "plugin"))?.text()?;
@@ -225,16 +225,16 @@ impl Draft {
     }
 
     /// The path of each item of the list at `at`.
-    pub(super) fn items(&self, at: &[Segment]) -> Vec<Vec<Segment>> {
-        (0..self.node(at).map_or(0, Node::items))
-            .map(|index| [at, &[Segment::Item(index)]].concat())
+    pub(crate) fn item_paths(&self, at: &[PathSegment]) -> Vec<Vec<PathSegment>> {
+        (0..self.node(at).map_or(0, YamlNode::item_count))
+            .map(|index| [at, &[PathSegment::Item(index)]].concat())
             .collect()
     }
 
     /// Deserializes the value at a path. Returns `None` if the value is absent or has an error.
-    pub(super) fn section<T: DeserializeOwned>(&mut self, at: &[Segment]) -> Option<T> {
+    pub(crate) fn value_at<T: DeserializeOwned>(&mut self, at: &[PathSegment]) -> Option<T> {
         let node = self.node(at)?;
-        if !self.clean(at) {
+        if !self.is_valid_at(at) {
             return None;
         }
         match serde_json::from_value(node.to_json()) {
@@ -252,28 +252,28 @@ impl Draft {
 
     /// Deserializes the value of `key` in the mapping at `at`. Returns `default` if the key is
     /// absent, and `None` if its value has an error.
-    pub(super) fn field<T: DeserializeOwned>(
+    pub(crate) fn value_or<T: DeserializeOwned>(
         &mut self,
-        at: &[Segment],
+        at: &[PathSegment],
         key: &str,
         default: T,
     ) -> Option<T> {
         let at = under(at, key);
         if self.node(&at).is_some() {
-            self.section(&at)
+            self.value_at(&at)
         } else {
             Some(default)
         }
     }
 
     /// Makes a path from the configuration absolute, and removes its `.` components.
-    pub(super) fn absolute(&self, path: &str) -> PathBuf {
+    pub(crate) fn absolute(&self, path: &str) -> PathBuf {
         self.folder.join(path).components().collect()
     }
 
     /// Formats the file system path from the value at `at` for an error message. If that value
     /// contains a variable, it is shown unexpanded.
-    pub(super) fn shown_path(&self, at: &[Segment], path: &Path) -> String {
+    pub(crate) fn shown_path(&self, at: &[PathSegment], path: &Path) -> String {
         match self.node(at).filter(|node| node.holds_variables()) {
             Some(node) => node.shown(&self.text),
             None => path.display().to_string(),
@@ -281,7 +281,7 @@ impl Draft {
     }
 
     /// Whether no error has been reported at a path or below it.
-    pub(super) fn clean(&self, at: &[Segment]) -> bool {
+    pub(crate) fn is_valid_at(&self, at: &[PathSegment]) -> bool {
         let path = path_text(at);
         !self.errors.iter().any(|error| {
             error
@@ -293,19 +293,19 @@ impl Draft {
 
     /// Adds an error at a path, or at its nearest existing ancestor. Always returns `None`, so that
     /// a function which reads a value can return the result directly.
-    pub(super) fn refuse<T>(
+    pub(crate) fn refuse<T>(
         &mut self,
-        at: &[Segment],
+        at: &[PathSegment],
         code: Code,
         message: String,
         help: &str,
     ) -> Option<T> {
-        let place = self.place(at);
+        let location = self.location(at);
         self.errors.push(ConfigError {
             code,
             message,
             help: help.to_owned(),
-            place,
+            location,
             path: path_text(at),
         });
         None
@@ -313,14 +313,14 @@ impl Draft {
 
     /// Adds an error whose message may quote the value at `at`. If that value contains a variable,
     /// a general message is used instead, because the value may be a secret.
-    pub(super) fn refuse_quoting<T>(
+    pub(crate) fn refuse_quoting<T>(
         &mut self,
-        at: &[Segment],
+        at: &[PathSegment],
         code: Code,
         message: String,
         help: &str,
     ) -> Option<T> {
-        let message = if self.node(at).is_some_and(Node::holds_variables) {
+        let message = if self.node(at).is_some_and(YamlNode::holds_variables) {
             "this value is not allowed here".to_owned()
         } else {
             message
@@ -328,7 +328,11 @@ impl Draft {
         self.refuse(at, code, message, help)
     }
 
-    pub(super) fn refuse_missing_folder<T>(&mut self, at: &[Segment], folder: &Path) -> Option<T> {
+    pub(crate) fn refuse_missing_folder<T>(
+        &mut self,
+        at: &[PathSegment],
+        folder: &Path,
+    ) -> Option<T> {
         let message = format!("the folder {} does not exist", self.shown_path(at, folder));
         self.refuse(
             at,
@@ -342,17 +346,17 @@ impl Draft {
     /// Finds the text to underline for an error at a path. That is the value itself, unless it is a
     /// mapping with entries, in which case it is the key. For a path that does not exist, it is the
     /// key of the nearest existing ancestor.
-    pub(super) fn place(&self, at: &[Segment]) -> Option<Place> {
+    pub(crate) fn location(&self, at: &[PathSegment]) -> Option<FileLocation> {
         (0..=at.len()).rev().find_map(|length| {
             let (node, entry) = descend(&self.root, at.get(..length)?)?;
             if node.entries().is_empty() && length == at.len() {
-                return Some(node.place);
+                return Some(node.location);
             }
             Some(match entry {
-                Some(entry) => entry.key_place,
-                None => Place {
+                Some(entry) => entry.key_location,
+                None => FileLocation {
                     length: 0,
-                    ..node.place
+                    ..node.location
                 },
             })
         })
@@ -360,15 +364,15 @@ impl Draft {
 }
 
 /// Appends a key to a path.
-pub(super) fn under(at: &[Segment], key: &str) -> Vec<Segment> {
+pub(crate) fn under(at: &[PathSegment], key: &str) -> Vec<PathSegment> {
     let mut path = at.to_vec();
-    path.push(Segment::Key(key.to_owned()));
+    path.push(PathSegment::Key(key.to_owned()));
     path
 }
 
 /// The keys of a mapping in file order. Empty if the node is absent or not a mapping.
-pub(super) fn keys(node: Option<&Node>) -> Vec<String> {
-    node.map(Node::entries)
+pub(crate) fn keys(node: Option<&YamlNode>) -> Vec<String> {
+    node.map(YamlNode::entries)
         .unwrap_or_default()
         .iter()
         .map(|entry| entry.key.clone())
@@ -377,13 +381,13 @@ pub(super) fn keys(node: Option<&Node>) -> Vec<String> {
 
 /// Reads a configuration file, and returns its absolute folder and its text. `example` completes
 /// the advice "… one to begin with", which tells the user where to get such a file.
-pub(super) fn read_text(file: &Path, example: &str) -> Result<(PathBuf, String), Report> {
+pub(crate) fn read_text(file: &Path, example: &str) -> Result<(PathBuf, String), Report> {
     let report = |message: String, help: String| {
         let error = ConfigError {
             code: codes::CONFIG_UNREADABLE,
             message,
             help,
-            place: None,
+            location: None,
             path: String::new(),
         };
         Report::new(file, "", vec![error])
@@ -418,7 +422,7 @@ pub(super) fn read_text(file: &Path, example: &str) -> Result<(PathBuf, String),
 }
 
 /// Reads up to `limit + 1` bytes of a file, so that the caller can tell whether it exceeds `limit`.
-pub(super) fn read_at_most(file: &Path, limit: u64) -> std::io::Result<Vec<u8>> {
+pub(crate) fn read_at_most(file: &Path, limit: u64) -> std::io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     std::fs::File::open(file)?
         .take(limit.saturating_add(1))

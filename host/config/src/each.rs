@@ -7,27 +7,27 @@ use std::collections::BTreeSet;
 
 use weir_protocol::Code;
 
-use super::node::{Entry, Node, Place, Segment, Value, descend_mut};
-use super::report::ConfigError;
 use crate::codes;
+use crate::node::{FileLocation, MapEntry, PathSegment, YamlNode, YamlValue, descend_mut};
+use crate::report::ConfigError;
 
 const KEY: &str = "each";
 /// The maximum number of names in all `each` lists of a file together.
 const MAX_NAMES: usize = 1000;
 
 /// Replaces each pipeline that has the key `each` with its copies.
-pub(super) fn expand(root: &mut Node, errors: &mut Vec<ConfigError>) {
-    let Some(Node {
-        value: Value::Map(pipelines),
+pub(crate) fn expand(root: &mut YamlNode, errors: &mut Vec<ConfigError>) {
+    let Some(YamlNode {
+        value: YamlValue::Map(pipelines),
         ..
-    }) = descend_mut(root, &[Segment::Key("pipelines".to_owned())])
+    }) = descend_mut(root, &[PathSegment::Key("pipelines".to_owned())])
     else {
         return;
     };
     let plain = pipelines
         .iter()
         .filter(|pipeline| pipeline.node.get(KEY).is_none());
-    let mut expansion = Expansion {
+    let mut expansion = EachExpansion {
         taken: plain.map(|pipeline| pipeline.key.clone()).collect(),
         names: 0,
         errors,
@@ -39,7 +39,7 @@ pub(super) fn expand(root: &mut Node, errors: &mut Vec<ConfigError>) {
 }
 
 /// The state of the expansion across all pipelines of a file.
-struct Expansion<'a> {
+struct EachExpansion<'a> {
     /// The pipeline names that are in use so far. A copy must not repeat one.
     taken: BTreeSet<String>,
     /// The number of names in the `each` lists so far, which [`MAX_NAMES`] limits.
@@ -47,10 +47,10 @@ struct Expansion<'a> {
     errors: &'a mut Vec<ConfigError>,
 }
 
-impl Expansion<'_> {
+impl EachExpansion<'_> {
     /// Returns the pipelines that replace `template`. A pipeline without `each` stays as it is.
-    fn copies(&mut self, mut template: Entry) -> Vec<Entry> {
-        let Value::Map(keys) = &mut template.node.value else {
+    fn copies(&mut self, mut template: MapEntry) -> Vec<MapEntry> {
+        let YamlValue::Map(keys) = &mut template.node.value else {
             return vec![template];
         };
         let Some(list) = keys
@@ -64,8 +64,8 @@ impl Expansion<'_> {
         // checked.
         let mut sample = template.clone();
         let is_used = substitute(&mut sample.node, KEY);
-        self.names += list.node.items();
-        let problem = match list.node.items() {
+        self.names += list.node.item_count();
+        let problem = match list.node.item_count() {
             0 => Some((
                 "`each` takes a list of names",
                 "write one such as `each: [items, stock]`",
@@ -74,7 +74,7 @@ impl Expansion<'_> {
                 "the lists of `each` have more than 1,000 names",
                 "divide them among several hosts",
             )),
-            _ if !is_used && !list.node.list().iter().all(Node::is_map) => Some((
+            _ if !is_used && !list.node.list().iter().all(YamlNode::is_map) => Some((
                 "the pipeline does not use `${each}`, so its copies would be the same",
                 "put it into the topic and the table",
             )),
@@ -83,14 +83,14 @@ impl Expansion<'_> {
         if let Some((message, help)) = problem {
             self.refuse(
                 &template,
-                list.key_place,
+                list.key_location,
                 codes::CONFIG_BAD_VALUE,
                 message.to_owned(),
                 help,
             );
             return vec![sample];
         }
-        let copies: Vec<Entry> = list
+        let copies: Vec<MapEntry> = list
             .node
             .list()
             .iter()
@@ -105,10 +105,10 @@ impl Expansion<'_> {
 
     /// Builds the copy for one item of the list. An item is a name, or a mapping from one name to
     /// keys that override those of the template.
-    fn copy(&mut self, template: &Entry, item: &Node) -> Option<Entry> {
+    fn copy(&mut self, template: &MapEntry, item: &YamlNode) -> Option<MapEntry> {
         let (name, overrides) = match item.entries() {
             [] => (item.text().map(|text| text.text.as_str()), None),
-            [Entry { key, node, .. }] if node.is_map() && node.get(KEY).is_none() => {
+            [MapEntry { key, node, .. }] if node.is_map() && node.get(KEY).is_none() => {
                 (Some(key.as_str()), Some(node))
             }
             _ => {
@@ -116,7 +116,7 @@ impl Expansion<'_> {
                             { lanes: 2 }`";
                 self.refuse(
                     template,
-                    item.place,
+                    item.location,
                     codes::CONFIG_BAD_VALUE,
                     "this is not an entry of `each`".to_owned(),
                     help,
@@ -131,7 +131,7 @@ impl Expansion<'_> {
                         in quotes";
             self.refuse(
                 template,
-                item.place,
+                item.location,
                 codes::CONFIG_BAD_NAME,
                 "this is not a name for `each`".to_owned(),
                 help,
@@ -147,7 +147,7 @@ impl Expansion<'_> {
             let help = "remove this name, or move it to a pipeline with another name";
             self.refuse(
                 template,
-                item.place,
+                item.location,
                 codes::CONFIG_BAD_NAME,
                 format!("there is a pipeline {key} already"),
                 help,
@@ -159,20 +159,27 @@ impl Expansion<'_> {
             merge(&mut node, overrides);
         }
         substitute(&mut node, name);
-        Some(Entry {
+        Some(MapEntry {
             key,
-            key_place: item.place,
+            key_location: item.location,
             node,
         })
     }
 
-    fn refuse(&mut self, template: &Entry, place: Place, code: Code, message: String, help: &str) {
+    fn refuse(
+        &mut self,
+        template: &MapEntry,
+        location: FileLocation,
+        code: Code,
+        message: String,
+        help: &str,
+    ) {
         let path = format!("pipelines.{}.{KEY}", template.key);
         self.errors.push(ConfigError {
             code,
             message,
             help: help.to_owned(),
-            place: Some(place),
+            location: Some(location),
             path,
         });
     }
@@ -180,13 +187,16 @@ impl Expansion<'_> {
 
 /// Applies `overrides` to `node`. Mappings merge key by key, and null removes a key. Any other
 /// value replaces the old one.
-fn merge(node: &mut Node, overrides: &Node) {
-    let (Value::Map(entries), Value::Map(others)) = (&mut node.value, &overrides.value) else {
+fn merge(node: &mut YamlNode, overrides: &YamlNode) {
+    let (YamlValue::Map(entries), YamlValue::Map(others)) = (&mut node.value, &overrides.value)
+    else {
         return node.clone_from(overrides);
     };
     for other in others {
         match entries.iter_mut().find(|entry| entry.key == other.key) {
-            _ if other.node.value == Value::Null => entries.retain(|entry| entry.key != other.key),
+            _ if other.node.value == YamlValue::Null => {
+                entries.retain(|entry| entry.key != other.key)
+            }
             Some(entry) => merge(&mut entry.node, &other.node),
             None => entries.push(other.clone()),
         }
@@ -195,9 +205,9 @@ fn merge(node: &mut Node, overrides: &Node) {
 
 /// Replaces `${each}` and `${each.lower}` in every string value, unless they are escaped as `$${`.
 /// Returns whether any string changed.
-fn substitute(node: &mut Node, name: &str) -> bool {
+fn substitute(node: &mut YamlNode, name: &str) -> bool {
     match &mut node.value {
-        Value::Text(text) => {
+        YamlValue::Text(text) => {
             let replace = |part: &str| {
                 part.replace("${each}", name)
                     .replace("${each.lower}", &name.to_ascii_lowercase())
@@ -210,20 +220,20 @@ fn substitute(node: &mut Node, name: &str) -> bool {
                 .join("$${");
             std::mem::replace(&mut text.text, replaced) != text.text
         }
-        Value::List(items) => {
+        YamlValue::List(items) => {
             let mut changed = false;
             for item in items {
                 changed |= substitute(item, name);
             }
             changed
         }
-        Value::Map(entries) => {
+        YamlValue::Map(entries) => {
             let mut changed = false;
             for entry in entries {
                 changed |= substitute(&mut entry.node, name);
             }
             changed
         }
-        Value::Null | Value::Bool(_) | Value::Number(_) => false,
+        YamlValue::Null | YamlValue::Bool(_) | YamlValue::Number(_) => false,
     }
 }

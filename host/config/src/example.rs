@@ -2,6 +2,8 @@
 
 use serde_json::Value as Json;
 
+use crate::yaml;
+
 /// The deepest nesting in an example. The limit keeps examples short, and ends the descent into a
 /// recursive schema.
 const MAX_DEPTH: usize = 3;
@@ -71,7 +73,7 @@ fn build(document: &Json, schema: &Json, depth: usize) -> Option<String> {
 }
 
 /// Follows the `$ref` of a schema, if it has one.
-pub(super) fn resolve<'s>(document: &'s Json, schema: &'s Json) -> &'s Json {
+pub(crate) fn resolve<'s>(document: &'s Json, schema: &'s Json) -> &'s Json {
     let pointer = schema
         .get("$ref")
         .and_then(Json::as_str)
@@ -82,7 +84,7 @@ pub(super) fn resolve<'s>(document: &'s Json, schema: &'s Json) -> &'s Json {
 }
 
 /// Whether a value is null, an empty list, or a mapping of such values.
-pub(super) fn is_empty(value: &Json) -> bool {
+pub(crate) fn is_empty(value: &Json) -> bool {
     match value {
         Json::Null => true,
         Json::Object(all) => all.values().all(is_empty),
@@ -108,10 +110,10 @@ pub fn flow(value: &Json) -> String {
 }
 
 fn needs_quotes(text: &str) -> bool {
-    super::yaml::plain(text).is_some()
+    yaml::plain(text).is_some()
         || text.starts_with(['-', ':', '%'])
         || text.ends_with(':')
         || !text
             .chars()
-            .all(|letter| letter.is_alphanumeric() || "-_./:%".contains(letter))
+            .all(|character| character.is_alphanumeric() || "-_./:%".contains(character))
 }

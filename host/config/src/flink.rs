@@ -9,16 +9,15 @@ use serde_json::{Map, Value as Json, json};
 use weir_protocol::{PipelineId, SinkId};
 use weir_records::Guarantee;
 
-use super::catalog::Catalog;
-use super::draft::{Draft, keys, under};
-use super::node::{Node, Segment, Text, descend};
-use super::spelling::list;
-use super::{each, passwords, short_source, yaml};
-use crate::codes;
+use crate::catalog::Catalog;
+use crate::draft::{Draft, keys, under};
+use crate::node::{PathSegment, YamlNode, YamlString, descend};
+use crate::spelling::list;
+use crate::{codes, each, passwords, short_source, yaml};
 
 /// The keys of a pipeline that are accepted for Flink. `time` and `state` are listed because they
 /// need a window, and the error is reported at the window. `spool` has no effect in a worker.
-const PIPELINE: &[&str] = &[
+const PIPELINE_KEYS: &[&str] = &[
     "source",
     "steps",
     "types",
@@ -37,22 +36,22 @@ const PIPELINE: &[&str] = &[
     "abandon",
 ];
 /// The keys of a Kafka source that a worker needs to decode values, or that its schema requires.
-const DECODING: &str = "brokers format columns validate tombstones schema_prefix metadata \
-                        registry changes key_field key_format whole_key unchanged omit names \
-                        bytes timeout abandon";
+const DECODING_KEYS: &str = "brokers format columns validate tombstones schema_prefix metadata \
+                             registry changes key_field key_format whole_key unchanged omit names \
+                             bytes timeout abandon";
 /// The keys of a Kafka source that Flink's Kafka client needs to connect.
-const CONNECTING: &str =
+const CONNECTION_KEYS: &str =
     "brokers group client_id tls ca_file cert_file key_file sasl discover_every timeout";
 /// The keys of a Kafka source that say what to read. They become arguments of the Flink job.
-const READING: &str = "topics pattern start follow";
-const CHECKPOINT: &[&str] = &["interval"];
-const SOURCE: &[&str] = &["kafka"];
+const SUBSCRIPTION_KEYS: &str = "topics pattern start follow";
+const CHECKPOINT_KEYS: &[&str] = &["interval"];
+const SOURCE_KEYS: &[&str] = &["kafka"];
 const DELIVERIES: &[&str] = &["exactly-once", "at-least-once"];
-const STEP: &[&str] = &[
+const STEP_KEYS: &[&str] = &[
     "filter", "map", "format", "plugin", "sha256", "config", "limits",
 ];
-const SINK: &[&str] = &["plugin", "sha256", "config", "grant", "limits"];
-const LETTER_LIMITS: &[&str] = &["stop_after", "stop_at_share", "window"];
+const SINK_KEYS: &[&str] = &["plugin", "sha256", "config", "grant", "limits"];
+const DEAD_LETTER_LIMITS: &[&str] = &["stop_after", "stop_at_share", "window"];
 /// The Java package into which Flink's Kafka connector relocates Kafka's classes.
 const KAFKA_PACKAGE: &str = "org.apache.flink.kafka.shaded.org.apache.kafka.common";
 
@@ -60,7 +59,7 @@ const KAFKA_PACKAGE: &str = "org.apache.flink.kafka.shaded.org.apache.kafka.comm
 pub const WHY_NOT_DEFERRED: &str = "a checkpoint does not hold its records, and a replay after a \
                                     failure cuts other parts, which have other keys";
 
-const REMOVE: &str = "remove it, or keep this pipeline on a host";
+const REMOVE_HELP: &str = "remove it, or keep this pipeline on a host";
 
 /// The options of a Flink job that come from the configuration's text. Variables for the sinks and
 /// for authentication stay unexpanded, so that the job does not contain their secrets.
@@ -81,33 +80,41 @@ impl Draft {
     /// Adds an error for each key of a pipeline that cannot run on Flink.
     pub fn refuse_for_flink(&mut self, pipeline: &PipelineId) {
         let at = &pipeline_path(pipeline);
-        self.refuse_other_keys(at, &[PIPELINE], REMOVE);
+        self.refuse_other_keys(at, &[PIPELINE_KEYS], REMOVE_HELP);
         self.refuse_other_keys(
             &under(at, "checkpoint"),
-            &[CHECKPOINT],
+            &[CHECKPOINT_KEYS],
             "remove it; on Flink only `interval` ends an epoch",
         );
         self.refuse_other_keys(
             &under(at, "source"),
-            &[SOURCE],
+            &[SOURCE_KEYS],
             "only a pipeline with a `kafka` source can move",
         );
         self.refuse_other_keys(
             &under(&under(at, "source"), "kafka"),
             &[&kafka_keys()],
-            REMOVE,
+            REMOVE_HELP,
         );
         for sink in keys(self.node(&under(at, "sinks"))) {
-            self.refuse_other_keys(&under(&under(at, "sinks"), &sink), &[SINK], REMOVE);
+            self.refuse_other_keys(
+                &under(&under(at, "sinks"), &sink),
+                &[SINK_KEYS],
+                REMOVE_HELP,
+            );
         }
         self.refuse_for_worker(at);
     }
 
     /// Refuses the sink at `at_sink` if it is deferred. Call this only if the delivery is
     /// exactly-once.
-    pub(super) fn refuse_deferred_for_flink(&mut self, at_sink: &[Segment], catalog: &dyn Catalog) {
+    pub(crate) fn refuse_deferred_for_flink(
+        &mut self,
+        at_sink: &[PathSegment],
+        catalog: &dyn Catalog,
+    ) {
         let at = under(at_sink, "plugin");
-        let Some(plugin) = self.section::<String>(&at) else {
+        let Some(plugin) = self.value_at::<String>(&at) else {
             return;
         };
         if catalog
@@ -129,29 +136,33 @@ impl Draft {
     }
 
     /// Refuses the steps, delivery and dead-letter keys below `at` that a worker cannot honour.
-    pub(super) fn refuse_for_worker(&mut self, at: &[Segment]) {
-        for step in self.items(&under(at, "steps")) {
+    pub(crate) fn refuse_for_worker(&mut self, at: &[PathSegment]) {
+        for step in self.item_paths(&under(at, "steps")) {
             let has_window = self.node(&under(&step, "window")).is_some();
             let help = if has_window {
                 "let Flink SQL add up the records; see \"Windows\" in docs/flink.md for an example"
             } else {
-                REMOVE
+                REMOVE_HELP
             };
-            self.refuse_other_keys(&step, &[STEP], help);
+            self.refuse_other_keys(&step, &[STEP_KEYS], help);
         }
-        self.refuse_other_keys(&under(at, "dead_letter"), &[SINK, LETTER_LIMITS], REMOVE);
+        self.refuse_other_keys(
+            &under(at, "dead_letter"),
+            &[SINK_KEYS, DEAD_LETTER_LIMITS],
+            REMOVE_HELP,
+        );
         self.refuse_other_values(at, "delivery", DELIVERIES);
     }
 
     /// Refuses each key of the mapping at `at` that is in none of the `known` lists.
-    fn refuse_other_keys(&mut self, at: &[Segment], known: &[&[&str]], help: &str) {
+    fn refuse_other_keys(&mut self, at: &[PathSegment], known: &[&[&str]], help: &str) {
         for key in keys(self.node(at))
             .into_iter()
             .filter(|key| !known.concat().contains(&key.as_str()))
         {
             // A misspelt key has its error already.
             let at = under(at, &key);
-            if self.clean(&at) {
+            if self.is_valid_at(&at) {
                 self.refuse::<()>(
                     &at,
                     codes::CONFIG_NOT_ON_FLINK,
@@ -163,13 +174,13 @@ impl Draft {
     }
 
     /// Refuses the value of `key` unless it is one of the `known` words.
-    fn refuse_other_values(&mut self, at: &[Segment], key: &str, known: &[&str]) {
+    fn refuse_other_values(&mut self, at: &[PathSegment], key: &str, known: &[&str]) {
         let at = under(at, key);
         let Some(node) = self.node(&at) else {
             return;
         };
         let is_known = node.text().is_some_and(|text| known.contains(&&*text.text));
-        if is_known || !self.clean(&at) {
+        if is_known || !self.is_valid_at(&at) {
             return;
         }
         let message = format!("{} as `{key}` cannot run on Flink", node.shown(&self.text));
@@ -214,7 +225,7 @@ impl Draft {
             )
         };
         let mut shared = Map::from_iter([
-            ("kafka".to_owned(), of_source(DECODING)),
+            ("kafka".to_owned(), of_source(DECODING_KEYS)),
             ("folder".to_owned(), escaped(json!(self.folder.to_str()?))?),
         ]);
         shared.extend(
@@ -243,7 +254,7 @@ impl Draft {
         };
         let connection = login
             .is_none()
-            .then(|| format!("{:#}", of_source(CONNECTING)));
+            .then(|| format!("{:#}", of_source(CONNECTION_KEYS)));
         Some(JobOptions {
             sinks,
             login: login.unwrap_or_default(),
@@ -254,19 +265,19 @@ impl Draft {
 }
 
 fn kafka_keys() -> Vec<&'static str> {
-    [DECODING, CONNECTING, READING]
+    [DECODING_KEYS, CONNECTION_KEYS, SUBSCRIPTION_KEYS]
         .into_iter()
         .flat_map(|keys| keys.split(' '))
         .collect()
 }
 
-fn pipeline_path(pipeline: &PipelineId) -> Vec<Segment> {
+fn pipeline_path(pipeline: &PipelineId) -> Vec<PathSegment> {
     under(&under(&[], "pipelines"), pipeline.as_str())
 }
 
 /// Returns the name of the environment variable if the text consists of exactly one `${NAME}`.
-fn sole_variable(text: &Text) -> Option<&str> {
-    let [only] = text.replaced.as_slice() else {
+fn sole_variable(text: &YamlString) -> Option<&str> {
+    let [only] = text.substitutions.as_slice() else {
         return None;
     };
     only.written
@@ -278,7 +289,7 @@ fn sole_variable(text: &Text) -> Option<&str> {
 /// Translates a source's `sasl` into properties of Kafka's client, if they can express it. The
 /// client reads a password's variable itself, through a config provider, so the JobManager needs no
 /// `weir` program.
-fn sasl_properties(sasl: &Node) -> Option<Vec<(&'static str, String)>> {
+fn sasl_properties(sasl: &YamlNode) -> Option<Vec<(&'static str, String)>> {
     let quoted = |text: &str| {
         format!(
             "\"{}\"",
@@ -351,14 +362,14 @@ mod tests {
         let root = crate::editor_schema();
         let mut table = String::from("| under | cannot move |\n| --- | --- |\n");
         for (path, known) in [
-            ("", [PIPELINE, &["each"]].concat()),
-            ("source", SOURCE.into()),
+            ("", [PIPELINE_KEYS, &["each"]].concat()),
+            ("source", SOURCE_KEYS.into()),
             ("source.kafka", kafka_keys()),
-            ("steps", STEP.into()),
-            ("checkpoint", CHECKPOINT.into()),
+            ("steps", STEP_KEYS.into()),
+            ("checkpoint", CHECKPOINT_KEYS.into()),
             ("delivery", DELIVERIES.into()),
-            ("sinks", SINK.into()),
-            ("dead_letter", [SINK, LETTER_LIMITS].concat()),
+            ("sinks", SINK_KEYS.into()),
+            ("dead_letter", [SINK_KEYS, DEAD_LETTER_LIMITS].concat()),
         ] {
             let found =
                 format!("pipelines.{path}")

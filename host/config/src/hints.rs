@@ -5,9 +5,9 @@
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::Catalog;
-use super::catalog::PluginFacts;
-use super::node::Node;
+use crate::Catalog;
+use crate::catalog::PluginFacts;
+use crate::node::YamlNode;
 
 /// The hints of the sinks that were released before hints existed. This list never grows.
 const RELEASED: &str = include_str!("hints/released.json");
@@ -41,7 +41,7 @@ fn released_hint(plugin: &dyn PluginFacts, keyword: &str) -> Option<Value> {
 }
 
 /// Reads a hint of the plugin that a sink's mapping names in its key `plugin`.
-pub(super) fn of_sink<H: Hint>(sink: &Node, catalog: &dyn Catalog) -> Option<H> {
+pub(crate) fn of_sink<H: Hint>(sink: &YamlNode, catalog: &dyn Catalog) -> Option<H> {
     H::of(catalog.facts(&sink.get("plugin")?.text()?.text)?.ok()?)
 }
 

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::yaml;
+use crate::yaml;
 
 /// Why a pipeline was not added.
 #[derive(Debug, PartialEq, Eq)]
@@ -25,7 +25,7 @@ pub fn add_pipeline(text: &str, name: &str, block: &str) -> Result<String, NotAd
         .entries()
         .last()
         .ok_or(NotAdded::NoPlace)?
-        .key_place;
+        .key_location;
     let lines = Vec::from_iter(text.split_inclusive('\n'));
     let is_inside = |line: &&&str| line.starts_with([' ', '#']) || line.trim().is_empty();
     let mut end = last.line + lines.iter().skip(last.line).take_while(is_inside).count();

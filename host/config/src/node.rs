@@ -6,82 +6,82 @@ use std::ops::Range;
 use serde::Serialize;
 use serde_json::{Map, Number, Value as Json};
 
-use super::passwords;
+use crate::passwords;
 
 /// The location of a key or a value in the text of a configuration file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-pub(crate) struct Place {
+pub(crate) struct FileLocation {
     /// The line on which the text begins, counted from 1.
-    pub line: usize,
+    pub(crate) line: usize,
     /// The column at which the text begins, in characters and counted from 1.
-    pub column: usize,
+    pub(crate) column: usize,
     /// The byte offset of the text in the file, counted from 0.
-    pub offset: usize,
+    pub(crate) offset: usize,
     /// The length of the text in bytes.
-    pub length: usize,
+    pub(crate) length: usize,
 }
 
 /// A YAML value and its location in the file.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Node {
-    pub place: Place,
-    pub value: Value,
+pub(crate) struct YamlNode {
+    pub(crate) location: FileLocation,
+    pub(crate) value: YamlValue,
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Value {
+pub(crate) enum YamlValue {
     Null,
     Bool(bool),
     Number(Number),
-    Text(Text),
-    List(Vec<Node>),
-    Map(Vec<Entry>),
+    Text(YamlString),
+    List(Vec<YamlNode>),
+    Map(Vec<MapEntry>),
 }
 
 /// A string value, with a record of which parts came from variables and so must not be shown.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Text {
-    pub text: String,
-    pub origin: Origin,
+pub(crate) struct YamlString {
+    pub(crate) text: String,
+    pub(crate) origin: StringOrigin,
     /// The variables and escapes that were replaced in `text`, in order.
-    pub replaced: Vec<Replaced>,
+    pub(crate) substitutions: Vec<Substitution>,
 }
 
 /// One replacement in a string: a variable, or the escape `$${` for a literal `${`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Replaced {
+pub(crate) struct Substitution {
     /// The variable or the escape as it is written in the file.
-    pub written: String,
+    pub(crate) written: String,
     /// The byte range of the replacement in the expanded string.
-    pub value: Range<usize>,
+    pub(crate) value: Range<usize>,
 }
 
-impl Text {
+impl YamlString {
     /// Parses a string that came from variables as a number or a boolean. Returns `None` for a
     /// string that is written in the file itself.
-    pub(crate) fn as_scalar(&self) -> Option<Value> {
-        if self.origin != Origin::Variables {
+    pub(crate) fn as_scalar(&self) -> Option<YamlValue> {
+        if self.origin != StringOrigin::Variables {
             return None;
         }
         match self.text.trim().to_ascii_lowercase().as_str() {
-            "true" => Some(Value::Bool(true)),
-            "false" => Some(Value::Bool(false)),
-            number => number.replace('_', "").parse().ok().map(Value::Number),
+            "true" => Some(YamlValue::Bool(true)),
+            "false" => Some(YamlValue::Bool(false)),
+            number => number.replace('_', "").parse().ok().map(YamlValue::Number),
         }
     }
 
     /// The byte ranges of the string that came from variables.
     pub(crate) fn variables(&self) -> impl Iterator<Item = Range<usize>> {
-        self.replaced
+        self.substitutions
             .iter()
-            .filter(|replaced| replaced.written.starts_with("${"))
-            .map(|replaced| replaced.value.clone())
+            .filter(|substitutions| substitutions.written.starts_with("${"))
+            .map(|substitutions| substitutions.value.clone())
     }
 }
 
 /// Where a string comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Origin {
+pub(crate) enum StringOrigin {
     /// The whole string is written in the file.
     File,
     /// At least a part of the string comes from a variable. It may be a secret, so it is never
@@ -93,25 +93,25 @@ pub(crate) enum Origin {
 
 /// A key and its value in a mapping.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Entry {
-    pub key: String,
-    pub(crate) key_place: Place,
-    pub(crate) node: Node,
+pub(crate) struct MapEntry {
+    pub(crate) key: String,
+    pub(crate) key_location: FileLocation,
+    pub(crate) node: YamlNode,
 }
 
 /// One step of a path through the tree: a key of a mapping, or an index into a list.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Segment {
+pub(crate) enum PathSegment {
     Key(String),
     Item(usize),
 }
 
-impl Node {
+impl YamlNode {
     /// Changes the string at a path of keys, if there is one.
-    pub(crate) fn set_text(&mut self, at: &[Segment], new: &str) {
+    pub(crate) fn set_text(&mut self, at: &[PathSegment], new: &str) {
         match (&mut self.value, at) {
-            (Value::Text(text), []) => new.clone_into(&mut text.text),
-            (Value::Map(entries), [Segment::Key(key), rest @ ..]) => {
+            (YamlValue::Text(text), []) => new.clone_into(&mut text.text),
+            (YamlValue::Map(entries), [PathSegment::Key(key), rest @ ..]) => {
                 for entry in entries.iter_mut().filter(|entry| entry.key == *key) {
                     entry.node.set_text(rest, new);
                 }
@@ -121,32 +121,32 @@ impl Node {
     }
 
     /// The entries of a mapping. Empty for any other value.
-    pub(crate) fn entries(&self) -> &[Entry] {
+    pub(crate) fn entries(&self) -> &[MapEntry] {
         match &self.value {
-            Value::Map(entries) => entries,
+            YamlValue::Map(entries) => entries,
             _ => &[],
         }
     }
 
     pub(crate) fn is_map(&self) -> bool {
-        matches!(self.value, Value::Map(_))
+        matches!(self.value, YamlValue::Map(_))
     }
 
     /// The items of a list. Empty for any other value.
-    pub(crate) fn list(&self) -> &[Node] {
+    pub(crate) fn list(&self) -> &[YamlNode] {
         match &self.value {
-            Value::List(items) => items,
+            YamlValue::List(items) => items,
             _ => &[],
         }
     }
 
     /// The number of items in a list, or 0 for any other value.
-    pub(crate) fn items(&self) -> usize {
+    pub(crate) fn item_count(&self) -> usize {
         self.list().len()
     }
 
     /// Finds the node that a JSON Pointer names, starting at this node.
-    pub(crate) fn pointer(&self, pointer: &str) -> Option<&Node> {
+    pub(crate) fn pointer(&self, pointer: &str) -> Option<&YamlNode> {
         pointer.split('/').skip(1).try_fold(self, |node, part| {
             node.get(&part.replace("~1", "/").replace("~0", "~"))
                 .or_else(|| node.list().get(part.parse::<usize>().ok()?))
@@ -154,40 +154,42 @@ impl Node {
     }
 
     /// Finds a key in a mapping, and returns its entry, which also has the key's location.
-    pub(crate) fn entry(&self, key: &str) -> Option<&Entry> {
+    pub(crate) fn entry(&self, key: &str) -> Option<&MapEntry> {
         self.entries().iter().find(|entry| entry.key == key)
     }
 
     /// Finds a key in a mapping, and returns its value.
-    pub(crate) fn get(&self, key: &str) -> Option<&Node> {
+    pub(crate) fn get(&self, key: &str) -> Option<&YamlNode> {
         self.entry(key).map(|entry| &entry.node)
     }
 
     /// The node's string, or `None` for any other value.
-    pub(crate) fn text(&self) -> Option<&Text> {
+    pub(crate) fn text(&self) -> Option<&YamlString> {
         match &self.value {
-            Value::Text(text) => Some(text),
+            YamlValue::Text(text) => Some(text),
             _ => None,
         }
     }
 
     /// Whether any string in this value uses a variable that could not be resolved.
-    pub(crate) fn unresolved(&self) -> bool {
+    pub(crate) fn has_missing_variable(&self) -> bool {
         match &self.value {
-            Value::Text(text) => text.origin == Origin::Unresolved,
-            Value::List(items) => items.iter().any(Node::unresolved),
-            Value::Map(entries) => entries.iter().any(|entry| entry.node.unresolved()),
-            Value::Null | Value::Bool(_) | Value::Number(_) => false,
+            YamlValue::Text(text) => text.origin == StringOrigin::Unresolved,
+            YamlValue::List(items) => items.iter().any(YamlNode::has_missing_variable),
+            YamlValue::Map(entries) => entries
+                .iter()
+                .any(|entry| entry.node.has_missing_variable()),
+            YamlValue::Null | YamlValue::Bool(_) | YamlValue::Number(_) => false,
         }
     }
 
     /// Whether any string in this value comes from a variable. Such a value must not be shown.
     pub(crate) fn holds_variables(&self) -> bool {
         match &self.value {
-            Value::Text(text) => text.origin != Origin::File,
-            Value::List(items) => items.iter().any(Node::holds_variables),
-            Value::Map(entries) => entries.iter().any(|entry| entry.node.holds_variables()),
-            Value::Null | Value::Bool(_) | Value::Number(_) => false,
+            YamlValue::Text(text) => text.origin != StringOrigin::File,
+            YamlValue::List(items) => items.iter().any(YamlNode::holds_variables),
+            YamlValue::Map(entries) => entries.iter().any(|entry| entry.node.holds_variables()),
+            YamlValue::Null | YamlValue::Bool(_) | YamlValue::Number(_) => false,
         }
     }
 
@@ -209,12 +211,12 @@ impl Node {
     /// Converts the value to JSON, which schemas validate and plugins receive.
     pub(crate) fn to_json(&self) -> Json {
         match &self.value {
-            Value::Null => Json::Null,
-            Value::Bool(value) => Json::Bool(*value),
-            Value::Number(number) => Json::Number(number.clone()),
-            Value::Text(text) => Json::String(text.text.clone()),
-            Value::List(items) => items.iter().map(Node::to_json).collect(),
-            Value::Map(entries) => Json::Object(
+            YamlValue::Null => Json::Null,
+            YamlValue::Bool(value) => Json::Bool(*value),
+            YamlValue::Number(number) => Json::Number(number.clone()),
+            YamlValue::Text(text) => Json::String(text.text.clone()),
+            YamlValue::List(items) => items.iter().map(YamlNode::to_json).collect(),
+            YamlValue::Map(entries) => Json::Object(
                 entries
                     .iter()
                     .map(|e| (e.key.clone(), e.node.to_json()))
@@ -226,12 +228,12 @@ impl Node {
     /// The name of the value's type, for messages.
     pub(crate) fn kind(&self) -> &'static str {
         match &self.value {
-            Value::Null => "nothing",
-            Value::Bool(_) => "true or false",
-            Value::Number(_) => "a number",
-            Value::Text(_) => "a string",
-            Value::List(_) => "a list",
-            Value::Map(_) => "a mapping",
+            YamlValue::Null => "nothing",
+            YamlValue::Bool(_) => "true or false",
+            YamlValue::Number(_) => "a number",
+            YamlValue::Text(_) => "a string",
+            YamlValue::List(_) => "a list",
+            YamlValue::Map(_) => "a mapping",
         }
     }
 
@@ -239,11 +241,14 @@ impl Node {
     /// unexpanded. `file` is the text of the configuration.
     pub(crate) fn shown(&self, file: &str) -> String {
         const MAX_SHOWN_CHARS: usize = 60;
-        if matches!(self.value, Value::Map(_) | Value::List(_) | Value::Null) {
+        if matches!(
+            self.value,
+            YamlValue::Map(_) | YamlValue::List(_) | YamlValue::Null
+        ) {
             return self.kind().to_owned();
         }
         // Mask from the start of the line, because the key tells whether the value is a password.
-        let Place { offset, length, .. } = self.place;
+        let FileLocation { offset, length, .. } = self.location;
         let start = file
             .get(..offset)
             .and_then(|before| before.rfind('\n'))
@@ -264,19 +269,19 @@ impl Node {
 
 /// Finds the node at a path. Also returns its mapping entry if the last segment is a key.
 pub(crate) fn descend<'a>(
-    root: &'a Node,
-    segments: &[Segment],
-) -> Option<(&'a Node, Option<&'a Entry>)> {
+    root: &'a YamlNode,
+    segments: &[PathSegment],
+) -> Option<(&'a YamlNode, Option<&'a MapEntry>)> {
     let mut node = root;
     let mut last_entry = None;
     for segment in segments {
         match segment {
-            Segment::Key(key) => {
+            PathSegment::Key(key) => {
                 let entry = node.entry(key)?;
                 node = &entry.node;
                 last_entry = Some(entry);
             }
-            Segment::Item(index) => {
+            PathSegment::Item(index) => {
                 node = node.list().get(*index)?;
                 last_entry = None;
             }
@@ -286,27 +291,30 @@ pub(crate) fn descend<'a>(
 }
 
 /// Finds the node at a path, for a caller that changes it.
-pub(crate) fn descend_mut<'a>(root: &'a mut Node, segments: &[Segment]) -> Option<&'a mut Node> {
+pub(crate) fn descend_mut<'a>(
+    root: &'a mut YamlNode,
+    segments: &[PathSegment],
+) -> Option<&'a mut YamlNode> {
     segments
         .iter()
         .try_fold(root, |node, segment| match (&mut node.value, segment) {
-            (Value::Map(entries), Segment::Key(key)) => entries
+            (YamlValue::Map(entries), PathSegment::Key(key)) => entries
                 .iter_mut()
                 .find(|entry| entry.key == *key)
                 .map(|entry| &mut entry.node),
-            (Value::List(items), Segment::Item(index)) => items.get_mut(*index),
+            (YamlValue::List(items), PathSegment::Item(index)) => items.get_mut(*index),
             _ => None,
         })
 }
 
 /// Formats a path for messages, such as `pipelines.orders.sinks.doris.config.fe[0]`.
-pub(crate) fn path_text(segments: &[Segment]) -> String {
+pub(crate) fn path_text(segments: &[PathSegment]) -> String {
     let mut out = String::new();
     for segment in segments {
         let _ = match segment {
-            Segment::Key(key) if out.is_empty() => write!(out, "{key}"),
-            Segment::Key(key) => write!(out, ".{key}"),
-            Segment::Item(index) => write!(out, "[{index}]"),
+            PathSegment::Key(key) if out.is_empty() => write!(out, "{key}"),
+            PathSegment::Key(key) => write!(out, ".{key}"),
+            PathSegment::Item(index) => write!(out, "[{index}]"),
         };
     }
     out

@@ -6,11 +6,11 @@ use weir_records::Format;
 use weir_sources::SourceConfig;
 use weir_sources::kafka::{KafkaSourceConfig, Output, codes};
 
-use super::Catalog;
-use super::draft::{Draft, keys, under};
-use super::hints::{self, Hint};
-use super::node::Segment;
-use super::reach::Reach;
+use crate::Catalog;
+use crate::draft::{Draft, keys, under};
+use crate::hints::{self, Hint};
+use crate::node::PathSegment;
+use crate::reach::Reach;
 
 /// The hint of a sink that writes to Kafka. Each field names a key of the sink's config.
 #[derive(Deserialize)]
@@ -25,9 +25,9 @@ impl Hint for KafkaOutput {
 }
 
 /// Refuses each sink of a pipeline whose output the pipeline's own source would read.
-pub(super) fn check(
+pub(crate) fn check(
     draft: &mut Draft,
-    at_pipeline: &[Segment],
+    at_pipeline: &[PathSegment],
     source: Option<&mut SourceConfig>,
     catalog: &dyn Catalog,
 ) {
@@ -41,7 +41,7 @@ pub(super) fn check(
         under(at_pipeline, "dead_letter"),
         "the dead-letter sink".to_owned(),
     ));
-    let has_steps = !draft.items(&under(at_pipeline, "steps")).is_empty();
+    let has_steps = !draft.item_paths(&under(at_pipeline, "steps")).is_empty();
     match source {
         Some(SourceConfig::Kafka(source)) => check_topics(draft, sinks, source, has_steps, catalog),
         Some(source) => check_files(draft, sinks, source, has_steps, catalog),
@@ -53,7 +53,7 @@ pub(super) fn check(
 /// names its files from the same config keys as the SDK's file sinks.
 fn check_files(
     draft: &mut Draft,
-    sinks: Vec<(Vec<Segment>, String)>,
+    sinks: Vec<(Vec<PathSegment>, String)>,
     source: &SourceConfig,
     has_steps: bool,
     catalog: &dyn Catalog,
@@ -67,7 +67,7 @@ fn check_files(
         };
         let config = node.get("config").unwrap_or(&Value::Null);
         let formats = match source.kind().format() {
-            _ if at.last() == Some(&Segment::Key("dead_letter".to_owned())) => &["jsonl"][..],
+            _ if at.last() == Some(&PathSegment::Key("dead_letter".to_owned())) => &["jsonl"][..],
             _ if has_steps => &["jsonl", "csv", "txt"],
             Format::Json => &["jsonl"],
             Format::Csv => &["csv"],
@@ -139,7 +139,7 @@ fn sample_name(config: &Value, usual_extension: &str) -> String {
 /// the source, which can later compare them with the addresses that its brokers advertise.
 fn check_topics(
     draft: &mut Draft,
-    sinks: Vec<(Vec<Segment>, String)>,
+    sinks: Vec<(Vec<PathSegment>, String)>,
     source: &mut KafkaSourceConfig,
     has_steps: bool,
     catalog: &dyn Catalog,

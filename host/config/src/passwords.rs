@@ -7,7 +7,7 @@ use std::ops::Range;
 use percent_encoding::percent_decode_str;
 use weir_records::secrets::{self, is_secret_name};
 
-use super::node::{Node, Origin, Value};
+use crate::node::{StringOrigin, YamlNode, YamlValue};
 
 /// The mappings whose keys are names of record fields. A key such as `token` in them does not hold
 /// a password.
@@ -17,15 +17,15 @@ const FIELD_MAPS: [&str; 5] = ["columns", "metadata", "rows", "tests", "types"];
 const MIN_BYTES: usize = 6;
 
 /// Registers all passwords of a file, so that this process hides them in every later message.
-pub(super) fn register(root: &Node) {
-    let mut found = Found::default();
-    found.visit("", root);
+pub(crate) fn register(root: &YamlNode) {
+    let mut collector = PasswordCollector::default();
+    collector.visit("", root);
     // A password that equals a public word is not hidden. With `user: postgres` and
     // `password: postgres`, masking the user's name would reveal the password.
     let is_public = |secret: &str| {
-        secret.bytes().all(|byte| byte.is_ascii_alphabetic()) && found.public.contains(secret)
+        secret.bytes().all(|byte| byte.is_ascii_alphabetic()) && collector.public.contains(secret)
     };
-    for secret in &found.secrets {
+    for secret in &collector.secrets {
         if !is_public(secret) {
             add(secret);
         }
@@ -34,7 +34,7 @@ pub(super) fn register(root: &Node) {
 
 /// Registers one password, so that this process hides it in every later message. Each line is
 /// registered separately, because a plugin's log prints a multi-line text line by line.
-pub(super) fn add(secret: &str) {
+pub(crate) fn add(secret: &str) {
     for line in secret.lines().map(str::trim) {
         if line.len() >= MIN_BYTES {
             secrets::add("", line, "");
@@ -44,43 +44,43 @@ pub(super) fn add(secret: &str) {
 
 /// Finds the keys below `node` whose password is written in the file itself. `key` is the node's
 /// own key, and the node's variables must not be expanded yet.
-pub(super) fn literals(key: &str, node: &Node) -> BTreeSet<String> {
+pub(crate) fn literals(key: &str, node: &YamlNode) -> BTreeSet<String> {
     match &node.value {
         _ if FIELD_MAPS.contains(&key) || ["filter", "map"].contains(&key) => BTreeSet::new(),
-        Value::Map(entries) => entries
+        YamlValue::Map(entries) => entries
             .iter()
             .flat_map(|entry| literals(&entry.key, &entry.node))
             .collect(),
-        Value::List(items) => items.iter().flat_map(|item| literals(key, item)).collect(),
-        Value::Text(text) if is_literal(key, &text.text) => [key.to_owned()].into(),
+        YamlValue::List(items) => items.iter().flat_map(|item| literals(key, item)).collect(),
+        YamlValue::Text(text) if is_literal(key, &text.text) => [key.to_owned()].into(),
         _ => BTreeSet::new(),
     }
 }
 
 /// Whether `text`, the value of `key`, contains a literal password rather than a variable for one.
 pub fn is_literal(key: &str, text: &str) -> bool {
-    let mut places = in_urls(text)
+    let mut ranges = passwords_in_urls(text)
         .into_iter()
-        .chain(after_names(text, "=", &[]))
+        .chain(values_after_secret_names(text, "=", &[]))
         .chain(is_secret_name(key).then_some(0..text.len()));
-    places.any(|place| {
-        text.get(place)
+    ranges.any(|range| {
+        text.get(range)
             .is_some_and(|secret| !secret.is_empty() && !secret.replace("$${", "").contains("${"))
     })
 }
 
 /// Collects the passwords of a tree, and the words that are certainly not secret.
 #[derive(Default)]
-struct Found {
+struct PasswordCollector {
     secrets: BTreeSet<String>,
     /// The keys and values that the file shows openly, such as user names.
     public: BTreeSet<String>,
 }
 
-impl Found {
-    fn visit(&mut self, key: &str, node: &Node) {
+impl PasswordCollector {
+    fn visit(&mut self, key: &str, node: &YamlNode) {
         match &node.value {
-            Value::Map(entries) => {
+            YamlValue::Map(entries) => {
                 for entry in entries {
                     self.public.insert(entry.key.clone());
                     let inner_key = if FIELD_MAPS.contains(&key) {
@@ -91,18 +91,18 @@ impl Found {
                     self.visit(inner_key, &entry.node);
                 }
             }
-            Value::List(items) => {
+            YamlValue::List(items) => {
                 for item in items {
                     self.visit(key, item);
                 }
             }
-            Value::Text(text) => {
+            YamlValue::Text(text) => {
                 let is_secret = is_secret_name(key);
                 self.text(&text.text, is_secret);
                 for variable in text
-                    .replaced
+                    .substitutions
                     .iter()
-                    .filter(|replaced| replaced.written.starts_with("${"))
+                    .filter(|substitutions| substitutions.written.starts_with("${"))
                 {
                     let name = variable
                         .written
@@ -114,11 +114,11 @@ impl Found {
                         is_secret || is_secret_name(name),
                     );
                 }
-                if !is_secret && text.origin == Origin::File {
+                if !is_secret && text.origin == StringOrigin::File {
                     self.public.insert(text.text.clone());
                 }
             }
-            Value::Null | Value::Bool(_) | Value::Number(_) => {}
+            YamlValue::Null | YamlValue::Bool(_) | YamlValue::Number(_) => {}
         }
     }
 
@@ -127,8 +127,11 @@ impl Found {
         if is_secret {
             self.secrets.insert(text.to_owned());
         }
-        for place in in_urls(text).into_iter().chain(after_names(text, "=", &[])) {
-            let (Some(before), Some(password)) = (text.get(..place.start), text.get(place.clone()))
+        for range in passwords_in_urls(text)
+            .into_iter()
+            .chain(values_after_secret_names(text, "=", &[]))
+        {
+            let (Some(before), Some(password)) = (text.get(..range.start), text.get(range.clone()))
             else {
                 continue;
             };
@@ -160,19 +163,19 @@ impl Found {
 
 /// Masks the passwords and the values of `headers` in the text of a file byte for byte, so that
 /// offsets stay valid. The text need not be valid YAML. Variables stay as they are written.
-pub(super) fn masked(file: &str) -> String {
+pub(crate) fn masked(file: &str) -> String {
     let mut masked = file.to_owned();
-    for place in in_urls(file)
+    for range in passwords_in_urls(file)
         .into_iter()
         .chain(url_paths(file))
-        .chain(after_names(file, ":=", &header_maps(file)))
+        .chain(values_after_secret_names(file, ":=", &header_maps(file)))
     {
         let is_variable = |text: &str| text.starts_with("${") && !text.contains(":-");
         if file
-            .get(place.clone())
+            .get(range.clone())
             .is_some_and(|text| !is_variable(text))
         {
-            masked.replace_range(place.clone(), &"*".repeat(place.len()));
+            masked.replace_range(range.clone(), &"*".repeat(range.len()));
         }
     }
     masked
@@ -181,8 +184,8 @@ pub(super) fn masked(file: &str) -> String {
 /// Finds the byte range of the password in each `scheme://user:password@host`, and in each
 /// `user:password@host` without a scheme. People forget to percent-encode a password, so the range
 /// extends to the last `@`.
-fn in_urls(text: &str) -> Vec<Range<usize>> {
-    let mut places = Vec::new();
+fn passwords_in_urls(text: &str) -> Vec<Range<usize>> {
+    let mut ranges = Vec::new();
     let mut from = 0;
     while let Some(at) = text
         .get(from..)
@@ -213,11 +216,11 @@ fn in_urls(text: &str) -> Vec<Range<usize>> {
         if start >= from
             && let Some(colon) = text.get(start..end).and_then(|login| login.find(':'))
         {
-            places.push(start + colon + 1..end);
+            ranges.push(start + colon + 1..end);
         }
         from = end + 1;
     }
-    places
+    ranges
 }
 
 /// Finds the byte range of the path and the query in each HTTP URL under a key `url`. The URL of a
@@ -261,9 +264,9 @@ fn header_maps(file: &str) -> Vec<Range<usize>> {
         let rest = file.get(start..)?;
         let length = if rest.trim_start().starts_with('{') {
             let mut depth = 0;
-            let closes = |letter: char| {
-                depth += i32::from(letter == '{') - i32::from(letter == '}');
-                letter == '}' && depth == 0
+            let closes = |character: char| {
+                depth += i32::from(character == '{') - i32::from(character == '}');
+                character == '}' && depth == 0
             };
             rest.find(closes).unwrap_or(rest.len())
         } else {
@@ -285,11 +288,17 @@ fn header_maps(file: &str) -> Vec<Range<usize>> {
 /// Finds the byte range of each value that follows a secret name and one of the separators in
 /// `marks`, as in `password=x` or `token: "x"`. Inside the ranges of `secret_maps`, every key
 /// counts as a secret name.
-fn after_names(text: &str, marks: &str, secret_maps: &[Range<usize>]) -> Vec<Range<usize>> {
+fn values_after_secret_names(
+    text: &str,
+    marks: &str,
+    secret_maps: &[Range<usize>],
+) -> Vec<Range<usize>> {
     let value = |(at, mark): (usize, &str)| {
         let name = text.get(..at)?.trim_end_matches([' ', '"', '\'']);
         let name = name
-            .rsplit(|letter: char| !letter.is_ascii_alphanumeric() && !"_-.".contains(letter))
+            .rsplit(|character: char| {
+                !character.is_ascii_alphanumeric() && !"_-.".contains(character)
+            })
             .next()?;
         let is_in_map =
             text.get(at..)?.starts_with(": ") && secret_maps.iter().any(|map| map.contains(&at));
@@ -331,7 +340,7 @@ fn after_names(text: &str, marks: &str, secret_maps: &[Range<usize>]) -> Vec<Ran
         };
         Some(start + user..start + length)
     };
-    text.match_indices(|letter| marks.contains(letter))
+    text.match_indices(|character| marks.contains(character))
         .filter_map(value)
         .collect()
 }

@@ -2,9 +2,9 @@
 
 use weir_protocol::Hash;
 
-use super::draft::{Draft, under};
-use super::node::Segment;
 use crate::codes;
+use crate::draft::{Draft, under};
+use crate::node::PathSegment;
 
 /// Parses a SHA-256 digest as registries and checksum tools print it, with or without `sha256:`.
 pub fn parse(text: &str) -> Result<Hash, &'static str> {
@@ -17,8 +17,13 @@ pub fn parse(text: &str) -> Result<Hash, &'static str> {
 
 /// Compares the `sha256` of the sink or step at `at` with `found`, the digest of the plugin's file.
 /// Reports an error and returns `None` if the key is invalid or pins another file.
-pub(super) fn check(draft: &mut Draft, at: &[Segment], plugin: &str, found: Hash) -> Option<()> {
-    let Some(text) = draft.field::<Option<String>>(at, "sha256", None)? else {
+pub(crate) fn check(
+    draft: &mut Draft,
+    at: &[PathSegment],
+    plugin: &str,
+    found: Hash,
+) -> Option<()> {
+    let Some(text) = draft.value_or::<Option<String>>(at, "sha256", None)? else {
         return Some(());
     };
     let at = under(at, "sha256");

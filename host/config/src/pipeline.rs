@@ -10,14 +10,14 @@ use weir_sources::{Contradiction, SourceConfig};
 
 use crate::catalog::Catalog;
 use crate::draft::{Draft, keys, under};
-use crate::node::Segment;
+use crate::node::PathSegment;
 use crate::steps::StepsReader;
 use crate::{LedgerConfig, PipelineConfig, SinkConfig, changes, codes, own_output, raw, sinks};
 
 impl Draft {
     /// Reads all pipelines, and returns the valid ones. `ledger` is `None` if that key has an
     /// error.
-    pub(super) async fn read_pipelines(
+    pub(crate) async fn read_pipelines(
         &mut self,
         ledger: Option<&LedgerConfig>,
         catalog: &dyn Catalog,
@@ -41,16 +41,16 @@ impl Draft {
         catalog: &dyn Catalog,
     ) -> Option<PipelineConfig> {
         let at = &[
-            Segment::Key("pipelines".to_owned()),
-            Segment::Key(name.to_owned()),
+            PathSegment::Key("pipelines".to_owned()),
+            PathSegment::Key(name.to_owned()),
         ];
         let mut source = self.read_source(&under(at, "source"));
         own_output::check(self, at, source.as_mut(), catalog);
-        let lanes = self.field(at, "lanes", 1);
+        let lanes = self.value_or(at, "lanes", 1);
         let checkpoint = self.read_checkpoint(&under(at, "checkpoint"));
         let restart = self.read_restart(&under(at, "restart"));
         let delivery = self
-            .field(at, "delivery", raw::DeliveryName::default())
+            .value_or(at, "delivery", raw::DeliveryName::default())
             .map(Delivery::from);
         let input = source.as_ref().map(|source| source.kind().input());
         // The steps are read before the sinks, because a sink's advice on `delivery` would be wrong
@@ -69,7 +69,7 @@ impl Draft {
             _ => None,
         };
         let spool = ledger.and_then(|ledger| self.read_spool(at, ledger, catalog));
-        let tests = self.field(at, "tests", Vec::new());
+        let tests = self.value_or(at, "tests", Vec::new());
         let sinks = self.read_sinks(&under(at, "sinks"), delivery, catalog);
         if let Some(file) = source.as_mut().and_then(SourceConfig::files_mut)
             && steps.before.is_empty()
@@ -79,10 +79,11 @@ impl Draft {
             file.detect_by_default();
         }
         let dead_letter = sinks::read_dead_letter(self, at, delivery, catalog);
-        let record_ids = self.field(at, "record_ids", raw::RecordIdsName::default());
-        let same_target: Option<Vec<raw::SameTarget>> = self.field(at, "same_target", Vec::new());
-        let abandon: Option<Vec<raw::Abandoned>> = self.field(at, "abandon", Vec::new());
-        sinks::refuse_twins(self, at);
+        let record_ids = self.value_or(at, "record_ids", raw::RecordIdsName::default());
+        let same_target: Option<Vec<raw::SameTarget>> =
+            self.value_or(at, "same_target", Vec::new());
+        let abandon: Option<Vec<raw::Abandoned>> = self.value_or(at, "abandon", Vec::new());
+        sinks::refuse_duplicates(self, at);
         changes::check(self, at, source.as_ref(), catalog);
         let (dead_letter, dead_letters) = dead_letter?.unzip();
         Some(PipelineConfig {
@@ -116,7 +117,7 @@ impl Draft {
     /// Reads the mapping of sinks at `at`, and returns the valid ones.
     fn read_sinks(
         &mut self,
-        at: &[Segment],
+        at: &[PathSegment],
         delivery: Option<Delivery>,
         catalog: &dyn Catalog,
     ) -> BTreeMap<SinkId, SinkConfig> {
@@ -131,7 +132,7 @@ impl Draft {
     }
 
     /// Hashes the mapping at `at`, without its key `tests`, together with the digests of `plugins`.
-    fn digest(&self, at: &[Segment], plugins: &[Hash]) -> Option<Hash> {
+    fn digest(&self, at: &[PathSegment], plugins: &[Hash]) -> Option<Hash> {
         let mut values = self.node(at)?.to_json();
         values.as_object_mut()?.shift_remove("tests");
         Some(Hash::of(
@@ -139,8 +140,8 @@ impl Draft {
         ))
     }
 
-    fn read_source(&mut self, at: &[Segment]) -> Option<SourceConfig> {
-        let source: SourceConfig = self.section(at)?;
+    fn read_source(&mut self, at: &[PathSegment]) -> Option<SourceConfig> {
+        let source: SourceConfig = self.value_at(at)?;
         let Some(Contradiction {
             key,
             code,
@@ -164,11 +165,11 @@ impl Draft {
         )
     }
 
-    fn read_checkpoint(&mut self, at: &[Segment]) -> Option<CheckpointConfig> {
+    fn read_checkpoint(&mut self, at: &[PathSegment]) -> Option<CheckpointConfig> {
         let default = raw::Checkpoint::default();
-        let interval = self.field(at, "interval", default.interval);
-        let records = self.field(at, "records", default.records);
-        let bytes = self.field(at, "bytes", default.bytes);
+        let interval = self.value_or(at, "interval", default.interval);
+        let records = self.value_or(at, "records", default.records);
+        let bytes = self.value_or(at, "bytes", default.bytes);
         let interval = interval?.0;
         if interval.is_zero() {
             let help = "write how long an epoch may last, such as `5s`";
@@ -186,11 +187,11 @@ impl Draft {
         })
     }
 
-    fn read_restart(&mut self, at: &[Segment]) -> Option<RestartConfig> {
+    fn read_restart(&mut self, at: &[PathSegment]) -> Option<RestartConfig> {
         let default = raw::Restart::default();
-        let backoff = self.field(at, "backoff", default.backoff);
-        let max_backoff = self.field(at, "max_backoff", default.max_backoff);
-        let attempts = self.field(at, "attempts", default.attempts);
+        let backoff = self.value_or(at, "backoff", default.backoff);
+        let max_backoff = self.value_or(at, "max_backoff", default.max_backoff);
+        let attempts = self.value_or(at, "attempts", default.attempts);
         let backoff = backoff?.0;
         let max_backoff = max_backoff?.0;
         if backoff.is_zero() {

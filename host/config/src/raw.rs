@@ -14,7 +14,7 @@ use weir_pipeline::settings::RecordIds;
 use weir_sources::SourceConfig;
 use weir_sources::values::{Attempts, Count, Share, Size, Time};
 
-use super::steps::raw::{EventTime, State, Step, Test};
+use crate::steps::raw::{EventTime, State, Step, Test};
 
 /// The pipelines, and the settings that they share.
 #[derive(JsonSchema)]
@@ -58,7 +58,7 @@ pub(crate) struct Lease {
     /// How long this host may be silent before another host takes over, at least `1s`. A shorter
     /// period gives faster takeovers, but replaces a slow host more often. A dead host on the same
     /// machine is replaced at once.
-    pub period: Time,
+    pub(crate) period: Time,
 }
 
 impl Default for Lease {
@@ -90,7 +90,7 @@ pub(crate) enum Admin {
 #[schemars(inline)]
 pub(crate) struct AdminAccess {
     /// The IP address and the port.
-    pub listen: String,
+    pub(crate) listen: String,
     /// Allows access from other machines. Every client can then read the status and request
     /// checkpoints.
     #[serde(default)]
@@ -185,9 +185,9 @@ pub(crate) struct Pipeline {
 #[serde(deny_unknown_fields)]
 pub(crate) struct SameTarget {
     /// The old name, as the error `unsettled-obligations` shows it.
-    pub was: String,
+    pub(crate) was: String,
     /// The new name, as `weir check --connect` shows it.
-    pub now: String,
+    pub(crate) now: String,
 }
 
 /// A target that is permanently gone.
@@ -196,9 +196,9 @@ pub(crate) struct SameTarget {
 pub(crate) struct Abandoned {
     /// The sink that wrote to the target, even if you have removed it from the pipeline.
     #[schemars(regex(pattern = NAME))]
-    pub sink: String,
+    pub(crate) sink: String,
     /// The target, as the error `unsettled-obligations` names it.
-    pub target: String,
+    pub(crate) target: String,
     /// The newest epoch to give up. The error `unsettled-obligations` shows the value if
     /// transactions are newer than this entry.
     #[serde(default, skip_serializing)]
@@ -212,14 +212,14 @@ pub(crate) struct Abandoned {
 #[schemars(deny_unknown_fields, extend("examples" = [{ "interval": "1m" }]))]
 pub(crate) struct Checkpoint {
     /// The maximum duration of an epoch. It sets how long a record waits to become visible.
-    pub interval: Time,
+    pub(crate) interval: Time,
     /// Ends the epoch after this many records.
     #[serde(skip_serializing)]
     #[schemars(with = "Count")]
-    pub records: Option<Count>,
+    pub(crate) records: Option<Count>,
     /// Ends the epoch after this many bytes of records.
     #[schemars(with = "Size")]
-    pub bytes: Option<Size>,
+    pub(crate) bytes: Option<Size>,
 }
 
 impl Default for Checkpoint {
@@ -290,11 +290,11 @@ impl From<RecordIdsName> for RecordIds {
 #[schemars(deny_unknown_fields)]
 pub(crate) struct Restart {
     /// The wait before the first restart. It doubles with every failure in a row.
-    pub backoff: Time,
+    pub(crate) backoff: Time,
     /// The longest wait before a restart.
-    pub max_backoff: Time,
+    pub(crate) max_backoff: Time,
     /// The pipeline stops after this many restarts in a row. A decided epoch resets the count.
-    pub attempts: Attempts,
+    pub(crate) attempts: Attempts,
 }
 
 impl Default for Restart {
@@ -398,7 +398,7 @@ pub(crate) struct Spool {
     /// beside a SQLite ledger. With a PostgreSQL ledger, a deferred sink needs this key.
     #[serde(skip_serializing)]
     #[schemars(with = "String", extend("examples" = ["./spool"]))]
-    pub folder: Option<String>,
+    pub(crate) folder: Option<String>,
 }
 
 /// Weir writes each refused part to a file, warns, and goes on. See docs/deferred.md.
@@ -408,10 +408,10 @@ pub(crate) struct SetAside {
     /// The folder for these files, which must exist. A relative path starts at the folder of this
     /// file.
     #[schemars(extend("examples" = ["./refused"]))]
-    pub folder: String,
+    pub(crate) folder: String,
     /// While the folder has so many files, a refused part waits again.
     #[serde(default = "default_set_aside_at_most")]
-    pub at_most: Count,
+    pub(crate) at_most: Count,
 }
 
 /// The resources that a plugin may access.
@@ -423,25 +423,25 @@ pub(crate) struct Grant {
     /// Servers that the plugin may send HTTP requests to, each as `host:port`. The host must match
     /// the name in the request.
     #[schemars(extend("examples" = [["127.0.0.1:8030", "doris.example:443"]]))]
-    pub http: Vec<String>,
+    pub(crate) http: Vec<String>,
     /// Servers that the plugin may connect to over TCP, each as `host:port`. The host is a name,
     /// `*.` and a domain, an address or an address range. The port may be a range, too. The plugin
     /// can resolve only the names that this list covers.
     #[schemars(extend("examples" = [["kafka1:9092", "*.kafka.example:9092", "10.0.3.0/24:9092-9094"]]))]
-    pub tcp: Vec<String>,
+    pub(crate) tcp: Vec<String>,
     /// Folders that the plugin may use. Each key is the path inside the plugin, and its value is
     /// the local folder. A relative path starts at the folder of this file. An untrusted plugin
     /// could create links in a writable folder, so do not grant its subfolders to other plugins.
     #[schemars(extend("examples" = [{ "/out": "./out", "/in": { "path": "./in", "write": false } }]))]
-    pub folders: BTreeMap<String, FolderGrant>,
+    pub(crate) folders: BTreeMap<String, FolderGrant>,
     /// The plugin's environment variables. It inherits none from the host.
     #[schemars(extend("examples" = [{ "TZ": "UTC", "TOKEN": "${TOKEN}" }]))]
-    pub env: BTreeMap<String, String>,
+    pub(crate) env: BTreeMap<String, String>,
     /// A file of certificates (PEM) to trust for HTTPS and TLS, in addition to the public ones. A
     /// relative path starts at the folder of this file.
     #[serde(skip_serializing)]
     #[schemars(with = "String", extend("examples" = ["./ca.pem"]))]
-    pub ca_file: Option<String>,
+    pub(crate) ca_file: Option<String>,
     /// A client certificate (PEM) for servers that ask for one.
     #[serde(skip_serializing)]
     #[schemars(with = "String", extend("examples" = ["./client.pem"]))]
@@ -473,10 +473,10 @@ pub(crate) enum FolderGrant {
 #[schemars(inline)]
 pub(crate) struct FolderAccess {
     /// The local folder.
-    pub path: String,
+    pub(crate) path: String,
     /// Whether the plugin may write in it.
     #[serde(default = "yes")]
-    pub write: bool,
+    pub(crate) write: bool,
 }
 
 /// A plugin's memory and time limits.
@@ -488,17 +488,17 @@ pub(crate) struct SinkLimits {
     /// The maximum memory of one instance. Weir stops an instance that asks for more.
     #[serde(skip_serializing)]
     #[schemars(with = "Size", extend("default" = "256MiB"))]
-    pub memory: Option<Size>,
+    pub(crate) memory: Option<Size>,
     /// The maximum duration of one call into the plugin. Weir stops an instance that takes longer.
     #[serde(skip_serializing)]
     #[schemars(with = "Time", extend("default" = "60s"))]
-    pub call: Option<Time>,
+    pub(crate) call: Option<Time>,
 }
 
 /// The plugin folder that is used if the configuration has no key `plugins`.
 pub const DEFAULT_PLUGINS: &str = "./plugins";
 
-pub(super) fn default_ledger() -> String {
+pub(crate) fn default_ledger() -> String {
     "sqlite://weir.db".to_owned()
 }
 

@@ -11,8 +11,8 @@ use serde_json::{Value, json};
 use url::Url;
 use weir_engine::{Grants, HostPort};
 
-use super::example::flow;
-use super::hints::Hint;
+use crate::example::flow;
+use crate::hints::Hint;
 
 /// The hint `x-weir-reach`, which says where a sink's config names the resources that the sink
 /// needs. wit/README.md describes each field.
@@ -40,11 +40,11 @@ impl Hint for Reach {
 /// The servers, secret files and folder that one sink's config names. An address that is not an
 /// exact host and port is left out, and the sink itself refuses it.
 #[derive(Default)]
-pub struct Named {
+pub struct NamedResources {
     http: Vec<HostPort>,
     tcp: Vec<HostPort>,
     /// The paths of the files from which the sink reads secrets.
-    pub(super) files: Vec<String>,
+    pub(crate) files: Vec<String>,
     /// The sink's folder: first its path inside the plugin, then its path as written in the config.
     pub folder: Option<(String, String)>,
 }
@@ -52,7 +52,7 @@ pub struct Named {
 impl Reach {
     /// The HTTP servers of the target itself, without those that only serve authentication.
     pub fn http_servers(&self, config: &Value) -> Vec<HostPort> {
-        let Named { mut http, tcp, .. } = self.named(config);
+        let NamedResources { mut http, tcp, .. } = self.named(config);
         // A sink that reaches its target over TCP uses HTTP only to authenticate.
         if !tcp.is_empty() {
             return Vec::new();
@@ -65,7 +65,7 @@ impl Reach {
     }
 
     /// The S3 bucket that a sink's config names, if the hint declares one and its keys are valid.
-    pub(super) fn bucket_of(&self, config: &Value) -> Option<weir_s3::Bucket> {
+    pub(crate) fn bucket_of(&self, config: &Value) -> Option<weir_s3::Bucket> {
         if !self.bucket {
             return None;
         }
@@ -80,7 +80,7 @@ impl Reach {
     }
 
     /// Collects the resources that a sink's config names at the keys of this hint.
-    pub fn named(&self, config: &Value) -> Named {
+    pub fn named(&self, config: &Value) -> NamedResources {
         let at = |pointers: &[String]| {
             pointers
                 .iter()
@@ -109,7 +109,7 @@ impl Reach {
             .as_ref()
             .and_then(|key| config.get(key)?.as_str())
             .map(|path| (guest_path(path), path.to_owned()));
-        Named {
+        NamedResources {
             http: http.collect(),
             tcp: tcp.collect(),
             files: at(&self.files).into_iter().map(str::to_owned).collect(),
@@ -118,10 +118,10 @@ impl Reach {
     }
 }
 
-impl Named {
+impl NamedResources {
     /// The grants for these servers and files. The caller adds the folder, once it has checked that
     /// the folder exists. Relative paths start at `base`.
-    pub(super) fn implied(&self, base: &Path) -> Grants {
+    pub(crate) fn implied(&self, base: &Path) -> Grants {
         let files = self
             .files
             .iter()
@@ -157,7 +157,7 @@ impl Named {
 
     /// Describes the implied grants for the user: a `grant:` line, followed by a YAML comment for
     /// each secret file.
-    pub(super) fn shown(mut self) -> Option<String> {
+    pub(crate) fn shown(mut self) -> Option<String> {
         let files: String = std::mem::take(&mut self.files)
             .iter()
             .map(|file| format!(" # and it reads {file}"))

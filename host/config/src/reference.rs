@@ -7,9 +7,9 @@ use schemars::schema_for;
 use serde_json::Value as Json;
 use weir_sources::values::{Count, Size, Time};
 
-use super::example::{flow, is_empty, resolve};
-use super::schema::file_schema;
-use super::schema_errors::written;
+use crate::example::{flow, is_empty, resolve};
+use crate::schema::file_schema;
+use crate::schema_errors::written;
 
 const BEGINNING: &str = include_str!("reference.md");
 const WIDTH: usize = 100;
@@ -17,7 +17,7 @@ const WIDTH: usize = 100;
 /// Generates the whole text of `docs/configuration.md`.
 pub fn markdown() -> String {
     let schema = file_schema();
-    let mut page = Page {
+    let mut page = ReferencePage {
         schema: &schema,
         out: BEGINNING.trim_end().to_owned(),
         sections: Vec::new(),
@@ -32,14 +32,14 @@ pub fn markdown() -> String {
 }
 
 /// The reference page while it is being written.
-struct Page<'s> {
+struct ReferencePage<'s> {
     schema: &'s Json,
     out: String,
     /// The schemas of the mappings that already have a section, each with that section's title.
     sections: Vec<(&'s Json, String)>,
 }
 
-impl<'s> Page<'s> {
+impl<'s> ReferencePage<'s> {
     /// Writes the section of a mapping, then the sections of its nested mappings.
     fn object(&mut self, path: &str, object: &'s Json) {
         let title = if path.is_empty() {
@@ -233,9 +233,9 @@ fn code(value: &Json) -> String {
 /// with `indent`.
 pub fn wrap(text: &str, indent: &str) -> String {
     let mut in_code = false;
-    let words = text.split(|letter: char| {
-        in_code ^= letter == '`';
-        letter == ' ' && !in_code
+    let words = text.split(|character: char| {
+        in_code ^= character == '`';
+        character == ' ' && !in_code
     });
     let mut lines: Vec<String> = Vec::new();
     for word in words.filter(|word| !word.is_empty()) {

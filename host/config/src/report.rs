@@ -9,8 +9,8 @@ use miette::{Diagnostic, GraphicalReportHandler, LabeledSpan, NamedSource, Sever
 use serde::Serialize;
 use weir_protocol::Code;
 
-use super::node::Place;
-use super::passwords::masked;
+use crate::node::FileLocation;
+use crate::passwords::masked;
 
 /// One error in a configuration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -24,7 +24,7 @@ pub struct ConfigError {
     /// Where in the file the error is. `None` for an error without a location, such as an
     /// unreadable file.
     #[serde(flatten)]
-    pub(crate) place: Option<Place>,
+    pub(crate) location: Option<FileLocation>,
     /// The path of keys to the value, such as `pipelines.orders.lanes`; empty for the file itself.
     pub path: String,
 }
@@ -42,15 +42,15 @@ impl Report {
     /// contents.
     pub(crate) fn new(file: &Path, text: &str, mut errors: Vec<ConfigError>) -> Self {
         errors.sort_by(|a, b| {
-            let a_key = (a.place, &a.path, a.code.text, &a.message);
-            let b_key = (b.place, &b.path, b.code.text, &b.message);
+            let a_key = (a.location, &a.path, a.code.text, &a.message);
+            let b_key = (b.location, &b.path, b.code.text, &b.message);
             a_key.cmp(&b_key)
         });
         // The copies of a pipeline with `each` have the same errors at the same locations.
         let mut seen = BTreeSet::new();
         errors.retain(|error| {
             seen.insert((
-                error.place,
+                error.location,
                 error.code.text,
                 error.message.clone(),
                 error.help.clone(),
@@ -76,13 +76,13 @@ impl Report {
     pub fn plain(&self) -> String {
         let mut out = String::new();
         for error in &self.errors {
-            let _ = match error.place {
-                Some(place) => write!(
+            let _ = match error.location {
+                Some(location) => write!(
                     out,
                     "{}:{}:{}: ",
                     self.file.display(),
-                    place.line,
-                    place.column
+                    location.line,
+                    location.column
                 ),
                 None => write!(out, "{}: ", self.file.display()),
             };
@@ -100,7 +100,7 @@ impl Report {
             .with_language("yaml");
         let mut out = String::new();
         for error in &self.errors {
-            let diagnostic = Shown {
+            let diagnostic = ErrorDiagnostic {
                 error,
                 source: &source,
             };
@@ -133,20 +133,20 @@ impl Report {
 
 /// An error together with the text of its file, in the form that miette renders.
 #[derive(Debug)]
-struct Shown<'a> {
+struct ErrorDiagnostic<'a> {
     error: &'a ConfigError,
     source: &'a NamedSource<String>,
 }
 
-impl std::fmt::Display for Shown<'_> {
+impl std::fmt::Display for ErrorDiagnostic<'_> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(&self.error.message)
     }
 }
 
-impl std::error::Error for Shown<'_> {}
+impl std::error::Error for ErrorDiagnostic<'_> {}
 
-impl Diagnostic for Shown<'_> {
+impl Diagnostic for ErrorDiagnostic<'_> {
     fn code<'a>(&'a self) -> Option<Box<dyn std::fmt::Display + 'a>> {
         Some(Box::new(self.error.code))
     }
@@ -160,14 +160,14 @@ impl Diagnostic for Shown<'_> {
     }
 
     fn source_code(&self) -> Option<&dyn SourceCode> {
-        self.error.place.map(|_| self.source as &dyn SourceCode)
+        self.error.location.map(|_| self.source as &dyn SourceCode)
     }
 
     fn labels(&self) -> Option<Box<dyn Iterator<Item = LabeledSpan> + '_>> {
-        let place = self.error.place?;
+        let location = self.error.location?;
         Some(Box::new(std::iter::once(LabeledSpan::underline((
-            place.offset,
-            place.length,
+            location.offset,
+            location.length,
         )))))
     }
 }

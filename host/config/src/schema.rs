@@ -5,11 +5,12 @@ use jsonschema::paths::LocationSegment;
 use jsonschema::{JsonType, ValidationError, Validator};
 use serde_json::Value as Json;
 
-use super::node::{Node, Place, Segment, Text, Value, descend, descend_mut, path_text};
-use super::raw;
-use super::report::ConfigError;
-use super::schema_errors::{Explained, explain};
-use crate::codes;
+use crate::node::{
+    FileLocation, PathSegment, YamlNode, YamlString, YamlValue, descend, descend_mut, path_text,
+};
+use crate::report::ConfigError;
+use crate::schema_errors::{ExplainedError, explain};
+use crate::{codes, raw};
 
 /// The JSON Schema of the whole file, draft 2020-12.
 pub(crate) fn file_schema() -> Json {
@@ -18,7 +19,7 @@ pub(crate) fn file_schema() -> Json {
 
 /// Whose schema a value is validated against. This decides the code and the wording of errors.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Owner<'a> {
+pub(crate) enum SchemaOwner<'a> {
     /// The schema is Weir's own, for the whole file.
     File,
     /// The schema belongs to the plugin with this name, and describes its `config`.
@@ -26,12 +27,12 @@ pub(crate) enum Owner<'a> {
 }
 
 /// A JSON Schema together with its compiled validator.
-pub(crate) struct Schema<'a> {
+pub(crate) struct CompiledSchema<'a> {
     schema: &'a Json,
     validator: Validator,
 }
 
-impl<'a> Schema<'a> {
+impl<'a> CompiledSchema<'a> {
     /// Compiles a schema. Never fetches remote references.
     pub(crate) fn new(schema: &'a Json) -> Result<Self, String> {
         let validator = jsonschema::options()
@@ -42,10 +43,10 @@ impl<'a> Schema<'a> {
     }
 
     /// The reasons why the schema refuses an empty mapping.
-    pub(crate) fn check_empty(&self) -> Vec<Explained> {
-        let empty = Node {
-            place: Place::default(),
-            value: Value::Map(Vec::new()),
+    pub(crate) fn check_empty(&self) -> Vec<ExplainedError> {
+        let empty = YamlNode {
+            location: FileLocation::default(),
+            value: YamlValue::Map(Vec::new()),
         };
         self.validator
             .iter_errors(&empty.to_json())
@@ -55,10 +56,10 @@ impl<'a> Schema<'a> {
 
     /// Scores how badly the value at a JSON Pointer below `root` violates this schema. A valid
     /// value scores 0, and a wrong type scores far more than any other error.
-    pub(crate) fn objections(&self, root: &Json, pointer: &str) -> usize {
+    pub(crate) fn violation_score(&self, root: &Json, pointer: &str) -> usize {
         self.validator
             .iter_errors(root)
-            .map(|error| weigh(&error, pointer))
+            .map(|error| score_error(&error, pointer))
             .sum()
     }
 
@@ -67,10 +68,10 @@ impl<'a> Schema<'a> {
     /// from a variable is first converted in the tree.
     pub(crate) fn check(
         &self,
-        owner: Owner<'_>,
+        owner: SchemaOwner<'_>,
         file: &str,
-        root: &mut Node,
-        at: &[Segment],
+        root: &mut YamlNode,
+        at: &[PathSegment],
     ) -> Vec<ConfigError> {
         if let Some(node) = descend_mut(root, at).filter(|node| node.holds_variables()) {
             let json = node.to_json();
@@ -94,7 +95,7 @@ impl<'a> Schema<'a> {
 
 /// Scores one error for the value at `pointer`: 1000 if that value has the wrong type, 1 for any
 /// other error in it or below it, and 0 for an error elsewhere.
-fn weigh(error: &ValidationError<'_>, pointer: &str) -> usize {
+fn score_error(error: &ValidationError<'_>, pointer: &str) -> usize {
     match (
         error.kind(),
         error.instance_path().as_str().strip_prefix(pointer),
@@ -102,7 +103,7 @@ fn weigh(error: &ValidationError<'_>, pointer: &str) -> usize {
         (Kind::AnyOf { context } | Kind::OneOfNotValid { context }, _) => context
             .iter()
             .flatten()
-            .map(|error| weigh(error, pointer))
+            .map(|error| score_error(error, pointer))
             .sum(),
         (Kind::Type { .. }, Some("")) => 1000,
         (_, rest) => rest
@@ -113,7 +114,7 @@ fn weigh(error: &ValidationError<'_>, pointer: &str) -> usize {
 
 /// If `error` refuses a string from a variable, and the schema wants the number or the boolean that
 /// the string spells, replaces the string with that value.
-fn convert_variables(root: &mut Node, error: &ValidationError<'_>) {
+fn convert_variables(root: &mut YamlNode, error: &ValidationError<'_>) {
     if let Kind::AnyOf { context } | Kind::OneOfNotValid { context } = error.kind() {
         for error in context.iter().flatten() {
             convert_variables(root, error);
@@ -123,11 +124,11 @@ fn convert_variables(root: &mut Node, error: &ValidationError<'_>) {
     let Some(node) = descend_mut(root, &segments(error.instance_path())) else {
         return;
     };
-    let Some(value) = node.text().and_then(Text::as_scalar) else {
+    let Some(value) = node.text().and_then(YamlString::as_scalar) else {
         return;
     };
-    let converted = Node {
-        place: node.place,
+    let converted = YamlNode {
+        location: node.location,
         value,
     };
     let json = converted.to_json();
@@ -157,12 +158,12 @@ fn convert_variables(root: &mut Node, error: &ValidationError<'_>) {
 }
 
 /// Converts a path that the validator reports into a path through the YAML tree.
-pub(crate) fn segments(location: &jsonschema::paths::Location) -> Vec<Segment> {
+pub(crate) fn segments(location: &jsonschema::paths::Location) -> Vec<PathSegment> {
     location
         .segments()
         .map(|segment| match segment {
-            LocationSegment::Property(name) => Segment::Key(name.into_owned()),
-            LocationSegment::Index(index) => Segment::Item(index),
+            LocationSegment::Property(name) => PathSegment::Key(name.into_owned()),
+            LocationSegment::Index(index) => PathSegment::Item(index),
         })
         .collect()
 }
@@ -170,26 +171,26 @@ pub(crate) fn segments(location: &jsonschema::paths::Location) -> Vec<Segment> {
 /// Locates an error in the file. `None` if the value has a missing variable, which is already
 /// reported.
 fn locate_error(
-    explained: Explained,
-    owner: Owner<'_>,
-    root: &Node,
-    at: &[Segment],
+    explained: ExplainedError,
+    owner: SchemaOwner<'_>,
+    root: &YamlNode,
+    at: &[PathSegment],
 ) -> Option<ConfigError> {
     let mut path = at.to_vec();
     path.extend(explained.segments);
     let (node, entry) = descend(root, &path)?;
-    if explained.about_value && node.unresolved() {
+    if explained.about_value && node.has_missing_variable() {
         return None;
     }
     // A mapping can be long, so an error about all of it points at its key.
-    let place = if explained.at_key {
-        entry.map_or(node.place, |entry| entry.key_place)
+    let location = if explained.at_key {
+        entry.map_or(node.location, |entry| entry.key_location)
     } else {
-        node.place
+        node.location
     };
     let (code, message, help) = match owner {
-        Owner::File => (explained.code, explained.message, explained.help),
-        Owner::Plugin(plugin) => (
+        SchemaOwner::File => (explained.code, explained.message, explained.help),
+        SchemaOwner::Plugin(plugin) => (
             codes::CONFIG_PLUGIN_REFUSES,
             format!("plugin {plugin} refuses its config: {}", explained.message),
             format!(
@@ -202,7 +203,7 @@ fn locate_error(
         code,
         message,
         help,
-        place: Some(place),
+        location: Some(location),
         path: path_text(&path),
     })
 }

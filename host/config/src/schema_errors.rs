@@ -6,20 +6,20 @@ use jsonschema::error::{TypeKind, ValidationErrorKind as Kind};
 use serde_json::Value as Json;
 use weir_protocol::Code;
 
-use super::example::{example, flow};
-use super::node::{Node, Segment, Value, descend};
-use super::passwords::masked;
-use super::schema::segments;
-use super::spelling::{list, nearest};
 use crate::codes;
+use crate::example::{example, flow};
+use crate::node::{PathSegment, YamlNode, YamlValue, descend};
+use crate::passwords::masked;
+use crate::schema::segments;
+use crate::spelling::{list, nearest};
 
 /// A schema error in words for the user, before it is located in the file.
-pub(crate) struct Explained {
-    pub code: Code,
-    pub message: String,
-    pub help: String,
+pub(crate) struct ExplainedError {
+    pub(crate) code: Code,
+    pub(crate) message: String,
+    pub(crate) help: String,
     /// The path from the root of the validated value to the value with the error.
-    pub(crate) segments: Vec<Segment>,
+    pub(crate) segments: Vec<PathSegment>,
     /// Whether the error points at the key instead of the value.
     pub(crate) at_key: bool,
     /// Whether the error depends on the value. Such an error is suppressed if the value has a
@@ -31,16 +31,16 @@ pub(crate) struct Explained {
 pub(crate) fn explain(
     schema: &Json,
     error: &ValidationError<'_>,
-    root: &Node,
+    root: &YamlNode,
     file: &str,
-) -> Vec<Explained> {
+) -> Vec<ExplainedError> {
     let at = segments(error.instance_path());
     let Some((node, _)) = descend(root, &at) else {
         return Vec::new();
     };
-    let violation = Site {
+    let violation = SchemaViolation {
         document: schema,
-        schema: enclosing(schema, error),
+        schema: enclosing_subschema(schema, error),
         node,
         at,
         file,
@@ -67,18 +67,18 @@ pub(crate) fn explain(
 }
 
 /// Follows the evaluation path to the subschema that holds the failed keyword.
-fn enclosing<'s>(schema: &'s Json, error: &ValidationError<'_>) -> &'s Json {
+fn enclosing_subschema<'s>(schema: &'s Json, error: &ValidationError<'_>) -> &'s Json {
     let mut path = segments(error.evaluation_path());
     path.pop();
     let mut at = schema;
     for segment in path {
         let next = match (&segment, at) {
-            (Segment::Key(key), _) if key == "$ref" => at
+            (PathSegment::Key(key), _) if key == "$ref" => at
                 .get("$ref")
                 .and_then(Json::as_str)
                 .and_then(|r| schema.pointer(r.trim_start_matches('#'))),
-            (Segment::Key(key), _) => at.get(key),
-            (Segment::Item(index), _) => at.get(index),
+            (PathSegment::Key(key), _) => at.get(key),
+            (PathSegment::Item(index), _) => at.get(index),
         };
         match next {
             Some(next) => at = next,
@@ -89,25 +89,25 @@ fn enclosing<'s>(schema: &'s Json, error: &ValidationError<'_>) -> &'s Json {
 }
 
 /// A value that a schema refuses, with the context that is needed to word the error.
-struct Site<'a> {
+struct SchemaViolation<'a> {
     /// The whole schema, which references point into.
     document: &'a Json,
     /// The subschema that holds the failed keyword.
     schema: &'a Json,
-    node: &'a Node,
-    at: Vec<Segment>,
+    node: &'a YamlNode,
+    at: Vec<PathSegment>,
     /// The text of the configuration file, from which messages quote the value.
     file: &'a str,
 }
 
-impl Site<'_> {
+impl SchemaViolation<'_> {
     /// Builds an error about the value itself. For a mapping, a list or null, it points at the key.
-    fn said(&self, code: Code, message: String, help: String) -> Explained {
+    fn value_error(&self, code: Code, message: String, help: String) -> ExplainedError {
         let at_key = matches!(
             self.node.value,
-            Value::Map(_) | Value::List(_) | Value::Null
+            YamlValue::Map(_) | YamlValue::List(_) | YamlValue::Null
         );
-        Explained {
+        ExplainedError {
             code,
             message,
             help,
@@ -130,7 +130,7 @@ impl Site<'_> {
             .unwrap_or_default()
     }
 
-    fn unknown_key(&self, key: &str) -> Explained {
+    fn unknown_key(&self, key: &str) -> ExplainedError {
         let keys = self.keys();
         let help = match nearest(key, keys.iter().copied()) {
             _ if key == "type" && keys.contains(&"plugin") => {
@@ -141,8 +141,8 @@ impl Site<'_> {
             None => format!("remove it; the keys here are {}", list(keys)),
         };
         let mut segments = self.at.clone();
-        segments.push(Segment::Key(key.to_owned()));
-        Explained {
+        segments.push(PathSegment::Key(key.to_owned()));
+        ExplainedError {
             code: codes::CONFIG_UNKNOWN_KEY,
             // Without a space after its colon, `password:text` is one key.
             message: format!("unknown key `{}`", masked(key)),
@@ -153,7 +153,7 @@ impl Site<'_> {
         }
     }
 
-    fn missing_key(&self, key: &str) -> Explained {
+    fn missing_key(&self, key: &str) -> ExplainedError {
         let property = self
             .schema
             .get("properties")
@@ -172,7 +172,7 @@ impl Site<'_> {
             Some(example) => format!("add `{key}: {example}`{about}"),
             None => format!("add `{key}`{about}"),
         };
-        Explained {
+        ExplainedError {
             code: codes::CONFIG_MISSING_KEY,
             message: format!("`{key}` is missing"),
             help,
@@ -182,10 +182,10 @@ impl Site<'_> {
         }
     }
 
-    fn bad_name(&self, name: &str) -> Explained {
+    fn bad_name(&self, name: &str) -> ExplainedError {
         let mut segments = self.at.clone();
-        segments.push(Segment::Key(name.to_owned()));
-        Explained {
+        segments.push(PathSegment::Key(name.to_owned()));
+        ExplainedError {
             code: codes::CONFIG_BAD_NAME,
             message: format!("`{name}` is not a valid name"),
             help: "use at most 63 lower-case letters, digits, `-` and `_`, and begin with a \
@@ -197,7 +197,7 @@ impl Site<'_> {
         }
     }
 
-    fn wrong_type(&self, kind: &TypeKind) -> Explained {
+    fn wrong_type(&self, kind: &TypeKind) -> ExplainedError {
         let types = match kind {
             TypeKind::Single(one) => type_name(&one.to_string()).to_owned(),
             TypeKind::Multiple(set) => {
@@ -207,26 +207,26 @@ impl Site<'_> {
         };
         let expected = self.keyword("title").map_or(types.clone(), str::to_owned);
         let quote = types == "a string"
-            && matches!(self.node.value, Value::Number(_) | Value::Bool(_))
+            && matches!(self.node.value, YamlValue::Number(_) | YamlValue::Bool(_))
             && self.keyword("pattern").is_none();
         let help = match self.keyword("x-weir-write") {
             _ if quote => "put it in quotes".to_owned(),
-            Some(_) => self.how_to(&types),
-            None => self.takes(&types),
+            Some(_) => self.advice(&types),
+            None => self.type_advice(&types),
         };
         let message = match self.node.value {
-            Value::Null => format!("the value is missing; expected {expected}"),
+            YamlValue::Null => format!("the value is missing; expected {expected}"),
             _ => format!("{} is not {expected}", self.shown()),
         };
-        self.said(codes::CONFIG_WRONG_TYPE, message, help)
+        self.value_error(codes::CONFIG_WRONG_TYPE, message, help)
     }
 
     /// Words the advice for a wrong type: the key, the type that it takes, and an example if the
     /// schema gives one.
-    fn takes(&self, types: &str) -> String {
+    fn type_advice(&self, types: &str) -> String {
         let (advice, prefix) = match self.at.as_slice() {
-            [.., Segment::Key(key)] => (format!("`{key}` takes {types}"), format!("{key}: ")),
-            [.., Segment::Key(key), Segment::Item(_)] => (
+            [.., PathSegment::Key(key)] => (format!("`{key}` takes {types}"), format!("{key}: ")),
+            [.., PathSegment::Key(key), PathSegment::Item(_)] => (
                 format!("each item of `{key}` must be {types}"),
                 String::new(),
             ),
@@ -244,7 +244,7 @@ impl Site<'_> {
 
     /// Words the advice from the schema's `x-weir-write` or `description`, and its `examples`. If
     /// the schema has none of these, the advice is to write `fallback`.
-    fn how_to(&self, fallback: &str) -> String {
+    fn advice(&self, fallback: &str) -> String {
         let about = self
             .keyword("x-weir-write")
             .or_else(|| self.keyword("description").map(first_sentence));
@@ -271,8 +271,8 @@ impl Site<'_> {
         &self,
         schema: &Json,
         context: &[Vec<ValidationError<'static>>],
-        root: &Node,
-    ) -> Vec<Explained> {
+        root: &YamlNode,
+    ) -> Vec<ExplainedError> {
         if let Some(options) = options(context) {
             return vec![self.not_an_option(&options)];
         }
@@ -286,7 +286,7 @@ impl Site<'_> {
             .filter(|branch| !of_another_type(branch))
             .min_by_key(|branch| branch.len())
         {
-            let explained: Vec<Explained> = best
+            let explained: Vec<ExplainedError> = best
                 .iter()
                 .flat_map(|error| explain(schema, error, root, self.file))
                 .collect();
@@ -307,22 +307,22 @@ impl Site<'_> {
         let allowed = self
             .keyword("title")
             .map_or_else(|| types.join(" or "), str::to_owned);
-        vec![self.said(
+        vec![self.value_error(
             codes::CONFIG_WRONG_TYPE,
             format!("{} is not {allowed}", self.shown()),
-            self.how_to(&types.join(" or ")),
+            self.advice(&types.join(" or ")),
         )]
     }
 
     /// Explains a failed keyword that restricts the value, such as `pattern` or `minimum`.
-    fn bad_value(&self, kind: &Kind, error: &ValidationError<'_>) -> Explained {
+    fn bad_value(&self, kind: &Kind, error: &ValidationError<'_>) -> ExplainedError {
         let shown = self.shown();
         let (message, help) = match kind {
             Kind::Pattern { pattern } => match self.keyword("title") {
-                Some(title) => (format!("{shown} is not {title}"), self.how_to(title)),
+                Some(title) => (format!("{shown} is not {title}"), self.advice(title)),
                 None => (
                     format!("{shown} does not match the pattern `{pattern}`"),
-                    self.how_to("a value that matches"),
+                    self.advice("a value that matches"),
                 ),
             },
             Kind::Enum { options } => {
@@ -350,7 +350,7 @@ impl Site<'_> {
                 format!("write less than {limit}"),
             ),
             Kind::MinLength { limit: 1 } => {
-                ("the value is empty".to_owned(), self.how_to("something"))
+                ("the value is empty".to_owned(), self.advice("something"))
             }
             Kind::MinLength { limit } => (
                 format!("{shown} is too short"),
@@ -362,7 +362,7 @@ impl Site<'_> {
             ),
             Kind::MinItems { limit: 1 } => (
                 "the value is empty".to_owned(),
-                self.how_to("at least one item"),
+                self.advice("at least one item"),
             ),
             Kind::MinItems { limit } => (
                 "too few items".to_owned(),
@@ -385,25 +385,25 @@ impl Site<'_> {
             }
             Kind::OneOfMultipleValid { .. } => (
                 "the value matches several forms, but only one is allowed".to_owned(),
-                self.how_to("one of them"),
+                self.advice("one of them"),
             ),
             Kind::Format { format } => (
                 format!("{shown} does not have the format {format}"),
-                self.how_to(format),
+                self.advice(format),
             ),
             // The library's own message would quote the value, which may come from a variable.
             _ => (
                 error.masked_with(shown.as_str()).to_string(),
-                self.how_to("another value"),
+                self.advice("another value"),
             ),
         };
-        self.said(codes::CONFIG_BAD_VALUE, message, help)
+        self.value_error(codes::CONFIG_BAD_VALUE, message, help)
     }
 
     fn advise_more_keys(&self, minimum: u64) -> String {
         let keys = self.keys();
         if keys.is_empty() {
-            self.how_to(&format!("at least {minimum}"))
+            self.advice(&format!("at least {minimum}"))
         } else {
             format!("add {} of {}", number(minimum), list(keys))
         }
@@ -418,7 +418,7 @@ impl Site<'_> {
         }
     }
 
-    fn not_an_option(&self, options: &[Json]) -> Explained {
+    fn not_an_option(&self, options: &[Json]) -> ExplainedError {
         let words: Vec<String> = options.iter().map(written).collect();
         let near = self
             .node
@@ -437,7 +437,7 @@ impl Site<'_> {
                 list(words.iter().map(String::as_str))
             ),
         };
-        self.said(codes::CONFIG_BAD_VALUE, message, help)
+        self.value_error(codes::CONFIG_BAD_VALUE, message, help)
     }
 }
 

@@ -2,14 +2,14 @@
 
 use serde_json::{Value as Json, json};
 
-use super::node::{Entry, Node, Origin, Text, Value};
-use super::schema::file_schema;
-use super::yaml;
+use crate::node::{MapEntry, StringOrigin, YamlNode, YamlString, YamlValue};
+use crate::schema::file_schema;
+use crate::yaml;
 
 /// Replaces each pipeline's short source with its long form. This runs before variables are
 /// resolved, so that their values cannot add a key. Any other string stays, and the schema refuses
 /// it.
-pub(super) fn expand(root: &mut Node) {
+pub(crate) fn expand(root: &mut YamlNode) {
     for pipeline in entries(root)
         .filter(|entry| entry.key == "pipelines")
         .flat_map(|all| entries(&mut all.node))
@@ -30,40 +30,40 @@ pub fn parse(short: &str) -> Option<Json> {
     Some(long_form(&node)?.to_json())
 }
 
-fn entries(node: &mut Node) -> std::slice::IterMut<'_, Entry> {
-    if let Value::Map(entries) = &mut node.value {
+fn entries(node: &mut YamlNode) -> std::slice::IterMut<'_, MapEntry> {
+    if let YamlValue::Map(entries) = &mut node.value {
         entries.iter_mut()
     } else {
         Default::default()
     }
 }
 
-fn long_form(short: &Node) -> Option<Node> {
+fn long_form(short: &YamlNode) -> Option<YamlNode> {
     let url = short.text()?.text.strip_prefix("kafka://")?;
-    let place = short.place;
+    let location = short.location;
     let (path, query) = url.split_once('?').unwrap_or((url, ""));
     let (brokers, topics) = path.rsplit_once('/')?;
     let text = |text: &str| {
-        Value::Text(Text {
+        YamlValue::Text(YamlString {
             text: text.to_owned(),
-            origin: Origin::File,
-            replaced: Vec::new(),
+            origin: StringOrigin::File,
+            substitutions: Vec::new(),
         })
     };
     let list = |all: &str| {
-        Value::List(
+        YamlValue::List(
             all.split(',')
-                .map(|one| Node {
-                    place,
+                .map(|one| YamlNode {
+                    location,
                     value: text(one),
                 })
                 .collect(),
         )
     };
-    let entry = |key: &str, value| Entry {
+    let entry = |key: &str, value| MapEntry {
         key: key.to_owned(),
-        key_place: place,
-        node: Node { place, value },
+        key_location: location,
+        node: YamlNode { location, value },
     };
     let mut keys = vec![
         entry("brokers", list(brokers)),
@@ -75,12 +75,12 @@ fn long_form(short: &Node) -> Option<Node> {
             .filter(|(key, _)| keys.iter().all(|known| known.key != *key))?;
         keys.push(entry(
             key,
-            value.parse().map_or_else(|_| text(value), Value::Bool),
+            value.parse().map_or_else(|_| text(value), YamlValue::Bool),
         ));
     }
-    Some(Node {
-        place,
-        value: Value::Map(vec![entry("kafka", Value::Map(keys))]),
+    Some(YamlNode {
+        location,
+        value: YamlValue::Map(vec![entry("kafka", YamlValue::Map(keys))]),
     })
 }
 

@@ -9,15 +9,14 @@ use weir_records::Guarantee;
 use weir_sources::values::{Share, Size, Time};
 
 use self::grants::{read_folder, read_grants, refuse_missing_grants};
-use super::catalog::{Catalog, PluginFacts, Unusable};
-use super::draft::{Draft, under};
-use super::hints::Hint as _;
-use super::node::{Node, Segment};
-use super::reach::Reach;
-use super::schema::{Owner, Schema};
-use super::spelling::{list, nearest};
-use super::{DEAD_LETTER_SINK, SinkConfig, passwords, pin, raw};
-use crate::codes;
+use crate::catalog::{Catalog, PluginFacts, Unusable};
+use crate::draft::{Draft, under};
+use crate::hints::Hint as _;
+use crate::node::{PathSegment, YamlNode};
+use crate::reach::Reach;
+use crate::schema::{CompiledSchema, SchemaOwner};
+use crate::spelling::{list, nearest};
+use crate::{DEAD_LETTER_SINK, SinkConfig, codes, passwords, pin, raw};
 
 /// The smallest allowed `limits.memory`. With less, not even an empty plugin starts.
 const MIN_MEMORY_BYTES: u64 = 1024 * 1024;
@@ -26,16 +25,16 @@ const MAX_CALL_MS: u128 = u32::MAX as u128;
 
 /// Reads the sink at `at`, and checks it against its plugin. `delivery` is the pipeline's delivery
 /// guarantee, or `None` if that key has an error.
-pub(super) fn read(
+pub(crate) fn read(
     draft: &mut Draft,
-    at: &[Segment],
+    at: &[PathSegment],
     delivery: Option<Delivery>,
     catalog: &dyn Catalog,
 ) -> Option<SinkConfig> {
     let at_plugin = under(at, "plugin");
-    let plugin: Option<String> = draft.section(&at_plugin);
+    let plugin: Option<String> = draft.value_at(&at_plugin);
     let facts = plugin.as_ref().and_then(|plugin| {
-        usable(
+        require_plugin(
             draft,
             &at_plugin,
             plugin,
@@ -52,9 +51,9 @@ pub(super) fn read(
 
 /// Reads a sink's keys other than `plugin`. The argument `plugin` is the plugin's name and
 /// description, or `None` if it is unusable. The grants and the limits are checked even then.
-pub(super) fn read_entry(
+pub(crate) fn read_entry(
     draft: &mut Draft,
-    at: &[Segment],
+    at: &[PathSegment],
     plugin: Option<(&str, &dyn PluginFacts)>,
 ) -> Option<SinkConfig> {
     let limits = read_limits(draft, &under(at, "limits"));
@@ -62,7 +61,7 @@ pub(super) fn read_entry(
     let (plugin, facts) = plugin?;
     let at_config = under(at, "config");
     let reach = Reach::of(facts).unwrap_or_default();
-    let config = draft.node(&at_config).map(Node::to_json);
+    let config = draft.node(&at_config).map(YamlNode::to_json);
     let named = reach.named(&config.unwrap_or_default());
     // A built-in sink without `grant` is granted the resources that its config names.
     let is_implied = facts.is_built_in() && draft.node(&under(at, "grant")).is_none();
@@ -84,7 +83,7 @@ pub(super) fn read_entry(
         draft.root.set_text(&at_folder, &guest);
         let config_json = read_config(draft, &at_config, plugin, facts.config_schema());
         draft.root.set_text(&at_folder, &written);
-        let folder = if draft.clean(&at_folder) {
+        let folder = if draft.is_valid_at(&at_folder) {
             read_folder(draft, &at_folder, guest, raw::FolderGrant::Path(written))
         } else {
             None
@@ -108,9 +107,9 @@ pub(super) fn read_entry(
 
 /// Reads a pipeline's dead-letter sink and its limits. Returns `Some(None)` if the pipeline has
 /// none, and `None` after an error.
-pub(super) fn read_dead_letter(
+pub(crate) fn read_dead_letter(
     draft: &mut Draft,
-    at_pipeline: &[Segment],
+    at_pipeline: &[PathSegment],
     delivery: Option<Delivery>,
     catalog: &dyn Catalog,
 ) -> Option<Option<(SinkConfig, letter_limits::Limits)>> {
@@ -126,10 +125,10 @@ pub(super) fn read_dead_letter(
     if draft.node(&at).is_none() {
         return Some(None);
     }
-    let stop_after = draft.field(&at, "stop_after", raw::default_stop_after());
-    let share: Option<Option<Share>> = draft.field(&at, "stop_at_share", None);
-    let window = draft.field(&at, "window", raw::default_window());
-    let narrow_at_most = draft.field(&at, "narrow_at_most", raw::default_narrow_at_most());
+    let stop_after = draft.value_or(&at, "stop_after", raw::default_stop_after());
+    let share: Option<Option<Share>> = draft.value_or(&at, "stop_at_share", None);
+    let window = draft.value_or(&at, "window", raw::default_window());
+    let narrow_at_most = draft.value_or(&at, "narrow_at_most", raw::default_narrow_at_most());
     if window.is_some_and(|window| window.0.is_zero()) {
         let help = "write how far to look back, such as `1h`";
         draft.refuse::<()>(
@@ -152,9 +151,9 @@ pub(super) fn read_dead_letter(
 
 /// Returns the plugin from the catalog's answer `found`, or reports that it is missing or could not
 /// be loaded. The error for a missing plugin suggests the available `names`.
-pub(super) fn usable<P>(
+pub(crate) fn require_plugin<P>(
     draft: &mut Draft,
-    at: &[Segment],
+    at: &[PathSegment],
     plugin: &str,
     found: Option<Result<P, Unusable>>,
     names: &[String],
@@ -190,18 +189,18 @@ pub(super) fn usable<P>(
 }
 
 /// Validates the `config` at `at` against its plugin's schema, and returns it as JSON text.
-pub(super) fn read_config(
+pub(crate) fn read_config(
     draft: &mut Draft,
-    at: &[Segment],
+    at: &[PathSegment],
     plugin: &str,
     schema: &serde_json::Value,
 ) -> Option<String> {
-    if !draft.node(at).is_none_or(Node::is_map) {
+    if !draft.node(at).is_none_or(YamlNode::is_map) {
         // The check against the file's own schema has reported the wrong type.
         return None;
     }
     // A plugin marks a secret key with `writeOnly`. Keys with a secret name are registered already.
-    for entry in draft.node(at).map(Node::entries).unwrap_or_default() {
+    for entry in draft.node(at).map(YamlNode::entries).unwrap_or_default() {
         let is_secret = schema
             .pointer(&format!("/properties/{}/writeOnly", entry.key))
             .is_some_and(|mark| *mark == true);
@@ -212,7 +211,7 @@ pub(super) fn read_config(
             passwords::add(&text.text);
         }
     }
-    let schema = match Schema::new(schema) {
+    let schema = match CompiledSchema::new(schema) {
         Ok(schema) => schema,
         Err(error) => {
             let message =
@@ -246,19 +245,24 @@ pub(super) fn read_config(
             "add `config`; `weir plugins inspect` prints the schema",
         );
     }
-    let found = schema.check(Owner::Plugin(plugin), &draft.text, &mut draft.root, at);
+    let found = schema.check(
+        SchemaOwner::Plugin(plugin),
+        &draft.text,
+        &mut draft.root,
+        at,
+    );
     draft.errors.extend(found);
-    if !draft.clean(at) {
+    if !draft.is_valid_at(at) {
         return None;
     }
     Some(draft.node(at)?.to_json().to_string())
 }
 
 /// Reads the memory and time limits of a sink's or a step's plugin.
-pub(super) fn read_limits(draft: &mut Draft, at: &[Segment]) -> Option<Limits> {
+pub(crate) fn read_limits(draft: &mut Draft, at: &[PathSegment]) -> Option<Limits> {
     let mut limits = Limits::default();
-    let memory: Option<Option<Size>> = draft.field(at, "memory", None);
-    let call: Option<Option<Time>> = draft.field(at, "call", None);
+    let memory: Option<Option<Size>> = draft.value_or(at, "memory", None);
+    let call: Option<Option<Time>> = draft.value_or(at, "call", None);
     if let Some(Some(Size(bytes))) = memory {
         match usize::try_from(bytes) {
             Ok(memory_bytes) if bytes >= MIN_MEMORY_BYTES => limits.memory_bytes = memory_bytes,
@@ -286,14 +290,14 @@ pub(super) fn read_limits(draft: &mut Draft, at: &[Segment]) -> Option<Limits> {
             limits.call = time;
         }
     }
-    draft.clean(at).then_some(limits)
+    draft.is_valid_at(at).then_some(limits)
 }
 
 /// Refuses a delivery that the plugin does not support. A target that shows records before the
 /// commit can duplicate them, so it supports only at-least-once.
 fn refuse_guarantee(
     draft: &mut Draft,
-    at: &[Segment],
+    at: &[PathSegment],
     plugin: &str,
     facts: &dyn PluginFacts,
     delivery: Option<Delivery>,
@@ -332,10 +336,11 @@ fn refuse_guarantee(
 
 /// Refuses two identical sinks in one pipeline. Their target would get every record twice, or dead
 /// letters mixed with records.
-pub(super) fn refuse_twins(draft: &mut Draft, at_pipeline: &[Segment]) {
+pub(crate) fn refuse_duplicates(draft: &mut Draft, at_pipeline: &[PathSegment]) {
     let nothing = || serde_json::json!({});
-    let identity = |sink: &Node| {
-        ["plugin", "config", "grant"].map(|key| sink.get(key).map_or_else(nothing, Node::to_json))
+    let identity = |sink: &YamlNode| {
+        ["plugin", "config", "grant"]
+            .map(|key| sink.get(key).map_or_else(nothing, YamlNode::to_json))
     };
     let mut seen: Vec<([serde_json::Value; 3], String)> = Vec::new();
     for (at_sink, name) in draft.all_sinks(at_pipeline) {

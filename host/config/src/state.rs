@@ -5,11 +5,10 @@ use std::path::{Path, PathBuf};
 use weir_http::S3Transport;
 use weir_protocol::PipelineId;
 
-use super::bucket::StateS3;
-use super::draft::{Draft, under};
-use super::node::Segment;
-use super::{LedgerConfig, Report, StateBucket, StatePlace};
-use crate::codes;
+use crate::bucket::StateS3;
+use crate::draft::{Draft, under};
+use crate::node::PathSegment;
+use crate::{LedgerConfig, Report, StateBucket, StatePlace, codes};
 
 /// The default folder for state files with the SQLite ledger at `ledger`, such as `weir.db.state`.
 pub fn state_folder_beside(ledger: &Path) -> PathBuf {
@@ -26,8 +25,8 @@ impl Draft {
         ledger: &LedgerConfig,
     ) -> Result<StatePlace, Report> {
         let at = [
-            Segment::Key("pipelines".to_owned()),
-            Segment::Key(pipeline.to_string()),
+            PathSegment::Key("pipelines".to_owned()),
+            PathSegment::Key(pipeline.to_string()),
         ];
         self.read_state_place(&at, ledger)
             .ok_or_else(|| self.report())
@@ -35,9 +34,9 @@ impl Draft {
 
     /// Reads where a pipeline's state files are stored: in `state.s3`, in `state.folder`, or by
     /// default beside or in the ledger. Returns `None` after an error.
-    pub(super) fn read_state_place(
+    pub(crate) fn read_state_place(
         &mut self,
-        at_pipeline: &[Segment],
+        at_pipeline: &[PathSegment],
         ledger: &LedgerConfig,
     ) -> Option<StatePlace> {
         let at_state = under(at_pipeline, "state");
@@ -57,7 +56,7 @@ impl Draft {
             return self.read_state_bucket(&at_s3).map(StatePlace::Bucket);
         }
         let named = self
-            .field::<Option<String>>(&at_state, "folder", None)?
+            .value_or::<Option<String>>(&at_state, "folder", None)?
             .map(|path| self.absolute(&path));
         match (named, ledger) {
             (Some(folder), _) if folder.is_dir() => Some(StatePlace::Folder(folder)),
@@ -69,8 +68,8 @@ impl Draft {
         }
     }
 
-    fn read_state_bucket(&mut self, at: &[Segment]) -> Option<StateBucket> {
-        let StateS3 { shared, ca_file } = self.section(at)?;
+    fn read_state_bucket(&mut self, at: &[PathSegment]) -> Option<StateBucket> {
+        let StateS3 { shared, ca_file } = self.value_at(at)?;
         let bucket = match shared.check() {
             Ok(bucket) => bucket.in_folder(&self.folder),
             Err(bad) => {

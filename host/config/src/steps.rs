@@ -16,37 +16,37 @@ use weir_records::{Format, Input};
 use weir_steps::Steps;
 use weir_steps::format::Convert;
 
-use super::catalog::Catalog;
-use super::draft::{Draft, keys, under};
-use super::node::{Node, Segment};
-use super::spelling::list;
+use crate::catalog::Catalog;
 use crate::codes;
+use crate::draft::{Draft, keys, under};
+use crate::node::{PathSegment, YamlNode};
+use crate::spelling::list;
 
-pub(super) use plugin::{PROGRAMS, name as plugin_name};
+pub(crate) use plugin::{PROGRAMS, name as plugin_name};
 
 /// The keys that decide what a step does. A step must have exactly one of them.
 const KINDS: [&str; 5] = ["filter", "map", "window", "format", "plugin"];
 
 /// Reads the steps of one pipeline, and adds their errors to the draft.
-pub(super) struct StepsReader<'a> {
-    pub(super) draft: &'a mut Draft,
-    pub(super) catalog: &'a dyn Catalog,
+pub(crate) struct StepsReader<'a> {
+    pub(crate) draft: &'a mut Draft,
+    pub(crate) catalog: &'a dyn Catalog,
     /// The pipeline's name.
-    pub(super) pipeline: &'a str,
+    pub(crate) pipeline: &'a str,
     /// The path of keys to the pipeline's mapping.
-    pub(super) at: &'a [Segment],
+    pub(crate) at: &'a [PathSegment],
     /// The format and columns that the next step receives. `None` if they are unknown because of an
     /// earlier error.
-    pub(super) input: Option<Input>,
+    pub(crate) input: Option<Input>,
 }
 
 impl StepsReader<'_> {
     /// Returns the valid steps, and the digests of their plugins.
-    pub(super) async fn read(mut self) -> (Steps, Vec<Hash>) {
+    pub(crate) async fn read(mut self) -> (Steps, Vec<Hash>) {
         let mut steps = Steps::default();
         let mut digests = Vec::new();
         let mut has_window = false;
-        for (number, at) in (1..).zip(self.draft.items(&under(self.at, "steps"))) {
+        for (number, at) in (1..).zip(self.draft.item_paths(&under(self.at, "steps"))) {
             let input = self.input.take();
             let step = match self.kind(&at) {
                 None => None,
@@ -80,7 +80,7 @@ impl StepsReader<'_> {
         }
         // A step with an error may be a misspelt window, so `time` and `state` are refused only if
         // all steps are valid.
-        if !has_window && self.draft.clean(&under(self.at, "steps")) {
+        if !has_window && self.draft.is_valid_at(&under(self.at, "steps")) {
             for key in ["time", "state"] {
                 self.refuse_unused(self.at, key, "without a window");
             }
@@ -94,7 +94,7 @@ impl StepsReader<'_> {
 
     /// Finds which of [`KINDS`] the step at `at` has, and refuses keys that do not go with that
     /// kind.
-    fn kind(&mut self, at: &[Segment]) -> Option<&'static str> {
+    fn kind(&mut self, at: &[PathSegment]) -> Option<&'static str> {
         let written = keys(self.draft.node(at));
         let kinds: Vec<_> = KINDS
             .into_iter()
@@ -111,7 +111,7 @@ impl StepsReader<'_> {
                 }
                 Some(kind)
             }
-            [] if !self.draft.clean(at) => None,
+            [] if !self.draft.is_valid_at(at) => None,
             [] => self.draft.refuse(
                 at,
                 codes::CONFIG_MISSING_KEY,
@@ -131,7 +131,7 @@ impl StepsReader<'_> {
     }
 
     /// Refuses `key` if the mapping at `at` has it. `context` ends the message "… has no effect".
-    fn refuse_unused(&mut self, at: &[Segment], key: &str, context: &str) {
+    fn refuse_unused(&mut self, at: &[PathSegment], key: &str, context: &str) {
         let at = under(at, key);
         if self.draft.node(&at).is_some() {
             self.draft.refuse::<()>(
@@ -147,12 +147,12 @@ impl StepsReader<'_> {
     /// replaces `help`, unless the value has a variable that the advice could reveal.
     fn refuse_with_advice<T>(
         &mut self,
-        at: &[Segment],
+        at: &[PathSegment],
         code: Code,
         text: &str,
         help: &str,
     ) -> Option<T> {
-        let is_secret = self.draft.node(at).is_some_and(Node::holds_variables);
+        let is_secret = self.draft.node(at).is_some_and(YamlNode::holds_variables);
         let (message, help) = match text.split_once(". ") {
             Some(message_and_advice) if !is_secret => message_and_advice,
             _ => (text, help),
@@ -163,11 +163,11 @@ impl StepsReader<'_> {
 
     async fn format(
         &mut self,
-        at: &[Segment],
+        at: &[PathSegment],
         number: usize,
         input: Option<Input>,
     ) -> Option<Arc<dyn Step>> {
-        let (to, columns) = match self.draft.section(at)? {
+        let (to, columns) = match self.draft.value_at(at)? {
             raw::Format::Name(to) => (to, Vec::new()),
             raw::Format::Full { to, columns } => (to, columns),
         };
@@ -194,17 +194,17 @@ fn json_records() -> Input {
 impl Draft {
     /// Reads the key `types` of the mapping at `at` into a schema. Columns with an error are left
     /// out.
-    pub(super) fn types(&mut self, at: &[Segment]) -> Schema {
+    pub(crate) fn types(&mut self, at: &[PathSegment]) -> Schema {
         let at = under(at, "types");
         keys(self.node(&at))
             .iter()
-            .filter_map(|name| self.declared(&under(&at, name), name))
+            .filter_map(|name| self.read_column(&under(&at, name), name))
             .collect()
     }
 
     /// Reads the type that `types` declares for the column `name`.
-    fn declared(&mut self, at: &[Segment], name: &str) -> Option<Column> {
-        match Column::declare(name, &self.section::<String>(at)?) {
+    fn read_column(&mut self, at: &[PathSegment], name: &str) -> Option<Column> {
+        match Column::declare(name, &self.value_at::<String>(at)?) {
             Ok(column) => Some(column),
             Err(help) => self.refuse(
                 at,

@@ -9,8 +9,8 @@ use futures_util::FutureExt as _;
 use proptest::prelude::*;
 use proptest::sample::Index;
 
-use super::catalog::LoadedPlugins;
-use super::{Draft, ProcessVariables, Report};
+use crate::catalog::LoadedPlugins;
+use crate::{Draft, ProcessVariables, Report};
 
 const WHOLE: &str = include_str!("../../../tests/golden/config/every-key/weir.yaml");
 
@@ -98,9 +98,9 @@ proptest! {
         let report = check(&text).unwrap_err();
         prop_assert!(!report.errors().is_empty());
         for error in report.errors() {
-            if let Some(place) = error.place {
-                prop_assert!(text.is_char_boundary(place.offset) && text.is_char_boundary(place.offset + place.length), "{error:?}");
-                prop_assert!(place.line >= 1 && place.column >= 1);
+            if let Some(location) = error.location {
+                prop_assert!(text.is_char_boundary(location.offset) && text.is_char_boundary(location.offset + location.length), "{error:?}");
+                prop_assert!(location.line >= 1 && location.column >= 1);
             }
         }
         let all = report.plain() + &report.fancy() + &report.json().to_string();

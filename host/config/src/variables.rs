@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 
 use weir_records::secrets::is_secret_name;
 
-use super::node::{Node, Origin, Replaced, Segment, Value, path_text};
-use super::report::ConfigError;
-use super::spelling::nearest;
 use crate::codes;
+use crate::node::{PathSegment, StringOrigin, Substitution, YamlNode, YamlValue, path_text};
+use crate::report::ConfigError;
+use crate::spelling::nearest;
 
 const FILE_PREFIX: &str = "file:";
 
@@ -41,51 +41,51 @@ impl Variables for ProcessVariables {
 /// Replaces the variables in every string value. Keys are left alone. Relative paths of files start
 /// at `folder`.
 pub(crate) fn resolve(
-    node: &mut Node,
+    node: &mut YamlNode,
     variables: &dyn Variables,
     folder: &Path,
-    path: &mut Vec<Segment>,
+    path: &mut Vec<PathSegment>,
     errors: &mut Vec<ConfigError>,
 ) {
     match &mut node.value {
-        Value::Text(text) if text.text.contains("${") => {
+        YamlValue::Text(text) if text.text.contains("${") => {
             let found = expand(&text.text, variables, folder);
             for problem in &found.problems {
                 errors.push(problem.at(node, path));
             }
-            if let Value::Text(text) = &mut node.value {
+            if let YamlValue::Text(text) = &mut node.value {
                 text.text = found.text;
-                text.replaced = found.replaced;
+                text.substitutions = found.substitutions;
                 let has_variables = text.variables().next().is_some();
                 text.origin = match (found.problems.is_empty(), has_variables) {
-                    (false, _) => Origin::Unresolved,
-                    (true, true) => Origin::Variables,
-                    (true, false) => Origin::File,
+                    (false, _) => StringOrigin::Unresolved,
+                    (true, true) => StringOrigin::Variables,
+                    (true, false) => StringOrigin::File,
                 };
             }
         }
-        Value::List(items) => {
+        YamlValue::List(items) => {
             for (index, item) in items.iter_mut().enumerate() {
-                path.push(Segment::Item(index));
+                path.push(PathSegment::Item(index));
                 resolve(item, variables, folder, path, errors);
                 path.pop();
             }
         }
-        Value::Map(entries) => {
+        YamlValue::Map(entries) => {
             for entry in entries {
-                path.push(Segment::Key(entry.key.clone()));
+                path.push(PathSegment::Key(entry.key.clone()));
                 resolve(&mut entry.node, variables, folder, path, errors);
                 path.pop();
             }
         }
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::Text(_) => {}
+        YamlValue::Null | YamlValue::Bool(_) | YamlValue::Number(_) | YamlValue::Text(_) => {}
     }
 }
 
 /// The path of each `${file:PATH}` in a tree whose variables are not replaced yet.
-pub(crate) fn secret_files(node: &Node) -> Vec<&str> {
+pub(crate) fn secret_files(node: &YamlNode) -> Vec<&str> {
     match &node.value {
-        Value::Text(text) => {
+        YamlValue::Text(text) => {
             let starts = text
                 .text
                 .match_indices("${")
@@ -95,25 +95,25 @@ pub(crate) fn secret_files(node: &Node) -> Vec<&str> {
                 .filter_map(|(_, rest)| file_path(rest.get(2..)?.split_once('}')?.0))
                 .collect()
         }
-        Value::List(items) => items.iter().flat_map(secret_files).collect(),
-        Value::Map(entries) => entries
+        YamlValue::List(items) => items.iter().flat_map(secret_files).collect(),
+        YamlValue::Map(entries) => entries
             .iter()
             .flat_map(|entry| secret_files(&entry.node))
             .collect(),
-        Value::Null | Value::Bool(_) | Value::Number(_) => Vec::new(),
+        YamlValue::Null | YamlValue::Bool(_) | YamlValue::Number(_) => Vec::new(),
     }
 }
 
 /// A string after the expansion of its variables. A variable with an error adds no text.
-struct Expanded {
+struct ExpandedString {
     text: String,
-    replaced: Vec<Replaced>,
-    problems: Vec<Problem>,
+    substitutions: Vec<Substitution>,
+    problems: Vec<VariableError>,
 }
 
-impl Expanded {
+impl ExpandedString {
     fn replace(&mut self, written: String, value: &str) {
-        self.replaced.push(Replaced {
+        self.substitutions.push(Substitution {
             written,
             value: self.text.len()..self.text.len() + value.len(),
         });
@@ -122,7 +122,7 @@ impl Expanded {
 }
 
 /// Why a `${…}` could not be expanded.
-enum Problem {
+enum VariableError {
     Missing {
         name: String,
         near: Option<String>,
@@ -132,14 +132,14 @@ enum Problem {
     },
     Secret {
         file: PathBuf,
-        why: secret::Unusable,
+        why: secret::SecretFileError,
     },
 }
 
-impl Problem {
+impl VariableError {
     /// Words the error for the string `node`, which is at `path`.
-    fn at(&self, node: &Node, path: &[Segment]) -> ConfigError {
-        let is_password = matches!(path.last(), Some(Segment::Key(key)) if is_secret_name(key));
+    fn at(&self, node: &YamlNode, path: &[PathSegment]) -> ConfigError {
+        let is_password = matches!(path.last(), Some(PathSegment::Key(key)) if is_secret_name(key));
         let (code, message, help) = match self {
             Self::Missing { name, near } => (
                 codes::CONFIG_MISSING_VARIABLE,
@@ -183,16 +183,16 @@ impl Problem {
             code,
             message,
             help,
-            place: Some(node.place),
+            location: Some(node.location),
             path: path_text(path),
         }
     }
 }
 
-fn expand(text: &str, variables: &dyn Variables, folder: &Path) -> Expanded {
-    let mut out = Expanded {
+fn expand(text: &str, variables: &dyn Variables, folder: &Path) -> ExpandedString {
+    let mut out = ExpandedString {
         text: String::with_capacity(text.len()),
-        replaced: Vec::new(),
+        substitutions: Vec::new(),
         problems: Vec::new(),
     };
     let mut rest = text;
@@ -212,7 +212,7 @@ fn expand(text: &str, variables: &dyn Variables, folder: &Path) -> Expanded {
         else {
             let end = inside.find('}').map_or(tail.len(), |end| end + 3);
             let written = tail.get(..end).unwrap_or(tail);
-            out.problems.push(Problem::Malformed {
+            out.problems.push(VariableError::Malformed {
                 written: written.to_owned(),
             });
             rest = tail.get(end..).unwrap_or_default();
@@ -228,15 +228,15 @@ fn expand(text: &str, variables: &dyn Variables, folder: &Path) -> Expanded {
     out
 }
 
-fn look_up(name: &str, variables: &dyn Variables, folder: &Path) -> Result<String, Problem> {
+fn look_up(name: &str, variables: &dyn Variables, folder: &Path) -> Result<String, VariableError> {
     if let Some(path) = file_path(name) {
         let file = folder.join(path);
-        return secret::read(&file).map_err(|why| Problem::Secret { file, why });
+        return secret::read(&file).map_err(|why| VariableError::Secret { file, why });
     }
     variables.get(name).ok_or_else(|| {
         let names = variables.names();
         let near = nearest(name, names.iter().map(String::as_str)).map(str::to_owned);
-        Problem::Missing {
+        VariableError::Missing {
             name: name.to_owned(),
             near,
         }

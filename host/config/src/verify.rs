@@ -14,13 +14,12 @@ use weir_engine::{Limits, StepPlugin};
 use weir_records::schema::Schema;
 use weir_records::{Format, Input};
 
-use super::catalog::PluginFacts;
-use super::draft::{Draft, read_at_most, read_text, under};
-use super::node::Segment;
-use super::report::Report;
-use super::variables::Variables;
-use super::{SinkConfig, raw, sinks};
-use crate::codes;
+use crate::catalog::PluginFacts;
+use crate::draft::{Draft, read_at_most, read_text, under};
+use crate::node::PathSegment;
+use crate::report::Report;
+use crate::variables::Variables;
+use crate::{SinkConfig, codes, raw, sinks};
 
 /// The maximum size of a file of sample records.
 const MAX_SAMPLES_BYTES: u64 = 16 * 1024 * 1024;
@@ -105,7 +104,7 @@ struct StepFile {
 #[derive(JsonSchema)]
 #[schemars(deny_unknown_fields, title = "a file for `weir verify`")]
 #[expect(dead_code, reason = "read key by key; the type is its schema")]
-struct File {
+struct SinkFile {
     /// The plugin's own config, as in a sink's entry. `weir plugins inspect FILE` prints its
     /// schema.
     #[serde(default)]
@@ -164,7 +163,7 @@ struct InputKeys {
 #[derive(Clone, Copy, Default, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 #[schemars(inline)]
-pub(super) enum FormatName {
+pub(crate) enum FormatName {
     /// Bytes.
     Opaque,
     /// Text without structure.
@@ -194,7 +193,7 @@ pub fn read(
     plugin: &str,
     facts: &dyn PluginFacts,
 ) -> Result<VerifyConfig, Report> {
-    let (folder, mut draft) = draft::<File>(file, variables)?;
+    let (folder, mut draft) = draft::<SinkFile>(file, variables)?;
     let sink = sinks::read_entry(&mut draft, &[], Some((plugin, facts)));
     let input = read_input(&mut draft);
     let table = input
@@ -203,8 +202,8 @@ pub fn read(
     let refused = input
         .as_ref()
         .and_then(|(input, _)| read_refused(&mut draft, input.format));
-    let count: Option<Vec<String>> = draft.field(&[], "count", Vec::new());
-    let read: Option<Vec<String>> = draft.field(&[], "read", Vec::new());
+    let count: Option<Vec<String>> = draft.value_or(&[], "count", Vec::new());
+    let read: Option<Vec<String>> = draft.value_or(&[], "read", Vec::new());
     match (sink, input, count, read) {
         (Some(sink), Some((Input { format, columns }, samples)), Some(count), Some(read))
             if draft.errors.is_empty() =>
@@ -261,12 +260,12 @@ fn draft<F: JsonSchema>(
     let schema = schemars::schema_for!(F).to_value();
     Ok((
         folder.clone(),
-        Draft::by_schema(file, folder, text, variables, &schema)?,
+        Draft::from_text_with_schema(file, folder, text, variables, &schema)?,
     ))
 }
 
 fn read_input(draft: &mut Draft) -> Option<(Input, Vec<Bytes>)> {
-    let input: InputKeys = draft.field(&[], "input", InputKeys::default())?;
+    let input: InputKeys = draft.value_or(&[], "input", InputKeys::default())?;
     let samples = read_samples(draft, &input)?;
     Some((
         Input {
@@ -279,7 +278,7 @@ fn read_input(draft: &mut Draft) -> Option<(Input, Vec<Bytes>)> {
 
 fn read_refused(draft: &mut Draft, format: Format) -> Option<Refused> {
     let at = under(&[], "refused");
-    match draft.section::<Json>(&at)? {
+    match draft.value_at::<Json>(&at)? {
         record @ Json::String(_) => Some(Refused::Record(as_bytes(&record))),
         fields if format == Format::Json => Some(Refused::Fields(as_bytes(&fields))),
         _ => draft.refuse(
@@ -294,7 +293,7 @@ fn read_refused(draft: &mut Draft, format: Format) -> Option<Refused> {
 /// Reads the sample records from `input.records` or `input.file`. The result is empty if the suite
 /// should generate them.
 fn read_samples(draft: &mut Draft, input: &InputKeys) -> Option<Vec<Bytes>> {
-    let at = [Segment::Key("input".to_owned())];
+    let at = [PathSegment::Key("input".to_owned())];
     let (samples, at_samples) = match (&input.records, &input.file) {
         (Some(_), Some(_)) => {
             let message = "both `records` and `file` are set".to_owned();
@@ -336,7 +335,7 @@ fn as_bytes(record: &Json) -> Bytes {
     }
 }
 
-fn read_file(draft: &mut Draft, at: &[Segment], path: &str) -> Option<Vec<Bytes>> {
+fn read_file(draft: &mut Draft, at: &[PathSegment], path: &str) -> Option<Vec<Bytes>> {
     let path = draft.absolute(path);
     let shown = draft.shown_path(at, &path);
     let bytes = match read_at_most(&path, MAX_SAMPLES_BYTES) {
@@ -370,9 +369,9 @@ fn read_file(draft: &mut Draft, at: &[Segment], path: &str) -> Option<Vec<Bytes>
 }
 
 /// Checks that CSV records have column names, and that other formats have none.
-pub(super) fn check_columns(
+pub(crate) fn check_columns(
     draft: &mut Draft,
-    at: &[Segment],
+    at: &[PathSegment],
     format: FormatName,
     columns: &[String],
 ) -> Option<()> {
@@ -403,7 +402,7 @@ pub(super) fn check_columns(
 /// Checks that each sample is a valid record of `format`, and reports the first that is not.
 fn check_records(
     draft: &mut Draft,
-    at: &[Segment],
+    at: &[PathSegment],
     format: FormatName,
     samples: &[Bytes],
 ) -> Option<()> {
@@ -420,8 +419,11 @@ fn check_records(
         };
         if let Some(problem) = problem {
             let mut at = at.to_vec();
-            if draft.node(&at).is_some_and(|node| node.items() > index) {
-                at.push(Segment::Item(index));
+            if draft
+                .node(&at)
+                .is_some_and(|node| node.item_count() > index)
+            {
+                at.push(PathSegment::Item(index));
             }
             let message = format!("record {} {problem}", index + 1);
             return draft.refuse(

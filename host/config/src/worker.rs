@@ -14,16 +14,15 @@ use weir_records::{Guarantee, Input};
 use weir_sources::kafka::KafkaSourceConfig;
 use weir_steps::{Inputs, Steps};
 
-use super::catalog::Catalog;
-use super::draft::{Draft, under};
-use super::node::Node;
-use super::report::Report;
-use super::steps::StepsReader;
-use super::steps::raw::Step;
-use super::variables::Variables;
-use super::verify::{FormatName, check_columns};
-use super::{SinkConfig, raw, sinks};
-use crate::codes;
+use crate::catalog::Catalog;
+use crate::draft::{Draft, under};
+use crate::node::YamlNode;
+use crate::report::Report;
+use crate::steps::StepsReader;
+use crate::steps::raw::Step;
+use crate::variables::Variables;
+use crate::verify::{FormatName, check_columns};
+use crate::{SinkConfig, codes, raw, sinks};
 
 pub use options::Options;
 
@@ -51,7 +50,7 @@ pub struct WorkerConfig {
 #[derive(JsonSchema)]
 #[schemars(deny_unknown_fields, title = "the options of a sink")]
 #[expect(dead_code, reason = "read key by key; the type is its schema")]
-struct Keys {
+struct WorkerKeys {
     /// The plugin: `clickhouse`, `doris`, `doris-decoupled`, `file`, `http`, `iceberg`, `kafka`, `mysql`, `postgres`, `s3`, or one of your own.
     plugin: String,
     /// The SHA-256 of the plugin's file. Weir refuses any other file.
@@ -105,7 +104,7 @@ struct Keys {
 }
 
 fn schema() -> Json {
-    schemars::schema_for!(Keys).to_value()
+    schemars::schema_for!(WorkerKeys).to_value()
 }
 
 /// Checks a worker's options against their plugins. `has_ids` says whether the caller gives each
@@ -117,7 +116,7 @@ pub async fn check(
     catalog: &dyn Catalog,
 ) -> Result<WorkerConfig, Report> {
     options.convert_configs(catalog);
-    let mut draft = Draft::by_schema(
+    let mut draft = Draft::from_text_with_schema(
         Path::new("options"),
         options.folder(),
         options.text(),
@@ -126,9 +125,9 @@ pub async fn check(
     )?;
     draft.refuse_for_worker(&[]);
     let delivery = draft
-        .field(&[], "delivery", raw::DeliveryName::default())
+        .value_or(&[], "delivery", raw::DeliveryName::default())
         .map(Delivery::from);
-    let source: Option<KafkaSourceConfig> = draft.section(&under(&[], "kafka"));
+    let source: Option<KafkaSourceConfig> = draft.value_at(&under(&[], "kafka"));
     let input = source
         .as_ref()
         .map(KafkaSourceConfig::decoded_input)
@@ -143,9 +142,9 @@ pub async fn check(
     .read()
     .await;
     let sink = sinks::read(&mut draft, &[], delivery, catalog);
-    let updates = draft.field(&[], "updates", false).unwrap_or_default();
+    let updates = draft.value_or(&[], "updates", false).unwrap_or_default();
     let dead_letter = sinks::read_dead_letter(&mut draft, &[], delivery, catalog);
-    let drops_unreadable = draft.field(&[], "drop_unreadable", false);
+    let drops_unreadable = draft.value_or(&[], "drop_unreadable", false);
     if delivery == Some(Delivery::ExactlyOnce) {
         draft.refuse_deferred_for_flink(&[], catalog);
         draft.refuse_deferred_for_flink(&under(&[], "dead_letter"), catalog);
@@ -210,26 +209,26 @@ impl Connection {
     /// Reads and checks the YAML of a `LOGIN` frame.
     pub fn read(folder: PathBuf, yaml: String, variables: &dyn Variables) -> Result<Self, Report> {
         let schema = schemars::schema_for!(KafkaSourceConfig).to_value();
-        let mut draft = Draft::by_schema(
+        let mut draft = Draft::from_text_with_schema(
             Path::new("options"),
             folder.clone(),
             yaml,
             variables,
             &schema,
         )?;
-        let source = match draft.section(&[]) {
+        let source = match draft.value_at(&[]) {
             Some(source) if draft.errors.is_empty() => source,
             _ => return Err(draft.report()),
         };
         let at = under(&[], "sasl");
-        let text = |node: &Node| Some(node.text()?.text.clone());
+        let text = |node: &YamlNode| Some(node.text()?.text.clone());
         let own = ["mechanism", "user"]
             .into_iter()
             .filter_map(|key| Some((format!("weir.{key}"), text(draft.node(&under(&at, key))?)?)));
         let extensions = draft
             .node(&under(&at, "extensions"))
             .into_iter()
-            .flat_map(Node::entries);
+            .flat_map(YamlNode::entries);
         let login = own
             .chain(extensions.filter_map(|entry| {
                 Some((format!("weir.extension.{}", entry.key), text(&entry.node)?))
@@ -244,8 +243,8 @@ impl Connection {
 }
 
 fn read_input(draft: &mut Draft) -> Option<Input> {
-    let format = draft.field(&[], "format", FormatName::Opaque);
-    let columns = draft.field(&[], "columns", Vec::new());
+    let format = draft.value_or(&[], "format", FormatName::Opaque);
+    let columns = draft.value_or(&[], "columns", Vec::new());
     let format = format?;
     let columns = columns?;
     check_columns(draft, &[], format, &columns)?;
@@ -262,7 +261,7 @@ fn refuse_idempotent(draft: &mut Draft, catalog: &dyn Catalog, why: &str, help: 
         under(&[], "plugin"),
         under(&under(&[], "dead_letter"), "plugin"),
     ] {
-        let Some(plugin) = draft.section::<String>(&at) else {
+        let Some(plugin) = draft.value_at::<String>(&at) else {
             continue;
         };
         if catalog

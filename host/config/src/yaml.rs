@@ -8,10 +8,12 @@ use std::collections::HashMap;
 use granit_parser::{Event, Parser, ScalarStyle, ScanError, Span, Tag};
 use serde_json::Number;
 
-use super::node::{Entry, Node, Origin, Place, Segment, Text, Value, path_text};
-use super::report::ConfigError;
-use super::steps::PROGRAMS;
 use crate::codes;
+use crate::node::{
+    FileLocation, MapEntry, PathSegment, StringOrigin, YamlNode, YamlString, YamlValue, path_text,
+};
+use crate::report::ConfigError;
+use crate::steps::PROGRAMS;
 
 /// The maximum number of values in a file, with aliases expanded.
 const MAX_VALUES: usize = 100_000;
@@ -23,8 +25,8 @@ const QUOTE_PROGRAM: &str =
 
 /// Parses one YAML document, and adds its errors to `errors`. Returns `None` if the text is empty
 /// or cannot be parsed to its end.
-pub(crate) fn parse(text: &str, errors: &mut Vec<ConfigError>) -> Option<Node> {
-    let mut reader = Reader {
+pub(crate) fn parse(text: &str, errors: &mut Vec<ConfigError>) -> Option<YamlNode> {
+    let mut reader = YamlReader {
         parser: Parser::new_from_str(text),
         text,
         anchors: HashMap::new(),
@@ -33,7 +35,7 @@ pub(crate) fn parse(text: &str, errors: &mut Vec<ConfigError>) -> Option<Node> {
     };
     match reader.document() {
         Ok(node) => node,
-        Err(Stop(error)) => {
+        Err(FatalSyntaxError(error)) => {
             errors.push(*error);
             None
         }
@@ -41,21 +43,21 @@ pub(crate) fn parse(text: &str, errors: &mut Vec<ConfigError>) -> Option<Node> {
 }
 
 /// An error that ends parsing.
-struct Stop(Box<ConfigError>);
+struct FatalSyntaxError(Box<ConfigError>);
 
 /// Builds the tree from the events of the YAML parser.
-struct Reader<'t, 'e> {
+struct YamlReader<'t, 'e> {
     parser: Parser<'t, granit_parser::StrInput<'t>>,
     text: &'t str,
     /// The value of each anchor so far, by the parser's id for the anchor.
-    anchors: HashMap<usize, Node>,
+    anchors: HashMap<usize, YamlNode>,
     /// The number of values so far, which [`MAX_VALUES`] limits.
     values: usize,
     errors: &'e mut Vec<ConfigError>,
 }
 
-impl<'t> Reader<'t, '_> {
-    fn document(&mut self) -> Result<Option<Node>, Stop> {
+impl<'t> YamlReader<'t, '_> {
+    fn document(&mut self) -> Result<Option<YamlNode>, FatalSyntaxError> {
         let mut root = None;
         loop {
             let (event, span) = self.next()?;
@@ -63,8 +65,8 @@ impl<'t> Reader<'t, '_> {
                 Event::StreamStart | Event::DocumentEnd => {}
                 Event::DocumentStart(..) if root.is_none() => {}
                 Event::DocumentStart(..) => {
-                    return Err(stop(
-                        place(&span),
+                    return Err(fatal_error(
+                        location(&span),
                         "a second document begins here",
                         "write one document, without `---` in its middle",
                     ));
@@ -80,7 +82,7 @@ impl<'t> Reader<'t, '_> {
                 help: "begin with `ledger: sqlite://weir.db`; docs/configuration.md lists every \
                        key"
                 .to_owned(),
-                place: None,
+                location: None,
                 path: String::new(),
             });
         }
@@ -88,7 +90,7 @@ impl<'t> Reader<'t, '_> {
     }
 
     /// Returns the parser's next event, and skips those that only declare an anchor.
-    fn next(&mut self) -> Result<(Event<'t>, Span), Stop> {
+    fn next(&mut self) -> Result<(Event<'t>, Span), FatalSyntaxError> {
         loop {
             match self.parser.next_event() {
                 None => return Ok((Event::StreamEnd, Span::default())),
@@ -103,19 +105,19 @@ impl<'t> Reader<'t, '_> {
         &mut self,
         event: Event<'t>,
         span: &Span,
-        path: &mut Vec<Segment>,
-    ) -> Result<Node, Stop> {
+        path: &mut Vec<PathSegment>,
+    ) -> Result<YamlNode, FatalSyntaxError> {
         self.values += 1;
         if self.values > MAX_VALUES {
-            return Err(stop(
-                place(span),
+            return Err(fatal_error(
+                location(span),
                 format!("more than {MAX_VALUES} values, aliases counted in full"),
                 "make the file smaller",
             ));
         }
         if path.len() > MAX_DEPTH {
-            return Err(stop(
-                place(span),
+            return Err(fatal_error(
+                location(span),
                 format!("nested deeper than {MAX_DEPTH} levels"),
                 "make the file flatter",
             ));
@@ -135,15 +137,15 @@ impl<'t> Reader<'t, '_> {
             }
             Event::Alias(id) => return self.alias(id, span),
             _ => {
-                return Err(stop(
-                    place(span),
+                return Err(fatal_error(
+                    location(span),
                     "a value was expected here",
                     "check the indentation of this line and of the one before it",
                 ));
             }
         };
-        let node = Node {
-            place: trimmed(place(span), self.text),
+        let node = YamlNode {
+            location: trimmed(location(span), self.text),
             value,
         };
         if anchor != 0 {
@@ -152,36 +154,36 @@ impl<'t> Reader<'t, '_> {
         Ok(node)
     }
 
-    fn list(&mut self, path: &mut Vec<Segment>) -> Result<Value, Stop> {
+    fn list(&mut self, path: &mut Vec<PathSegment>) -> Result<YamlValue, FatalSyntaxError> {
         let mut items = Vec::new();
         loop {
             let (event, span) = self.next()?;
             if matches!(event, Event::SequenceEnd) {
-                return Ok(Value::List(items));
+                return Ok(YamlValue::List(items));
             }
-            path.push(Segment::Item(items.len()));
+            path.push(PathSegment::Item(items.len()));
             items.push(self.node(event, &span, path)?);
             path.pop();
         }
     }
 
-    fn map(&mut self, path: &mut Vec<Segment>) -> Result<Value, Stop> {
-        let mut entries: Vec<Entry> = Vec::new();
+    fn map(&mut self, path: &mut Vec<PathSegment>) -> Result<YamlValue, FatalSyntaxError> {
+        let mut entries: Vec<MapEntry> = Vec::new();
         loop {
             let (event, span) = self.next()?;
             let key = match event {
-                Event::MappingEnd => return Ok(Value::Map(entries)),
+                Event::MappingEnd => return Ok(YamlValue::Map(entries)),
                 Event::Scalar(text, ..) => text.into_owned(),
                 _ => {
-                    return Err(stop(
-                        place(&span),
+                    return Err(fatal_error(
+                        location(&span),
                         "a key must be a plain word or a quoted string",
                         "write `key: value`",
                     ));
                 }
             };
-            let key_place = trimmed(place(&span), self.text);
-            path.push(Segment::Key(key.clone()));
+            let key_location = trimmed(location(&span), self.text);
+            path.push(PathSegment::Key(key.clone()));
             let (event, span) = self.next()?;
             let node = self.node(event, &span, path)?;
             let path_of_key = path_text(path);
@@ -191,16 +193,16 @@ impl<'t> Reader<'t, '_> {
                     code: codes::CONFIG_DUPLICATE_KEY,
                     message: format!(
                         "`{key}` appears twice; the first is on line {}",
-                        first.key_place.line
+                        first.key_location.line
                     ),
                     help: "remove one of them, or give it another name".to_owned(),
-                    place: Some(key_place),
+                    location: Some(key_location),
                     path: path_of_key,
                 });
             } else {
-                entries.push(Entry {
+                entries.push(MapEntry {
                     key,
-                    key_place,
+                    key_location,
                     node,
                 });
             }
@@ -208,17 +210,17 @@ impl<'t> Reader<'t, '_> {
     }
 
     /// Resolves an alias to a copy of its anchor's value, with the location of the alias.
-    fn alias(&mut self, id: usize, span: &Span) -> Result<Node, Stop> {
+    fn alias(&mut self, id: usize, span: &Span) -> Result<YamlNode, FatalSyntaxError> {
         let Some(named) = self.anchors.get(&id) else {
-            return Err(stop(
-                place(span),
+            return Err(fatal_error(
+                location(span),
                 "this alias refers to a value that contains it",
                 "write the value out",
             ));
         };
         let mut node = named.clone();
         self.values += count(&node);
-        node.place = place(span);
+        node.location = location(span);
         Ok(node)
     }
 
@@ -228,27 +230,27 @@ impl<'t> Reader<'t, '_> {
         style: ScalarStyle,
         tag: Option<&Tag>,
         span: &Span,
-        path: &[Segment],
-    ) -> Value {
+        path: &[PathSegment],
+    ) -> YamlValue {
         let string = || {
-            Value::Text(Text {
+            YamlValue::Text(YamlString {
                 text: text.to_owned(),
-                origin: Origin::File,
-                replaced: Vec::new(),
+                origin: StringOrigin::File,
+                substitutions: Vec::new(),
             })
         };
         if tag.is_some_and(|tag| tag.core_suffix() == Some("str")) {
             return string();
         }
         if tag.is_some()
-            && matches!(path.last(), Some(Segment::Key(key)) if PROGRAMS.contains(&key.as_str()))
+            && matches!(path.last(), Some(PathSegment::Key(key)) if PROGRAMS.contains(&key.as_str()))
         {
             let start = span.tag_start.unwrap_or(span.start);
             self.errors.push(ConfigError {
                 code: codes::CONFIG_SYNTAX,
                 message: "in YAML, a value without quotes cannot begin with `!`".to_owned(),
                 help: QUOTE_PROGRAM.to_owned(),
-                place: Some(place(&Span::empty(start))),
+                location: Some(location(&Span::empty(start))),
                 path: path_text(path),
             });
             return string();
@@ -261,25 +263,25 @@ impl<'t> Reader<'t, '_> {
         }
     }
 
-    fn refuse_tag(&mut self, tag: Option<&Tag>, span: &Span, path: &[Segment]) {
+    fn refuse_tag(&mut self, tag: Option<&Tag>, span: &Span, path: &[PathSegment]) {
         if let Some(tag) = tag {
             self.errors.push(ConfigError {
                 code: codes::CONFIG_SYNTAX,
                 message: format!("the tag `{}` is not supported", tag.original()),
                 help: "remove it; to make a value a string, put it in quotes".to_owned(),
-                place: Some(place(span)),
+                location: Some(location(span)),
                 path: path_text(path),
             });
         }
     }
 
-    fn scan_error(&self, error: &ScanError) -> Stop {
+    fn scan_error(&self, error: &ScanError) -> FatalSyntaxError {
         let mark = error.marker();
         let offset = mark
             .byte_offset()
             .unwrap_or(self.text.len())
             .min(self.text.len());
-        let place = Place {
+        let location = FileLocation {
             line: mark.line(),
             column: mark.col() + 1,
             offset,
@@ -301,24 +303,28 @@ impl<'t> Reader<'t, '_> {
         } else {
             "check the indentation, quotes and brackets of this line and of the one before it"
         };
-        stop(place, format!("this is not YAML: {}", error.info()), help)
+        fatal_error(
+            location,
+            format!("this is not YAML: {}", error.info()),
+            help,
+        )
     }
 }
 
-fn stop(place: Place, message: impl Into<String>, help: &str) -> Stop {
-    Stop(Box::new(ConfigError {
+fn fatal_error(location: FileLocation, message: impl Into<String>, help: &str) -> FatalSyntaxError {
+    FatalSyntaxError(Box::new(ConfigError {
         code: codes::CONFIG_SYNTAX,
         message: message.into(),
         help: help.to_owned(),
-        place: Some(place),
+        location: Some(location),
         path: String::new(),
     }))
 }
 
-fn place(span: &Span) -> Place {
+fn location(span: &Span) -> FileLocation {
     let start = span.start.byte_offset().unwrap_or_default();
     let end = span.end.byte_offset().unwrap_or(start);
-    Place {
+    FileLocation {
         line: span.start.line(),
         column: span.start.col() + 1,
         offset: start,
@@ -327,35 +333,35 @@ fn place(span: &Span) -> Place {
 }
 
 /// Shortens a location so that it excludes trailing white space, which block scalars include.
-fn trimmed(place: Place, text: &str) -> Place {
+fn trimmed(location: FileLocation, text: &str) -> FileLocation {
     let written = text
-        .get(place.offset..place.offset.saturating_add(place.length))
+        .get(location.offset..location.offset.saturating_add(location.length))
         .unwrap_or_default();
-    Place {
+    FileLocation {
         length: written.trim_end().len(),
-        ..place
+        ..location
     }
 }
 
 /// The number of values in a tree, including its root.
-fn count(node: &Node) -> usize {
+fn count(node: &YamlNode) -> usize {
     1 + match &node.value {
-        Value::List(items) => items.iter().map(count).sum(),
-        Value::Map(entries) => entries.iter().map(|entry| count(&entry.node)).sum(),
+        YamlValue::List(items) => items.iter().map(count).sum(),
+        YamlValue::Map(entries) => entries.iter().map(|entry| count(&entry.node)).sum(),
         _ => 0,
     }
 }
 
 /// Interprets an unquoted word as null, a boolean or a number. Returns `None` if it is a string.
 /// This follows YAML 1.2.2, 10.3.2, and also allows underscores between digits.
-pub(super) fn plain(word: &str) -> Option<Value> {
+pub(crate) fn plain(word: &str) -> Option<YamlValue> {
     match word {
-        "" | "~" | "null" | "Null" | "NULL" => return Some(Value::Null),
-        "true" | "True" | "TRUE" => return Some(Value::Bool(true)),
-        "false" | "False" | "FALSE" => return Some(Value::Bool(false)),
+        "" | "~" | "null" | "Null" | "NULL" => return Some(YamlValue::Null),
+        "true" | "True" | "TRUE" => return Some(YamlValue::Bool(true)),
+        "false" | "False" | "FALSE" => return Some(YamlValue::Bool(false)),
         _ => {}
     }
-    number(word).map(Value::Number)
+    number(word).map(YamlValue::Number)
 }
 
 fn number(word: &str) -> Option<Number> {
@@ -426,7 +432,7 @@ mod tests {
         let mut errors = Vec::new();
         let node = parse("a: &x { k: 1 }\nb: *x\n", &mut errors).unwrap();
         assert_eq!(node.get("b").unwrap().to_json(), json!({ "k": 1 }));
-        assert_eq!(node.get("b").unwrap().place.line, 2);
+        assert_eq!(node.get("b").unwrap().location.line, 2);
     }
 
     #[test]
@@ -455,19 +461,19 @@ mod tests {
         let entry = b.entry("cé").unwrap();
         assert_eq!(
             (
-                entry.key_place.line,
-                entry.key_place.column,
-                entry.key_place.offset,
-                entry.key_place.length
+                entry.key_location.line,
+                entry.key_location.column,
+                entry.key_location.offset,
+                entry.key_location.length
             ),
             (2, 6, 12, 3)
         );
         assert_eq!(
             (
-                entry.node.place.line,
-                entry.node.place.column,
-                entry.node.place.offset,
-                entry.node.place.length
+                entry.node.location.line,
+                entry.node.location.column,
+                entry.node.location.offset,
+                entry.node.location.length
             ),
             (2, 10, 17, 2)
         );

@@ -9,12 +9,12 @@ use weir_engine::{Folder, Grants, Remedy};
 
 use crate::catalog::PluginFacts;
 use crate::draft::{Draft, keys, under};
-use crate::node::Segment;
-use crate::reach::Named;
+use crate::node::PathSegment;
+use crate::reach::NamedResources;
 use crate::{codes, raw};
 
 /// Reads the mapping `grant` at `at`. Returns `None` if any of its keys has an error.
-pub(super) fn read_grants(draft: &mut Draft, at: &[Segment]) -> Option<Grants> {
+pub(super) fn read_grants(draft: &mut Draft, at: &[PathSegment]) -> Option<Grants> {
     let grants = Grants {
         http: read_hosts(draft, &under(at, "http"), "`127.0.0.1:8030`"),
         tcp: read_hosts(
@@ -29,13 +29,13 @@ pub(super) fn read_grants(draft: &mut Draft, at: &[Segment]) -> Option<Grants> {
         key_file: read_pem_file(draft, at, "key_file", "a key"),
         ..Grants::default()
     };
-    draft.clean(at).then_some(grants)
+    draft.is_valid_at(at).then_some(grants)
 }
 
-fn read_hosts<T: FromStr>(draft: &mut Draft, at: &[Segment], examples: &str) -> Vec<T> {
+fn read_hosts<T: FromStr>(draft: &mut Draft, at: &[PathSegment], examples: &str) -> Vec<T> {
     let mut hosts = Vec::new();
-    for at in draft.items(at) {
-        let Some(text) = draft.section::<String>(&at) else {
+    for at in draft.item_paths(at) {
+        let Some(text) = draft.value_at::<String>(&at) else {
             continue;
         };
         match text.parse() {
@@ -51,18 +51,18 @@ fn read_hosts<T: FromStr>(draft: &mut Draft, at: &[Segment], examples: &str) -> 
     hosts
 }
 
-fn read_folders(draft: &mut Draft, at: &[Segment]) -> Vec<Folder> {
+fn read_folders(draft: &mut Draft, at: &[PathSegment]) -> Vec<Folder> {
     let mut folders = Vec::new();
     for guest in keys(draft.node(at)) {
         let at = under(at, &guest);
-        if let Some(folder) = draft.section(&at) {
+        if let Some(folder) = draft.value_at(&at) {
             folders.extend(read_folder(draft, &at, guest, folder));
         }
     }
     folders
 }
 
-fn read_env(draft: &mut Draft, at: &[Segment]) -> BTreeMap<String, String> {
+fn read_env(draft: &mut Draft, at: &[PathSegment]) -> BTreeMap<String, String> {
     let mut env = BTreeMap::new();
     for name in keys(draft.node(at)) {
         let at = under(at, &name);
@@ -73,7 +73,7 @@ fn read_env(draft: &mut Draft, at: &[Segment]) -> BTreeMap<String, String> {
                 format!("`{name}` is not a valid variable name"),
                 "write `NAME: value`",
             );
-        } else if let Some(value) = draft.section(&at) {
+        } else if let Some(value) = draft.value_at(&at) {
             env.insert(name, value);
         }
     }
@@ -82,8 +82,8 @@ fn read_env(draft: &mut Draft, at: &[Segment]) -> BTreeMap<String, String> {
 
 /// Reads the path of a PEM file, and checks that the file exists. `holds` names its expected
 /// contents in the error's advice.
-fn read_pem_file(draft: &mut Draft, at: &[Segment], key: &str, holds: &str) -> Option<PathBuf> {
-    let path = draft.field::<Option<String>>(at, key, None)??;
+fn read_pem_file(draft: &mut Draft, at: &[PathSegment], key: &str, holds: &str) -> Option<PathBuf> {
+    let path = draft.value_or::<Option<String>>(at, key, None)??;
     let path = draft.absolute(&path);
     if !path.is_file() {
         let at = under(at, key);
@@ -102,7 +102,7 @@ fn read_pem_file(draft: &mut Draft, at: &[Segment], key: &str, holds: &str) -> O
 /// must be absolute.
 pub(super) fn read_folder(
     draft: &mut Draft,
-    at: &[Segment],
+    at: &[PathSegment],
     guest: String,
     folder: raw::FolderGrant,
 ) -> Option<Folder> {
@@ -130,11 +130,11 @@ pub(super) fn read_folder(
 /// same `grant` line would fix share one error.
 pub(super) fn refuse_missing_grants(
     draft: &mut Draft,
-    at: &[Segment],
+    at: &[PathSegment],
     plugin: &str,
     facts: &dyn PluginFacts,
     grants: &Grants,
-    named: &Named,
+    named: &NamedResources,
 ) {
     let mut by_remedy: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for missing in facts

@@ -9,10 +9,9 @@ use weir_records::Input;
 use weir_records::step::Step;
 
 use super::{StepsReader, json_records, span};
-use crate::codes;
 use crate::draft::under;
-use crate::node::{Node, Segment, path_text};
-use crate::{ConfigError, pin, sinks};
+use crate::node::{PathSegment, YamlNode, path_text};
+use crate::{ConfigError, codes, pin, sinks};
 
 /// The keys of a step whose value is a VRL program.
 pub(crate) const PROGRAMS: [&str; 2] = ["filter", "map"];
@@ -20,7 +19,7 @@ pub(crate) const PROGRAMS: [&str; 2] = ["filter", "map"];
 const VRL: &str = "vrl";
 
 /// The plugin that a step needs, if any.
-pub(crate) fn name(step: &Node) -> Option<&str> {
+pub(crate) fn name(step: &YamlNode) -> Option<&str> {
     if PROGRAMS.iter().any(|key| step.get(key).is_some()) {
         Some(VRL)
     } else {
@@ -33,7 +32,7 @@ impl StepsReader<'_> {
     /// or one of [`PROGRAMS`], and `number` is the step's position, counted from 1.
     pub(super) async fn plugin(
         &mut self,
-        at: &[Segment],
+        at: &[PathSegment],
         kind: &str,
         number: usize,
         input: Option<Input>,
@@ -41,7 +40,7 @@ impl StepsReader<'_> {
         let limits = sinks::read_limits(self.draft, &under(at, "limits"));
         let at_kind = under(at, kind);
         let is_program = PROGRAMS.contains(&kind);
-        let value: String = self.draft.section(&at_kind)?;
+        let value: String = self.draft.value_at(&at_kind)?;
         let (name, label, at_config) = if is_program {
             (VRL, kind, at.to_vec())
         } else {
@@ -49,7 +48,7 @@ impl StepsReader<'_> {
         };
         let plugin = match self.catalog.step(name) {
             None if name == VRL => return self.refuse_missing_vrl(&at_kind),
-            found => sinks::usable(
+            found => sinks::require_plugin(
                 self.draft,
                 &at_kind,
                 name,
@@ -91,7 +90,7 @@ impl StepsReader<'_> {
     }
 
     /// Reports that the VRL plugin is not installed, unless the file already has this error.
-    fn refuse_missing_vrl<T>(&mut self, at: &[Segment]) -> Option<T> {
+    fn refuse_missing_vrl<T>(&mut self, at: &[PathSegment]) -> Option<T> {
         let message = "`filter` and `map` need the plugin vrl.wasm, which is not installed";
         if self
             .draft
@@ -111,8 +110,8 @@ impl StepsReader<'_> {
     /// points to. The plugin's message is withheld if it could reveal the value of a variable.
     fn refuse_config(
         &mut self,
-        at_kind: &[Segment],
-        at_config: &[Segment],
+        at_kind: &[PathSegment],
+        at_config: &[PathSegment],
         step: &str,
         StepError { error, span }: &StepError,
     ) {
@@ -120,9 +119,9 @@ impl StepsReader<'_> {
         let marked = span
             .as_ref()
             .and_then(|span| Some((config?.pointer(&span.pointer)?, &span.range)));
-        let place = marked
+        let location = marked
             .map(|(node, range)| span::locate(&self.draft.text, node, range))
-            .or_else(|| self.draft.place(at_kind));
+            .or_else(|| self.draft.location(at_kind));
         let plugin_message = error.message();
         let marks_variable = marked.is_some_and(|(node, range)| {
             node.text().is_some_and(|text| {
@@ -154,7 +153,7 @@ impl StepsReader<'_> {
             code,
             message: format!("{step}: {message}"),
             help: help.to_owned(),
-            place,
+            location,
             path: path_text(at_kind),
         });
     }

@@ -84,18 +84,18 @@ pub(crate) struct Window {
     /// For a source that ends: `keep` leaves windows open until its end, as long as `state.memory`
     /// allows. `close` writes rows during the run, and needs input that is sorted by time.
     #[serde(default = "default_before_end")]
-    before_end: Closing,
+    before_end: CloseMode,
     /// For a source that ends: `keep` leaves open the windows that the clock has not passed, for runs
     /// from cron. `close` closes them. Without this key, Weir closes them and warns.
     #[serde(default, skip_serializing)]
-    #[schemars(with = "Closing")]
-    at_end: Option<Closing>,
+    #[schemars(with = "CloseMode")]
+    at_end: Option<CloseMode>,
 }
 
 #[derive(Clone, Copy, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 #[schemars(inline)]
-pub(crate) enum Closing {
+pub(crate) enum CloseMode {
     Keep,
     Close,
 }
@@ -176,7 +176,7 @@ pub(crate) struct State {
     #[schemars(with = "StateS3")]
     s3: Option<StateS3>,
     /// The most memory that open windows may take. Above it, the pipeline stops.
-    pub memory: Size,
+    pub(crate) memory: Size,
     /// Gives up the open windows of the state that ends with this file, so their records reach no row. The errors
     /// `state-gone` and `window-changed` show the name.
     #[serde(skip_serializing)]
@@ -226,8 +226,8 @@ impl std::fmt::Debug for Test {
     }
 }
 
-pub(super) fn default_before_end() -> Closing {
-    Closing::Keep
+pub(super) fn default_before_end() -> CloseMode {
+    CloseMode::Keep
 }
 
 pub(super) fn default_wait() -> Time {

@@ -7,86 +7,87 @@
 
 use std::ops::Range;
 
-use crate::node::{Node, Place, Text};
+use crate::node::{FileLocation, YamlNode, YamlString};
 
 /// Finds where the bytes `range` of a node's string are written in `file`. If they cannot be found,
 /// as with an alias, returns the location of the whole node.
-pub(super) fn locate(file: &str, node: &Node, range: &Range<usize>) -> Place {
-    find(file, node, range).unwrap_or(node.place)
+pub(super) fn locate(file: &str, node: &YamlNode, range: &Range<usize>) -> FileLocation {
+    find(file, node, range).unwrap_or(node.location)
 }
 
-fn find(file: &str, node: &Node, range: &Range<usize>) -> Option<Place> {
+fn find(file: &str, node: &YamlNode, range: &Range<usize>) -> Option<FileLocation> {
     let text = node.text()?;
-    let written = file.get(node.place.offset..)?.get(..node.place.length)?;
-    let all = letters_before(text, text.text.len())?;
+    let written = file
+        .get(node.location.offset..)?
+        .get(..node.location.length)?;
+    let all = visible_before(text, text.text.len())?;
     // A block scalar may begin with a quote too, so the number of visible characters decides
     // whether the string is quoted.
-    let letters = [Some(plain_letters(written)), quoted_letters(written)]
+    let visible = [Some(visible_in_plain(written)), visible_in_quoted(written)]
         .into_iter()
         .flatten()
-        .find(|letters| letters.len() == all)?;
-    let first = letters
-        .get(letters_before(text, range.start)?)
-        .or(letters.last())?;
-    let end = letters
-        .get(letters_before(text, range.end)?.saturating_sub(1))?
+        .find(|visible| visible.len() == all)?;
+    let first = visible
+        .get(visible_before(text, range.start)?)
+        .or(visible.last())?;
+    let end = visible
+        .get(visible_before(text, range.end)?.saturating_sub(1))?
         .end
         .max(first.end);
     let before = written.get(..first.start)?;
-    let column = before
-        .rsplit_once('\n')
-        .map_or(node.place.column + before.chars().count(), |(_, line)| {
-            1 + line.chars().count()
-        });
-    Some(Place {
-        line: node.place.line + before.matches('\n').count(),
+    let column = before.rsplit_once('\n').map_or(
+        node.location.column + before.chars().count(),
+        |(_, line)| 1 + line.chars().count(),
+    );
+    Some(FileLocation {
+        line: node.location.line + before.matches('\n').count(),
         column,
-        offset: node.place.offset + first.start,
+        offset: node.location.offset + first.start,
         length: end - first.start,
     })
 }
 
 /// Counts the visible characters that the file has before the byte `offset` of the expanded string.
 /// A byte inside a variable's value counts as the start of the variable.
-fn letters_before(text: &Text, offset: usize) -> Option<usize> {
-    let count = |range: Range<usize>| Some(plain_letters(text.text.get(range)?).len());
-    let mut letters = 0;
+fn visible_before(text: &YamlString, offset: usize) -> Option<usize> {
+    let count = |range: Range<usize>| Some(visible_in_plain(text.text.get(range)?).len());
+    let mut visible = 0;
     let mut from = 0;
-    for replaced in text
-        .replaced
+    for substitutions in text
+        .substitutions
         .iter()
-        .take_while(|replaced| replaced.value.start <= offset)
+        .take_while(|substitutions| substitutions.value.start <= offset)
     {
-        letters += count(from..replaced.value.start)?;
-        if offset < replaced.value.end {
-            return Some(letters);
+        visible += count(from..substitutions.value.start)?;
+        if offset < substitutions.value.end {
+            return Some(visible);
         }
-        letters += plain_letters(&replaced.written).len();
-        from = replaced.value.end;
+        visible += visible_in_plain(&substitutions.written).len();
+        from = substitutions.value.end;
     }
-    Some(letters + count(from..offset)?)
+    Some(visible + count(from..offset)?)
 }
 
 /// The byte range of each visible character of an unquoted string.
-fn plain_letters(written: &str) -> Vec<Range<usize>> {
+fn visible_in_plain(written: &str) -> Vec<Range<usize>> {
     written
         .char_indices()
-        .filter(|(_, letter)| !letter.is_whitespace())
-        .map(|(at, letter)| at..at + letter.len_utf8())
+        .filter(|(_, character)| !character.is_whitespace())
+        .map(|(at, character)| at..at + character.len_utf8())
         .collect()
 }
 
 /// The byte range of each visible character of a quoted string, or `None` if the string is not
 /// quoted. An escape counts as the character that it stands for (YAML 1.2.2, 5.7).
-fn quoted_letters(written: &str) -> Option<Vec<Range<usize>>> {
+fn visible_in_quoted(written: &str) -> Option<Vec<Range<usize>>> {
     let mut rest = written.char_indices();
     let (_, quote) = rest
         .next()
         .filter(|(_, first)| matches!(first, '"' | '\''))?;
-    let mut letters = Vec::new();
+    let mut visible = Vec::new();
     loop {
-        let (start, letter) = rest.next()?;
-        let letter = match (quote, letter) {
+        let (start, character) = rest.next()?;
+        let character = match (quote, character) {
             ('\'', '\'') if rest.as_str().starts_with('\'') => rest.next()?.1,
             ('"', '\\') => match rest.next()?.1 {
                 't' | 'n' | 'v' | 'f' | 'r' | 'N' | '_' | 'L' | 'P' => ' ',
@@ -95,11 +96,11 @@ fn quoted_letters(written: &str) -> Option<Vec<Range<usize>>> {
                 'U' => from_hex(rest.by_ref().take(8))?,
                 other => other,
             },
-            _ if letter == quote => return Some(letters),
-            _ => letter,
+            _ if character == quote => return Some(visible),
+            _ => character,
         };
-        if !letter.is_whitespace() {
-            letters.push(start..rest.offset());
+        if !character.is_whitespace() {
+            visible.push(start..rest.offset());
         }
     }
 }
@@ -151,12 +152,13 @@ mod tests {
             );
             let node = root.get("map").unwrap();
             let start = node.text().unwrap().text.find("now").unwrap();
-            let place = locate(file, node, &(start..start + 3));
+            let location = locate(file, node, &(start..start + 3));
             assert_eq!(
                 (
-                    place.line,
-                    place.column,
-                    file.get(place.offset..place.offset + place.length).unwrap()
+                    location.line,
+                    location.column,
+                    file.get(location.offset..location.offset + location.length)
+                        .unwrap()
                 ),
                 expected,
                 "{file}"

@@ -9,7 +9,7 @@ use weir_steps::{WindowStep, mentions};
 use super::{PROGRAMS, StepsReader};
 use crate::draft::{keys, under};
 use crate::hints::{self, Hint};
-use crate::node::Node;
+use crate::node::YamlNode;
 
 const WEEK: Duration = Duration::from_hours(7 * 24);
 
@@ -39,12 +39,12 @@ impl StepsReader<'_> {
             );
         }
         for field in &window.by {
-            warnings.extend(self.nested_key(window, field));
+            warnings.extend(self.nested_key_warning(window, field));
         }
         for sink in keys(self.draft.node(&under(self.at, "sinks"))) {
             let gets_rows = step.late.as_ref().is_none_or(|late| late.as_str() != sink);
             if gets_rows {
-                warnings.extend(self.dated_files(window, &sink));
+                warnings.extend(self.dated_files_warning(window, &sink));
             }
         }
         warnings
@@ -52,13 +52,13 @@ impl StepsReader<'_> {
 
     /// Warns if a program after the window reads a nested `by` field as an object. A row has `a.b`
     /// as one flat key, so the program finds no object `a` in it.
-    fn nested_key(&self, window: &Window, field: &Field) -> Option<String> {
+    fn nested_key_warning(&self, window: &Window, field: &Field) -> Option<String> {
         let name = field.name();
         let (outer, _) = name
             .split_once('.')
             .filter(|(outer, _)| window.rows.iter().all(|(row, _)| row != outer))?;
         let quoted = format!("\"{name}\"");
-        let steps = self.draft.items(&under(self.at, "steps"));
+        let steps = self.draft.item_paths(&under(self.at, "steps"));
         let after = (1..)
             .zip(steps.iter().filter_map(|at| self.draft.node(at)))
             .skip_while(|(_, step)| step.get("window").is_none());
@@ -78,7 +78,7 @@ impl StepsReader<'_> {
 
     /// Warns if a sink dates its files by the clock or in UTC, although it gets a window's rows. A
     /// sink knows neither the pipeline's event time nor the window's time zone.
-    fn dated_files(&self, window: &Window, sink: &str) -> Option<String> {
+    fn dated_files_warning(&self, window: &Window, sink: &str) -> Option<String> {
         let node = self.draft.node(&under(&under(self.at, "sinks"), sink))?;
         let DatedNames {
             template,
@@ -106,6 +106,6 @@ impl StepsReader<'_> {
     }
 }
 
-fn text<'a>(node: &'a Node, key: &str) -> Option<&'a str> {
+fn text<'a>(node: &'a YamlNode, key: &str) -> Option<&'a str> {
     Some(&node.get(key)?.text()?.text)
 }

@@ -13,7 +13,7 @@ use weir_steps::{AtEnd, BeforeEnd, WindowStep};
 use super::{StepsReader, json_records, raw};
 use crate::codes;
 use crate::draft::{keys, under};
-use crate::node::Segment;
+use crate::node::PathSegment;
 use crate::raw::DeliveryName;
 use crate::spelling::{list, nearest};
 
@@ -24,20 +24,24 @@ const ZONE_HELP: &str = "write a name such as `Asia/Shanghai`, or an offset such
 
 impl StepsReader<'_> {
     /// Reads the window step at `at`. `input` describes the records that reach the window.
-    pub(super) fn window(&mut self, at: &[Segment], input: Option<Input>) -> Option<WindowStep> {
+    pub(super) fn window(
+        &mut self,
+        at: &[PathSegment],
+        input: Option<Input>,
+    ) -> Option<WindowStep> {
         self.input = Some(json_records());
         let window = self.definition(at, input);
-        let wait = self.draft.field(at, "wait", raw::default_wait());
-        let silence = self.draft.field(at, "silence", raw::default_silence());
+        let wait = self.draft.value_or(at, "wait", raw::default_wait());
+        let silence = self.draft.value_or(at, "silence", raw::default_silence());
         let before_end = self
             .draft
-            .field(at, "before_end", raw::default_before_end());
-        let at_end: Option<raw::Closing> = self.draft.section(&under(at, "at_end"));
+            .value_or(at, "before_end", raw::default_before_end());
+        let at_end: Option<raw::CloseMode> = self.draft.value_at(&under(at, "at_end"));
         let late = self.late(&under(at, "late"));
         let at_state = under(self.at, "state");
         let memory = self
             .draft
-            .field(&at_state, "memory", raw::State::default().memory);
+            .value_or(&at_state, "memory", raw::State::default().memory);
         let abandon = self.abandon(&under(&at_state, "abandon"));
         self.require_exactly_once();
         Some(WindowStep {
@@ -45,12 +49,12 @@ impl StepsReader<'_> {
             wait: wait?.0,
             silence: silence?.0,
             before_end: match before_end? {
-                raw::Closing::Keep => BeforeEnd::Keep,
-                raw::Closing::Close => BeforeEnd::Close,
+                raw::CloseMode::Keep => BeforeEnd::Keep,
+                raw::CloseMode::Close => BeforeEnd::Close,
             },
             at_end: at_end.map(|at_end| match at_end {
-                raw::Closing::Keep => AtEnd::Keep,
-                raw::Closing::Close => AtEnd::Close,
+                raw::CloseMode::Keep => AtEnd::Keep,
+                raw::CloseMode::Close => AtEnd::Close,
             }),
             late: late?,
             after: Vec::new(),
@@ -63,7 +67,7 @@ impl StepsReader<'_> {
     }
 
     /// Reads the keys that define a window's rows, and checks them against the window's input.
-    fn definition(&mut self, at: &[Segment], input: Option<Input>) -> Option<Arc<Window>> {
+    fn definition(&mut self, at: &[PathSegment], input: Option<Input>) -> Option<Arc<Window>> {
         let zone: TimeZone = self
             .parse(&under(at, "zone"), ZONE_HELP)
             .unwrap_or_default();
@@ -71,7 +75,7 @@ impl StepsReader<'_> {
         let every = self.every(&under(at, "every"));
         let by = self
             .draft
-            .items(&under(at, "by"))
+            .item_paths(&under(at, "by"))
             .iter()
             .filter_map(|at| self.parse(at, FIELD_HELP))
             .collect();
@@ -83,7 +87,7 @@ impl StepsReader<'_> {
                     .map(|aggregate| (name, aggregate))
             })
             .collect();
-        if !self.draft.clean(at) {
+        if !self.draft.is_valid_at(at) {
             return None;
         }
         let window = Arc::new(Window {
@@ -109,8 +113,8 @@ impl StepsReader<'_> {
         Some(window)
     }
 
-    fn every(&mut self, at: &[Segment]) -> Option<Every> {
-        let text: String = self.draft.section(at)?;
+    fn every(&mut self, at: &[PathSegment]) -> Option<Every> {
+        let text: String = self.draft.value_at(at)?;
         let count = |unit| text.strip_suffix(unit)?.trim_end().parse().ok();
         if let Some(weeks) = count("w") {
             return Some(Every::Weeks(weeks));
@@ -118,7 +122,7 @@ impl StepsReader<'_> {
         if let Some(months) = count("mo") {
             return Some(Every::Months(months));
         }
-        let Time(length) = self.draft.section(at)?;
+        let Time(length) = self.draft.value_at(at)?;
         if length.is_zero() {
             return self.draft.refuse(
                 at,
@@ -164,8 +168,8 @@ impl StepsReader<'_> {
         })
     }
 
-    fn aggregate(&mut self, at: &[Segment]) -> Option<Aggregate> {
-        let text: String = self.draft.section(at)?;
+    fn aggregate(&mut self, at: &[PathSegment]) -> Option<Aggregate> {
+        let text: String = self.draft.value_at(at)?;
         let word = text.split([' ', '(']).next().unwrap_or_default();
         match nearest(word, Aggregate::functions()).filter(|near| *near != word) {
             Some(near) => self.draft.refuse_quoting(
@@ -182,8 +186,8 @@ impl StepsReader<'_> {
     }
 
     /// Parses the string at `at`. Returns `None` if the value is absent or has an error.
-    fn parse<T: FromStr<Err = String>>(&mut self, at: &[Segment], help: &str) -> Option<T> {
-        let text: String = self.draft.section(at)?;
+    fn parse<T: FromStr<Err = String>>(&mut self, at: &[PathSegment], help: &str) -> Option<T> {
+        let text: String = self.draft.value_at(at)?;
         match text.parse::<T>() {
             Ok(value) => Some(value),
             Err(message) => self.refuse_with_advice(at, codes::CONFIG_BAD_VALUE, &message, help),
@@ -192,8 +196,8 @@ impl StepsReader<'_> {
 
     /// Reads a window's key `late`, and returns the sink for late records. Returns `Some(None)` for
     /// `drop`, and `None` after an error.
-    fn late(&mut self, at: &[Segment]) -> Option<Option<SinkId>> {
-        let late: String = self.draft.section(at)?;
+    fn late(&mut self, at: &[PathSegment]) -> Option<Option<SinkId>> {
+        let late: String = self.draft.value_at(at)?;
         let shown = self.draft.node(at)?.shown(&self.draft.text);
         let sinks = keys(self.draft.node(&under(self.at, "sinks")));
         let (message, help) = match (late == DROP, sinks.contains(&late)) {
@@ -228,8 +232,8 @@ impl StepsReader<'_> {
     }
 
     /// Reads `state.abandon`, which must be the name of a state file.
-    fn abandon(&mut self, at: &[Segment]) -> Option<String> {
-        let name: String = self.draft.section(at)?;
+    fn abandon(&mut self, at: &[PathSegment]) -> Option<String> {
+        let name: String = self.draft.value_at(at)?;
         if FileName::parse(&name).is_some_and(|file| file.kind == FileKind::State) {
             return Some(name);
         }
@@ -250,7 +254,7 @@ impl StepsReader<'_> {
         let at = under(self.at, "delivery");
         if let Some(delivery) = self
             .draft
-            .section::<DeliveryName>(&at)
+            .value_at::<DeliveryName>(&at)
             .map(Delivery::from)
             .filter(|it| *it != Delivery::ExactlyOnce)
         {
@@ -263,7 +267,7 @@ impl StepsReader<'_> {
         }
         for (at_sink, _) in self.draft.all_sinks(self.at) {
             let at = under(&at_sink, "plugin");
-            let Some(plugin) = self.draft.section::<String>(&at) else {
+            let Some(plugin) = self.draft.value_at::<String>(&at) else {
                 continue;
             };
             let guarantee = self

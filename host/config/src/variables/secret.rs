@@ -10,7 +10,7 @@ const MAX_SECRET_BYTES: u64 = 64 * 1024;
 
 /// Why a secret cannot be read from a file. Each message is printed after the file's name.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum Unusable {
+pub(super) enum SecretFileError {
     #[error("cannot be read: {0}")]
     Unreadable(#[from] io::Error),
     #[error("is not a regular file")]
@@ -21,7 +21,7 @@ pub(super) enum Unusable {
     NotText,
 }
 
-impl Unusable {
+impl SecretFileError {
     pub(super) fn help(&self) -> &'static str {
         match self {
             Self::Unreadable(_) => {
@@ -36,20 +36,20 @@ impl Unusable {
 
 /// Reads a secret file's text, without the byte order mark and the final line ending that editors
 /// add.
-pub(super) fn read(file: &Path) -> Result<String, Unusable> {
+pub(super) fn read(file: &Path) -> Result<String, SecretFileError> {
     // Opening a pipe could block a running host, and a reload could not read it again.
     if !file.metadata()?.is_file() {
-        return Err(Unusable::NotRegular);
+        return Err(SecretFileError::NotRegular);
     }
     let bytes = read_at_most(file, MAX_SECRET_BYTES)?;
     if bytes.len() as u64 > MAX_SECRET_BYTES {
-        return Err(Unusable::TooLarge);
+        return Err(SecretFileError::TooLarge);
     }
     // UTF-16 without a byte order mark can be valid UTF-8, but it has NUL bytes.
     let text = str::from_utf8(&bytes)
         .ok()
         .filter(|text| !text.contains('\0'))
-        .ok_or(Unusable::NotText)?;
+        .ok_or(SecretFileError::NotText)?;
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     Ok(text
         .strip_suffix("\r\n")
@@ -64,7 +64,7 @@ mod tests {
 
     use super::*;
 
-    fn read_back(contents: impl AsRef<[u8]>) -> Result<String, Unusable> {
+    fn read_back(contents: impl AsRef<[u8]>) -> Result<String, SecretFileError> {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&file, contents).unwrap();
         read(file.path())
@@ -91,10 +91,10 @@ mod tests {
         assert_eq!(read_back("x".repeat(65_536)).unwrap().len(), 65_536);
         assert!(matches!(
             read_back("x".repeat(65_537)),
-            Err(Unusable::TooLarge)
+            Err(SecretFileError::TooLarge)
         ));
         for contents in [&b"\xff\xfea\0"[..], b"a\0b\0", b"caf\xe9"] {
-            assert!(matches!(read_back(contents), Err(Unusable::NotText)));
+            assert!(matches!(read_back(contents), Err(SecretFileError::NotText)));
         }
     }
 }

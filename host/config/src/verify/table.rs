@@ -63,10 +63,10 @@ pub(super) fn read(draft: &mut Draft, format: Format, samples: &[Bytes]) -> Opti
             "let it have an `int`, a `long`, a `string` or a `uuid`",
         );
     }
-    let has_deletes = draft.field(&[], "deletes", !key.is_empty())?;
+    let has_deletes = draft.value_or(&[], "deletes", !key.is_empty())?;
     Some(TableConfig {
         has_deletes,
-        version: draft.field(&[], "version", None)?,
+        version: draft.value_or(&[], "version", None)?,
         types,
     })
 }

@@ -7,17 +7,16 @@ use std::path::{Path, PathBuf};
 use serde_json::{Map, Value as Json};
 
 use crate::catalog::Catalog;
-use crate::codes;
-use crate::node::Node;
+use crate::node::YamlNode;
 use crate::report::{ConfigError, Report};
-use crate::schema::Schema;
-use crate::{steps, yaml};
+use crate::schema::CompiledSchema;
+use crate::{codes, steps, yaml};
 
 /// The name of the option whose value is a YAML mapping of further options.
 const YAML: &str = "yaml";
 /// The paths of the mappings whose keys may contain dots, because they are folders or names of
 /// variables.
-const NAMED: [[&str; 2]; 2] = [["grant", "folders"], ["grant", "env"]];
+const MAPS_WITH_DOTTED_KEYS: [[&str; 2]; 2] = [["grant", "folders"], ["grant", "env"]];
 /// The mappings that describe a sink, as JSON Pointers.
 const SINKS: [&str; 2] = ["", "/dead_letter"];
 
@@ -95,7 +94,7 @@ impl Options {
             .and_then(|steps| yaml::parse(&steps.to_string(), &mut Vec::new()));
         let step_plugins = steps
             .iter()
-            .flat_map(Node::list)
+            .flat_map(YamlNode::list)
             .filter_map(steps::plugin_name)
             .map(str::to_owned)
             .collect();
@@ -123,7 +122,8 @@ impl Options {
     /// Converts each option below the JSON Pointer `root` to the interpretation that violates
     /// `schema` least.
     fn convert(&mut self, root: &str, schema: &Json) {
-        let (Ok(schema), Some(tree)) = (Schema::new(schema), self.tree.pointer_mut(root)) else {
+        let (Ok(schema), Some(tree)) = (CompiledSchema::new(schema), self.tree.pointer_mut(root))
+        else {
             return;
         };
         for (pointer, text) in &self.texts {
@@ -137,9 +137,9 @@ impl Options {
                 if let Some(slot) = tree.pointer_mut(pointer) {
                     *slot = candidate.clone();
                 }
-                schema.objections(tree, pointer)
+                schema.violation_score(tree, pointer)
             };
-            if let Some(best) = readings(text).min_by_key(&mut score)
+            if let Some(best) = interpretations(text).min_by_key(&mut score)
                 && let Some(slot) = tree.pointer_mut(pointer)
             {
                 *slot = best;
@@ -154,12 +154,12 @@ impl Options {
 
 /// The values that an option's text may stand for, the likeliest first: YAML in brackets, a string,
 /// a number or a boolean, and a comma-separated list.
-fn readings(text: &str) -> impl Iterator<Item = Json> {
+fn interpretations(text: &str) -> impl Iterator<Item = Json> {
     let scalar = |word: &str| {
         yaml::plain(word)
             .map(|value| {
-                Node {
-                    place: Default::default(),
+                YamlNode {
+                    location: Default::default(),
                     value,
                 }
                 .to_json()
@@ -189,9 +189,8 @@ fn readings(text: &str) -> impl Iterator<Item = Json> {
 
 fn parse(text: &str) -> Option<Json> {
     let mut errors = Vec::new();
-    yaml::parse(text, &mut errors)
-        .filter(|_| errors.is_empty())
-        .map(|node| node.to_json())
+    let node = yaml::parse(text, &mut errors)?;
+    errors.is_empty().then(|| node.to_json())
 }
 
 /// Splits an option's name into the keys that lead to it. Flink's options use `-` where Weir's own
@@ -204,7 +203,7 @@ fn path(option: &str) -> Vec<String> {
             Some((first, below)) if first == "dead_letter" => below,
             _ => path.as_slice(),
         };
-        let keeps_dots = NAMED.iter().any(|named| in_sink == named);
+        let keeps_dots = MAPS_WITH_DOTTED_KEYS.iter().any(|named| in_sink == named);
         let is_weir_key = in_sink.is_empty() || in_sink == ["grant"];
         let key = match text.split_once('.') {
             Some((key, after)) if !keeps_dots => {
@@ -230,7 +229,7 @@ fn refuse(option: &str, message: &str, help: &str) -> Report {
         code: codes::CONFIG_SYNTAX,
         message: message.to_owned(),
         help: help.to_owned(),
-        place: None,
+        location: None,
         path: option.to_owned(),
     };
     Report::new(Path::new("options"), "", vec![error])
