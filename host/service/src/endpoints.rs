@@ -1,32 +1,23 @@
 //! Builds a pipeline's source and plugin sinks from the configuration.
 
+mod plugin_sink;
+
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
-use async_trait::async_trait;
-use tokio::net::{TcpStream, lookup_host};
-use weir_config::StatePlace;
-use weir_config::hints::Hint as _;
-use weir_config::reach::Reach;
-use weir_config::{Config, LedgerConfig, PipelineConfig, SinkConfig};
-use weir_engine::{Grants, HostPort, Plugin, Probed, TableFacts};
+use weir_config::{Config, LedgerConfig, PipelineConfig, StatePlace};
+use weir_engine::Plugin;
 use weir_pipeline::clock::WallClock;
-use weir_pipeline::deferred::{DeferredSink, Folder, SetAside};
+use weir_pipeline::deferred::Folder;
 use weir_pipeline::host::Pipeline;
 use weir_pipeline::queue::QueueSource;
-use weir_pipeline::server::{Connections, Server};
-use weir_pipeline::settings::{DEAD_LETTER_SINK, RecordIds};
+use weir_pipeline::settings::RecordIds;
 use weir_pipeline::window::StateStore;
-use weir_pipeline::{Endpoints, Sink, dead_letters};
-use weir_protocol::{Lane, LedgerId, PipelineId, SinkId, SinkManifest};
-use weir_records::schema::Schema;
+use weir_pipeline::{Endpoints, Sink};
+use weir_protocol::{LedgerId, PipelineId, SinkId};
 use weir_records::source::{Source, SourceError};
-use weir_records::{
-    Arrival, Call, Committer, Format, Guarantee, Input, OpenRequest, PluginError, Profile, Sender,
-    Writer, codes,
-};
+use weir_records::{Guarantee, Input};
 use weir_sources::SourceState;
 use weir_steps::{Inputs, Steps};
 
@@ -35,7 +26,7 @@ use crate::servers;
 use crate::spool_folder::SpoolFolder;
 use crate::state_store::Stores;
 
-const CONNECT_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(10);
+pub use plugin_sink::PluginSink;
 
 /// The sink plugins that the config names, loaded, by the stem of their file.
 pub type Plugins = BTreeMap<String, Plugin>;
@@ -145,80 +136,6 @@ impl Configured {
             || steps.window.is_some()
             || self.queue.is_none() && self.config.source.kind().has_schemas()
     }
-
-    fn missing_order(&self) -> Option<String> {
-        let of_replay = self
-            .queue
-            .as_ref()
-            .map(|_| "a replayed record comes after later ones".to_owned());
-        of_replay.or_else(|| {
-            self.config
-                .source
-                .kind()
-                .missing_order(self.config.settings.lanes)
-        })
-    }
-
-    /// `None` if the plugin is missing, which a checked configuration rules out.
-    pub fn sink(&self, id: SinkId, config: &SinkConfig, inputs: &Inputs) -> Option<PluginSink> {
-        let takes_dead_letters = id.as_str() == DEAD_LETTER_SINK;
-        let takes_late = self
-            .config
-            .settings
-            .steps
-            .window
-            .as_ref()
-            .is_some_and(|window| window.late.as_ref() == Some(&id));
-        let input = if takes_late {
-            &inputs.window
-        } else {
-            &inputs.sinks
-        };
-        // One lane writes a window's rows, and a dead letter replaces no other.
-        let needs_order = !takes_dead_letters && self.config.settings.steps.window.is_none();
-        let server = servers::address(config, &self.plugins).map(|address| servers::at(&address));
-        let has_filled = Arc::<AtomicBool>::default();
-        let creates = config
-            .config_json
-            .parse::<serde_json::Value>()
-            .is_ok_and(|keys| keys.get("create") == Some(&true.into()));
-        let fixed_schema =
-            (takes_dead_letters && creates).then(|| Arc::new(dead_letters::schema()));
-        let plugin = self.plugins.get(&config.plugin)?.with_table(TableFacts {
-            declared: fixed_schema
-                .as_deref()
-                .cloned()
-                .unwrap_or_else(|| self.config.settings.steps.declared_for(&id)),
-            first_records: Vec::new(),
-            has_filled: has_filled.clone(),
-            wanted_connections: server.as_ref().map_or(0, |server| server.wanted()),
-        });
-        let plugin = match &fixed_schema {
-            Some(schema) => plugin.with_schemas(vec![schema.clone()]),
-            None if self.has_types() && !takes_dead_letters => plugin.with_schemas(Vec::new()),
-            None => plugin,
-        };
-        Some(PluginSink {
-            server,
-            fixed_schema,
-            has_filled,
-            epoch_locks: Default::default(),
-            pipeline: self.id.clone(),
-            id,
-            plugin,
-            config: config.clone(),
-            input: if takes_dead_letters {
-                dead_letters::input()
-            } else {
-                input.clone()
-            },
-            lanes: self.config.settings.all_lanes(),
-            takes_dead_letters,
-            missing_order: self.missing_order().filter(|_| needs_order),
-            is_replay: self.queue.is_some() && !takes_dead_letters,
-            has_warned: AtomicBool::new(false),
-        })
-    }
 }
 
 /// The other pipelines with one of its idempotent plugins, if either has steps.
@@ -321,311 +238,5 @@ impl Endpoints for Configured {
 
     fn wall_clock(&self) -> Arc<dyn WallClock> {
         Arc::new(SystemClock)
-    }
-}
-
-/// A plugin with the settings needed to open an instance.
-pub struct PluginSink {
-    pipeline: PipelineId,
-    pub id: SinkId,
-    plugin: Plugin,
-    config: SinkConfig,
-    input: Input,
-    lanes: u32,
-    takes_dead_letters: bool,
-    is_replay: bool,
-    missing_order: Option<String>,
-    /// Whether an instance was told of the missing order.
-    has_warned: AtomicBool,
-    has_filled: Arc<AtomicBool>,
-    fixed_schema: Option<Arc<Schema>>,
-    server: Option<Arc<Server>>,
-    epoch_locks: std::sync::Mutex<BTreeMap<Lane, Arc<tokio::sync::Mutex<()>>>>,
-}
-
-impl PluginSink {
-    /// Checks that the target would accept this sink's records. Writes nothing.
-    pub async fn probe(&self) -> Result<Profile, PluginError> {
-        Ok(self.plan(Vec::new(), Vec::new()).await?.profile)
-    }
-
-    /// The same, with the statements that records of these schemas would cause, and a trial of the
-    /// first records.
-    pub async fn plan(
-        &self,
-        next: Vec<Arc<Schema>>,
-        first_records: Vec<Vec<u8>>,
-    ) -> Result<Probed, PluginError> {
-        let plugin = if next.is_empty() {
-            self.plugin.clone()
-        } else {
-            self.plugin.with_schemas(next)
-        }
-        .with_first_records(first_records);
-        let mut request = self.writer_request(Lane(0));
-        // The first version of the contract promises names for CSV alone.
-        if request.input.format != Format::Csv && self.plugin.inspection().contract == "0.1.0" {
-            request.input.columns.clear();
-        }
-        plugin
-            .plan(&request, &self.config.grants, &self.config.limits)
-            .await
-    }
-
-    /// Gets the profile without any grants, so the plugin cannot reach its target. It fails if the
-    /// plugin tries.
-    pub(crate) async fn profile_offline(&self) -> Result<Profile, PluginError> {
-        self.profile_with(&Grants {
-            is_offline: true,
-            ..Grants::default()
-        })
-        .await
-    }
-
-    /// The same with its folders, which it may only read.
-    pub(crate) async fn open_without_network(&self) -> Result<Profile, PluginError> {
-        let mut grants = Grants {
-            http: Vec::new(),
-            tcp: Vec::new(),
-            is_offline: true,
-            ..self.config.grants.clone()
-        };
-        grants
-            .folders
-            .iter_mut()
-            .for_each(|folder| folder.write = false);
-        self.profile_with(&grants).await
-    }
-
-    async fn profile_with(&self, grants: &Grants) -> Result<Profile, PluginError> {
-        let committer = self
-            .plugin
-            .open_committer(&self.request(Lane(0)), grants, &self.config.limits)
-            .await?;
-        let profile = committer.profile().clone();
-        committer.close().await?;
-        Ok(profile)
-    }
-
-    /// The granted addresses that its config names. If its schema marks none, all of them, provided
-    /// that its target's name has one.
-    fn addresses(&self, target: &str) -> Vec<HostPort> {
-        let Grants { http, tcp, .. } = &self.config.grants;
-        let Some(reach) = Reach::of(&self.plugin) else {
-            let exact: Option<Vec<HostPort>> =
-                tcp.iter().map(weir_engine::TcpGrant::exact).collect();
-            let is_named = |address: &HostPort| {
-                ["//", "@", " "].iter().any(|before| {
-                    format!("@{target}").contains(&format!("{before}{}", address.host))
-                })
-            };
-            let all = exact
-                .map(|tcp| [tcp, http.clone()].concat())
-                .unwrap_or_default();
-            return if all.iter().any(is_named) {
-                all
-            } else {
-                Vec::new()
-            };
-        };
-        reach
-            .http_servers(&self.config.config_json.parse().unwrap_or_default())
-            .into_iter()
-            .filter(|address| http.contains(address))
-            .collect()
-    }
-
-    async fn admit_open(&self) -> Connections {
-        self.server.as_ref()?.admit_call().await
-    }
-
-    /// Only the first instance learns of a missing order, so that the sink warns once.
-    fn writer_request(&self, lane: Lane) -> OpenRequest {
-        let mut request = self.request(lane);
-        request.arrival.unordered = self
-            .missing_order
-            .clone()
-            .filter(|_| !self.has_warned.swap(true, Ordering::Relaxed));
-        request
-    }
-
-    fn request(&self, lane: Lane) -> OpenRequest {
-        OpenRequest {
-            pipeline: self.pipeline.clone(),
-            sink: self.id.clone(),
-            lane,
-            // A repair can use a lane that the pipeline no longer has.
-            lanes: self.lanes.max(lane.0.saturating_add(1)),
-            input: self.input.clone(),
-            config_json: self.config.config_json.clone(),
-            arrival: Arrival {
-                replay: self.is_replay,
-                ..Arrival::default()
-            },
-        }
-    }
-}
-
-#[async_trait]
-impl Sink for PluginSink {
-    fn id(&self) -> &SinkId {
-        &self.id
-    }
-
-    fn takes_dead_letters(&self) -> bool {
-        self.takes_dead_letters
-    }
-
-    fn written_format(&self) -> &str {
-        self.plugin.description().written_format()
-    }
-
-    fn shows_at_once(&self) -> bool {
-        self.plugin.description().guarantee == Guarantee::AtLeastOnce
-    }
-
-    fn is_idempotent(&self) -> bool {
-        self.plugin.description().guarantee == Guarantee::Idempotent
-    }
-
-    fn fixed_schema(&self) -> Option<Arc<Schema>> {
-        self.fixed_schema.clone()
-    }
-
-    fn exports_timer(&self) -> bool {
-        self.plugin.exports_timer()
-    }
-
-    fn epoch_lock(&self, lane: Lane) -> Option<Arc<tokio::sync::Mutex<()>>> {
-        let mut locks = self
-            .epoch_locks
-            .lock()
-            .unwrap_or_else(std::sync::PoisonError::into_inner);
-        self.plugin
-            .needs_ordered_epochs()
-            .then(|| locks.entry(lane).or_default().clone())
-    }
-
-    fn deferred(self: Arc<Self>) -> Option<Arc<dyn DeferredSink>> {
-        if self.plugin.is_deferred() {
-            Some(self)
-        } else {
-            None
-        }
-    }
-
-    fn server(&self) -> Option<Arc<Server>> {
-        self.server.clone()
-    }
-
-    fn note_filled(&self) {
-        self.has_filled.store(true, Ordering::Relaxed);
-    }
-
-    fn manifest(&self, profile: &Profile) -> SinkManifest {
-        SinkManifest {
-            dead_letters: self.takes_dead_letters,
-            ..weir_config::sink_manifest(&self.id, &self.plugin, &self.config, profile)
-        }
-    }
-
-    async fn open_writer(&self, lane: Lane) -> Result<Writer, PluginError> {
-        let _connection = self.admit_open().await;
-        self.plugin
-            .open_writer(
-                &self.writer_request(lane),
-                &self.config.grants,
-                &self.config.limits,
-            )
-            .await
-    }
-
-    async fn try_address(&self, target: &str) -> Result<(), PluginError> {
-        let mut failure = None;
-        for address in self.addresses(target) {
-            match tokio::time::timeout(CONNECT_TIMEOUT, connect(&address))
-                .await
-                .unwrap_or_else(|late| Err(late.into()))
-            {
-                Ok(()) => return Ok(()),
-                Err(error) => failure = Some(format!("{address} cannot be reached: {error}")),
-            }
-        }
-        failure.map_or(Ok(()), |message| {
-            Err(PluginError::new(
-                self.plugin.name(),
-                Call::Open,
-                codes::PLUGIN_UNAVAILABLE,
-                message,
-            ))
-        })
-    }
-
-    async fn open_committer(&self) -> Result<Committer, PluginError> {
-        let _connection = self.admit_open().await;
-        let committer = self
-            .plugin
-            .open_committer(
-                &self.request(Lane(0)),
-                &self.config.grants,
-                &self.config.limits,
-            )
-            .await?;
-        if let Some(server) = &self.server {
-            server.spares(
-                committer
-                    .profile()
-                    .table
-                    .connections
-                    .unwrap_or(u16::MAX.into()),
-            );
-        }
-        Ok(committer)
-    }
-}
-
-#[async_trait]
-impl DeferredSink for PluginSink {
-    fn plugin_name(&self) -> &str {
-        self.plugin.name()
-    }
-
-    fn open_request(&self, lane: Lane) -> OpenRequest {
-        self.request(lane)
-    }
-
-    async fn reach(&self) -> Result<(), PluginError> {
-        self.probe().await.map(drop)
-    }
-
-    fn set_aside(&self) -> Option<SetAside> {
-        let config = self.config.set_aside.as_ref()?;
-        Some(SetAside {
-            folder: Arc::new(SpoolFolder::at(&config.folder)),
-            at_most: config.at_most,
-        })
-    }
-
-    async fn open_sender(&self) -> Result<Sender, PluginError> {
-        self.plugin
-            .open_sender(
-                &self.writer_request(Lane(0)),
-                &self.config.grants,
-                &self.config.limits,
-            )
-            .await
-    }
-}
-
-/// Tries all addresses of the name at once, because one may never answer.
-async fn connect(HostPort { host, port }: &HostPort) -> std::io::Result<()> {
-    let attempts: Vec<_> = lookup_host((host.as_str(), *port))
-        .await?
-        .map(|address| Box::pin(TcpStream::connect(address)))
-        .collect();
-    if attempts.is_empty() {
-        Ok(())
-    } else {
-        futures_util::future::select_ok(attempts).await.map(drop)
     }
 }
