@@ -1,10 +1,15 @@
-//! The admin server: a status page, health, metrics and a small HTTP API. It has no authentication.
+//! The admin server: a status page, health, metrics and a small HTTP API. The server has no
+//! authentication.
 //!
-//! Modules in reading order: [`health`], `metrics`, `page` (the status page), `chart` and `rates`
-//! (its throughput figures).
+//! | module | task |
+//! | --- | --- |
+//! | `health` | decides whether the host needs an operator |
+//! | `metrics` | writes the metrics in OpenMetrics format |
+//! | `page`, `chart` | render the status page and its charts |
+//! | `rates` | samples throughput and lag for the charts |
 
 mod chart;
-pub mod health;
+mod health;
 mod metrics;
 mod page;
 mod rates;
@@ -25,20 +30,20 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::time::Instant;
 use weir_pipeline::checkpoint::{CheckpointError, Checkpoints};
+use weir_pipeline::codes::INTERNAL;
 use weir_pipeline::progress::{PipelineProgress, Progress};
 use weir_protocol::{Code, PipelineId};
 
-use crate::clock;
-use crate::codes;
 use crate::exit::Exit;
 use crate::supervisor::RunError;
+use crate::{clock, codes};
 
 /// The timeout of a checkpoint request that sets none.
-pub const DEFAULT_CHECKPOINT_TIMEOUT: Duration = Duration::from_secs(60);
-/// The longest timeout that a request may set.
-pub const MAX_CHECKPOINT_TIMEOUT: Duration = Duration::from_secs(3600);
+const DEFAULT_CHECKPOINT_TIMEOUT: Duration = Duration::from_secs(60);
+/// The longest timeout that a checkpoint request may set.
+const MAX_CHECKPOINT_TIMEOUT: Duration = Duration::from_secs(3600);
 
-/// The error codes of the API.
+/// The error codes with which the API can refuse or fail a checkpoint request.
 pub const CODES: &[Code] = &[
     codes::USAGE_UNKNOWN_PIPELINE,
     codes::CHECKPOINT_NOT_MADE,
@@ -46,7 +51,7 @@ pub const CODES: &[Code] = &[
     codes::ADMIN_BAD_REQUEST,
 ];
 
-/// The exit code of a command that receives this error.
+/// The exit code of a command that receives the error `code` from the API.
 pub fn exit(code: Code) -> Exit {
     if code == codes::USAGE_UNKNOWN_PIPELINE || code == codes::ADMIN_BAD_REQUEST {
         Exit::Usage
@@ -55,6 +60,7 @@ pub fn exit(code: Code) -> Exit {
     }
 }
 
+/// The URL path to which a client posts a request for a checkpoint of `pipeline`.
 pub fn checkpoint_path(pipeline: &PipelineId) -> String {
     format!("/api/v1/pipelines/{pipeline}/checkpoint")
 }
@@ -73,7 +79,8 @@ struct Host {
     remedies: Remedies,
 }
 
-/// Listens. Called once the configuration is checked, and before anything else is opened.
+/// Binds the admin server's address. Call this after the configuration is checked and before
+/// anything else is opened.
 pub async fn listen(address: SocketAddr) -> Result<TcpListener, RunError> {
     let failed = |error: std::io::Error| RunError {
         code: codes::ADMIN_CANNOT_LISTEN,
@@ -89,7 +96,7 @@ pub async fn listen(address: SocketAddr) -> Result<TcpListener, RunError> {
     Ok(listener)
 }
 
-/// Serves until it is aborted.
+/// Serves admin requests on `listener` until the task is aborted.
 pub async fn serve(
     listener: TcpListener,
     progress: watch::Receiver<Progress>,
@@ -117,7 +124,8 @@ pub async fn serve(
     }
 }
 
-/// Any message or name in an answer may quote the configuration.
+/// Masks known passwords in a response, because any message or name in it may quote the
+/// configuration.
 async fn without_passwords(response: Response) -> Response {
     let (mut head, body) = response.into_parts();
     let body = axum::body::to_bytes(body, usize::MAX)
@@ -133,8 +141,9 @@ async fn without_passwords(response: Response) -> Response {
 }
 
 async fn status_page(State(host): State<Arc<Host>>, RawQuery(query): RawQuery) -> Response {
-    // Copies, so that no pipeline waits while the page is rendered.
-    let (progress, rates) = (host.progress.borrow().clone(), host.rates.borrow().clone());
+    // The progress is copied, so that no pipeline waits for its lock while the page is rendered.
+    let progress = host.progress.borrow().clone();
+    let rates = host.rates.borrow().clone();
     let page = page::Page {
         progress,
         rates,
@@ -162,7 +171,7 @@ async fn metrics(State(host): State<Arc<Host>>) -> Response {
         Ok(text) => ([(header::CONTENT_TYPE, metrics::CONTENT_TYPE)], text).into_response(),
         Err(error) => failure(
             StatusCode::INTERNAL_SERVER_ERROR,
-            codes::INTERNAL,
+            INTERNAL,
             &error.to_string(),
         ),
     }
@@ -175,7 +184,7 @@ struct Shown<'a> {
     progress: &'a PipelineProgress,
     /// The age of the oldest prepared transaction, in milliseconds.
     oldest_ms: Option<u64>,
-    /// The least time until a target may forget one, in milliseconds.
+    /// The shortest time until a target may forget a prepared transaction, in milliseconds.
     left_ms: Option<u64>,
 }
 
@@ -214,6 +223,8 @@ struct CheckpointQuery {
     timeout: Option<String>,
 }
 
+/// Handles a checkpoint request. Responds when the targets have committed the checkpoint, or when
+/// the timeout has passed.
 async fn checkpoint(
     State(host): State<Arc<Host>>,
     Path(pipeline): Path<String>,
@@ -286,6 +297,7 @@ async fn checkpoint(
     }
 }
 
+/// Reads the timeout from the query of a checkpoint request. The error is a message for the client.
 fn timeout(query: Result<Query<CheckpointQuery>, QueryRejection>) -> Result<Duration, String> {
     let Query(query) = query.map_err(|error| error.body_text())?;
     let Some(text) = query.timeout else {
@@ -302,6 +314,7 @@ fn timeout(query: Result<Query<CheckpointQuery>, QueryRejection>) -> Result<Dura
     Ok(timeout)
 }
 
+/// An error response, with the code and the message as JSON.
 fn failure(status: StatusCode, code: Code, message: &str) -> Response {
     json_response(status, &json!({ "code": code, "message": message }))
 }

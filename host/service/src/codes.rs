@@ -1,9 +1,5 @@
 //! The error codes of the admin server and the Flink worker. `weir explain CODE` prints the page of
-//! each.
-
-pub use weir_config::codes::{
-    CONFIG_BAD_VALUE, CONFIG_EXPIRY_BUDGET, CONFIG_GRANT_MISSING, INTERNAL,
-};
+//! each code.
 
 weir_protocol::codes! {
     USAGE_UNKNOWN_PIPELINE = "usage-unknown-pipeline", User, Never, "The configuration or the ledger has no such pipeline.";

@@ -1,5 +1,14 @@
 //! The checks of `weir check` that call the sinks. With `--connect`, they also probe every target
-//! and look for unsettled transactions in the ledger. They write nothing.
+//! and look for unsettled transactions in the ledger. No check writes anything.
+//!
+//! | module | task |
+//! | --- | --- |
+//! | [`configs`] | lets each sink validate its own config, offline |
+//! | `changes`, `labels` | warn about change streams, and about targets that forget labels |
+//! | `pipeline` | checks one pipeline against its live source and targets |
+//! | `keys`, `schemas` | find the fields and the schemas of the records that a run would read next |
+//! | `trial` | tries those records against the steps and the sinks |
+//! | `interval`, `connections` | warn about too many small files, and about too many connections |
 
 mod changes;
 pub mod configs;
@@ -26,7 +35,7 @@ use crate::endpoints::{Configured, Plugins, pipelines};
 use crate::{ledger, sample};
 use pipeline::check_pipeline;
 
-/// The results of the checks.
+/// The problems, warnings and other results that the checks have collected.
 #[derive(Debug, Default)]
 pub struct Findings {
     /// The errors. Any of them fails the check.
@@ -35,19 +44,29 @@ pub struct Findings {
     pub notes: Vec<String>,
     /// The profiles of the targets that answered.
     pub profiles: BTreeMap<(PipelineId, SinkId), Profile>,
-    /// What their writers would run for the next records.
+    /// For each target that answered, the statements that its writer would run for the next
+    /// records.
     pub statements: BTreeMap<(PipelineId, SinkId), Vec<String>>,
 }
 
 /// A problem that would stop a pipeline or break its guarantee.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct Problem {
-    /// The affected pipeline, or `None` for all.
+    /// The affected pipeline, or `None` if the problem affects all pipelines.
     pub pipeline: Option<PipelineId>,
-    /// `weir explain <code>` describes it.
+    /// The error code, which `weir explain CODE` describes.
     pub code: Code,
     /// The problem and its fix.
     pub message: String,
+}
+
+impl Findings {
+    /// Adds each warning as a note that names its pipeline.
+    fn warn(&mut self, id: &PipelineId, warnings: impl IntoIterator<Item = String>) {
+        for warning in warnings {
+            self.notes.push(format!("pipeline {id}: {warning}"));
+        }
+    }
 }
 
 impl Problem {
@@ -60,36 +79,28 @@ impl Problem {
     }
 }
 
-/// Asks each sink for the lifetime of its prepared transactions. The sinks get no grants, so they
-/// cannot reach their targets. [`connect`] checks those that cannot answer offline.
+/// Runs the checks that need no network, and asks each sink for the lifetime of its prepared
+/// transactions. The sinks get no grants, so they cannot reach their targets. [`connect`] checks
+/// the sinks that cannot answer offline.
 pub async fn stay_offline(config: &Config, plugins: &Plugins) -> Findings {
-    let (mut found, mut labels) = (Findings::default(), labels::Labels::default());
+    let mut found = Findings::default();
+    let mut labels = labels::Labels::default();
     for (id, pipeline) in &config.pipelines {
         let source = pipeline.source.kind();
         let problem = |message| Problem {
             pipeline: Some(id.clone()),
-            code: crate::codes::CONFIG_BAD_VALUE,
+            code: weir_config::codes::CONFIG_BAD_VALUE,
             message,
         };
         found.problems.extend(source.too_much().map(problem));
-        let of_window = pipeline
-            .settings
-            .steps
-            .window
-            .iter()
-            .flat_map(|window| window.warnings.clone());
-        let of_bucket = state_bucket(pipeline)
-            .into_iter()
-            .flat_map(|place| place.bucket().warnings());
-        let warnings = source
-            .warnings()
-            .into_iter()
-            .chain(of_window)
-            .chain(of_bucket)
-            .chain(changes::warnings(pipeline, plugins));
-        found
-            .notes
-            .extend(warnings.map(|warning| format!("pipeline {id}: {warning}")));
+        found.warn(id, source.warnings());
+        if let Some(window) = &pipeline.settings.steps.window {
+            found.warn(id, window.warnings.clone());
+        }
+        if let Some(place) = state_bucket(pipeline) {
+            found.warn(id, place.bucket().warnings());
+        }
+        found.warn(id, changes::warnings(pipeline, plugins));
         let ends = Configured::new(id, pipeline, config, plugins);
         let inputs = match pipeline.settings.steps.inputs(&source.input()).await {
             Ok(inputs) => inputs,
@@ -114,30 +125,20 @@ pub async fn stay_offline(config: &Config, plugins: &Plugins) -> Findings {
                     found.problems.extend(check_budget(
                         id,
                         &pipeline.settings,
-                        (&sink, sink_config),
+                        &sink,
+                        sink_config,
                         &profile,
                     ));
-                    let kept = profile.labels_kept.filter(|_| {
-                        plugins
-                            .get(&sink_config.plugin)
-                            .is_some_and(|plugin| plugin.is_deferred())
-                    });
-                    let warning = kept.and_then(|kept| {
-                        budget::keys_too_short(
-                            &pipeline.settings,
-                            &sink,
-                            kept,
-                            sink_config.limits.call,
-                        )
-                    });
-                    found
-                        .notes
-                        .extend(warning.map(|warning| format!("pipeline {id}: {warning}")));
-                    labels.add(
-                        plugins.get(&sink_config.plugin),
-                        &profile,
-                        &pipeline.settings,
-                    );
+                    let plugin = plugins.get(&sink_config.plugin);
+                    if plugin.is_some_and(|plugin| plugin.is_deferred())
+                        && let Some(kept) = profile.labels_kept
+                    {
+                        let call_limit = sink_config.limits.call;
+                        let warning =
+                            budget::keys_too_short(&pipeline.settings, &sink, kept, call_limit);
+                        found.warn(id, warning);
+                    }
+                    labels.add(plugin, &profile, &pipeline.settings);
                 }
                 Err(error) => {
                     tracing::debug!(pipeline = %id, %sink, %error, "cannot get the lifetime of prepared transactions offline")
@@ -150,7 +151,7 @@ pub async fn stay_offline(config: &Config, plugins: &Plugins) -> Findings {
 }
 
 /// Opens and closes a committer of each sink of a pipeline, and returns the first failure. A target
-/// that is merely unavailable is none.
+/// that is merely unavailable does not count as a failure.
 pub async fn try_sinks(ends: &Configured) -> Result<(), Stop> {
     let inputs = ends
         .config
@@ -163,20 +164,18 @@ pub async fn try_sinks(ends: &Configured) -> Result<(), Stop> {
         .config
         .all_sinks()
         .filter_map(|(id, config)| ends.sink(id, config, &inputs));
-    let tried =
-        sinks.map(
-            async |sink| match async { sink.open_committer().await?.close().await }.await {
-                Err(error) if error.fault() != Fault::Target => {
-                    Err(Stop::from_plugin(&sink.id, error))
-                }
-                _ => Ok(()),
-            },
-        );
+    let tried = sinks.map(async |sink| {
+        let opened_and_closed = async { sink.open_committer().await?.close().await };
+        match opened_and_closed.await {
+            Err(error) if error.fault() != Fault::Target => Err(Stop::from_plugin(&sink.id, error)),
+            _ => Ok(()),
+        }
+    });
     join_all(tried).await.into_iter().collect()
 }
 
-/// Connects to everything that a configuration names. With `plans`, it looks further for new
-/// columns.
+/// Runs all checks, and connects to everything that a configuration names. With `plans`, the search
+/// for new columns reads beyond the first batch of each split.
 pub async fn connect(config: &Config, plugins: &Plugins, plans: bool) -> Findings {
     let mut found = stay_offline(config, plugins).await;
     let mut finished = BTreeMap::new();
@@ -188,11 +187,7 @@ pub async fn connect(config: &Config, plugins: &Plugins, plans: bool) -> Finding
         }
     };
     for (id, pipeline) in &config.pipelines {
-        found.notes.extend(
-            interval::warnings(pipeline, plugins)
-                .iter()
-                .map(|warning| format!("pipeline {id}: {warning}")),
-        );
+        found.warn(id, interval::warnings(pipeline, plugins));
         probe_state_bucket(id, pipeline, &mut found).await;
         let finished = finished.remove(id).unwrap_or_default();
         check_pipeline(
@@ -218,12 +213,15 @@ fn state_bucket(pipeline: &PipelineConfig) -> Option<&StateBucket> {
     }
 }
 
-/// The look at the ledger reaches a bucket only if there is state already, and only lists it.
+/// Checks access to the bucket for a window's state, unless a problem with it is already reported.
+/// `read_ledger` is not enough: it reaches the bucket only if there is state already, and only
+/// lists it.
 async fn probe_state_bucket(id: &PipelineId, pipeline: &PipelineConfig, found: &mut Findings) {
     let is_reported = found.problems.iter().any(|problem| {
         problem.code == codes::STATE_FOLDER && problem.pipeline.as_ref() == Some(id)
     });
-    if let Some(place) = state_bucket(pipeline).filter(|_| !is_reported)
+    if !is_reported
+        && let Some(place) = state_bucket(pipeline)
         && let Err(error) = crate::state_store::probe_bucket(place).await
     {
         let message = format!(
@@ -238,7 +236,9 @@ async fn probe_state_bucket(id: &PipelineId, pipeline: &PipelineConfig, found: &
     }
 }
 
-/// Reads the facts of the configured pipelines, and checks the pipelines that only the ledger has.
+/// Returns the ledger's facts about the configured pipelines, and puts their finished splits into
+/// `finished`. Also checks the state stores, and the pipelines that are in the ledger but not in
+/// the configuration.
 async fn read_ledger(
     config: &Config,
     plugins: &Plugins,
@@ -310,7 +310,8 @@ async fn read_ledger(
 fn check_budget(
     id: &PipelineId,
     settings: &Settings,
-    (sink, config): (&SinkId, &SinkConfig),
+    sink: &SinkId,
+    config: &SinkConfig,
     profile: &Profile,
 ) -> Option<Problem> {
     let message = budget::too_short(

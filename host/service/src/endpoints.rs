@@ -28,13 +28,15 @@ use crate::state_store::Stores;
 
 pub use plugin_sink::PluginSink;
 
-/// The sink plugins that the config names, loaded, by the stem of their file.
+/// The loaded sink plugins that the configuration names, keyed by the stem of their file name.
 pub type Plugins = BTreeMap<String, Plugin>;
 
-/// The state of each pipeline's source. It holds open files, which may have been deleted since.
+/// The state of each pipeline's source, which outlives a reload. The state holds open files, which
+/// may have been deleted since they were opened.
 pub type SourceStates = BTreeMap<PipelineId, SourceState>;
 
-/// Every pipeline of a configuration. Nothing is opened. Missing states are added.
+/// Builds every pipeline of a configuration, without opening anything. A pipeline that has no entry
+/// in `states` gets a new one.
 pub fn pipelines(
     config: &Config,
     plugins: &Plugins,
@@ -62,37 +64,42 @@ pub fn pipelines(
     config.pipelines.iter().map(pipeline).collect()
 }
 
-/// The source and sinks of one pipeline.
+/// One configured pipeline, from which its source, sinks and stores can be opened.
 #[derive(Clone)]
 pub struct Configured {
+    /// The name under which the ledger knows the pipeline.
     pub id: PipelineId,
+    /// The pipeline's checked configuration.
     pub config: PipelineConfig,
-    /// Relative paths start here.
+    /// The folder against which relative paths in the configuration are resolved.
     pub folder: PathBuf,
+    /// The loaded plugins of all sinks in the configuration.
     pub plugins: Plugins,
     source_state: SourceState,
     stores: Stores,
     /// Whether hosts on other machines can use the ledger.
     is_shared: bool,
-    /// It takes the place of the source.
+    /// In a replay of dead letters, the queue that replaces the configured source.
     queue: Option<QueueSource>,
-    /// See [`Endpoints::rivals`].
+    /// The other pipelines whose record ids may conflict with this pipeline's in an idempotent
+    /// sink.
     rivals: Vec<PipelineId>,
 }
 
 impl Configured {
+    /// Describes the pipeline `id` of `config`, with a fresh source state. Nothing is opened.
     pub fn new(
         id: &PipelineId,
         pipeline: &PipelineConfig,
         config: &Config,
         plugins: &Plugins,
     ) -> Self {
-        let (folder, source_state) = (config.folder.clone(), SourceState::default());
-        let (stores, is_shared) = (
-            Stores::default(),
-            matches!(config.ledger, LedgerConfig::Postgres { .. }),
-        );
-        let (rivals, plugins) = (rivals(id, pipeline, config, plugins), plugins.clone());
+        let folder = config.folder.clone();
+        let source_state = SourceState::default();
+        let stores = Stores::default();
+        let is_shared = matches!(config.ledger, LedgerConfig::Postgres { .. });
+        let rivals = rivals(id, pipeline, config, plugins);
+        let plugins = plugins.clone();
         Self {
             id: id.clone(),
             config: pipeline.clone(),
@@ -106,7 +113,8 @@ impl Configured {
         }
     }
 
-    /// See [`Endpoints::for_queue`].
+    /// Derives the pipeline that replays a queue of dead letters into the queue's sink, with one
+    /// lane and no steps. Returns `None` if that sink is no longer configured.
     pub fn replaying(&self, source: QueueSource) -> Option<Self> {
         let mut config = self.config.clone();
         config.sinks.retain(|id, _| *id == source.queue.sink);
@@ -114,13 +122,11 @@ impl Configured {
             return None;
         }
         let types = config.settings.steps.declared_for(&source.queue.sink);
-        (config.settings.lanes, config.settings.steps) = (
-            1,
-            Steps {
-                types,
-                ..Steps::default()
-            },
-        );
+        config.settings.lanes = 1;
+        config.settings.steps = Steps {
+            types,
+            ..Steps::default()
+        };
         Some(Self {
             id: source.queue.id.clone(),
             config,
@@ -129,16 +135,19 @@ impl Configured {
         })
     }
 
-    /// Whether its records can have types. Dead letters do not keep their own.
+    /// Whether the pipeline's records can have types. Replayed dead letters have lost the schema
+    /// that their source gave them.
     pub(crate) fn has_types(&self) -> bool {
         let steps = &self.config.settings.steps;
         steps.types.id() != 0
             || steps.window.is_some()
-            || self.queue.is_none() && self.config.source.kind().has_schemas()
+            || (self.queue.is_none() && self.config.source.kind().has_schemas())
     }
 }
 
-/// The other pipelines with one of its idempotent plugins, if either has steps.
+/// Finds the other pipelines whose record ids may conflict with those of `pipeline`. Two pipelines
+/// may conflict if they use the same idempotent plugin and either has steps, unless the other one
+/// puts its name into its ids.
 fn rivals(
     id: &PipelineId,
     pipeline: &PipelineConfig,
@@ -205,7 +214,8 @@ impl Endpoints for Configured {
     }
 
     fn state_store(&self, ledger: LedgerId) -> Arc<dyn StateStore> {
-        // Only a pipeline with a window uses the store, and it always has a place.
+        // The default is never used: only a pipeline with a window uses the store, and such a
+        // pipeline always has a `state`.
         self.stores.open(
             self.config
                 .state

@@ -2,6 +2,7 @@
 //! `weir check --connect`. The records form one epoch, so none is late, and then every window
 //! closes.
 
+use weir_pipeline::codes::INTERNAL;
 use weir_protocol::SplitId;
 use weir_records::source::{EventTimes, SourceError};
 use weir_records::step::Passed;
@@ -9,28 +10,28 @@ use weir_records::{BatchBuilder, Column, Input, Rejection};
 use weir_steps::window::{Adder, Groups};
 use weir_steps::{Steps, WindowStep};
 
-use crate::codes;
-
 /// A record's value; `None` is a null record.
 pub type Record = Option<Vec<u8>>;
 
-/// The result of the steps.
+/// What a pipeline's steps made of some records.
 pub struct Evaluation {
-    /// Each input record, through the steps before the window.
+    /// The trace of each input record through the steps before the window.
     pub records: Vec<Trace>,
-    /// Each row, through the steps after the window; `None` without a window.
+    /// The trace of each window row through the steps after the window, or `None` without a window.
     pub rows: Option<Vec<Trace>>,
     /// The format that the sinks get.
     pub format: Input,
-    /// One for each field that a step reads and that no record has.
+    /// A warning for each field that a step reads and that no record has.
     pub(crate) warnings: Vec<String>,
 }
 
 /// One record, and the records that it became.
 pub struct Trace {
+    /// The record before the steps.
     pub input: Record,
+    /// The records after the steps. The list is empty if the input was filtered out or rejected.
     pub output: Vec<Record>,
-    /// The reason for each dead letter that it would cause.
+    /// The reason for each dead letter that the input record would cause.
     pub rejected: Vec<String>,
 }
 
@@ -51,6 +52,8 @@ impl Evaluation {
     }
 }
 
+/// Passes `records`, which have the format `input`, through `steps`. Fails if a step cannot be
+/// opened or fails as a whole.
 pub async fn evaluate(
     steps: &Steps,
     input: &Input,
@@ -73,7 +76,8 @@ pub async fn evaluate(
     };
     let mut adder = Adder::new(step.window.clone(), before.output(), before.reads_times())?;
     let (closed, rejected) = add_and_close(step, &mut adder, &passed.values, times.as_ref())?;
-    let (mut after, mut rows) = (step.open_after().await?, Vec::new());
+    let mut after = step.open_after().await?;
+    let mut rows = Vec::new();
     for closed in closed {
         rows.extend(traces(&closed, &after.apply(&closed).await?.0, &[]));
     }
@@ -91,7 +95,8 @@ pub async fn evaluate(
     })
 }
 
-/// Returns the rows, and the records that the window cannot read.
+/// Aggregates the records and closes all windows. Returns the windows' rows, and the records that
+/// the window step rejected.
 fn add_and_close(
     step: &WindowStep,
     adder: &mut Adder,
@@ -99,9 +104,12 @@ fn add_and_close(
     times: Option<&EventTimes>,
 ) -> Result<(Vec<Column>, Vec<Rejection>), SourceError> {
     let split = SplitId::try_from("sample".to_owned())
-        .map_err(|error| SourceError::stop(codes::INTERNAL, error.to_string()))?;
-    let (mut batch, mut groups) = (BatchBuilder::default(), Groups::default());
-    records.values().for_each(|value| batch.push(value, None));
+        .map_err(|error| SourceError::stop(INTERNAL, error.to_string()))?;
+    let mut batch = BatchBuilder::default();
+    let mut groups = Groups::default();
+    for value in records.values() {
+        batch.push(value, None);
+    }
     let added = adder.add(
         &mut groups,
         &batch.finish(split, 0),
@@ -111,7 +119,8 @@ fn add_and_close(
     Ok((groups.close(&step.window, i64::MAX).rows, added.rejected))
 }
 
-/// `by_window` counts in the output of `passed`.
+/// Pairs each input record with its outputs and rejections. The indexes in `by_window`, the
+/// window's rejections, refer to the output records of `passed`.
 fn traces(input: &Column, passed: &Passed, by_window: &[Rejection]) -> Vec<Trace> {
     let mut traces: Vec<_> = input
         .values()

@@ -29,7 +29,7 @@ pub enum Exit {
 }
 
 impl Exit {
-    /// All of them, ascending.
+    /// All exit codes, in ascending order.
     pub const ALL: &'static [Exit] = &[
         Self::Done,
         Self::Internal,

@@ -24,7 +24,7 @@ pub async fn open(config: &LedgerConfig) -> Result<Arc<dyn Ledger>, LedgerError>
     Ok(ledger)
 }
 
-/// Opens the ledger for writing. `None` if it does not exist.
+/// Opens the ledger for writing. Returns `None` if the ledger does not exist.
 pub async fn open_existing(config: &LedgerConfig) -> Result<Option<Arc<dyn Ledger>>, LedgerError> {
     Ok(match config {
         LedgerConfig::Sqlite { path } if !path.exists() => None,
@@ -36,7 +36,7 @@ pub async fn open_existing(config: &LedgerConfig) -> Result<Option<Arc<dyn Ledge
     })
 }
 
-/// Opens the ledger read-only, even while a host runs. `None` if it does not exist.
+/// Opens the ledger read-only, even while a host runs. Returns `None` if the ledger does not exist.
 pub async fn open_reader(
     config: &LedgerConfig,
 ) -> Result<Option<Box<dyn LedgerReader>>, LedgerError> {

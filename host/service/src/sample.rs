@@ -1,4 +1,5 @@
-//! Reads the first records of a source, without a ledger.
+//! Reads a few records of a source without running its pipeline, for commands that preview or check
+//! them.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -16,6 +17,7 @@ use crate::evaluate::Record;
 
 /// How long a source may take to report its format, and again to give its records.
 pub const TIME_LIMIT: Duration = Duration::from_secs(10);
+/// The host's largest batch, which is the limit for each read of a sample.
 pub(crate) const LIMITS: BatchLimits = BatchLimits {
     bytes: MAX_BATCH_BYTES,
     record_bytes: MAX_RECORD_BYTES,
@@ -25,7 +27,8 @@ pub(crate) const LIMITS: BatchLimits = BatchLimits {
 /// The pause before splits that had no records are read again.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// The source's format, if it reports one in time. A followed CSV source waits for its first file.
+/// Prepares a source and returns its format, or `None` after [`TIME_LIMIT`]. That happens while a
+/// followed CSV source waits for its first file.
 pub async fn prepare(source: &mut dyn Source) -> Result<Option<Input>, SourceError> {
     tokio::time::timeout(TIME_LIMIT, source.prepare())
         .await
@@ -33,15 +36,18 @@ pub async fn prepare(source: &mut dyn Source) -> Result<Option<Input>, SourceErr
         .transpose()
 }
 
-/// Where a run would go on.
+/// The splits and positions at which the next run would continue reading.
 pub struct Unread {
     /// The splits that may have records, in reading order.
     pub splits: Vec<SplitId>,
+    /// The position at which reading continues in each split. A split without one is read from its
+    /// start.
     pub positions: Positions,
 }
 
 impl Unread {
-    /// The source must be prepared. `decided` are its own positions, without those of steps.
+    /// Discovers what a prepared source has left to read. `decided` holds the source's own
+    /// positions, without the part that steps add.
     pub async fn of(source: &mut dyn Source, decided: &Positions) -> Result<Self, SourceError> {
         source.recall(decided, None);
         let splits = source.discover(decided).await?;
@@ -63,7 +69,7 @@ pub fn decided(facts: Option<&PipelineFacts>) -> Positions {
         .unwrap_or_default()
 }
 
-/// The same for the splits in the ledger's table of finished ones.
+/// The source's own positions of all splits that the ledger lists as finished.
 pub async fn finished(
     ledger: &dyn LedgerReader,
     pipeline: &PipelineId,
@@ -78,9 +84,9 @@ pub async fn finished(
     }
 }
 
-/// How much to read.
+/// How many records a sample should have, and whether to wait for them.
 pub struct Wanted {
-    /// From the number that is enough to the most.
+    /// Reading stops once the sample has the range's start, and never exceeds its end.
     pub records: RangeInclusive<usize>,
     /// Whether to wait for splits that have no records yet.
     pub waits: bool,
@@ -103,8 +109,8 @@ impl Sample {
         Ok(sample)
     }
 
-    /// The next records of a split that ends. It is empty at the end, after which `reader` is
-    /// `None`.
+    /// Reads the next batch of a bounded split. At the end of the split, the sample is empty and
+    /// `reader` is set to `None`.
     pub async fn next(reader: &mut Option<Box<dyn SplitReader>>) -> Result<Self, SourceError> {
         while let Some(open) = reader {
             match open.read(&LIMITS).await? {
@@ -139,11 +145,11 @@ impl Sample {
         let mut idle = Vec::new();
         for split in source.discover(&Positions::new()).await? {
             let reader = source.open(&split, source.beginnings().get(&split)).await?;
-            idle.extend(
-                self.read_split(reader, wanted)
-                    .await?
-                    .filter(|_| wanted.waits),
-            );
+            if let Some(reader) = self.read_split(reader, wanted).await?
+                && wanted.waits
+            {
+                idle.push(reader);
+            }
             if self.0.len() >= *wanted.records.start() {
                 return Ok(());
             }
@@ -161,7 +167,8 @@ impl Sample {
         Ok(())
     }
 
-    /// Gives the reader back if it may have wanted records later.
+    /// Adds records of one split to the sample. Returns the reader if the split is idle and the
+    /// sample still needs records.
     async fn read_split(
         &mut self,
         mut reader: Box<dyn SplitReader>,

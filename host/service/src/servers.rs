@@ -8,17 +8,19 @@ use weir_pipeline::server::Server;
 
 use crate::endpoints::Plugins;
 
-/// A lane has two writers and a committer.
+/// The connections that one lane can hold: one for each of its two writers, and one for a
+/// committer.
 const CONNECTIONS_PER_LANE: u32 = 3;
 
-/// The addresses that a sink for a table may reach.
+/// Identifies the database server of a table sink by its granted TCP addresses. Returns `None` for
+/// any other sink.
 pub(crate) fn address(sink: &SinkConfig, plugins: &Plugins) -> Option<String> {
     let addresses: Vec<_> = sink.grants.tcp.iter().map(ToString::to_string).collect();
     (!addresses.is_empty() && plugins.get(&sink.plugin)?.knows_tables())
         .then(|| addresses.join(", "))
 }
 
-/// The connections for each address.
+/// The number of connections that all sinks together could hold, for each server address.
 pub(crate) fn wanted(config: &Config, plugins: &Plugins) -> BTreeMap<String, u32> {
     let mut wanted = BTreeMap::new();
     for pipeline in config.pipelines.values() {
@@ -33,7 +35,8 @@ pub(crate) fn wanted(config: &Config, plugins: &Plugins) -> BTreeMap<String, u32
     wanted
 }
 
-/// The process has one for each address, so that a pipeline shares it with those of a reload.
+/// The process-wide `Server` for an address. Pipelines from before and after a reload therefore
+/// share one count of connections.
 pub(crate) fn at(address: &str) -> Arc<Server> {
     static ALL: Mutex<BTreeMap<String, Arc<Server>>> = Mutex::new(BTreeMap::new());
     let mut all = ALL.lock().unwrap_or_else(PoisonError::into_inner);

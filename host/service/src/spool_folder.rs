@@ -1,4 +1,5 @@
-//! Keeps the spools and the refused parts of deferred sinks in folders like a window's.
+//! Keeps the spools and the refused parts of deferred sinks in local folders, with the layout of a
+//! window's state folder.
 
 use std::fs::{self, File};
 use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
@@ -14,15 +15,17 @@ use weir_protocol::{LedgerId, PipelineId};
 
 use crate::state_store::folder::{StateFolder, if_found, sync};
 
+/// A folder for spools or for refused parts.
 pub(crate) struct SpoolFolder(StateFolder);
 
 impl SpoolFolder {
-    /// A pipeline's folder below `root`, which is absolute. Its first spool creates it.
+    /// A pipeline's spool folder below the absolute path `root`. The folder is created with its
+    /// first spool.
     pub(crate) fn of_pipeline(root: &Path, ledger: LedgerId, pipeline: &PipelineId) -> Self {
         Self(StateFolder::new(root, ledger, pipeline))
     }
 
-    /// A folder that the user has made.
+    /// A folder that the user has created, such as the one for refused parts.
     pub(crate) fn at(path: &Path) -> Self {
         Self(StateFolder::at(path.to_owned()))
     }
@@ -35,7 +38,8 @@ impl Folder for SpoolFolder {
     }
 
     async fn create(&self, name: &str) -> io::Result<Box<dyn NewFile>> {
-        let (folder, path) = (self.0.clone(), self.0.file(name));
+        let folder = self.0.clone();
+        let path = self.0.file(name);
         let file = spawn_blocking(move || folder.create_folder().and_then(|()| File::create(path)))
             .await??;
         Ok(Box::new(Writing {
@@ -54,7 +58,7 @@ impl Folder for SpoolFolder {
 
     async fn overwrite(&self, name: &str, contents: Bytes) -> io::Result<()> {
         let path = self.0.file(name);
-        // After a truncation, ext4 would write the file to the disk at once.
+        // The file is not truncated, because ext4 would then flush it to the disk at once.
         spawn_blocking(move || {
             File::options()
                 .write(true)
@@ -67,11 +71,9 @@ impl Folder for SpoolFolder {
     }
 
     async fn publish(&self, name: &str, contents: Bytes) -> io::Result<()> {
-        let (hidden, path, folder) = (
-            self.0.file(&format!(".{name}.tmp")),
-            self.0.file(name),
-            self.0.path.clone(),
-        );
+        let hidden = self.0.file(&format!(".{name}.tmp"));
+        let path = self.0.file(name);
+        let folder = self.0.path.clone();
         spawn_blocking(move || {
             write_and_rename(&hidden, &path, &contents).and_then(|()| sync(&folder))
         })
@@ -107,7 +109,8 @@ impl NewFile for Writing {
     }
 
     async fn sync(&mut self) -> io::Result<()> {
-        let (file, folder) = (self.file.clone(), self.folder.clone());
+        let file = self.file.clone();
+        let folder = self.folder.clone();
         spawn_blocking(move || file.sync_all().and_then(|()| sync(&folder))).await?
     }
 }

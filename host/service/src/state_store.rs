@@ -1,4 +1,5 @@
-//! The places that can keep the files of a window.
+//! The stores that can keep the state files of a window: a `folder`, a table of a PostgreSQL
+//! `ledger`, or an `s3` bucket.
 
 pub(crate) mod folder;
 mod ledger;
@@ -15,12 +16,13 @@ use ledger::{Connection, LedgerStore};
 use s3::BucketStore;
 pub(crate) use s3::probe_bucket;
 
-/// Opens the stores of one ledger's pipelines. Its clones share a connection to that ledger.
+/// Opens the state stores of one ledger's pipelines. All clones of this value share one connection
+/// to that ledger.
 #[derive(Clone, Default)]
 pub struct Stores(Arc<OnceLock<Arc<Connection>>>);
 
 impl Stores {
-    /// Nothing is read or created yet.
+    /// Returns the state store of `pipeline` at `place`. Nothing is read or created yet.
     pub fn open(
         &self,
         place: &StatePlace,

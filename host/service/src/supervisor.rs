@@ -26,7 +26,7 @@ pub use weir_pipeline::host::Outcome;
 pub struct RunOptions {
     /// The configured pipelines. A reload sends them again.
     pub pipelines: watch::Receiver<Pipelines>,
-    /// Those to run; empty means all.
+    /// The names of the pipelines to run. An empty list means all pipelines.
     pub only: Vec<PipelineId>,
     /// Receives the pipelines' progress.
     pub progress: watch::Sender<Progress>,
@@ -40,11 +40,11 @@ pub struct RunOptions {
 #[derive(Debug, thiserror::Error)]
 #[error("{message}")]
 pub struct RunError {
-    /// `weir explain <code>` describes it.
+    /// The error code, which `weir explain CODE` describes.
     pub code: Code,
     /// The problem and its fix.
     pub message: String,
-    /// How the process ends.
+    /// The exit code with which the process should end.
     pub exit: Exit,
 }
 
@@ -109,8 +109,8 @@ fn raise_file_limit() {
     }
 }
 
-/// Opens the ledger. With `Wait::StandBy`, retries until PostgreSQL answers. `None` if a stop
-/// request arrives first.
+/// Opens the ledger. With `Wait::StandBy`, retries until PostgreSQL answers, and returns `None` if
+/// a stop request arrives first.
 async fn open_ledger(
     config: &LedgerConfig,
     wait: Wait,
@@ -160,6 +160,7 @@ pub async fn take_lease_alone(
     }
 }
 
+/// Identifies this process as a holder of the ledger's lease.
 fn this_host(lease_period: Duration) -> Result<Holder, RunError> {
     let lease_ms = u64::try_from(lease_period.as_millis()).unwrap_or(u64::MAX);
     Holder::this_process()

@@ -1,8 +1,8 @@
-//! Numbers, times and sizes as people read them.
+//! Formats numbers, durations and sizes for people.
 
 use std::time::Duration;
 
-/// A number with an underscore between each three digits.
+/// Formats a number with an underscore between groups of three digits, such as `1_000`.
 pub fn grouped(number: u64) -> String {
     let digits = number.to_string();
     let mut out = String::new();
@@ -24,7 +24,7 @@ pub fn counted(number: u64, noun: &str) -> String {
     )
 }
 
-/// A time in whole seconds.
+/// Formats a duration in whole seconds, such as `1m 5s`.
 pub fn time(time: Duration) -> String {
     humantime::format_duration(Duration::from_secs(time.as_secs())).to_string()
 }
@@ -34,7 +34,7 @@ pub fn ago(age: Duration) -> String {
     format!("{} ago", time(age))
 }
 
-/// A number of bytes with a unit.
+/// Formats a number of bytes with a binary unit, such as `1.5 MiB`.
 pub fn size(bytes: u64) -> String {
     bytesize::ByteSize::b(bytes).display().iec().to_string()
 }

@@ -6,7 +6,8 @@ use weir_steps::window::format_time;
 
 use crate::units::{counted, size};
 
-/// The lines of the explanation. Backticks mark commands.
+/// Describes a window's watermark, its size, and when its next rows come, as lines of text.
+/// Backticks mark commands.
 pub fn explain(pipeline: &PipelineId, window: &WindowProgress) -> Vec<String> {
     let time = window
         .time_ms

@@ -1,10 +1,19 @@
-//! The sink contract over a pipe, for a caller that keeps the decisions itself.
-//! docs/design/0021-worker-protocol.md specifies the frames.
+//! Serves the sink contract over a pipe, for the Flink connector. A worker has no ledger: its
+//! caller decides what to commit and abort. docs/design/0021-worker-protocol.md specifies the
+//! frames.
 //!
-//! In reading order: `requests` reads frames, with `fields` and `batch`. This file holds the open
-//! sink. `writing` fills transactions with the records that `prepare` lets through, each in an
-//! `output`. `sink` commits and aborts, and `sending` stands in for a deferred sink. `answers`
-//! writes frames, and `error` words failures.
+//! The protocol calls a worker's sinks its *parts*. Part 0 is the main sink, and part 1 is the
+//! optional dead-letter sink.
+//!
+//! | module | task |
+//! | --- | --- |
+//! | [`requests`], `fields`, `batch` | read and check the caller's frames |
+//! | `writing` | fills the transactions of an epoch, and writes dead letters |
+//! | `prepare` | decodes a batch, applies the steps, and cuts the result to the sink's limits |
+//! | `output` | drives the writer instance of one sink |
+//! | `sink` | opens the instances of one sink, and commits and aborts its transactions |
+//! | `sending` | presents a deferred sink as a writer and a committer |
+//! | [`answers`], `error` | encode the worker's frames and errors |
 
 pub mod answers;
 mod batch;
@@ -29,45 +38,44 @@ use requests::{Open, Request};
 use sink::WorkerSink;
 use writing::Writing;
 
-/// An open sink, with its dead-letter sink.
+/// An open worker: one sink, and optionally its dead-letter sink.
 pub struct Worker {
+    /// The main sink, followed by the dead-letter sink if there is one.
     parts: Vec<WorkerSink>,
-    /// `None` in a committer.
+    /// The writer instances and their open transactions, or `None` if the worker is a committer.
     writing: Option<Writing>,
 }
 
 impl Worker {
-    /// Opens the instances of the role, and answers `OPEN`.
+    /// Opens the plugin instances for the role that `open` asks for. Returns the worker and the
+    /// answer to the `OPEN` frame.
     pub async fn open(
         open: &Open,
         config: WorkerConfig,
         plugins: &Plugins,
     ) -> Result<(Self, Answer), WorkerError> {
         let part = |sink: &weir_protocol::SinkId, config: &SinkConfig, input| {
-            let (pipeline, config_json) = (open.pipeline.clone(), config.config_json.clone());
-            WorkerSink::new(
-                OpenRequest {
-                    pipeline,
-                    sink: sink.clone(),
-                    lane: open.lane,
-                    lanes: open.lanes,
-                    input,
-                    config_json,
-                    arrival: Arrival::default(),
-                },
-                config,
-                plugins,
-            )
+            let pipeline = open.pipeline.clone();
+            let config_json = config.config_json.clone();
+            let request = OpenRequest {
+                pipeline,
+                sink: sink.clone(),
+                lane: open.lane,
+                lanes: open.lanes,
+                input,
+                config_json,
+                arrival: Arrival::default(),
+            };
+            WorkerSink::new(request, config, plugins)
         };
         let [sink, of_letters] = &open.sinks;
         let mut first = part(sink, &config.sink, config.inputs.sinks.clone())?;
         first.request.arrival.updates = config.updates;
-        if config.steps.types.id() != 0
-            || config
-                .source
-                .as_ref()
-                .is_some_and(|(source, _)| source.converts())
-        {
+        let source_has_types = config
+            .source
+            .as_ref()
+            .is_some_and(|(source, _)| source.converts());
+        if config.steps.types.id() != 0 || source_has_types {
             let facts = weir_engine::TableFacts {
                 declared: config.steps.types.clone(),
                 ..Default::default()
@@ -125,7 +133,8 @@ impl Worker {
             .ok_or_else(|| WorkerError::protocol("a committer does not write"))
     }
 
-    /// A restored checkpoint can hold dead letters for a sink that the job no longer has.
+    /// The sink with the part number `index`. That sink can be missing, because a restored
+    /// checkpoint can hold dead letters for a sink that the job no longer has.
     fn part(&mut self, index: usize) -> Result<&mut WorkerSink, WorkerError> {
         self.parts.get_mut(index).ok_or_else(|| {
             let message = "a transaction of dead letters is not settled, and the options have no \

@@ -1,4 +1,4 @@
-//! A small line chart of the last minutes, as SVG.
+//! Draws a small SVG line chart of the last five minutes, for the status page.
 
 use maud::{Markup, html};
 
@@ -6,7 +6,8 @@ use super::rates::HISTORY;
 
 const HEIGHT: f64 = 40.0;
 
-/// `values` has one for each second, newest first. The axis begins at zero.
+/// Draws `values`, which holds one value per second, newest first. The vertical axis begins at
+/// zero. `show` formats the peak for the caption.
 pub(super) fn chart(title: &str, values: &[f64], show: impl Fn(f64) -> String) -> Markup {
     let peak = values.iter().copied().fold(0.0, f64::max);
     let point = |(age, value): (usize, &f64)| {

@@ -4,25 +4,27 @@ use std::time::Duration;
 
 use serde::Serialize;
 use tokio::time::Instant;
-use weir_pipeline::progress::{Blocked, PipelineState, Progress};
+use weir_pipeline::progress::{Blocked, PipelineProgress, PipelineState, Progress};
 use weir_protocol::PipelineId;
+use weir_records::source::BlockCause;
 
-/// Why a host is not healthy.
+/// A condition that `/health` reports. Transient conditions leave the host healthy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Reason {
+pub(super) struct Reason {
     /// The category, for alert rules.
-    pub reason: Kind,
+    pub(super) reason: Kind,
     /// The affected pipeline, or `None` for the whole host.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub pipeline: Option<PipelineId>,
+    pub(super) pipeline: Option<PipelineId>,
     /// A description for operators.
-    pub message: String,
+    pub(super) message: String,
 }
 
-/// Kinds of reasons. Waiting for a restart counts only once data is at risk.
+/// The categories of conditions that `/health` reports. A pipeline that waits for a restart makes
+/// the host unhealthy only once data is at risk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Kind {
+pub(super) enum Kind {
     /// A pipeline stopped with an error that an operator must fix.
     PipelineStopped,
     /// A target may soon forget a transaction that is decided: no more than a quarter of its
@@ -30,9 +32,10 @@ pub enum Kind {
     ExpiryNear,
     /// A sink's timer keeps failing, so committed records may stay hidden.
     TimerFailing,
-    /// A split has been blocked for so long that it is unlikely to go on by itself.
+    /// A split has been blocked for at least `STUCK_AFTER`, so it is unlikely to continue by
+    /// itself.
     SplitStuck,
-    /// A target has refused decided records for long.
+    /// A target has refused decided records for at least `STUCK_AFTER`.
     StillRefused,
     /// Most of the newest records have become dead letters, or were set aside.
     MostlyRefused,
@@ -44,14 +47,14 @@ pub enum Kind {
     /// A pipeline has been waiting for a target. No data is at risk yet, so the host counts as
     /// healthy.
     Stalled,
-    /// A split's records wait for a broker or a producer. That often passes, so the host counts as
-    /// healthy.
+    /// A split's records wait for a broker or a producer. That is often temporary, so the host
+    /// counts as healthy.
     SplitBlocked,
 }
 
 impl Kind {
-    /// Whether the host can continue without an operator.
-    pub fn is_passing(self) -> bool {
+    /// Whether a condition of this kind usually ends without an operator.
+    pub(super) fn is_passing(self) -> bool {
         matches!(self, Self::Refused | Self::Stalled | Self::SplitBlocked)
     }
 }
@@ -64,12 +67,12 @@ const TIMER_FAILING_AFTER: Duration = Duration::from_secs(10);
 const STUCK_AFTER: Duration = Duration::from_secs(300);
 
 /// Whether the host can continue without an operator.
-pub fn is_healthy(reasons: &[Reason]) -> bool {
+pub(super) fn is_healthy(reasons: &[Reason]) -> bool {
     reasons.iter().all(|reason| reason.reason.is_passing())
 }
 
-/// All current reasons.
-pub fn reasons(progress: &Progress, now: Instant) -> Vec<Reason> {
+/// Lists the current conditions of the host and of all its pipelines.
+pub(super) fn reasons(progress: &Progress, now: Instant) -> Vec<Reason> {
     let mut reasons = Vec::new();
     if let Some(holder) = &progress.standing_by {
         let message = format!("this host stands by: {holder} holds the ledger's lease");
@@ -80,96 +83,102 @@ pub fn reasons(progress: &Progress, now: Instant) -> Vec<Reason> {
         });
     }
     for (id, pipeline) in &progress.pipelines {
-        let about = |reason, message| Reason {
+        add_pipeline_reasons(id, pipeline, now, &mut reasons);
+    }
+    reasons
+}
+
+/// Appends the conditions of one pipeline, the worst first.
+fn add_pipeline_reasons(
+    id: &PipelineId,
+    pipeline: &PipelineProgress,
+    now: Instant,
+    reasons: &mut Vec<Reason>,
+) {
+    let mut add = |reason, message| {
+        reasons.push(Reason {
             reason,
             pipeline: Some(id.clone()),
             message,
-        };
-        if pipeline.state == PipelineState::Stopped {
-            let note = pipeline.note.clone().unwrap_or_default();
-            reasons.push(about(Kind::PipelineStopped, note));
-        }
-        if let Some(prepared) = pipeline
-            .prepared
-            .filter(|prepared| prepared.near_expiry(now))
-        {
-            let seconds = |time: std::time::Duration| time.as_secs();
-            let left = prepared.left(now).map(seconds).unwrap_or_default();
-            let age = seconds(prepared.age(now));
-            let message = format!(
-                "a transaction that was decided {age} s ago is not visible, and its target may \
-                 forget it in {left} s"
-            );
-            reasons.push(about(Kind::ExpiryNear, message));
-        }
-        reasons.extend(
-            pipeline
-                .mostly_refused(id)
-                .map(|message| about(Kind::MostlyRefused, message)),
+        });
+    };
+    if pipeline.state == PipelineState::Stopped {
+        add(
+            Kind::PipelineStopped,
+            pipeline.note.clone().unwrap_or_default(),
         );
-        for (since, error) in pipeline.refusals.values() {
-            let lasts = now.saturating_duration_since(*since) >= STUCK_AFTER;
-            reasons.push(about(
-                if lasts {
-                    Kind::StillRefused
-                } else {
-                    Kind::Refused
-                },
-                error.clone(),
-            ));
-        }
-        for (since, error) in pipeline.failing_timers.values() {
-            if now.saturating_duration_since(*since) >= TIMER_FAILING_AFTER {
-                reasons.push(about(Kind::TimerFailing, error.clone()));
-            }
-        }
-        let mut blocked: Vec<_> = pipeline.blocked.iter().collect();
-        blocked.sort_by_key(|blocked| blocked.since);
-        for Blocked {
-            message,
-            since,
-            cause,
-            ..
-        } in blocked
-        {
-            // A pipeline that has ended no longer looks at its source. A table may stay empty for
-            // ever.
-            let is_stuck = *cause != weir_records::source::BlockCause::NoTopic
-                && pipeline.state != PipelineState::Done
-                && now.saturating_duration_since(*since) >= STUCK_AFTER;
-            reasons.push(about(
-                if is_stuck {
-                    Kind::SplitStuck
-                } else {
-                    Kind::SplitBlocked
-                },
-                message.clone(),
-            ));
-        }
-        let has_stalled = match pipeline.state {
-            PipelineState::Stalled => pipeline
-                .prepared
-                .is_some_and(|prepared| prepared.age(now) >= STALLED_AFTER),
-            PipelineState::BackingOff => pipeline
-                .restarting_since
-                .is_some_and(|since| now.saturating_duration_since(since) >= STALLED_AFTER),
-            _ => false,
+    }
+    if let Some(prepared) = pipeline.prepared
+        && prepared.near_expiry(now)
+    {
+        let left = prepared.left(now).unwrap_or_default().as_secs();
+        let age = prepared.age(now).as_secs();
+        let message = format!(
+            "a transaction that was decided {age} s ago is not visible, and its target may forget \
+             it in {left} s"
+        );
+        add(Kind::ExpiryNear, message);
+    }
+    if let Some(message) = pipeline.mostly_refused(id) {
+        add(Kind::MostlyRefused, message);
+    }
+    for (since, error) in pipeline.refusals.values() {
+        let kind = if now.saturating_duration_since(*since) >= STUCK_AFTER {
+            Kind::StillRefused
+        } else {
+            Kind::Refused
         };
-        if has_stalled {
-            let note = pipeline.note.clone().unwrap_or_else(|| {
-                "a target has not committed a decided transaction yet".to_owned()
-            });
-            reasons.push(about(Kind::Stalled, note));
+        add(kind, error.clone());
+    }
+    for (since, error) in pipeline.failing_timers.values() {
+        if now.saturating_duration_since(*since) >= TIMER_FAILING_AFTER {
+            add(Kind::TimerFailing, error.clone());
         }
     }
-    reasons
+    let mut blocked_splits: Vec<_> = pipeline.blocked.iter().collect();
+    blocked_splits.sort_by_key(|blocked| blocked.since);
+    for blocked in blocked_splits {
+        let kind = if is_stuck(blocked, pipeline, now) {
+            Kind::SplitStuck
+        } else {
+            Kind::SplitBlocked
+        };
+        add(kind, blocked.message.clone());
+    }
+    if has_stalled(pipeline, now) {
+        let note = pipeline
+            .note
+            .clone()
+            .unwrap_or_else(|| "a target has not committed a decided transaction yet".to_owned());
+        add(Kind::Stalled, note);
+    }
+}
+
+/// Whether a blocked split needs an operator. A missing topic does not count, because its table may
+/// stay empty forever. Neither does a split of a finished pipeline, which no longer polls its
+/// source.
+fn is_stuck(blocked: &Blocked, pipeline: &PipelineProgress, now: Instant) -> bool {
+    blocked.cause != BlockCause::NoTopic
+        && pipeline.state != PipelineState::Done
+        && now.saturating_duration_since(blocked.since) >= STUCK_AFTER
+}
+
+/// Whether a pipeline has been waiting for a commit, or restarting, for at least `STALLED_AFTER`.
+fn has_stalled(pipeline: &PipelineProgress, now: Instant) -> bool {
+    match pipeline.state {
+        PipelineState::Stalled => pipeline
+            .prepared
+            .is_some_and(|prepared| prepared.age(now) >= STALLED_AFTER),
+        PipelineState::BackingOff => pipeline
+            .restarting_since
+            .is_some_and(|since| now.saturating_duration_since(since) >= STALLED_AFTER),
+        _ => false,
+    }
 }
 
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
-
-    use weir_pipeline::progress::PipelineProgress;
 
     use super::*;
 

@@ -19,6 +19,7 @@ type Labels = Vec<(&'static str, String)>;
 type Count = Gauge<u64, AtomicU64>;
 type Seconds = Gauge<f64, AtomicU64>;
 
+/// Renders all metrics from the current progress. Each request builds a new registry.
 pub(super) fn text(progress: &Progress, now: Instant) -> Result<String, fmt::Error> {
     let mut registry = Registry::with_prefix("weir");
     let build: Family<Labels, Gauge> = Family::default();
@@ -35,6 +36,7 @@ pub(super) fn text(progress: &Progress, now: Instant) -> Result<String, fmt::Err
     );
     counters(&mut registry, progress);
     gauges(&mut registry, progress);
+    states(&mut registry, progress);
     ages(&mut registry, progress, now);
     sinks(registry.sub_registry_with_prefix("sink"), progress, now);
     parts(registry.sub_registry_with_prefix("sink"), progress);
@@ -44,6 +46,7 @@ pub(super) fn text(progress: &Progress, now: Instant) -> Result<String, fmt::Err
     Ok(text)
 }
 
+/// Each pipeline's progress, with the metric label that names the pipeline.
 fn labels(progress: &Progress) -> impl Iterator<Item = (Labels, &PipelineProgress)> {
     progress
         .pipelines
@@ -124,18 +127,17 @@ fn gauges(registry: &mut Registry, progress: &Progress) {
         "Bytes of files that the source has not read yet",
         |pipeline| pipeline.unread_bytes,
     );
+}
+
+/// Registers the gauges that carry a state in their labels: blocked splits, and pipeline states.
+fn states(registry: &mut Registry, progress: &Progress) {
     let blocked: Family<Labels, Gauge> = Family::default();
     for (labels, pipeline) in labels(progress) {
         for Blocked { split, cause, .. } in &pipeline.blocked {
-            blocked
-                .get_or_create(
-                    &[
-                        labels.clone(),
-                        vec![("split", split.clone()), ("cause", cause.name().to_owned())],
-                    ]
-                    .concat(),
-                )
-                .set(1);
+            let mut labels = labels.clone();
+            labels.push(("split", split.clone()));
+            labels.push(("cause", cause.name().to_owned()));
+            blocked.get_or_create(&labels).set(1);
         }
     }
     registry.register(
@@ -160,6 +162,7 @@ fn gauges(registry: &mut Registry, progress: &Progress) {
     );
 }
 
+/// Registers the ages of the oldest transactions, and the time until a target may forget one.
 fn ages(registry: &mut Registry, progress: &Progress, now: Instant) {
     let [open, oldest, left]: [Family<Labels, Seconds>; 3] = Default::default();
     for (labels, pipeline) in labels(progress) {
@@ -261,6 +264,7 @@ fn sinks(registry: &mut Registry, progress: &Progress, now: Instant) {
     );
 }
 
+/// Registers the counters of sent and set-aside parts, which only deferred sinks have.
 fn parts(registry: &mut Registry, progress: &Progress) {
     let mut add = |name: &str, help: &str, value: fn(PartCounts) -> u64| {
         let family: Family<Labels, Counter> = Family::default();
@@ -360,7 +364,8 @@ mod tests {
 
     #[test]
     fn a_blocked_split_is_named_at_once_and_makes_the_host_unhealthy_after_five_minutes() {
-        let (since, message) = (crate::clock::now(), "orders/1 has no leader".to_owned());
+        let since = crate::clock::now();
+        let message = "orders/1 has no leader".to_owned();
         let blocked = vec![Blocked {
             split: "orders/1".to_owned(),
             cause: BlockCause::Unavailable,

@@ -28,11 +28,12 @@ pub(super) const HEADERS: [(HeaderName, &str); 3] = [
 const REFRESH_SECONDS: u32 = 3;
 /// The page lists transactions that have waited this long. Most commit within milliseconds.
 const LIST_AFTER_SECONDS: u64 = 2;
-/// A pipeline that runs on after an error stays marked for this long, which is more than the pause
-/// between two retries.
+/// A pipeline that keeps running after an error is shown as troubled for this long. The time is
+/// longer than the pause between two retries.
 const RECENT_SECONDS: u64 = 60;
 const UNKNOWN: &str = "–";
 
+/// Everything that the status page shows, copied at the time of the request.
 pub(super) struct Page {
     pub(super) progress: Progress,
     pub(super) rates: Rates,
@@ -43,7 +44,8 @@ pub(super) struct Page {
     pub(super) remedies: Remedies,
 }
 
-/// The page lists pipelines in this order.
+/// How urgently a pipeline needs attention. The page lists pipelines in the order of these
+/// variants.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Severity {
     Failed,
@@ -113,6 +115,7 @@ impl Page {
         }
     }
 
+    /// All pipelines with their severities, the worst first.
     fn by_severity(&self) -> Vec<(Severity, &PipelineId, &PipelineProgress)> {
         // The first reason of a pipeline is its worst.
         let reasons = health::reasons(&self.progress, self.now).into_iter().rev();
@@ -142,14 +145,13 @@ impl Page {
         all
     }
 
-    fn pipeline(&self, severity: Severity, id: &PipelineId, pipeline: &PipelineProgress) -> Markup {
-        let (rates, lags): (Vec<_>, Vec<_>) = self
-            .rates
-            .get(id)
-            .into_iter()
-            .flatten()
-            .map(|sample| (sample.rate, sample.lag as f64))
-            .unzip();
+    /// The key figures of a pipeline, by their captions. `rate` is its current records per second.
+    /// A figure is `None` if it is unknown.
+    fn figures(
+        &self,
+        pipeline: &PipelineProgress,
+        rate: Option<f64>,
+    ) -> [(&'static str, Option<String>); 8] {
         let of_records = pipeline
             .sinks
             .iter()
@@ -168,17 +170,7 @@ impl Page {
             .lag
             .map(|records| format!("{} records", number(records)))
             .or(pipeline.unread_bytes.map(size));
-        let refused = pipeline
-            .refusals
-            .values()
-            .map(|(since, _)| *since)
-            .min()
-            .filter(|_| pipeline.state != PipelineState::Stopped);
-        let state = refused.map_or_else(
-            || pipeline.state.to_string(),
-            |since| format!("refused for {}", time(self.now - since)),
-        );
-        let figures = [
+        [
             (
                 "Delivered",
                 of_records
@@ -187,7 +179,7 @@ impl Page {
                     .map(number),
             ),
             ("Waiting", Some(number(waiting) + &age)),
-            ("Records/s", rates.first().copied().map(per_second)),
+            ("Records/s", rate.map(per_second)),
             ("Records read", Some(number(pipeline.records))),
             ("Lag", lag),
             ("Newest epoch", Some(number(pipeline.decided))),
@@ -196,7 +188,23 @@ impl Page {
                 "Open letters",
                 Some(number(pipeline.open_letters.unwrap_or(0))),
             ),
-        ];
+        ]
+    }
+
+    /// Renders the section of one pipeline.
+    fn pipeline(&self, severity: Severity, id: &PipelineId, pipeline: &PipelineProgress) -> Markup {
+        let samples = self.rates.get(id).into_iter().flatten();
+        let (rates, lags): (Vec<_>, Vec<_>) = samples
+            .map(|sample| (sample.rate, sample.lag as f64))
+            .unzip();
+        let refused_since = pipeline.refusals.values().map(|(since, _)| *since).min();
+        let state = match refused_since {
+            Some(since) if pipeline.state != PipelineState::Stopped => {
+                format!("refused for {}", time(self.now - since))
+            }
+            _ => pipeline.state.to_string(),
+        };
+        let figures = self.figures(pipeline, rates.first().copied());
         html! {
             section .(severity.class()) {
                 div { h2 { (id) } p .state { (state) } }
@@ -228,6 +236,8 @@ impl Page {
         }
     }
 
+    /// Renders a transaction that waits for its commit, unless it is younger than
+    /// `LIST_AFTER_SECONDS`.
     fn transaction(
         &self,
         Waiting {
@@ -251,6 +261,7 @@ impl Page {
         }
     }
 
+    /// Renders the pipeline's last error with its remedy, if there is one.
     fn error(&self, pipeline: &PipelineProgress) -> Markup {
         html! {
             @if let (Some(message), Some((code, when))) = (&pipeline.note, pipeline.last_error) {
@@ -268,6 +279,7 @@ impl Page {
     }
 }
 
+/// The records that reached a sink's target: the committed ones, minus those that were set aside.
 fn delivered(sink: &SinkProgress) -> u64 {
     sink.committed
         .saturating_sub(sink.parts.map_or(0, |parts| parts.records_set_aside))

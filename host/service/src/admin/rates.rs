@@ -1,5 +1,5 @@
-//! Measures how many records each pipeline reads in a second, and keeps that and its lag for some
-//! minutes.
+//! Samples each pipeline's throughput and lag once a second, and keeps five minutes of samples for
+//! the status page.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -14,21 +14,21 @@ const SAMPLE_EVERY: Duration = Duration::from_secs(1);
 /// A rate is the mean over this many samples.
 const WINDOW: usize = 10;
 
-/// How many samples are kept.
+/// The number of samples that are kept for each pipeline.
 pub(super) const HISTORY: usize = 300;
 
-/// The newest sample comes first.
+/// The recent samples of each pipeline, newest first.
 pub(super) type Rates = BTreeMap<PipelineId, VecDeque<Sample>>;
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Sample {
-    /// Records a second.
+    /// Records read per second.
     pub(super) rate: f64,
-    /// In records or bytes, as the source counts.
+    /// The source's lag, in records if the source reports them, and otherwise in unread bytes.
     pub(super) lag: u64,
 }
 
-/// Samples until the returned receiver is dropped.
+/// Starts a task that samples `progress` until the returned receiver is dropped.
 pub(super) fn measure(progress: watch::Receiver<Progress>) -> watch::Receiver<Rates> {
     let (rates, receiver) = watch::channel(Rates::new());
     tokio::spawn(async move {
@@ -55,18 +55,14 @@ pub(super) fn measure(progress: watch::Receiver<Progress>) -> watch::Receiver<Ra
                         .and_then(|pipeline| pipeline.lag.or(pipeline.unread_bytes))
                         .unwrap_or(0)
                 };
-                let new: Vec<_> = read
-                    .iter()
-                    .map(|(id, records)| {
-                        (
-                            id,
-                            Sample {
-                                rate: rate(id, *records),
-                                lag: lag(id),
-                            },
-                        )
-                    })
-                    .collect();
+                let mut new = Vec::new();
+                for (id, records) in &read {
+                    let sample = Sample {
+                        rate: rate(id, *records),
+                        lag: lag(id),
+                    };
+                    new.push((id, sample));
+                }
                 rates.send_modify(|all| {
                     all.retain(|id, _| read.contains_key(id));
                     for (id, sample) in new {

@@ -1,4 +1,5 @@
-//! Warnings about a pipeline whose source gives changes. `config/changes.rs` has the errors.
+//! Warns about steps and sinks that may mishandle a change stream. Mistakes that are errors are
+//! found by `weir-config`.
 
 use serde_json::Value;
 use weir_config::{PipelineConfig, has_key};
@@ -30,26 +31,20 @@ pub(super) fn warnings(pipeline: &PipelineConfig, plugins: &Plugins) -> Vec<Stri
             continue;
         };
         let config: Value = serde_json::from_str(&sink.config_json).unwrap_or_default();
-        let ignores_version = has_key(plugin, "version")
-            && config.get("deleted").is_some_and(Value::is_string)
-            && config.get("version").is_none();
+        let applies_deletes = config.get("deleted").is_some_and(Value::is_string);
+        let ignores_version =
+            has_key(plugin, "version") && applies_deletes && config.get("version").is_none();
         if !has_key(plugin, "deleted") {
             warnings.push(format!(
                 "sink {id} deletes nothing: it gets every change as a record with the field \
                  `{DELETED}`"
             ));
-        } else if let Some(field) = source.version_field().filter(|_| ignores_version) {
+        } else if ignores_version && let Some(field) = source.version_field() {
             warnings.push(format!(
                 "sink {id} does not compare versions; add `version: {field}` to its config"
             ));
-        } else if let Some(column) = config
-            .get("version")
-            .and_then(Value::as_str)
-            .filter(|_| config.get("deleted").is_some_and(Value::is_string))
-            && let field = config
-                .get("columns")
-                .and_then(|columns| columns.get(column)?.as_str())
-                .unwrap_or(column)
+        } else if applies_deletes
+            && let Some(field) = version_field(&config)
             && source.version_field().is_none_or(|own| {
                 !own.eq_ignore_ascii_case(field) && pipeline.settings.steps.before.is_empty()
             })
@@ -62,4 +57,14 @@ pub(super) fn warnings(pipeline: &PipelineConfig, plugins: &Plugins) -> Vec<Stri
         }
     }
     warnings
+}
+
+/// The record field from which a sink takes its version: the field that `columns` maps to the
+/// `version` column, or else the field with that column's name.
+fn version_field(config: &Value) -> Option<&str> {
+    let column = config.get("version")?.as_str()?;
+    let mapped = config
+        .get("columns")
+        .and_then(|columns| columns.get(column)?.as_str());
+    Some(mapped.unwrap_or(column))
 }

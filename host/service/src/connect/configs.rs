@@ -1,6 +1,7 @@
 //! Lets each sink check its own config, without the network.
 
 use serde::Deserialize;
+use weir_config::codes::CONFIG_GRANT_MISSING;
 use weir_config::hints::Hint;
 use weir_config::reach::Reach;
 use weir_pipeline::Endpoints as _;
@@ -8,10 +9,11 @@ use weir_pipeline::stop::Stop;
 use weir_records::codes::PLUGIN_REFUSED;
 
 use super::Problem;
-use crate::codes;
+
 use crate::endpoints::Configured;
 
-/// The promise that a committer without a network is refused only for its config.
+/// A hint in a plugin's config schema. It promises that `open` without a network answers `refused`
+/// only if the config is wrong.
 #[derive(Deserialize)]
 struct ChecksConfig(bool);
 
@@ -19,9 +21,11 @@ impl Hint for ChecksConfig {
     const KEYWORD: &str = "x-weir-checks-config";
 }
 
-/// What would stop the pipeline at its start, whatever its targets do.
+/// Finds the mistakes in the sinks' configs and grants that would stop the pipeline at its start,
+/// whatever its targets do.
 pub async fn mistakes(ends: &Configured) -> Vec<Problem> {
-    let (mut found, pipeline) = (Vec::new(), Some(&ends.id));
+    let mut found = Vec::new();
+    let pipeline = Some(&ends.id);
     let Ok(inputs) = ends.config.settings.steps.inputs(&ends.input()).await else {
         return found;
     };
@@ -36,10 +40,13 @@ pub async fn mistakes(ends: &Configured) -> Vec<Problem> {
         let named = Reach::of(plugin)
             .unwrap_or_default()
             .named(&config.config_json.parse().unwrap_or_default());
-        match (
-            sink.open_without_network().await,
-            named.line().filter(|_| named.is_outside(&config.grants)),
-        ) {
+        let opened = sink.open_without_network().await;
+        let missing_grant = if named.is_outside(&config.grants) {
+            named.line()
+        } else {
+            None
+        };
+        match (opened, missing_grant) {
             (Err(error), _) if error.code() == PLUGIN_REFUSED => {
                 found.push(Problem::of(pipeline, Stop::from_plugin(&id, error)))
             }
@@ -49,7 +56,7 @@ pub async fn mistakes(ends: &Configured) -> Vec<Problem> {
                 );
                 found.push(Problem {
                     pipeline: pipeline.cloned(),
-                    code: codes::CONFIG_GRANT_MISSING,
+                    code: CONFIG_GRANT_MISSING,
                     message,
                 });
             }

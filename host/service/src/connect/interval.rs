@@ -1,4 +1,5 @@
-//! Warns of epochs so short that their files or snapshots flood a target.
+//! Warns about a checkpoint interval so short that its many files or snapshots slow down a target's
+//! readers.
 
 use serde::Deserialize;
 use weir_config::PipelineConfig;
@@ -9,14 +10,16 @@ use crate::endpoints::Plugins;
 use crate::units::grouped;
 
 const MINUTES_A_DAY: f64 = 24.0 * 60.0;
+/// The length limit for the plugin's text in a warning.
 const MAX_TEXT: usize = 100;
 
-/// What each transaction adds to the target.
+/// A hint in a plugin's config schema. It says what each transaction adds to the target, such as a
+/// file, and how many of them a day are harmless.
 #[derive(Deserialize)]
 struct Adds {
     what: String,
     most_a_day: std::num::NonZeroU32,
-    /// All lanes of an epoch add only one.
+    /// Whether all lanes of an epoch together add only one item.
     #[serde(default)]
     joins_lanes: bool,
 }
@@ -26,30 +29,28 @@ impl Hint for Adds {
 }
 
 pub(super) fn warnings(pipeline: &PipelineConfig, plugins: &Plugins) -> Vec<String> {
-    let sinks = pipeline
-        .sinks
-        .iter()
-        .filter(|_| pipeline.source.kind().follows());
-    let warnings = sinks.filter_map(|(sink, config)| {
+    if !pipeline.source.kind().follows() {
+        return Vec::new();
+    }
+    let warnings = pipeline.sinks.iter().filter_map(|(sink, config)| {
         let Adds {
             what,
             most_a_day,
             joins_lanes,
         } = Adds::of(plugins.get(&config.plugin)?)?;
-        let lane_minutes = f64::from(if joins_lanes {
+        let lanes = if joins_lanes {
             1
         } else {
             pipeline.settings.lanes
-        }) * MINUTES_A_DAY;
+        };
+        let lane_minutes = f64::from(lanes) * MINUTES_A_DAY;
         let a_day =
             (lane_minutes * 60.0 / pipeline.settings.checkpoint.interval.as_secs_f64()).round();
         let most = f64::from(most_a_day.get());
         (a_day > most).then(|| {
-            let (count, what, minutes) = (
-                grouped(a_day as u64),
-                clean_line(&what, MAX_TEXT),
-                (lane_minutes / most).ceil(),
-            );
+            let count = grouped(a_day as u64);
+            let what = clean_line(&what, MAX_TEXT);
+            let minutes = (lane_minutes / most).ceil();
             format!(
                 "in a day, sink {sink} can add {count} {what}, which slows down readers; set \
                  `checkpoint: {{ interval: {minutes}m }}` or more"

@@ -1,5 +1,5 @@
-//! The keys of the first JSON records that sinks would get, so that a probe can compare them with
-//! its target.
+//! Finds the field names of the first JSON records that the sinks would get, so that a probe can
+//! compare them with its target's columns.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,8 +11,8 @@ use weir_steps::{Inputs, Steps};
 use crate::evaluate::{Record, evaluate};
 use crate::sample::{Sample, Wanted};
 
-/// Sets them as the columns of JSON inputs, and returns the steps' warnings about these records.
-/// Invalid records are left for `weir run` to report.
+/// Reads up to 100 records, and sets their field names as the columns of the JSON `inputs`. Returns
+/// the steps' warnings about these records. Invalid records are left for `weir run` to report.
 pub(super) async fn add(
     inputs: &mut Inputs,
     source: &mut dyn Source,
@@ -21,15 +21,11 @@ pub(super) async fn add(
     if !has_json(inputs, steps).await {
         return Vec::new();
     }
-    let sample = Sample::read(
-        source,
-        &Wanted {
-            records: 1..=100,
-            waits: false,
-        },
-    )
-    .await
-    .unwrap_or_default();
+    let wanted = Wanted {
+        records: 1..=100,
+        waits: false,
+    };
+    let sample = Sample::read(source, &wanted).await.unwrap_or_default();
     let Ok(evaluation) = evaluate(steps, &inputs.source, &sample.decoded()).await else {
         return Vec::new();
     };
@@ -42,8 +38,8 @@ pub(super) async fn add(
     evaluation.warnings
 }
 
-/// Whether records are JSON anywhere on their way, as a window's rows are. A header names all other
-/// fields.
+/// Whether the records are JSON anywhere between source and sinks; a window's rows always are.
+/// Other formats need no sample, because a header names their fields.
 async fn has_json(inputs: &Inputs, steps: &Steps) -> bool {
     let mut input = inputs.source.clone();
     if steps.window.is_some()
@@ -53,7 +49,7 @@ async fn has_json(inputs: &Inputs, steps: &Steps) -> bool {
     {
         return true;
     }
-    // The last step's output is what the sinks get.
+    // The last step is skipped: its output is what the sinks get, which was checked above.
     for step in steps
         .before
         .split_last()
@@ -67,6 +63,7 @@ async fn has_json(inputs: &Inputs, steps: &Steps) -> bool {
     false
 }
 
+/// The sorted names of all top-level fields of the records that are JSON objects.
 fn keys<'a>(records: impl Iterator<Item = &'a Record>) -> Vec<String> {
     let objects = records
         .flatten()

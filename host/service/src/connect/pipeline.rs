@@ -1,6 +1,7 @@
 //! Checks one pipeline against its live source and targets, and against what the ledger knows of
 //! it.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
@@ -9,7 +10,7 @@ use weir_ledger::Times;
 use weir_pipeline::reconfigured::{Changes, manifest};
 use weir_pipeline::stop::Stop;
 use weir_pipeline::{Endpoints as _, Sink as _, budget, deferred, filled};
-use weir_protocol::{PipelineFacts, Positions};
+use weir_protocol::{PipelineFacts, Positions, SinkId, SinkManifest};
 use weir_records::PluginError;
 use weir_records::schema::Schema;
 use weir_records::source::Source;
@@ -20,7 +21,9 @@ use super::{Findings, Problem, check_budget, keys, schemas};
 use crate::endpoints::{Configured, PluginSink};
 use crate::sample;
 
-/// `decided` begins with the finished splits.
+/// Probes the source and the sinks of a pipeline, and compares them with the ledger's `facts`. The
+/// caller passes the positions of the finished splits in `decided`, and this function adds those of
+/// the newest decision.
 pub(super) async fn check_pipeline(
     ends: &Configured,
     facts: Option<&(PipelineFacts, Times)>,
@@ -28,7 +31,8 @@ pub(super) async fn check_pipeline(
     plans: bool,
     found: &mut Findings,
 ) {
-    let Configured { id, config, .. } = ends;
+    let id = &ends.id;
+    let known = facts.map(|(facts, _)| facts);
     let (source, inputs) = match ask_source(ends, &mut found.notes).await {
         Ok((source, Some(inputs))) => (source, inputs),
         Ok((_, None)) => {
@@ -46,8 +50,8 @@ pub(super) async fn check_pipeline(
         inputs: &inputs,
         reads_on: plans,
     };
-    decided.extend(sample::decided(facts.map(|(facts, _)| facts)));
-    let (mut next, wanted) = match look.by_sink(&decided, &mut found.notes).await {
+    decided.extend(sample::decided(known));
+    let (next, wanted) = match look.by_sink(&decided, &mut found.notes).await {
         Ok(next) => next,
         Err(error) => {
             return found
@@ -57,43 +61,66 @@ pub(super) async fn check_pipeline(
     };
     let trial = Trial::of(ends, &inputs, &decided, wanted).await;
     trial.report_source(ends, found);
-    let asked = config.all_sinks().filter_map(|(sink, sink_config)| {
-        let (next, sink) = (
-            next.remove(&sink).unwrap_or_default(),
-            ends.sink(sink, sink_config, &inputs)?,
-        );
+    let sinks = probe_sinks(ends, &inputs, next, &trial, known, found).await;
+    // A deferred sink loses no transaction when a key expires, so it never causes a replay.
+    let replay_within = sinks
+        .iter()
+        .filter(|sink| !deferred::is_deferred(sink))
+        .filter_map(budget::lifetime)
+        .max();
+    match source.probe(replay_within).await {
+        Ok(warnings) => found.warn(id, warnings),
+        Err(error) => found
+            .problems
+            .push(Problem::of(Some(id), Stop::from_discovery(error))),
+    }
+    compare_with_ledger(ends, source.as_ref(), sinks, facts, found);
+}
+
+/// Probes all sinks of a pipeline at once, with their `next` schemas and the records of `trial`.
+/// Returns the sinks' entries for the manifest.
+async fn probe_sinks(
+    ends: &Configured,
+    inputs: &Inputs,
+    mut next: BTreeMap<SinkId, Vec<Arc<Schema>>>,
+    trial: &Trial,
+    facts: Option<&PipelineFacts>,
+    found: &mut Findings,
+) -> Vec<SinkManifest> {
+    let Configured { id, config, .. } = ends;
+    let probes = config.all_sinks().filter_map(|(sink, sink_config)| {
+        let next = next.remove(&sink).unwrap_or_default();
+        let sink = ends.sink(sink, sink_config, inputs)?;
         let records = if sink.takes_dead_letters() {
             Vec::new()
         } else {
             trial.records()
         };
         Some(async move {
-            let planned = plan(&sink, next, records, facts.map(|(facts, _)| facts)).await;
-            (
-                sink.id.clone(),
-                sink_config,
-                planned.map(|planned| (sink.manifest(&planned.profile), planned)),
-            )
+            let planned = plan(&sink, next, records, facts).await;
+            let answer = planned.map(|probed| (sink.manifest(&probed.profile), probed));
+            (sink.id.clone(), sink_config, answer)
         })
     });
     let mut sinks = Vec::new();
-    for (sink, sink_config, answer) in join_all(asked).await {
+    for (sink, sink_config, answer) in join_all(probes).await {
         match answer {
-            Ok((
-                entry,
-                Probed {
+            Ok((entry, probed)) => {
+                let Probed {
                     profile,
                     statements,
                     rejected,
-                },
-            )) => {
+                } = probed;
                 trial.report_sink(ends, &sink, &rejected, found);
                 found
                     .statements
                     .insert((id.clone(), sink.clone()), statements);
-                let short = check_budget(id, &config.settings, (&sink, sink_config), &profile)
-                    .filter(|short| !found.problems.contains(short));
-                found.problems.extend(short);
+                if let Some(problem) =
+                    check_budget(id, &config.settings, &sink, sink_config, &profile)
+                    && !found.problems.contains(&problem)
+                {
+                    found.problems.push(problem);
+                }
                 found.profiles.insert((id.clone(), sink), profile);
                 sinks.push(entry);
             }
@@ -102,30 +129,23 @@ pub(super) async fn check_pipeline(
                     .problems
                     .push(Problem::of(Some(id), Stop::from_plugin(&sink, error)));
                 // The sink's target is unknown, so assume that it has not changed.
-                sinks.extend(
-                    facts
-                        .and_then(|(facts, _)| facts.manifest.sink(&sink))
-                        .cloned(),
-                );
+                sinks.extend(facts.and_then(|facts| facts.manifest.sink(&sink)).cloned());
             }
         }
     }
-    // An expired key loses no transaction, so it causes no replay.
-    let replay_within = sinks
-        .iter()
-        .filter(|sink| !deferred::is_deferred(sink))
-        .filter_map(budget::lifetime)
-        .max();
-    match source.probe(replay_within).await {
-        Ok(warnings) => found.notes.extend(
-            warnings
-                .iter()
-                .map(|warning| format!("pipeline {id}: {warning}")),
-        ),
-        Err(error) => found
-            .problems
-            .push(Problem::of(Some(id), Stop::from_discovery(error))),
-    }
+    sinks
+}
+
+/// Reports what the next start would give up, warn about or refuse, because the pipeline differs
+/// from the one in the ledger.
+fn compare_with_ledger(
+    ends: &Configured,
+    source: &dyn Source,
+    sinks: Vec<SinkManifest>,
+    facts: Option<&(PipelineFacts, Times)>,
+    found: &mut Findings,
+) {
+    let Configured { id, config, .. } = ends;
     let mut manifest = manifest(&config.settings, source.identity(), sinks);
     let mut known = facts.map(|(facts, _)| facts.clone());
     if let Some(known) = &mut known {
@@ -138,16 +158,9 @@ pub(super) async fn check_pipeline(
                     format!("pipeline {id}: the next start gives up, {sacrifice}")
                 }),
             );
-            let warnings = changes
-                .warnings(
-                    &facts.map(|(_, times)| times.clone()).unwrap_or_default(),
-                    source.as_ref(),
-                )
-                .into_iter()
-                .filter_map(|warning| warning.text);
-            found
-                .notes
-                .extend(warnings.map(|text| format!("pipeline {id}: {text}")));
+            let times = facts.map(|(_, times)| times.clone()).unwrap_or_default();
+            let warnings = changes.warnings(&times, source);
+            found.warn(id, warnings.into_iter().filter_map(|warning| warning.text));
             found.problems.extend(
                 changes
                     .refusal(&manifest)
@@ -158,8 +171,9 @@ pub(super) async fn check_pipeline(
     }
 }
 
-/// Only the probe tells a sink's target. So it runs again if it plans statements for a table that
-/// the ledger has filled.
+/// Probes a sink, and lets it plan its statements. A sink plans differently for a table that has
+/// received records, but only the probe tells which table the sink writes to. So the probe is
+/// repeated if the ledger shows that this table is filled.
 async fn plan(
     sink: &PluginSink,
     next: Vec<Arc<Schema>>,
@@ -179,7 +193,8 @@ async fn plan(
     Ok(probed)
 }
 
-/// The source, and the formats of the records if it reports its own in time.
+/// Opens the pipeline's source, and returns it with the record formats of the steps and sinks. The
+/// formats are `None` if the source does not report its own within `sample::TIME_LIMIT`.
 async fn ask_source(
     ends: &Configured,
     notes: &mut Vec<String>,

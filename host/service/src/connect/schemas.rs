@@ -1,4 +1,5 @@
-//! The schemas that each sink would see next.
+//! Finds the schemas that each sink would see next, so that its probe can plan changes of its
+//! table.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,24 +17,25 @@ use crate::sample::{self, Unread};
 
 type Schemas = Vec<Arc<Schema>>;
 
+/// The distinct schemas and CSV headers of the source's unread records.
 #[derive(Default)]
 struct Found {
     schemas: Schemas,
-    /// Those that differ from the first file's.
+    /// The CSV headers that differ from the first file's header.
     headers: Vec<Header>,
 }
 
-/// A look at the records behind the decided positions.
+/// A scan for schemas in the records after the decided positions.
 pub(super) struct Look<'a> {
     pub(super) ends: &'a Configured,
     pub(super) inputs: &'a Inputs,
-    /// Whether it goes beyond the first batch of each split.
+    /// Whether the scan reads beyond the first batch of each split.
     pub(super) reads_on: bool,
 }
 
 impl Look<'_> {
-    /// Leaves out the sinks that do not ask for schemas. Also returns the most that one of them
-    /// asks.
+    /// Returns the next schemas of each sink that asks for schemas, and the highest level of detail
+    /// that any sink asks for.
     pub(super) async fn by_sink(
         &self,
         decided: &Positions,
@@ -41,19 +43,16 @@ impl Look<'_> {
     ) -> Result<(BTreeMap<SinkId, Schemas>, Wanted), SourceError> {
         let (asking, takes_headers) = self.asking().await;
         let has_schemas = self.ends.config.source.kind().has_schemas();
-        let (mut own, most) = (
-            Found::default(),
-            asking.values().max().copied().unwrap_or_default(),
-        );
-        if let Some(wanted) = asking
-            .values()
-            .max()
-            .filter(|_| has_schemas || takes_headers)
+        let mut own = Found::default();
+        let most = asking.values().max().copied().unwrap_or_default();
+        if (has_schemas || takes_headers)
+            && let Some(wanted) = asking.values().max()
         {
             match tokio::time::timeout(sample::TIME_LIMIT, self.read(*wanted, decided, &mut own))
                 .await
             {
-                // A run reports the record at which it cannot go on.
+                // The error is ignored here, because a run reports the record at which it cannot
+                // continue.
                 Ok(Err(_)) if *wanted == Wanted::Values || !has_schemas => {}
                 Ok(read) => read?,
                 Err(_) => notes.push(format!(
@@ -72,18 +71,17 @@ impl Look<'_> {
         Ok((found, most))
     }
 
-    /// Also whether CSV headers may change. The probe reports a sink that does not open.
+    /// Returns the sinks that ask for schemas, with their level of detail, and whether all sinks
+    /// accept changing CSV headers. A sink that does not open is skipped, because its probe reports
+    /// the error.
     async fn asking(&self) -> (BTreeMap<SinkId, Wanted>, bool) {
         let mut takes_headers =
             self.inputs.source.format == Format::Csv && self.ends.config.settings.steps.is_empty();
-        let (mut asking, sinks) = (
-            BTreeMap::new(),
-            self.ends
-                .config
-                .sinks
-                .iter()
-                .filter(|_| self.ends.has_types()),
-        );
+        let mut asking = BTreeMap::new();
+        if !self.ends.has_types() {
+            return (asking, takes_headers);
+        }
+        let sinks = self.ends.config.sinks.iter();
         for sink in sinks.filter_map(|(id, config)| self.ends.sink(id.clone(), config, self.inputs))
         {
             if let Ok(committer) = sink.open_committer().await {
@@ -96,6 +94,7 @@ impl Look<'_> {
         (asking, takes_headers)
     }
 
+    /// Reads the unread records of each split, and adds their schemas and headers to `found`.
     async fn read(
         &self,
         wanted: Wanted,
@@ -112,12 +111,16 @@ impl Look<'_> {
             loop {
                 match reader.read(&sample::LIMITS).await? {
                     Read::Batch(batch) => {
-                        found.schemas.extend(batch.schema.filter(|new| {
-                            found.schemas.iter().all(|known| known.id() != new.id())
-                        }));
-                        found
-                            .headers
-                            .extend(batch.header.filter(|new| !found.headers.contains(new)));
+                        if let Some(schema) = batch.schema
+                            && found.schemas.iter().all(|known| known.id() != schema.id())
+                        {
+                            found.schemas.push(schema);
+                        }
+                        if let Some(header) = batch.header
+                            && !found.headers.contains(&header)
+                        {
+                            found.headers.push(header);
+                        }
                     }
                     Read::Undecodable(_) | Read::Skipped => continue,
                     Read::Idle | Read::End => break,
@@ -130,6 +133,8 @@ impl Look<'_> {
         Ok(())
     }
 
+    /// Converts the source's schemas to those that `sink` sees, after the steps, the window and the
+    /// declared types.
     async fn for_sink(&self, sink: &SinkId, own: &Found) -> Result<Schemas, SourceError> {
         let steps = &self.ends.config.settings.steps;
         let mut before = steps.open_before(&self.inputs.source).await?;

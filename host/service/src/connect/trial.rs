@@ -1,5 +1,5 @@
-//! Tries the records that a run would read first, against the source's keys, the steps and the
-//! tables.
+//! Tries the records that a run would read first, and reports those that the source, a step or a
+//! sink would reject.
 
 use std::collections::BTreeMap;
 
@@ -18,24 +18,25 @@ use crate::evaluate::evaluate;
 use crate::sample::{self, Unread};
 use crate::units::counted;
 
-/// The most records that are tried.
+/// The maximum number of records in a trial.
 const RECORDS: usize = 1000;
 
 /// The first unread records of one split, with one schema and one header.
 #[derive(Default)]
 pub(super) struct Trial {
-    /// The split, for messages.
+    /// The description of the split, for messages.
     place: String,
     /// Each record's number in the split, and its value.
     read: Vec<(u64, Option<Vec<u8>>)>,
-    /// The same for what the sinks get.
+    /// The values that the sinks get after the steps, each with the number of its source record.
     passed: Vec<(u64, Vec<u8>)>,
-    /// Of the records that reach no sink.
+    /// The error code and the message for each record that reaches no sink.
     refusals: Vec<(Code, String)>,
 }
 
 impl Trial {
-    /// The other checks report a source or a step that fails as a whole.
+    /// Reads the first unread records, and passes them through the steps. A source or a step that
+    /// fails as a whole is ignored here, because other checks report it.
     pub(super) async fn of(
         ends: &Configured,
         inputs: &Inputs,
@@ -60,7 +61,7 @@ impl Trial {
                     format!("record {number} of {}: {why}", trial.place),
                 )
             }));
-            // The rows of a window are not complete yet.
+            // The sinks get nothing from a window, because its rows would be incomplete.
             if evaluation.rows.is_none() {
                 trial.passed.extend(
                     trace
@@ -74,7 +75,7 @@ impl Trial {
         trial
     }
 
-    /// The values for the sinks.
+    /// The record values that the sinks' probes should try.
     pub(super) fn records(&self) -> Vec<Vec<u8>> {
         self.passed.iter().map(|(_, value)| value.clone()).collect()
     }
@@ -110,7 +111,8 @@ impl Trial {
         else {
             return;
         };
-        let (count, tried) = (rejected.len(), counted(self.passed.len() as u64, "record"));
+        let count = rejected.len();
+        let tried = counted(self.passed.len() as u64, "record");
         let message = format!(
             "sink {sink} would reject {count} of the next {tried}. The first is record {number} \
              of {}: {why}",
@@ -128,6 +130,7 @@ impl Trial {
         report(ends, goes_on, RECORD_REJECTED, message, found);
     }
 
+    /// Reads up to `RECORDS` records from the first split that has any.
     async fn read(
         &mut self,
         ends: &Configured,
@@ -139,20 +142,18 @@ impl Trial {
         source.describe_records(wanted);
         let unread = Unread::of(&mut *source, decided).await?;
         for split in &unread.splits {
-            let (mut reader, mut schema) =
-                (source.open(split, unread.positions.get(split)).await?, None);
+            let mut reader = source.open(split, unread.positions.get(split)).await?;
+            let mut schema = None;
             self.place = source.describe(split, None);
             while let Some(left) = RECORDS
                 .checked_sub(self.read.len() + self.refusals.len())
                 .filter(|left| *left > 0)
             {
-                match reader
-                    .read(&BatchLimits {
-                        records: left as u32,
-                        ..sample::LIMITS
-                    })
-                    .await?
-                {
+                let limits = BatchLimits {
+                    records: left as u32,
+                    ..sample::LIMITS
+                };
+                match reader.read(&limits).await? {
                     Read::Batch(batch)
                         if *schema.get_or_insert(batch.schema_id()) == batch.schema_id()
                             && self.take(&batch) => {}
@@ -170,7 +171,8 @@ impl Trial {
         Ok(())
     }
 
-    /// Returns whether there is room for more.
+    /// Adds the records of a batch to the trial. Returns whether the byte limit leaves room for
+    /// more.
     fn take(&mut self, batch: &Batch) -> bool {
         self.read.extend(
             (0..batch.count).map(|index| (batch.number(index), batch.value(index).map(Vec::from))),
@@ -184,14 +186,16 @@ impl Trial {
     }
 }
 
-/// A pipeline that sets such records aside goes on, so it only gets a note.
+/// Reports rejected records. If the pipeline would set them aside and continue, they are only a
+/// note; otherwise they are a problem.
 fn report(ends: &Configured, goes_on: bool, code: Code, message: String, found: &mut Findings) {
-    match goes_on {
-        true => found.notes.push(format!("pipeline {}: {message}", ends.id)),
-        false => found.problems.push(Problem {
+    if goes_on {
+        found.warn(&ends.id, [message]);
+    } else {
+        found.problems.push(Problem {
             pipeline: Some(ends.id.clone()),
             code,
             message,
-        }),
+        });
     }
 }

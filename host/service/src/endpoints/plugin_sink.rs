@@ -26,28 +26,36 @@ use super::Configured;
 use crate::servers;
 use crate::spool_folder::SpoolFolder;
 
+/// The timeout of the TCP connection that tests whether a target can be reached.
 const CONNECT_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(10);
 
 /// A plugin with the settings needed to open an instance.
 pub struct PluginSink {
     pipeline: PipelineId,
-    pub id: SinkId,
+    pub(crate) id: SinkId,
     plugin: Plugin,
     config: SinkConfig,
     input: Input,
     lanes: u32,
     takes_dead_letters: bool,
     is_replay: bool,
+    /// Why records with the same key may arrive out of order, if that can happen.
     missing_order: Option<String>,
-    /// Whether an instance was told of the missing order.
+    /// Whether a plugin instance has already been told about `missing_order`.
     has_warned: AtomicBool,
+    /// Whether the target table has received records. The plugin's instances share this flag.
     has_filled: Arc<AtomicBool>,
+    /// The schema of dead letters, if this sink takes them and creates its own table.
     fixed_schema: Option<Arc<Schema>>,
+    /// The database server whose connections this sink shares with other sinks.
     server: Option<Arc<Server>>,
+    /// One lock per lane, for a plugin that must finish each epoch before it begins the next.
     epoch_locks: std::sync::Mutex<BTreeMap<Lane, Arc<tokio::sync::Mutex<()>>>>,
 }
 
 impl Configured {
+    /// Why this pipeline may deliver the records of a key out of order, or `None` if it keeps their
+    /// order.
     fn missing_order(&self) -> Option<String> {
         let of_replay = self
             .queue
@@ -61,7 +69,8 @@ impl Configured {
         })
     }
 
-    /// `None` if the plugin is missing, which a checked configuration rules out.
+    /// Builds the sink `id` of this pipeline. Returns `None` if its plugin is not loaded, which a
+    /// checked configuration rules out.
     pub fn sink(&self, id: SinkId, config: &SinkConfig, inputs: &Inputs) -> Option<PluginSink> {
         let takes_dead_letters = id.as_str() == DEAD_LETTER_SINK;
         let takes_late = self
@@ -76,7 +85,8 @@ impl Configured {
         } else {
             &inputs.sinks
         };
-        // One lane writes a window's rows, and a dead letter replaces no other.
+        // Order does not matter for a window's rows, which one lane writes, or for dead letters,
+        // which never replace each other.
         let needs_order = !takes_dead_letters && self.config.settings.steps.window.is_none();
         let server = servers::address(config, &self.plugins).map(|address| servers::at(&address));
         let has_filled = Arc::<AtomicBool>::default();
@@ -116,7 +126,11 @@ impl Configured {
             },
             lanes: self.config.settings.all_lanes(),
             takes_dead_letters,
-            missing_order: self.missing_order().filter(|_| needs_order),
+            missing_order: if needs_order {
+                self.missing_order()
+            } else {
+                None
+            },
             is_replay: self.queue.is_some() && !takes_dead_letters,
             has_warned: AtomicBool::new(false),
         })
@@ -129,9 +143,9 @@ impl PluginSink {
         Ok(self.plan(Vec::new(), Vec::new()).await?.profile)
     }
 
-    /// The same, with the statements that records of these schemas would cause, and a trial of the
-    /// first records.
-    pub async fn plan(
+    /// Probes the target, and also returns the statements that records with the `next` schemas
+    /// would cause, and which of `first_records` the sink would reject.
+    pub(crate) async fn plan(
         &self,
         next: Vec<Arc<Schema>>,
         first_records: Vec<Vec<u8>>,
@@ -140,10 +154,10 @@ impl PluginSink {
             self.plugin.clone()
         } else {
             self.plugin.with_schemas(next)
-        }
-        .with_first_records(first_records);
+        };
+        let plugin = plugin.with_first_records(first_records);
         let mut request = self.writer_request(Lane(0));
-        // The first version of the contract promises names for CSV alone.
+        // Contract 0.1.0 promises column names only for CSV.
         if request.input.format != Format::Csv && self.plugin.inspection().contract == "0.1.0" {
             request.input.columns.clear();
         }
@@ -152,8 +166,8 @@ impl PluginSink {
             .await
     }
 
-    /// Gets the profile without any grants, so the plugin cannot reach its target. It fails if the
-    /// plugin tries.
+    /// Gets the profile without any grants, so the plugin cannot reach its target. Fails if the
+    /// plugin tries to.
     pub(crate) async fn profile_offline(&self) -> Result<Profile, PluginError> {
         self.profile_with(&Grants {
             is_offline: true,
@@ -162,7 +176,7 @@ impl PluginSink {
         .await
     }
 
-    /// The same with its folders, which it may only read.
+    /// Gets the profile without network access, and with read-only access to the granted folders.
     pub(crate) async fn open_without_network(&self) -> Result<Profile, PluginError> {
         let mut grants = Grants {
             http: Vec::new(),
@@ -170,10 +184,9 @@ impl PluginSink {
             is_offline: true,
             ..self.config.grants.clone()
         };
-        grants
-            .folders
-            .iter_mut()
-            .for_each(|folder| folder.write = false);
+        for folder in &mut grants.folders {
+            folder.write = false;
+        }
         self.profile_with(&grants).await
     }
 
@@ -187,8 +200,9 @@ impl PluginSink {
         Ok(profile)
     }
 
-    /// The granted addresses that its config names. If its schema marks none, all of them, provided
-    /// that its target's name has one.
+    /// The addresses at which to test whether the target can be reached: the granted addresses that
+    /// the sink's config names. If the plugin's schema marks no key as an address, all granted
+    /// addresses count, provided that one of them occurs in the name `target`.
     fn addresses(&self, target: &str) -> Vec<HostPort> {
         let Grants { http, tcp, .. } = &self.config.grants;
         let Some(reach) = Reach::of(&self.plugin) else {
@@ -215,17 +229,18 @@ impl PluginSink {
             .collect()
     }
 
+    /// Waits until the shared database server can spare a connection for opening an instance.
     async fn admit_open(&self) -> Connections {
         self.server.as_ref()?.admit_call().await
     }
 
-    /// Only the first instance learns of a missing order, so that the sink warns once.
+    /// The request that opens a writer. Only the first instance is told about `missing_order`, so
+    /// that the sink warns once.
     fn writer_request(&self, lane: Lane) -> OpenRequest {
         let mut request = self.request(lane);
-        request.arrival.unordered = self
-            .missing_order
-            .clone()
-            .filter(|_| !self.has_warned.swap(true, Ordering::Relaxed));
+        if self.missing_order.is_some() && !self.has_warned.swap(true, Ordering::Relaxed) {
+            request.arrival.unordered = self.missing_order.clone();
+        }
         request
     }
 
@@ -397,7 +412,8 @@ impl DeferredSink for PluginSink {
     }
 }
 
-/// Tries all addresses of the name at once, because one may never answer.
+/// Opens and drops a TCP connection. All IP addresses of the host are tried at once, because one of
+/// them may never answer.
 async fn connect(HostPort { host, port }: &HostPort) -> std::io::Result<()> {
     let attempts: Vec<_> = lookup_host((host.as_str(), *port))
         .await?

@@ -11,20 +11,20 @@ use bytes::Bytes;
 use weir_pipeline::window::StateStore;
 use weir_protocol::{LedgerId, PipelineId};
 
-/// The folders that Weir may have to create: `ROOT/LEDGER-ID/PIPELINE`.
+/// The number of nested folders that Weir may have to create: `ROOT/LEDGER-ID/PIPELINE`.
 const LEVELS: usize = 3;
 
-/// The folder of one pipeline. Its first file creates it.
+/// The state folder of one pipeline. The folder is created with its first file.
 #[derive(Clone)]
 pub(crate) struct StateFolder {
-    pub path: PathBuf,
-    /// Whether the folder's own name is synced. An earlier host may have died before it got that
-    /// far.
+    pub(crate) path: PathBuf,
+    /// Whether this process has synced the folder's parents. That the folder exists is not enough:
+    /// an earlier host may have crashed before it synced them.
     is_durable: Arc<AtomicBool>,
 }
 
 impl StateFolder {
-    /// `root` is absolute.
+    /// The folder `ROOT/LEDGER-ID/PIPELINE`. `root` must be absolute.
     pub(crate) fn new(root: &Path, ledger: LedgerId, pipeline: &PipelineId) -> Self {
         Self::at(root.join(ledger.to_string()).join(pipeline.as_str()))
     }
@@ -40,7 +40,7 @@ impl StateFolder {
         self.path.join(name)
     }
 
-    /// Creates a file durably, or not at all. It blocks.
+    /// Creates a file durably, and removes it again if writing fails. This function blocks.
     pub(crate) fn write(&self, name: &str, mut contents: impl Read) -> io::Result<()> {
         self.create_folder()?;
         let path = self.file(name);
@@ -56,6 +56,7 @@ impl StateFolder {
         written
     }
 
+    /// Creates the folder if needed, and syncs its parents so that it survives a power failure.
     pub(crate) fn create_folder(&self) -> io::Result<()> {
         if self.is_durable.load(Ordering::Acquire) && self.path.is_dir() {
             return Ok(());
@@ -63,7 +64,8 @@ impl StateFolder {
         fs::create_dir_all(&self.path)?;
         for (level, parent) in (1..=LEVELS).zip(self.path.ancestors().skip(1)) {
             match sync(parent) {
-                // The operator made the root, in a folder that Weir may only pass through.
+                // The root's parent cannot always be synced: the operator may have created the root
+                // in a folder that Weir may only traverse.
                 Err(error)
                     if level == LEVELS
                         && matches!(
@@ -87,7 +89,8 @@ impl StateStore for StateFolder {
     }
 
     async fn create(&self, name: &str, contents: Bytes) -> io::Result<()> {
-        let (folder, name) = (self.clone(), name.to_owned());
+        let folder = self.clone();
+        let name = name.to_owned();
         tokio::task::spawn_blocking(move || folder.write(&name, contents.as_ref())).await?
     }
 
@@ -114,10 +117,12 @@ impl StateStore for StateFolder {
     }
 }
 
+/// Makes the names in a folder durable.
 pub(crate) fn sync(folder: &Path) -> io::Result<()> {
     File::open(folder)?.sync_all()
 }
 
+/// Turns the error `NotFound` into `None`.
 pub(crate) fn if_found<T>(result: io::Result<T>) -> io::Result<Option<T>> {
     match result {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),

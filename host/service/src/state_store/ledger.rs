@@ -11,11 +11,14 @@ use weir_protocol::{LedgerId, PipelineId};
 
 use crate::units::size;
 
-/// A file of this size in every epoch adds about 20 GB a day to the server's log.
+/// A larger state file causes a warning. A file of this size in every epoch adds about 20 GB a day
+/// to PostgreSQL's write-ahead log.
 const LARGE_BYTES: usize = 1024 * 1024;
 
+/// The connection to the ledger's table of state files, which all pipelines share.
 pub(super) struct Connection {
     files: PostgresFiles,
+    /// Limits the warning about large files to one.
     warning: Once,
 }
 

@@ -10,7 +10,8 @@ use weir_pipeline::window::StateStore;
 use weir_protocol::{LedgerId, PipelineId};
 use weir_s3::{Call, Client, Error, Stored};
 
-/// No ledger has this id.
+/// The folder in which `probe_bucket` lists and reads. No ledger has this id, so the folder holds
+/// no state.
 const UNUSED_FOLDER: &str = "weir-check/";
 
 /// Tests the bucket's address, the credentials, and the privileges to list and to read. The test
@@ -45,7 +46,8 @@ async fn blocking<T: Send + 'static>(
 pub(super) struct BucketStore {
     place: StateBucket,
     pipeline: PipelineId,
-    /// Ends with a slash, so that `orders` does not list the files of `orders-2`.
+    /// The key prefix of the pipeline's files. The prefix ends with a slash, so that `orders` does
+    /// not list the files of `orders-2`.
     folder: String,
 }
 
@@ -62,6 +64,8 @@ impl BucketStore {
         format!("{}{name}", self.folder)
     }
 
+    /// Warns once if the response to a write shows that the bucket expires or versions the state
+    /// files.
     fn warn_about_rules(&self, stored: &Stored) {
         let warnings = self.place.warnings();
         let bucket = self.place.bucket();
@@ -93,7 +97,7 @@ impl StateStore for BucketStore {
         format!("{}/{}", self.place.bucket(), self.folder)
     }
 
-    /// Names never repeat, so the write needs no condition.
+    /// Writes a state file. File names never repeat, so the write needs no precondition.
     async fn create(&self, name: &str, contents: Bytes) -> io::Result<()> {
         if contents.len() as u64 > MAX_FILE_BYTES {
             return Err(io::Error::other(
@@ -102,7 +106,8 @@ impl StateStore for BucketStore {
             ));
         }
         let file = self.file(name);
-        // The checksum of a large file takes time, too.
+        // The call is built on the blocking thread, because the checksum of a large file takes
+        // time.
         let stored = blocking(&self.place, move |client, transport| {
             client.run(transport, Call::put(&file, contents))
         })
@@ -117,8 +122,8 @@ impl StateStore for BucketStore {
             .map(|object| object.body))
     }
 
-    /// A missing bucket is an error. An empty list would hide that the ledger is older than its
-    /// state.
+    /// Lists the state files. A missing bucket is an error, because an empty list would hide that
+    /// the ledger is older than its state.
     async fn list(&self) -> io::Result<Vec<String>> {
         let folder = self.folder.clone();
         let files = blocking(&self.place, move |client, transport| {

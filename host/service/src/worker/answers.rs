@@ -1,4 +1,4 @@
-//! Encodes the worker's frames.
+//! Encodes the frames that a worker sends to its caller.
 
 use std::time::Duration;
 
@@ -12,42 +12,58 @@ use super::WorkerError;
 use super::batch::{HEADERS, KEYS, TIMESTAMPS};
 use super::requests::{ABORT, BATCH, BEGIN, COMMIT, HELLO, LOGIN, OPEN, PRECOMMIT, PROTOCOL, TICK};
 
-/// Added to the kind of a request.
+/// The frame kind of an answer is the kind of its request plus this number.
 const ANSWER: u8 = 128;
 const BUSY: u8 = 254;
 const ERROR: u8 = 255;
-/// For a sink without a wish. A batch of this size stays in the processor's cache on its way.
+/// The batch size for a sink whose profile asks for none. A batch of this size stays in the
+/// processor's cache on its way to the plugin.
 const BATCH_BYTES: usize = 256 * 1024;
 
 /// A frame for the caller.
 pub enum Answer {
+    /// Answers `HELLO` with the protocol's version and Weir's version.
     Hello,
+    /// Answers `OPEN` with the profile of each sink.
     Opened(Vec<PartProfile>),
+    /// Answers `BEGIN`.
     Begun,
+    /// Answers `BATCH`.
     Written {
+        /// The number of records that the sink accepted.
         records: u32,
+        /// The size of the accepted records.
         bytes: u64,
+        /// The number of dead letters that the batch caused.
         letters: u32,
     },
+    /// Answers `PRECOMMIT` with the transaction of each sink that got records.
     Prepared(Vec<PreparedPart>),
+    /// Answers `COMMIT` with the target's verdict.
     Committed(Verdict),
+    /// Answers `ABORT`.
     Aborted,
+    /// Answers `TICK` with the delay until the next tick, if the sink wants one.
     Ticked(Option<Duration>),
+    /// Answers `LOGIN` with the properties for Flink's Kafka client, including the current secret.
     Login(Vec<(String, String)>),
+    /// Tells the caller that the worker is still working on a request. The answer follows later.
     Busy,
+    /// Answers any request that failed.
     Error(WorkerError),
 }
 
-/// What the caller must know of a part.
-pub(crate) struct PartProfile {
+/// What the caller must know about one of the worker's sinks.
+pub struct PartProfile {
     pub(super) profile: Profile,
     pub(super) guarantee: Guarantee,
     pub(super) call_limit: Duration,
     pub(super) has_timer: bool,
 }
 
-/// A part's prepared transaction.
-pub(crate) struct PreparedPart {
+/// The prepared transaction of one of the worker's sinks.
+pub struct PreparedPart {
+    /// The sink's part number: 0 for the main sink, and 1 for the dead-letter sink.
     pub(super) part: u8,
     pub(super) format: String,
     pub(super) handle: Vec<u8>,
@@ -55,7 +71,7 @@ pub(crate) struct PreparedPart {
 }
 
 impl Answer {
-    /// The whole frame, with its length.
+    /// Encodes the whole frame, including its length prefix.
     pub fn encode(&self) -> Vec<u8> {
         let mut fields = Vec::new();
         let kind = self.write(&mut fields);
@@ -67,7 +83,7 @@ impl Answer {
         .concat()
     }
 
-    /// Writes the fields, and returns the kind.
+    /// Appends the frame's fields to `out`, and returns the frame's kind.
     fn write(&self, out: &mut Vec<u8>) -> u8 {
         let request = match self {
             Self::Hello => {
@@ -111,9 +127,8 @@ impl Answer {
             }
             Self::Login(properties) => {
                 put_list(out, properties, |out, (key, value)| {
-                    [key, value]
-                        .into_iter()
-                        .for_each(|text| put_bytes(out, text))
+                    put_bytes(out, key);
+                    put_bytes(out, value);
                 });
                 LOGIN
             }
@@ -127,16 +142,18 @@ impl Answer {
     }
 }
 
-/// Dead letters show a record's key and headers, so a second part wants them.
+/// Writes the batch limits and the columns that the caller should send. A worker with a dead-letter
+/// sink always wants keys and headers, because dead letters include them.
 fn put_wishes(out: &mut Vec<u8>, parts: &[PartProfile]) {
     let Some(PartProfile { profile, .. }) = parts.first() else {
         return;
     };
-    out.put_u32_le(if profile.max_batch_bytes.is_some() {
+    let batch_bytes = if profile.max_batch_bytes.is_some() {
         profile.batch_bytes()
     } else {
         BATCH_BYTES
-    } as u32);
+    };
+    out.put_u32_le(batch_bytes as u32);
     out.put_u32_le(
         profile
             .max_batch_records
@@ -197,15 +214,16 @@ fn put_error(out: &mut Vec<u8>, error: &WorkerError) {
     out.put_u8((error.code.retry == Retry::Later).into());
     out.put_u32_le(error.retry_after.map_or(0, millis));
     put_bytes(out, hide(&error.message).as_bytes());
-    error
-        .awaited
-        .iter()
-        .for_each(|schema| put_bytes(out, serde_json::json!(**schema).to_string()));
+    if let Some(schema) = &error.awaited {
+        put_bytes(out, serde_json::json!(**schema).to_string());
+    }
 }
 
 fn put_list<T>(out: &mut Vec<u8>, items: &[T], put: impl Fn(&mut Vec<u8>, &T)) {
     out.put_u32_le(items.len() as u32);
-    items.iter().for_each(|item| put(out, item));
+    for item in items {
+        put(out, item);
+    }
 }
 
 fn put_bytes(out: &mut Vec<u8>, bytes: impl AsRef<[u8]>) {

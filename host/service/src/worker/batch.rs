@@ -7,6 +7,7 @@ use weir_records::{Batch, Column, Framing, HeaderColumns};
 use super::WorkerError;
 use super::fields::Fields;
 
+// The flag bits of a `BATCH` frame, which say what the frame contains.
 pub(super) const KEYS: u8 = 1;
 pub(super) const TIMESTAMPS: u8 = 2;
 pub(super) const HEADERS: u8 = 4;
@@ -15,19 +16,22 @@ const VERSION: u8 = 16;
 
 /// The contents of a `BATCH` frame.
 #[derive(Debug)]
-pub(crate) struct Incoming {
+pub struct Incoming {
     pub(super) batch: Batch,
-    /// False if the caller left split and numbers to the worker.
+    /// Whether the caller named the split and numbered the records. Otherwise the worker does so.
     pub(super) has_ids: bool,
-    /// Empty if the split is its own name.
+    /// The split's name for messages. If it is empty, messages use the split's id.
     pub(super) place: String,
-    /// The last version of its partition before it.
+    /// For a change stream, the last version in the batch's partition before this batch.
     pub(super) version: Option<i64>,
 }
 
+/// Reads the fields of a `BATCH` frame, and fails unless its columns fit together.
 pub(super) fn read(fields: &mut Fields) -> Result<Incoming, WorkerError> {
-    let (split, place, first, flags) =
-        (fields.text()?, fields.text()?, fields.u64()?, fields.u8()?);
+    let split = fields.text()?;
+    let place = fields.text()?;
+    let first = fields.u64()?;
+    let flags = fields.u8()?;
     let has_ids = !split.is_empty();
     let split = SplitId::try_from(if has_ids { split } else { "unnamed".to_owned() })
         .map_err(WorkerError::protocol)?;
@@ -122,8 +126,9 @@ fn headers(fields: &mut Fields) -> Result<HeaderColumns, WorkerError> {
     Ok(headers)
 }
 
-/// The framing `line-feed` allows neither null values nor other line feeds. With those, it removes
-/// the appended line feeds.
+/// Checks values that the caller has ended with line feeds, and chooses their framing.
+/// `Framing::LineFeed` allows neither null values nor line feeds within a value. If the batch has
+/// either, the appended line feeds are removed.
 fn lines(values: Column) -> Result<(Framing, Column), WorkerError> {
     let follows_line_feed =
         |end: &u32| values.bytes.get((*end as usize).wrapping_sub(1)) == Some(&b'\n');
@@ -145,10 +150,12 @@ fn lines(values: Column) -> Result<(Framing, Column), WorkerError> {
     ))
 }
 
+/// Whether `ends` ascends and stops exactly at `length`.
 fn divides(ends: &[u32], length: usize) -> bool {
     ends.is_sorted() && ends.last().copied().unwrap_or(0) as usize == length
 }
 
+/// Fails with a protocol error unless `holds`. `otherwise` completes the sentence "a batch …".
 fn require(holds: bool, otherwise: &str) -> Result<(), WorkerError> {
     if holds {
         Ok(())

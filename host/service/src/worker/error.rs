@@ -1,4 +1,4 @@
-//! The contents of an `ERROR` frame.
+//! The error of a failed request, which the worker sends in an `ERROR` frame.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,26 +12,31 @@ use weir_records::{Call, PluginError};
 
 use crate::codes;
 
-/// A worker cannot re-read records, so it cannot search for the bad one.
+/// The advice after a sink has answered `bad-data`. A worker cannot re-read records, so it cannot
+/// search for the bad one as a host does.
 const BAD_DATA_REMEDY: &str = "Flink replays the same records after each restart. Filter them \
                                before the sink, or let the target drop them, as Doris does with \
                                `max_filter_ratio`";
+/// The advice after the target of a deferred sink has refused a part.
 const REFUSED_PART_REMEDY: &str = "Flink replays the same records after each restart. Filter them \
                                    before the sink, or lower its limits";
 
 /// Why a request failed.
 #[derive(Clone, Debug)]
 pub struct WorkerError {
+    /// The error code, which also tells the caller whether to retry.
     pub code: Code,
     /// The plugin function that failed.
-    pub call: Option<Call>,
+    pub(crate) call: Option<Call>,
+    /// The delay before a retry, if the target asked for one.
     pub(crate) retry_after: Option<Duration>,
-    pub message: String,
+    pub(crate) message: String,
     /// The schema that the sink must see in its next `begin`.
     pub(crate) awaited: Option<Arc<Schema>>,
 }
 
 impl WorkerError {
+    /// An error that does not come from a call of a plugin.
     pub fn new(code: Code, message: String) -> Self {
         Self {
             code,
@@ -42,7 +47,8 @@ impl WorkerError {
         }
     }
 
-    /// The caller has broken the protocol. The worker ends after it has said so.
+    /// The error for a caller that has broken the protocol. The worker exits after it has sent this
+    /// error.
     pub fn protocol(what: impl std::fmt::Display) -> Self {
         Self::new(
             codes::WORKER_PROTOCOL,
@@ -51,9 +57,11 @@ impl WorkerError {
     }
 
     pub(super) fn of_plugin(sink: &SinkId, error: PluginError) -> Self {
-        let (code, call, retry_after) = (error.code(), Some(error.call()), error.retry_after());
+        let code = error.code();
+        let call = Some(error.call());
+        let retry_after = error.retry_after();
         let message = match code {
-            // A host explains a conflict by its ledger.
+            // The host's message for a conflict speaks of its ledger, which a worker does not have.
             weir_records::codes::PLUGIN_CONFLICT => format!("sink {sink}: {error}"),
             weir_records::codes::PLUGIN_BAD_DATA if call == Some(Call::Send) => {
                 format!("sink {sink}: {error}. {REFUSED_PART_REMEDY}")
@@ -85,7 +93,8 @@ impl From<SourceError> for WorkerError {
     }
 }
 
-/// The caller wrote options, so an error names its option instead of a line.
+/// Converts configuration errors. The caller wrote Flink options and no file, so each error names
+/// its option instead of a line.
 impl From<&Report> for WorkerError {
     fn from(report: &Report) -> Self {
         let lines = report.errors().iter().map(|error| {
@@ -102,7 +111,7 @@ impl From<&Report> for WorkerError {
             report
                 .errors()
                 .first()
-                .map_or(codes::INTERNAL, |error| error.code),
+                .map_or(weir_pipeline::codes::INTERNAL, |error| error.code),
             lines.collect::<Vec<_>>().join("\n"),
         )
     }

@@ -1,4 +1,5 @@
-//! Reads the fields of a frame. No count makes it allocate more than the frame holds.
+//! Reads the fields of a frame. Every length is checked against the frame first, so a wrong length
+//! cannot cause a large allocation.
 
 use std::sync::Arc;
 
@@ -6,7 +7,7 @@ use bytes::{Buf as _, Bytes};
 
 use super::WorkerError;
 
-/// The unread rest of a frame.
+/// Reads fields from the front of a frame, and holds the unread rest.
 pub(super) struct Fields(pub(super) Bytes);
 
 impl Fields {
@@ -40,14 +41,14 @@ impl Fields {
             .map_err(|_| WorkerError::protocol("a text in a frame is not UTF-8"))
     }
 
-    /// A text that must be a valid name or label.
+    /// Reads a text that must be a valid name or label.
     pub(super) fn name<T: TryFrom<String, Error: std::fmt::Display>>(
         &mut self,
     ) -> Result<T, WorkerError> {
         T::try_from(self.text()?).map_err(WorkerError::protocol)
     }
 
-    /// A list of numbers of `N` bytes.
+    /// Reads a list of numbers of `N` bytes each.
     pub(super) fn numbers<T, const N: usize>(
         &mut self,
         convert: impl Fn([u8; N]) -> T,
@@ -62,6 +63,7 @@ impl Fields {
             .collect())
     }
 
+    /// Fails if the frame has unread bytes.
     pub(super) fn end(self) -> Result<(), WorkerError> {
         if self.0.is_empty() {
             Ok(())
@@ -72,6 +74,7 @@ impl Fields {
         }
     }
 
+    /// Reads a count, and then the bytes of that many items of `size` bytes each.
     fn counted(&mut self, size: usize) -> Result<Bytes, WorkerError> {
         let length = (self.u32()? as usize)
             .checked_mul(size)

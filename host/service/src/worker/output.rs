@@ -1,4 +1,5 @@
-//! A part's writer. Its transaction begins with the first record.
+//! Drives the writer instance of one of a worker's sinks. A transaction begins only with its first
+//! record.
 
 #![expect(
     clippy::disallowed_methods,
@@ -17,16 +18,19 @@ use super::WorkerError;
 use super::answers::PreparedPart;
 use super::sink::WorkerSink;
 
+/// The writer instance of one sink, and the size of its open transaction.
 pub(super) struct Output {
     pub(super) sink: SinkId,
     pub(super) profile: Profile,
-    /// What the next `begin` must see, besides the schema of its batch.
+    /// A schema that the sink has asked to see in its next `begin`, besides the schema of the first
+    /// batch.
     pub(super) awaited: Option<Arc<Schema>>,
+    /// The format of the handles that the plugin writes.
     format: String,
     state: State,
     /// How many records the open transaction has taken.
     records: u64,
-    /// What it was given, with the rejected records.
+    /// The size of all batches of the open transaction, including rejected records.
     given: Size,
 }
 
@@ -38,10 +42,8 @@ enum State {
 
 impl Output {
     pub(super) async fn open(part: &WorkerSink) -> Result<Self, WorkerError> {
-        let (writer, format) = (
-            part.open_writer().await?,
-            part.plugin.description().written_format().to_owned(),
-        );
+        let writer = part.open_writer().await?;
+        let format = part.plugin.description().written_format().to_owned();
         Ok(Self {
             sink: part.request.sink.clone(),
             profile: writer.profile().clone(),
@@ -53,6 +55,8 @@ impl Output {
         })
     }
 
+    /// Writes a batch, and begins `transaction` first if needed. Returns the records that the sink
+    /// rejected.
     pub(super) async fn write(
         &mut self,
         transaction: &Transaction,
@@ -72,14 +76,8 @@ impl Output {
         self.state = match std::mem::replace(&mut self.state, State::Closed) {
             State::Idle(mut writer) => {
                 let first = self.awaited.clone().or_else(|| batch.schema.clone());
-                writer.announce(
-                    batch
-                        .schema
-                        .iter()
-                        .cloned()
-                        .chain(self.awaited.take())
-                        .collect(),
-                );
+                let schemas = batch.schema.iter().cloned().chain(self.awaited.take());
+                writer.announce(schemas.collect());
                 State::Open(
                     writer
                         .begin(transaction)
@@ -100,7 +98,8 @@ impl Output {
         Ok(rejections)
     }
 
-    /// `None` if the transaction has not begun.
+    /// Prepares the open transaction, and checks its record count. Returns `None` if no transaction
+    /// has begun.
     pub(super) async fn precommit(
         &mut self,
         part: u8,
@@ -133,7 +132,7 @@ impl Output {
         }))
     }
 
-    /// Ends the instance and its operations, so that an abort is final.
+    /// Ends the instance and its pending operations, so that no late write can follow an abort.
     pub(super) async fn close(&mut self) {
         let closed = match std::mem::replace(&mut self.state, State::Closed) {
             State::Idle(writer) => writer.close().await,
@@ -145,9 +144,11 @@ impl Output {
         }
     }
 
+    /// Converts a plugin's error. If the plugin needs new columns, the error carries `schema` for
+    /// the next `begin`.
     fn failed_at(&self, schema: Option<Arc<Schema>>, error: PluginError) -> WorkerError {
         WorkerError {
-            awaited: schema.filter(|_| needs_columns(&error)),
+            awaited: if needs_columns(&error) { schema } else { None },
             ..self.failed(error)
         }
     }

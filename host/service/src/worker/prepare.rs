@@ -16,16 +16,18 @@ use weir_steps::codes::STEP_REJECTED;
 
 use super::WorkerError;
 
+/// Turns the caller's batches into batches that the sink accepts.
 pub(super) struct Prepare {
     decoder: Option<BatchDecoder>,
     chain: Option<Chain>,
     declared: Option<Declared>,
     limits: BatchLimits,
-    /// Behind steps: the number of each split's next record. A step may make many of one.
+    /// If there are steps, the number of each split's next output record. The input numbers cannot
+    /// be used, because a step may turn one record into many.
     numbers: BTreeMap<SplitId, u64>,
 }
 
-/// What one batch became.
+/// The result of one input batch: the batches for the sink, and the records that do not reach it.
 #[derive(Default)]
 pub(super) struct Ready {
     pub(super) batches: Vec<Batch>,
@@ -34,9 +36,9 @@ pub(super) struct Ready {
 
 /// A record that does not reach the sink.
 pub(super) struct Refused {
-    /// Its index in the caller's batch.
+    /// The record's index in the caller's batch.
     pub(super) index: u32,
-    /// Its number among the sink's records.
+    /// The record's number among the sink's records.
     pub(super) record: u64,
     pub(super) code: Code,
     pub(super) reason: String,
@@ -70,15 +72,18 @@ impl Prepare {
         }
     }
 
+    /// Whether decoding needs the records' keys, timestamps and headers.
     pub(super) fn reads_metadata(&self) -> bool {
         self.decoder.as_ref().is_some_and(BatchDecoder::rewrites)
     }
 
-    /// No record of this split will follow.
+    /// Drops the record counter of a split that will get no more records.
     pub(super) fn forget(&mut self, split: &SplitId) {
         self.numbers.remove(split);
     }
 
+    /// Decodes a batch, applies the steps, and cuts the result. `place` names the split in
+    /// messages, and `version` is the last version of a change stream before the batch.
     pub(super) async fn apply(
         &mut self,
         input: &Batch,
@@ -108,7 +113,9 @@ impl Prepare {
             ..Decoded::default()
         };
         let mut decoded = decoded.unwrap_or_else(unchanged);
-        if let Some(chain) = self.chain.as_mut().filter(|_| !decoded.origins.is_empty()) {
+        if let Some(chain) = &mut self.chain
+            && !decoded.origins.is_empty()
+        {
             let (passed, _) = chain.apply(&decoded.values).await?;
             let origin = |index: u32| decoded.origins.get(index as usize).copied();
             decoded.refused.extend(
@@ -117,15 +124,14 @@ impl Prepare {
                     .into_iter()
                     .filter_map(|bad| Some((origin(bad.index)?, STEP_REJECTED, bad.reason))),
             );
-            (decoded.origins, decoded.values) = (
-                passed.origins.into_iter().filter_map(origin).collect(),
-                passed.values,
-            );
+            decoded.origins = passed.origins.into_iter().filter_map(origin).collect();
+            decoded.values = passed.values;
         }
         Ok(self.cut(input, decoded))
     }
 
-    /// A record's own schema after the steps, with the declared types.
+    /// The schema that the sink sees: the record's `own` schema after the steps, with the declared
+    /// types.
     fn for_sink(&mut self, own: Option<Arc<Schema>>) -> Option<Arc<Schema>> {
         let kept = self
             .chain
@@ -138,6 +144,8 @@ impl Prepare {
             .unwrap_or(kept)
     }
 
+    /// Packs the records into batches. A new batch begins at a gap in the record numbers, at a
+    /// change of schema, and at the sink's limits.
     fn cut(
         &mut self,
         input: &Batch,
@@ -148,7 +156,8 @@ impl Prepare {
             schemas,
         }: Decoded,
     ) -> Ready {
-        let (mut schema, mut changes) = (self.for_sink(None), schemas.into_iter().peekable());
+        let mut schema = self.for_sink(None);
+        let mut changes = schemas.into_iter().peekable();
         let finish = |open: BatchBuilder, first, schema| Batch {
             schema,
             ..open.finish(input.split.clone(), first)
@@ -162,10 +171,13 @@ impl Prepare {
             )
             .collect();
         outcomes.sort_by_key(|(index, _)| *index);
-        let (mut ready, mut open, mut first, mut next) =
-            (Ready::default(), BatchBuilder::default(), 0, 0);
+        let mut ready = Ready::default();
+        let mut open = BatchBuilder::default();
+        let mut first = 0;
+        let mut next = 0;
         for (index, outcome) in outcomes {
-            let (record, mut metadata) = (self.number(input, index), input.metadata(index));
+            let record = self.number(input, index);
+            let mut metadata = input.metadata(index);
             if let Some((metadata, decoder)) = metadata.as_mut().zip(self.decoder.as_ref()) {
                 metadata
                     .headers
@@ -193,7 +205,10 @@ impl Prepare {
                     .push(finish(std::mem::take(&mut open), first, schema.clone()));
             }
             schema = change.map_or(schema, |(_, own)| self.for_sink(own));
-            (first, next) = (if open.is_empty() { record } else { first }, record + 1);
+            if open.is_empty() {
+                first = record;
+            }
+            next = record + 1;
             open.push(value, metadata.as_ref());
         }
         ready
@@ -202,7 +217,9 @@ impl Prepare {
         ready
     }
 
-    /// Behind steps, numbers have no gaps, so that a filter does not make many small batches.
+    /// The number of the next output record, which comes from record `index` of `input`. With
+    /// steps, the output is numbered without gaps, so that a filter does not cause many small
+    /// batches.
     fn number(&mut self, input: &Batch, index: u32) -> u64 {
         if self.chain.is_none() {
             return input.first + u64::from(index);
@@ -214,6 +231,7 @@ impl Prepare {
         std::mem::replace(next, *next + 1)
     }
 
+    /// Refuses a record whose value, key and headers together exceed the sink's limit.
     fn check_length<'a>(
         &self,
         value: Option<&'a [u8]>,
@@ -222,14 +240,12 @@ impl Prepare {
         let envelope = metadata
             .into_iter()
             .flat_map(|metadata| metadata.headers.iter().flatten().chain([&metadata.key]));
-        let (bytes, limit) = (
-            envelope
-                .chain([&value])
-                .flatten()
-                .map(|part| part.len())
-                .sum::<usize>(),
-            self.limits.record_bytes,
-        );
+        let bytes = envelope
+            .chain([&value])
+            .flatten()
+            .map(|part| part.len())
+            .sum::<usize>();
+        let limit = self.limits.record_bytes;
         if bytes > limit {
             Err((
                 RECORD_TOO_LONG,
@@ -241,6 +257,7 @@ impl Prepare {
     }
 }
 
+/// The bytes of a batch's values, keys and headers.
 fn size(batch: &Batch) -> usize {
     let headers = batch
         .headers

@@ -1,4 +1,5 @@
-//! Reads the caller's frames. Only this file makes a worker's rights to commit and to abort.
+//! Reads the caller's frames. This is the only place where a worker creates permits to commit and
+//! to abort.
 
 use std::io::Read;
 
@@ -11,9 +12,9 @@ use super::WorkerError;
 use super::batch::{self, Incoming};
 use super::fields::Fields;
 
-/// The version of the frames.
+/// The version of the worker protocol, which both sides exchange in `HELLO`.
 pub(super) const PROTOCOL: u32 = 1;
-/// Room for the longest record, with a batch before it.
+/// The size limit of a frame. It leaves room for the longest record, with a full batch before it.
 const MAX_FRAME_BYTES: usize = 64 * 1024 * 1024;
 
 pub(super) const HELLO: u8 = 1;
@@ -26,43 +27,57 @@ pub(super) const ABORT: u8 = 7;
 pub(super) const TICK: u8 = 8;
 pub(super) const LOGIN: u8 = 9;
 
-/// A checked frame. The numbers are indexes of parts.
+/// A checked frame from the caller. A `usize` in a variant is a part number: 0 for the main sink,
+/// and 1 for the dead-letter sink.
 pub enum Request {
+    /// The first request, whose protocol version matches the worker's.
     Hello,
+    /// Opens the sinks.
     Open(Open),
-    /// The sink's transaction, and that of the dead letters unless its label is empty. Then the
-    /// awaited schema.
+    /// Begins an epoch. Holds the main sink's transaction, followed by the dead-letter sink's if
+    /// the frame has a label for it, and the schema that the sink has asked to see.
     Begin(Vec<Transaction>, Option<Schema>),
+    /// Writes records into the open epoch.
     Batch(Box<Incoming>),
+    /// Prepares the transactions of the open epoch.
     Precommit,
+    /// Commits a prepared transaction of a sink.
     Commit(usize, RequestedPermit),
+    /// Aborts a transaction of a sink.
     Abort(usize, AbortPermit),
+    /// Calls the timer of a sink. The flag marks the last call.
     Tick(usize, bool),
-    /// A folder, and the keys of a Kafka source.
+    /// Asks for the authentication properties of a Kafka source. Holds the folder for relative
+    /// paths, and the source's keys as YAML.
     Login(String, String),
 }
 
 /// The contents of an `OPEN` frame. Its options may hold passwords.
 pub struct Open {
+    /// Whether the worker is a writer. Otherwise it is a committer.
     pub(super) writes: bool,
+    /// The name of the pipeline that the sinks belong to.
     pub pipeline: PipelineId,
-    /// The names of the two parts.
+    /// The names of the main sink and of the dead-letter sink.
     pub(super) sinks: [SinkId; 2],
     pub(super) lane: Lane,
     pub(super) lanes: u32,
+    /// Whether the caller gives each record an id, which is its split and its number.
     pub has_ids: bool,
+    /// The Flink options that configure the sinks, as keys and values.
     pub options: Vec<(String, String)>,
 }
 
-/// Turns a pipe into requests.
+/// Reads frames from a pipe, and turns them into requests.
 pub struct FrameReader<R> {
     pipe: R,
     is_greeted: bool,
-    /// From the last `OPEN`.
+    /// The sinks' names and the lane from the last `OPEN` frame.
     opened: Option<([SinkId; 2], Lane)>,
 }
 
 impl<R: Read> FrameReader<R> {
+    /// A reader that expects `HELLO` as the first frame.
     pub fn new(pipe: R) -> Self {
         Self {
             pipe,
@@ -71,7 +86,8 @@ impl<R: Read> FrameReader<R> {
         }
     }
 
-    /// `None` when the pipe has closed, also within a frame.
+    /// Blocks until the next request has arrived. Returns `None` when the pipe has closed, even in
+    /// the middle of a frame.
     pub fn read(&mut self) -> Option<Result<Request, WorkerError>> {
         let mut length = [0; 4];
         self.pipe.read_exact(&mut length).ok()?;
@@ -98,14 +114,16 @@ impl<R: Read> FrameReader<R> {
             }
             OPEN => self.open(fields)?,
             BEGIN => {
-                let (epoch, label, of_letters) =
-                    (Epoch(fields.u64()?), fields.name()?, fields.text()?);
+                let epoch = Epoch(fields.u64()?);
+                let label = fields.name()?;
+                let of_letters = fields.text()?;
                 let of_letters = (!of_letters.is_empty())
                     .then(|| of_letters.try_into())
                     .transpose()
                     .map_err(WorkerError::protocol)?;
                 let labels = std::iter::once(label).chain(of_letters).enumerate();
-                // A crash can have cut the schema off. The sink then asks for it again.
+                // A schema that does not parse is ignored, because a crash can have truncated it.
+                // The sink then asks for it again.
                 let awaited = (!fields.0.is_empty())
                     .then(|| fields.text())
                     .transpose()?
@@ -154,12 +172,15 @@ impl<R: Read> FrameReader<R> {
     }
 
     fn open(&mut self, fields: &mut Fields) -> Result<Request, WorkerError> {
-        let (writes, pipeline) = (!fields.bool()?, fields.name()?);
+        let writes = !fields.bool()?;
+        let pipeline = fields.name()?;
         let sinks = [
             fields.name()?,
             DEAD_LETTER_SINK.parse().map_err(WorkerError::protocol)?,
         ];
-        let (lane, lanes, has_ids) = (Lane(fields.u32()?), fields.u32()?, fields.bool()?);
+        let lane = Lane(fields.u32()?);
+        let lanes = fields.u32()?;
+        let has_ids = fields.bool()?;
         if lane.0 >= lanes {
             return Err(WorkerError::protocol(format_args!(
                 "there is no lane {lane} among {lanes}"
@@ -180,7 +201,7 @@ impl<R: Read> FrameReader<R> {
         }))
     }
 
-    /// Reads a part, an epoch and a label.
+    /// Reads a part number, an epoch and a label, which together name a transaction.
     fn named(&self, fields: &mut Fields) -> Result<(usize, Transaction), WorkerError> {
         let part = fields.u8()?.into();
         Ok((
@@ -217,7 +238,7 @@ mod tests {
 
     use super::*;
 
-    /// A batch of two lines with keys, after a greeting.
+    /// A `HELLO` frame, followed by a `BATCH` frame with two lines and their keys.
     fn frames() -> Vec<u8> {
         let numbers = |all: &[u32]| {
             all.iter()
@@ -278,7 +299,9 @@ mod tests {
         #[test]
         fn a_damaged_frame_is_refused_or_can_be_cut_anywhere(damage in prop::collection::vec((13..frames().len(), 0..12_u8), 1..4)) {
             let mut bytes = frames();
-            damage.into_iter().for_each(|(at, byte)| bytes[at] = byte);
+            for (at, byte) in damage {
+                bytes[at] = byte;
+            }
             for batch in batches(&bytes) {
                 prop_assert!((0..batch.count).all(|index| batch.record(index).is_some() && batch.part(index..index + 1).is_some()));
             }

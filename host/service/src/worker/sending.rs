@@ -1,6 +1,6 @@
-//! A deferred sink in a worker, which is at-least-once. It sends each part as soon as it is full,
-//! and the last one in `precommit`. A spool would take records faster than the target, and so make
-//! the checkpoint time out.
+//! Runs a deferred sink in a worker, where its delivery is at-least-once. Each part is sent as soon
+//! as it is full, and the last one in `precommit`. There is no spool: a spool would accept records
+//! faster than the target does, and Flink's checkpoint would time out.
 
 #![expect(
     clippy::disallowed_methods,
@@ -12,6 +12,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use weir_config::SinkConfig;
 use weir_engine::Plugin;
+use weir_pipeline::codes::INTERNAL;
 use weir_pipeline::deferred::{Cutter, Keys, PartLimits};
 use weir_protocol::{Code, Label, Retry, Transaction, Verdict};
 use weir_records::sink::PARTS_FORMAT;
@@ -21,24 +22,25 @@ use weir_records::{
 };
 
 use crate::clock;
-use crate::codes;
 
-/// How long one part is retried, as long as the connector retries a commit. Then the task fails,
-/// and Flink's replay has other keys.
+/// How long one part is retried, which is as long as the connector retries a commit. After that the
+/// Flink task fails, and its replay uses other idempotency keys.
 const PATIENCE: Duration = Duration::from_secs(300);
 const FIRST_PAUSE: Duration = Duration::from_millis(200);
 const LONGEST_PAUSE: Duration = Duration::from_secs(10);
 
+/// Presents a deferred sink's sender as a transactional sink instance.
 pub(super) struct Sending {
     plugin: Plugin,
     request: OpenRequest,
     config: SinkConfig,
     profile: Profile,
-    /// `None` after a failure that has ended the instance.
+    /// The plugin instance, or `None` after a failure has ended it.
     sender: Option<Sender>,
     /// The records of the open transaction that are not sent yet.
     cutter: Cutter,
-    /// The parts of the open transaction that are sent. The number keeps equal parts apart.
+    /// The number of parts that the open transaction has sent. The number goes into each
+    /// idempotency key, so that equal parts get different keys.
     sent: u64,
 }
 
@@ -65,7 +67,7 @@ impl Sending {
     }
 
     pub(super) fn into_writer(self) -> Writer {
-        // The limits are those of parts, so batches need no cuts.
+        // The profile's limits apply to parts, which `cutter` makes, so batches may have any size.
         let profile = Profile {
             ends: true,
             gaps: false,
@@ -78,7 +80,8 @@ impl Sending {
     }
 
     pub(super) fn into_committer(self) -> Committer {
-        let (profile, request) = (self.profile.clone(), self.request.clone());
+        let profile = self.profile.clone();
+        let request = self.request.clone();
         Committer::new(
             Box::new(self),
             profile,
@@ -87,7 +90,7 @@ impl Sending {
         )
     }
 
-    /// Repeats the part under one key while its error may pass.
+    /// Sends a part, and retries it under the same idempotency key while the error is transient.
     async fn send(&mut self, label: &Label, part: &[Batch]) -> Result<(), PluginError> {
         let key = Keys::new(label.as_str(), &self.request.pipeline, &self.request.sink)
             .of(self.sent, part);
@@ -142,7 +145,7 @@ impl Sending {
     fn take_full(&mut self) -> Result<Option<Vec<Batch>>, PluginError> {
         self.cutter
             .take_full()
-            .map_err(|error| self.misuse(Call::Invoke, codes::INTERNAL, error.to_string()))
+            .map_err(|error| self.misuse(Call::Invoke, INTERNAL, error.to_string()))
     }
 }
 
@@ -176,12 +179,12 @@ impl SinkInstance for Sending {
         })
     }
 
-    /// A handle exists only once every part is at the target.
+    /// Always succeeds, because a handle exists only once every part is at the target.
     async fn commit(&mut self, _right: CommitCall<'_>) -> Result<Verdict, PluginError> {
         Ok(Verdict::Committed)
     }
 
-    /// Sent parts stay, and nothing else is left.
+    /// Does nothing: sent parts cannot be taken back, and nothing else is at the target.
     async fn abort(&mut self, _right: AbortCall<'_>) -> Result<(), PluginError> {
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! One of a worker's sinks, and its committer.
+//! Opens the plugin instances of one of a worker's sinks, and commits and aborts its transactions.
 
 #![expect(
     clippy::disallowed_methods,
@@ -21,6 +21,7 @@ use super::answers::PartProfile;
 use super::sending::Sending;
 use crate::endpoints::Plugins;
 
+/// One of a worker's sinks. Its committer is opened on first use.
 pub(super) struct WorkerSink {
     pub(super) request: OpenRequest,
     pub(super) plugin: Plugin,
@@ -45,8 +46,10 @@ impl WorkerSink {
         })
     }
 
+    /// Describes the sink for the answer to `OPEN`. The target's name loses its password.
     pub(super) fn describe(&self, mut profile: Profile) -> PartProfile {
-        // Flink stores only `target`. The state of Weir 0.3.0 has the names with their passwords.
+        // Flink stores only `target`. The names with passwords stay in `also_known_as`, because
+        // Flink state from Weir 0.3.0 contains them.
         let given: Vec<String> = [profile.target.clone()]
             .into_iter()
             .chain(profile.also_known_as.drain(..))
@@ -58,10 +61,8 @@ impl WorkerSink {
             .filter(|name| *name != profile.target)
             .collect();
         profile.also_known_as.dedup();
-        let (guarantee, has_timer) = (
-            self.plugin.description().guarantee,
-            self.plugin.exports_timer(),
-        );
+        let guarantee = self.plugin.description().guarantee;
+        let has_timer = self.plugin.exports_timer();
         PartProfile {
             profile,
             guarantee,
@@ -71,7 +72,8 @@ impl WorkerSink {
     }
 
     pub(super) async fn open_writer(&self) -> Result<Writer, WorkerError> {
-        // No test can tell a shared folder from a local one. One lane's warning is enough.
+        // The worker cannot tell a shared folder from a local one, so it always warns. A warning
+        // from lane 0 is enough.
         for folder in self
             .config
             .grants
@@ -79,26 +81,27 @@ impl WorkerSink {
             .iter()
             .filter(|folder| folder.write && self.request.lane.0 == 0)
         {
-            let (sink, folder) = (&self.request.sink, &folder.guest);
+            let sink = &self.request.sink;
+            let folder = &folder.guest;
             tracing::warn!(
                 "sink {sink} writes to the folder {folder}. All TaskManagers must share it, \
                  because any of them may commit"
             );
         }
-        let opened = match self.plugin.is_deferred() {
-            true => Sending::open(&self.plugin, &self.request, &self.config)
+        let opened = if self.plugin.is_deferred() {
+            Sending::open(&self.plugin, &self.request, &self.config)
                 .await
-                .map(Sending::into_writer),
-            false => {
-                self.plugin
-                    .open_writer(&self.request, &self.config.grants, &self.config.limits)
-                    .await
-            }
+                .map(Sending::into_writer)
+        } else {
+            self.plugin
+                .open_writer(&self.request, &self.config.grants, &self.config.limits)
+                .await
         };
         opened.map_err(|error| self.failed(error))
     }
 
-    /// Opens one if there is none, or if the last one has crashed.
+    /// Returns the sink's committer. Opens a new one if there is none, or if the last one has
+    /// crashed.
     pub(super) async fn committer(&mut self) -> Result<&mut Committer, WorkerError> {
         if let Some(dead) = self.committer.take_if(|committer| !committer.usable()) {
             dead.close().await.map_err(|error| self.failed(error))?;
@@ -106,15 +109,14 @@ impl WorkerSink {
         let committer = match self.committer.take() {
             Some(committer) => committer,
             None => {
-                let opened = match self.plugin.is_deferred() {
-                    true => Sending::open(&self.plugin, &self.request, &self.config)
+                let opened = if self.plugin.is_deferred() {
+                    Sending::open(&self.plugin, &self.request, &self.config)
                         .await
-                        .map(Sending::into_committer),
-                    false => {
-                        self.plugin
-                            .open_committer(&self.request, &self.config.grants, &self.config.limits)
-                            .await
-                    }
+                        .map(Sending::into_committer)
+                } else {
+                    self.plugin
+                        .open_committer(&self.request, &self.config.grants, &self.config.limits)
+                        .await
                 };
                 opened.map_err(|error| self.failed(error))?
             }
@@ -123,13 +125,8 @@ impl WorkerSink {
     }
 
     pub(super) async fn commit(&mut self, permit: RequestedPermit) -> Result<Verdict, WorkerError> {
-        match self
-            .committer()
-            .await?
-            .commit(permit)
-            .await
-            .map_err(|failure| failure.problem)
-        {
+        let committed = self.committer().await?.commit(permit).await;
+        match committed.map_err(|failure| failure.problem) {
             Ok(verdict) => Ok(verdict),
             Err(CommitProblem::Unknown) => Ok(Verdict::Unknown),
             Err(CommitProblem::Failed(error)) => Err(self.failed(error)),

@@ -1,4 +1,5 @@
-//! A writer's transactions: records go to the sink, and refused ones to the dead-letter sink.
+//! Fills the transactions of a writing worker: records go to the main sink, and refused records go
+//! to the dead-letter sink.
 
 use weir_config::worker::WorkerConfig;
 use weir_pipeline::codes::RECORD_REJECTED;
@@ -19,12 +20,15 @@ use super::output::Output;
 use super::prepare::{Prepare, Refused};
 use super::sink::WorkerSink;
 
+/// The writers of a worker's sinks, and the state of their current epoch.
 pub(super) struct Writing {
     steps: Steps,
     prepare: Prepare,
     sink: Output,
+    /// The writer of the dead-letter sink, and the stream that batches and limits its dead letters.
     letters: Option<(Output, LetterStream)>,
-    /// Whether another worker writes the dead letters of decoding and steps.
+    /// Whether to drop records that cannot be decoded or that a step rejects, because another
+    /// worker writes their dead letters.
     drops_unreadable: bool,
     state: State,
 }
@@ -32,16 +36,19 @@ pub(super) struct Writing {
 enum State {
     Idle,
     Begun(Epoch),
-    /// A transaction misses records, so nothing may be prepared any more.
+    /// A transaction has lost records through this error, so nothing may be prepared any more.
     Failed(WorkerError),
 }
 
-/// The time from `BEGIN` to `PRECOMMIT`.
+/// The open epoch, from `BEGIN` to `PRECOMMIT`.
 struct Epoch {
-    /// One for each part.
+    /// The transaction of each sink, indexed by part number.
     transactions: Vec<Transaction>,
-    /// The split of the records without an id, and their number so far.
-    unnamed: (SplitId, u64),
+    /// The split that the worker assigns to records without an id. It is named after the epoch's
+    /// label.
+    unnamed_split: SplitId,
+    /// The number of records without an id in this epoch so far.
+    unnamed_records: u64,
 }
 
 impl Writing {
@@ -91,7 +98,8 @@ impl Writing {
         })
     }
 
-    /// The sink's profile also asks for the columns that the decoder reads.
+    /// The profile of the sink with this part number. The main sink's profile also asks for the
+    /// columns that the decoder reads.
     pub(super) fn profile(&self, part: usize) -> Option<Profile> {
         match part {
             0 if self.prepare.reads_metadata() => Some(Profile {
@@ -128,7 +136,8 @@ impl Writing {
             .unwrap_or_default();
         self.state = State::Begun(Epoch {
             transactions,
-            unnamed: (label.try_into().map_err(WorkerError::protocol)?, 0),
+            unnamed_split: label.try_into().map_err(WorkerError::protocol)?,
+            unnamed_records: 0,
         });
         self.sink.awaited = awaited.map(Into::into);
         Ok(Answer::Begun)
@@ -142,15 +151,16 @@ impl Writing {
 
     pub(super) async fn precommit(&mut self) -> Result<Answer, WorkerError> {
         let epoch = self.take_epoch()?;
-        self.prepare.forget(&epoch.unnamed.0);
-        self.steps
-            .take_warnings(RECORDS_BEFORE_WARNING)
-            .for_each(|warning| tracing::warn!("{warning}"));
+        self.prepare.forget(&epoch.unnamed_split);
+        for warning in self.steps.take_warnings(RECORDS_BEFORE_WARNING) {
+            tracing::warn!("{warning}");
+        }
         let prepared = self.prepare().await;
         self.conclude(prepared, State::Idle).await
     }
 
-    /// Ends all writing if the label is open.
+    /// Closes the writers for good if `label` belongs to an open transaction. Called before that
+    /// label is aborted.
     pub(super) async fn give_up(&mut self, label: &Label) {
         if matches!(&self.state, State::Begun(epoch) if epoch.transactions.iter().any(|open| open.label == *label))
         {
@@ -172,6 +182,7 @@ impl Writing {
         }
     }
 
+    /// Moves to the state `next` after a success, and closes the writers for good after an error.
     async fn conclude(
         &mut self,
         result: Result<Answer, WorkerError>,
@@ -193,10 +204,9 @@ impl Writing {
     }
 
     async fn prepare(&mut self) -> Result<Answer, WorkerError> {
-        self.letters
-            .as_mut()
-            .map(|(_, stream)| stream.end_epoch())
-            .transpose()?;
+        if let Some((_, stream)) = &mut self.letters {
+            stream.end_epoch()?;
+        }
         let mut parts = Vec::from_iter(self.sink.precommit(0).await?);
         if let Some((output, _)) = &mut self.letters {
             parts.extend(output.precommit(1).await?);
@@ -215,8 +225,9 @@ impl Writing {
         }: Incoming,
     ) -> Result<Answer, WorkerError> {
         if !has_ids {
-            (batch.split, batch.first) = epoch.unnamed.clone();
-            epoch.unnamed.1 += u64::from(batch.count);
+            batch.split = epoch.unnamed_split.clone();
+            batch.first = epoch.unnamed_records;
+            epoch.unnamed_records += u64::from(batch.count);
         }
         let place = if place.is_empty() {
             batch.split.as_str()
@@ -228,15 +239,15 @@ impl Writing {
         for refused in ready.refused {
             letters.extend(self.unreadable(&batch, place, refused)?);
         }
-        let (mut records, mut bytes) = (0, 0);
+        let mut records = 0;
+        let mut bytes = 0;
         for part in &ready.batches {
             let rejections = self.sink.write(epoch.transaction(0)?, part).await?;
-            (records, bytes) = (
-                records + part.count - rejections.len() as u32,
-                bytes + part.bytes.len() as u64,
-            );
+            records += part.count - rejections.len() as u32;
+            bytes += part.bytes.len() as u64;
             for Rejection { index, reason } in rejections {
-                let (sink, record) = (&self.sink.sink, part.first + u64::from(index));
+                let sink = &self.sink.sink;
+                let record = part.first + u64::from(index);
                 self.require_letters(RECORD_REJECTED, || {
                     format!("sink {sink} can never take record {record} of {place}: {reason}")
                 })?;
@@ -254,7 +265,8 @@ impl Writing {
         Ok(answer)
     }
 
-    /// The letter for a record that does not reach the sink, if this worker writes it.
+    /// The dead letter for a record that does not reach the sink, or `None` if another worker
+    /// writes it.
     fn unreadable(
         &self,
         batch: &Batch,
@@ -273,13 +285,15 @@ impl Writing {
         self.require_letters(code, || message.clone())?;
         let letter = |by| Letter::new(batch, index, record, by, &format!("{message} [{code}]"));
         Ok(match code {
-            // The limit belongs to this sink.
+            // The length limit is specific to this sink, so no other worker writes this dead
+            // letter.
             RECORD_TOO_LONG => Some(letter(Some(&self.sink.sink))?.shortened()),
             _ if self.drops_unreadable => None,
             _ => Some(letter(None)?),
         })
     }
 
+    /// Fails with `code` and the message from `what` if the worker has no dead-letter sink.
     fn require_letters(
         &self,
         code: Code,
@@ -297,6 +311,8 @@ impl Writing {
         }
     }
 
+    /// Writes the dead letters of a batch of `among` records. Fails if there are too many, or if
+    /// the dead-letter sink rejects one.
     async fn write_letters(
         &mut self,
         epoch: &Epoch,
